@@ -3,7 +3,7 @@
 //! A revocation may need more writes than one transaction allows. Its commit then also stores an
 //! intent, and the node passes the intent to [`Leases::resume`](crate::Leases::resume) until all
 //! records are deleted, even after a restart. The tokens and leases are invalid from the first
-//! commit on, because [`Tokens::living`](crate::Tokens) and
+//! commit on, because [`Tokens::find_valid`](crate::Tokens) and
 //! [`RevokedPrefixes`](crate::lease::revoked::RevokedPrefixes) check this.
 
 use jiff::Timestamp;
@@ -28,14 +28,15 @@ pub(crate) const WRITES_MAX: usize = 96;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Intent {
     /// Deletes the remaining records of a revoked token.
-    Remains(Remains),
+    #[serde(rename = "remains")]
+    TokenCleanup(TokenCleanup),
     /// Revokes the leases below a prefix.
     Prefix(PrefixIntent),
 }
 
 /// Remaining records of a revoked token: its leases, its cubbyhole and its children.
 #[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct Remains {
+pub(crate) struct TokenCleanup {
     /// Token ID.
     pub id: String,
     /// Folder name of the cubbyhole.
@@ -78,11 +79,14 @@ impl Intent {
     /// records still name the token as their parent.
     pub(crate) async fn orphans_children_of(view: &dyn View, id: &str) -> Result<bool> {
         let intent = json::get(view, &format!("{REVOKE_INTENTS}{id}")).await?;
-        Ok(matches!(intent, Some(Self::Remains(Remains { children: Children::Orphan, .. }))))
+        Ok(matches!(
+            intent,
+            Some(Self::TokenCleanup(TokenCleanup { children: Children::Orphan, .. }))
+        ))
     }
 
     /// Reports whether a revoked token still has records.
-    pub(crate) async fn remains_of(view: &dyn View, id: &str) -> Result<bool> {
+    pub(crate) async fn has_token_cleanup(view: &dyn View, id: &str) -> Result<bool> {
         Ok(view.get(&format!("{REVOKE_INTENTS}{id}")).await?.is_some())
     }
 
@@ -111,7 +115,7 @@ impl Intent {
 
     fn key(&self) -> String {
         match self {
-            Self::Remains(remains) => format!("{REVOKE_INTENTS}{}", remains.id),
+            Self::TokenCleanup(cleanup) => format!("{REVOKE_INTENTS}{}", cleanup.id),
             Self::Prefix(intent) => {
                 let hash = crypto::sha256(intent.prefix.as_bytes());
                 let [forced, unforced] = PREFIX_MARKS;

@@ -31,7 +31,7 @@ pub struct Policies {
 
 /// Whether policies that are read may be added to the cache.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Keep {
+enum Cacheable {
     /// Yes. The transaction has accessed only the caller's token so far.
     Yes,
     /// No. The transaction may have read a policy before another request changed it.
@@ -69,7 +69,7 @@ impl Policies {
         {
             return Ok(Arc::clone(&compiled.acl));
         }
-        let compiled = self.compile(view, &identity.caller.policies, now, Keep::Yes).await?;
+        let compiled = self.compile(view, &identity.caller.policies, now, Cacheable::Yes).await?;
         let acl = Arc::clone(&compiled.acl);
         identity.compiled.store(Some(Arc::new(compiled)));
         Ok(acl)
@@ -82,7 +82,7 @@ impl Policies {
         names: &[String],
         now: Timestamp,
     ) -> Result<Arc<Acl>> {
-        self.compile(view, names, now, Keep::No).await.map(|compiled| compiled.acl)
+        self.compile(view, names, now, Cacheable::No).await.map(|compiled| compiled.acl)
     }
 
     /// Reports whether a policy exists.
@@ -175,7 +175,7 @@ impl Policies {
         view: &dyn View,
         names: &[String],
         now: Timestamp,
-        keep: Keep,
+        cacheable: Cacheable,
     ) -> Result<Compiled> {
         let generation = self.cache.generation();
         if let Some(compiled) = self.cache.compiled(names, now) {
@@ -188,7 +188,7 @@ impl Policies {
                 Some(parsed) => parsed,
                 None => {
                     let parsed = self.parse(view, name, now).await?;
-                    if keep == Keep::Yes {
+                    if cacheable == Cacheable::Yes {
                         self.cache.keep_parsed(name, &parsed, generation);
                     }
                     parsed
@@ -202,7 +202,7 @@ impl Policies {
         let acl = Acl::at(&policies, now);
         let expires = earlier(expires, acl.expires());
         let compiled = Compiled { generation, expires, acl: Arc::new(acl) };
-        if keep == Keep::Yes {
+        if cacheable == Cacheable::Yes {
             self.cache.keep_compiled(names, &compiled);
         }
         Ok(compiled)

@@ -113,8 +113,8 @@ impl Tokens {
         }
         let generation = self.cache.generation();
         let id = self.id(token);
-        let Some(living) = self.living(view, &id, now).await? else { return Ok(None) };
-        let identity = Arc::new(Identity::new(token, &id, living.entry, living.until));
+        let Some(valid) = self.find_valid(view, &id, now).await? else { return Ok(None) };
+        let identity = Arc::new(Identity::new(token, &id, valid.entry, valid.until));
         if identity.entry.num_uses == 0 {
             self.cache.insert(&identity, token, generation);
         }
@@ -128,7 +128,7 @@ impl Tokens {
         id: &str,
         now: Timestamp,
     ) -> Result<Option<TokenEntry>> {
-        Ok(self.living(view, id, now).await?.map(|living| living.entry))
+        Ok(self.find_valid(view, id, now).await?.map(|valid| valid.entry))
     }
 
     /// Returns the ID and the entry of a service or batch token. This reads the store and not the

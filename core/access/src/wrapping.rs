@@ -9,7 +9,7 @@ use logical::{Result, View, Wrap, WrapFormat, WrapInfo};
 use crate::{
     Error, MountLookup, TokenEntry, Tokens, json,
     wrapping::{
-        details::{Kept, WrapDetails},
+        details::{StoredResponse, WrapDetails},
         jwt::{Jwts, PublicPoint},
     },
 };
@@ -62,7 +62,7 @@ impl Wrapping {
             creation_path: request.path.to_owned(),
             wrapped_accessor: request.wrapped_accessor.to_owned(),
         };
-        let info = self.keep(view, request.body, details, request.now).await?;
+        let info = self.store_response(view, request.body, details, request.now).await?;
         let token = match request.wrap.format {
             WrapFormat::Token => info.token.clone(),
             WrapFormat::Jwt => self.jwts.around(&info, request.address)?,
@@ -120,10 +120,11 @@ impl Wrapping {
         let body = self.body(view, &entry).await?;
         let details = self.details(view, &entry).await?;
         self.tokens.revoke(view, &id, now).await?;
-        self.keep(view, body.expose(), WrapDetails { creation_time: now, ..details }, now).await
+        self.store_response(view, body.expose(), WrapDetails { creation_time: now, ..details }, now)
+            .await
     }
 
-    async fn keep(
+    async fn store_response(
         &self,
         view: &dyn View,
         body: &str,
@@ -137,7 +138,7 @@ impl Wrapping {
         entry.lives(details.creation_ttl.max(Duration::from_secs(1)));
         let issued = self.tokens.issue(view, entry, None).await?;
         let key = |name| self.key(&issued.entry, name);
-        json::put(view, &key("response"), &Kept { response: body.to_owned() })?;
+        json::put(view, &key("response"), &StoredResponse { response: body.to_owned() })?;
         json::put(view, &key("wrapinfo"), &details)?;
         Ok(WrapInfo {
             token: issued.token.clone(),
@@ -165,8 +166,8 @@ impl Wrapping {
     }
 
     async fn body(&self, view: &dyn View, entry: &TokenEntry) -> Result<Secret<String>> {
-        let kept: Option<Kept> = json::get(view, &self.key(entry, "response")).await?;
-        Ok(Secret::new(kept.ok_or(Error::WrappingInvalid)?.response))
+        let stored: Option<StoredResponse> = json::get(view, &self.key(entry, "response")).await?;
+        Ok(Secret::new(stored.ok_or(Error::WrappingInvalid)?.response))
     }
 
     async fn details(&self, view: &dyn View, entry: &TokenEntry) -> Result<WrapDetails> {

@@ -3,7 +3,7 @@
 
 use std::{convert::Infallible, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
-use cluster::{AcceptError, Identity, Listener, Members, PeerTransport, Stream};
+use cluster::{AcceptError, ClusterListener, ClusterSecret, Members, PeerTransport, Stream};
 use config::Address;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Limited};
@@ -64,7 +64,7 @@ impl ClusterPort {
         let (limits, timeouts) = (listener.limits, listener.timeouts);
         let settings = ListenerSettings { limits, timeouts, ..ListenerSettings::default() };
         let members = watch::Sender::new(None);
-        let port = Listener::new(socket, members.subscribe(), peers);
+        let port = ClusterListener::new(socket, members.subscribe(), peers);
         let failures = LogLimiter::default();
         let accepting = tokio::spawn(port.run(move |error| log(&error, &failures)));
         Ok(Self { address, settings, shared, members, accepting })
@@ -123,9 +123,9 @@ async fn accept(
     connections: &mut JoinSet<()>,
 ) {
     loop {
-        let (unsealing, identity) = unsealed(&router.node).await;
+        let (unsealing, secret) = unsealed(&router.node).await;
         let (streams, mut accepted) = mpsc::unbounded_channel();
-        members.send_replace(Some(Members { identity, streams }));
+        members.send_replace(Some(Members { secret, streams }));
         let mut sealed = pin!(sealed(&router.node, &unsealing));
         loop {
             tokio::select! {
@@ -141,12 +141,12 @@ async fn accept(
     }
 }
 
-/// Waits until this node is unsealed, and returns its identity.
-async fn unsealed(node: &Node) -> (Unsealing, Identity) {
+/// Waits until this node is unsealed, and returns the secret of the cluster.
+async fn unsealed(node: &Node) -> (Unsealing, ClusterSecret) {
     loop {
         if let Some(unsealing) = node.unsealing() {
-            match node.cluster_identity().await {
-                Ok(Some(identity)) => return (unsealing, identity),
+            match node.cluster_secret().await {
+                Ok(Some(secret)) => return (unsealing, secret),
                 Ok(None) => {}
                 Err(error) => tracing::debug!(%error, "cannot read the secret of the cluster port"),
             }
@@ -155,7 +155,7 @@ async fn unsealed(node: &Node) -> (Unsealing, Identity) {
     }
 }
 
-/// Waits until this node is sealed. It may be unsealed again by then, with another identity.
+/// Waits until this node is sealed. It may be unsealed again by then, with another secret.
 async fn sealed(node: &Node, unsealing: &Unsealing) {
     while node.unsealing().as_ref() == Some(unsealing) {
         sleep(SEAL_PERIOD).await;

@@ -111,9 +111,9 @@ impl Client {
         let mut wait = self.settings.retry_wait;
         for _ in 0..self.settings.max_retries {
             let pause = match self.follow(request, None).await {
-                Ok(reply) if !may_pass(reply.status, request) => return Ok(reply),
+                Ok(reply) if !is_retryable(reply.status, request) => return Ok(reply),
                 Ok(reply) => retry_after(&reply.headers).unwrap_or(wait),
-                Err(Failure::Passing(_)) => wait,
+                Err(Failure::Retryable(_)) => wait,
                 Err(Failure::Final(error)) => return Err(error),
             };
             tokio::time::sleep(pause.min(RETRY_WAIT_MAX)).await;
@@ -121,7 +121,7 @@ impl Client {
         }
         match self.follow(request, None).await {
             Ok(reply) => Ok(reply),
-            Err(Failure::Passing(error) | Failure::Final(error)) => Err(error),
+            Err(Failure::Retryable(error) | Failure::Final(error)) => Err(error),
         }
     }
 
@@ -130,7 +130,7 @@ impl Client {
     pub async fn transfer(&self, request: &Request, file: Transfer<'_>) -> Result<Reply> {
         match self.follow(request, Some(file)).await {
             Ok(reply) => Ok(reply),
-            Err(Failure::Passing(error) | Failure::Final(error)) => Err(error),
+            Err(Failure::Retryable(error) | Failure::Final(error)) => Err(error),
         }
     }
 
@@ -247,7 +247,7 @@ impl Client {
             let nothing_arrived = error.is_connect();
             let failure = failed(transport::reason(&error));
             if nothing_arrived || request.idempotent() {
-                Failure::Passing(failure)
+                Failure::Retryable(failure)
             } else {
                 Failure::Final(failure)
             }
@@ -298,7 +298,7 @@ impl Client {
 /// Error of one attempt.
 enum Failure {
     /// A retry may succeed.
-    Passing(Error),
+    Retryable(Error),
     /// A retry would fail, too, or could repeat a write.
     Final(Error),
 }
@@ -316,7 +316,7 @@ fn address(text: &str) -> Result<Url> {
 }
 
 /// Reports whether a retry may succeed after a response with this status, and repeats no write.
-fn may_pass(status: StatusCode, request: &Request) -> bool {
+fn is_retryable(status: StatusCode, request: &Request) -> bool {
     match status {
         StatusCode::PRECONDITION_FAILED => true,
         StatusCode::NOT_IMPLEMENTED => false,

@@ -15,7 +15,7 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use tokio::sync::Mutex;
 
-use crate::{ConnectError, Identity, connect, http2};
+use crate::{ClusterSecret, ConnectError, connect, http2};
 
 #[cfg(test)]
 mod tests;
@@ -33,7 +33,7 @@ const CONNECTIONS_MAX: usize = 2;
 /// node no longer answers, all its requests fail after about 5 seconds.
 pub struct Channel<B> {
     address: String,
-    identity: Identity,
+    secret: ClusterSecret,
     state: Mutex<State<B>>,
 }
 
@@ -54,8 +54,8 @@ where
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
     /// Creates a channel to the cluster port of a node, given as `host:port`. Does not connect yet.
-    pub fn new(address: impl Into<String>, identity: Identity) -> Self {
-        Self { address: address.into(), identity, state: Mutex::new(State::New) }
+    pub fn new(address: impl Into<String>, secret: ClusterSecret) -> Self {
+        Self { address: address.into(), secret, state: Mutex::new(State::New) }
     }
 
     /// Returns the address of the other node.
@@ -118,7 +118,7 @@ where
     }
 
     async fn open(&self) -> Result<SendRequest<B>, ConnectError> {
-        let stream = connect(&self.address, &self.identity, CONNECT_MAX).await?;
+        let stream = connect(&self.address, &self.secret, CONNECT_MAX).await?;
         let opened = http2::client().handshake(TokioIo::new(stream)).await;
         let (sender, connection) =
             opened.map_err(|_| ConnectError::Closed { address: self.address.clone() })?;

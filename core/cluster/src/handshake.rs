@@ -17,8 +17,8 @@ use tokio::{
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsStream, client, server};
 
 use crate::{
-    AcceptError, ConnectError, Identity, Stream,
-    identity::Proofs,
+    AcceptError, ClusterSecret, ConnectError, Stream,
+    secret::Proofs,
     stream::is_closed,
     tls::{NodeKey, PEER_PROTOCOL, peer_fingerprint},
 };
@@ -37,10 +37,10 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// `timeout` limits everything until the connection is ready for use.
 pub async fn connect(
     address: &str,
-    identity: &Identity,
+    secret: &ClusterSecret,
     timeout: Duration,
 ) -> Result<Stream, ConnectError> {
-    let connecting = async { verify_server(open(address, &identity.key).await?, identity).await };
+    let connecting = async { verify_server(open(address, &secret.key).await?, secret).await };
     within(timeout, address, connecting).await
 }
 
@@ -69,7 +69,7 @@ async fn within<T>(
 /// connections.
 pub(crate) struct ServerKeys {
     /// For nodes that forward requests.
-    pub(crate) identity: Option<Identity>,
+    pub(crate) secret: Option<ClusterSecret>,
     /// For the nodes of a clustered storage.
     pub(crate) peer: Option<NodeKey>,
 }
@@ -111,8 +111,8 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
             Ok(Some(Client::Peer(stream, fingerprint)))
         }
         // If the client speaks another protocol, this sends the right error to it.
-        ServerKeys { identity: Some(identity), .. } if !is_peer => {
-            verify_member(begin(hello, &identity.key).await?, &identity).await.map(Some)
+        ServerKeys { secret: Some(secret), .. } if !is_peer => {
+            verify_member(begin(hello, &secret.key).await?, &secret).await.map(Some)
         }
         _ => Ok(None),
     }
@@ -161,9 +161,9 @@ fn with_fingerprint(tls: TlsStream<TcpStream>) -> Result<(Stream, String), Failu
 
 async fn verify_server(
     mut tls: client::TlsStream<TcpStream>,
-    identity: &Identity,
+    secret: &ClusterSecret,
 ) -> Result<Stream, Failure> {
-    let Proofs { client, server } = proofs(identity, tls.get_ref().1)?;
+    let Proofs { client, server } = proofs(secret, tls.get_ref().1)?;
     let mut received = [0; 32];
     tls.read_exact(&mut received).await?;
     if !crypto::ct_eq(&received, &server) {
@@ -176,9 +176,9 @@ async fn verify_server(
 
 async fn verify_member(
     mut tls: server::TlsStream<TcpStream>,
-    identity: &Identity,
+    secret: &ClusterSecret,
 ) -> Result<Client, Failure> {
-    let Proofs { client, server } = proofs(identity, tls.get_ref().1)?;
+    let Proofs { client, server } = proofs(secret, tls.get_ref().1)?;
     tls.write_all(&server).await?;
     tls.flush().await?;
     let mut received = [0; 32];
@@ -192,8 +192,11 @@ async fn verify_member(
     Ok(Client::Member(Stream::new(tls.into())?))
 }
 
-fn proofs<Side>(identity: &Identity, session: &ConnectionCommon<Side>) -> Result<Proofs, Failure> {
-    identity.proofs(session).map_err(|error| Failure::Broken(io::Error::other(error)))
+fn proofs<Side>(
+    secret: &ClusterSecret,
+    session: &ConnectionCommon<Side>,
+) -> Result<Proofs, Failure> {
+    secret.proofs(session).map_err(|error| Failure::Broken(io::Error::other(error)))
 }
 
 /// Why a handshake has failed, whichever side notices it.

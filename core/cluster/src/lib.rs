@@ -1,6 +1,6 @@
 //! Connections between the nodes of a cluster, over TLS 1.3.
 //!
-//! Each node has a cluster port, which is a [`Listener`]. It serves two protocols. The client names
+//! Each node has a cluster port, which is a [`ClusterListener`]. It serves two protocols. The client names
 //! one of them in the TLS handshake.
 //!
 //! - **`strongroom-cluster/1`**: a standby forwards requests to the active node, over HTTP/2. The
@@ -22,7 +22,7 @@
 //! start before any node is unsealed.
 //!
 //! **Nodes that forward requests** create a new key pair at each start, which nobody verifies.
-//! Instead, all nodes of a cluster hold the same [`Identity`]: a secret of 32 bytes, which the
+//! Instead, all nodes of a cluster hold the same [`ClusterSecret`]: a secret of 32 bytes, which the
 //! caller keeps encrypted in the store. Each side proves that it holds the secret, and the client
 //! verifies the server before it sends anything. A proof is an HMAC of a value that only the two
 //! ends of this TLS session can compute ([RFC 8446, section 7.5][exporter]). So a proof is useless
@@ -34,10 +34,10 @@ mod channel;
 mod error;
 mod handshake;
 mod http2;
-mod identity;
 mod listener;
 mod messages;
 mod peers;
+mod secret;
 mod stream;
 mod tls;
 
@@ -46,9 +46,9 @@ pub use crate::{
     error::{AcceptError, ConnectError, KeyError},
     handshake::connect,
     http2::serve,
-    identity::Identity,
-    listener::{Listener, Members},
+    listener::{ClusterListener, Members},
     peers::PeerTransport,
+    secret::ClusterSecret,
     stream::Stream,
 };
 

@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use crate::{
-    AcceptError, Identity, PeerTransport, Stream,
+    AcceptError, ClusterSecret, PeerTransport, Stream,
     handshake::{Client, ServerKeys, accept},
     messages,
     peers::PeerNode,
@@ -28,7 +28,7 @@ const PEERS_MAX: usize = if cfg!(test) { 16 } else { 256 };
 const ERROR_PAUSE: Duration = Duration::from_millis(100);
 
 /// The cluster port of a node.
-pub struct Listener {
+pub struct ClusterListener {
     tcp: TcpListener,
     members: watch::Receiver<Option<Members>>,
     peers: Option<Arc<PeerTransport>>,
@@ -38,12 +38,12 @@ pub struct Listener {
 #[derive(Clone)]
 pub struct Members {
     /// Secret of the cluster.
-    pub identity: Identity,
+    pub secret: ClusterSecret,
     /// Receives the connection of each node that has proved that it holds the secret.
     pub streams: mpsc::UnboundedSender<Stream>,
 }
 
-impl Listener {
+impl ClusterListener {
     /// Creates a listener on a bound socket.
     ///
     /// While `members` contains `None`, nodes that want to forward requests are disconnected at
@@ -93,7 +93,7 @@ impl Listener {
 
     fn keys(&self) -> ServerKeys {
         ServerKeys {
-            identity: self.members.borrow().as_ref().map(|members| members.identity.clone()),
+            secret: self.members.borrow().as_ref().map(|members| members.secret.clone()),
             peer: self.node().map(|node| node.key),
         }
     }

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Connects this node to the other nodes of a clustered storage. Their connections arrive at a
-/// [`Listener`](crate::Listener).
+/// [`ClusterListener`](crate::ClusterListener).
 ///
 /// If a node does not respond for 5 seconds, its connections fail. This also happens if the
 /// receiver of a connection reads nothing for 5 seconds while the sender has more data than fits

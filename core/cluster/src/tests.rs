@@ -11,7 +11,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use crate::{AcceptError, Identity, Listener, Members, PeerTransport, Stream};
+use crate::{AcceptError, ClusterListener, ClusterSecret, Members, PeerTransport, Stream};
 
 mod port;
 mod storage;
@@ -44,7 +44,7 @@ impl TestNode {
         let address = tcp.local_addr().unwrap().to_string();
         let transport = Arc::new(PeerTransport::new(&address));
         let members = watch::Sender::new(None);
-        let listener = Listener::new(tcp, members.subscribe(), Some(Arc::clone(&transport)));
+        let listener = ClusterListener::new(tcp, members.subscribe(), Some(Arc::clone(&transport)));
         let (refused, errors) = mpsc::unbounded_channel();
         let port = tokio::spawn(listener.run(move |error| refused.send(error).unwrap()));
         Self { address, transport, members, errors, port }
@@ -64,7 +64,7 @@ impl TestNode {
     /// Unseals the node. Returns the connections of nodes that forward requests.
     fn unseal(&self) -> mpsc::UnboundedReceiver<Stream> {
         let (streams, accepted) = mpsc::unbounded_channel();
-        self.members.send_replace(Some(Members { identity: identity(), streams }));
+        self.members.send_replace(Some(Members { secret: secret(), streams }));
         accepted
     }
 
@@ -80,6 +80,6 @@ impl Drop for TestNode {
     }
 }
 
-fn identity() -> Identity {
-    Identity::new(&Secret::new([1; 32])).unwrap()
+fn secret() -> ClusterSecret {
+    ClusterSecret::new(&Secret::new([1; 32])).unwrap()
 }

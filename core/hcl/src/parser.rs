@@ -19,13 +19,13 @@ pub fn parse(text: &str) -> Result<Body> {
 /// Parses an HCL text.
 pub fn parse_hcl(text: &str) -> Result<Body> {
     check_length(text)?;
-    Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Within::Text)
+    Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Scope::Text)
 }
 
 /// Surroundings of a list of items: the whole text, or a block in braces. They decide where the list
 /// ends.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Within {
+enum Scope {
     Text,
     Braces,
 }
@@ -49,10 +49,10 @@ impl Parser<'_> {
         Ok(&self.peeked.insert(token).kind)
     }
 
-    fn items(&mut self, within: Within) -> Result<Body> {
+    fn items(&mut self, scope: Scope) -> Result<Body> {
         let mut body = Body::default();
         loop {
-            if within == Within::Braces && matches!(self.peek()?, TokenKind::CloseBrace) {
+            if scope == Scope::Braces && matches!(self.peek()?, TokenKind::CloseBrace) {
                 return Ok(body);
             }
             match self.item()? {
@@ -119,7 +119,7 @@ impl Parser<'_> {
 
     fn object(&mut self, at: Pos) -> Result<Body> {
         self.descend(at)?;
-        let body = self.items(Within::Braces)?;
+        let body = self.items(Scope::Braces)?;
         let end = self.next()?;
         if !matches!(end.kind, TokenKind::CloseBrace) {
             return Err(Error { at: end.at, cause: Cause::OpenObject(end.kind.name()) });

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{Identity, connect};
+use cluster::{ClusterSecret, connect};
 use crypto::Secret;
 use futures_util::future::{BoxFuture, join_all};
 use logical::{Error, Result};
@@ -36,23 +36,23 @@ impl Node {
         (!is_removed).then(|| Unsealing(Arc::downgrade(unsealed)))
     }
 
-    /// Returns the identity with which this node proves to other nodes that it belongs to the
+    /// Returns the secret with which this node proves to other nodes that it belongs to the
     /// cluster. Returns `None` if this node is sealed, or if no node was active yet.
-    pub fn cluster_identity(&self) -> BoxFuture<'_, Result<Option<Identity>>> {
+    pub fn cluster_secret(&self) -> BoxFuture<'_, Result<Option<ClusterSecret>>> {
         Box::pin(async move {
-            let Some(secret) = self.cluster_secret().await? else { return Ok(None) };
+            let Some(secret) = self.stored_cluster_secret().await? else { return Ok(None) };
             let secret = <[u8; 32]>::try_from(secret.expose().as_slice())
                 .map_err(|_| Error::internal("the secret of the cluster port is corrupt"))?;
-            Identity::new(&Secret::new(secret)).map(Some).map_err(Error::internal)
+            ClusterSecret::new(&Secret::new(secret)).map(Some).map_err(Error::internal)
         })
     }
 
     /// Tries to connect to each known node of the cluster, this node included.
     pub(crate) async fn test_connections(&self) -> Result<Vec<NodeConnection>> {
-        let identity = self.cluster_identity().await?;
-        let identity = identity.as_ref();
+        let secret = self.cluster_secret().await?;
+        let secret = secret.as_ref();
         let test = |node: HaNode| async move {
-            let error = connect_to(&node.cluster_address, identity).await.err();
+            let error = connect_to(&node.cluster_address, secret).await.err();
             NodeConnection { node, error }
         };
         Ok(join_all(self.cluster_nodes().into_iter().map(test)).await)
@@ -60,8 +60,8 @@ impl Node {
 }
 
 /// Connects to the cluster port of a node. The error names the setting to change.
-async fn connect_to(address: &str, identity: Option<&Identity>) -> Result<(), String> {
-    let Some(identity) = identity else {
+async fn connect_to(address: &str, secret: Option<&ClusterSecret>) -> Result<(), String> {
+    let Some(secret) = secret else {
         return Err("this server is alone, because its storage has no HA lock; set ha_enabled in \
                     the storage stanza, or add an ha_storage stanza"
             .to_owned());
@@ -73,5 +73,5 @@ async fn connect_to(address: &str, identity: Option<&Identity>) -> Result<(), St
                 .to_owned(),
         );
     };
-    connect(address, identity, TIMEOUT).await.map(drop).map_err(|error| error.to_string())
+    connect(address, secret, TIMEOUT).await.map(drop).map_err(|error| error.to_string())
 }

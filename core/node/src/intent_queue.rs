@@ -48,7 +48,7 @@ pub(crate) struct Queue {
 }
 
 /// The right to carry out an intent. No other task carries it out until this value is dropped.
-pub(crate) struct Turn<'q> {
+pub(crate) struct IntentGuard<'q> {
     queue: &'q Queue,
     key: String,
 }
@@ -132,21 +132,21 @@ impl Queue {
 
     /// Waits until no other task carries out the intent. Otherwise a slow creation could end after
     /// the deletion that has replaced it.
-    pub(crate) async fn turn(&self, key: &str) -> Turn<'_> {
+    pub(crate) async fn lock(&self, key: &str) -> IntentGuard<'_> {
         loop {
             // Created before the check, so that no end is missed.
             let ended = self.ended.notified();
             if self.running.lock().insert(key.to_owned()) {
-                return Turn { queue: self, key: key.to_owned() };
+                return IntentGuard { queue: self, key: key.to_owned() };
             }
             ended.await;
         }
     }
 }
 
-// === impl Turn ===
+// === impl IntentGuard ===
 
-impl Drop for Turn<'_> {
+impl Drop for IntentGuard<'_> {
     fn drop(&mut self) {
         self.queue.running.lock().remove(&self.key);
         self.queue.ended.notify_waiters();

@@ -94,7 +94,7 @@ fn unfinished(error: &Error) -> Error {
 /// Carries out an intent as soon as no other task does so.
 async fn run(active: &Active, open: &OpenIntent) -> Result<()> {
     let work = async {
-        let _turn = active.intents.turn(&open.key).await;
+        let _guard = active.intents.lock(&open.key).await;
         Work::Resume(open).run(active, active.clock.now()).await
     };
     run_in_time(active, work).await

@@ -147,7 +147,7 @@ impl Node {
 
     /// Returns the secret with which the nodes of the cluster recognize each other, or `None` if
     /// this node is sealed or no node was active yet.
-    pub(crate) async fn cluster_secret(&self) -> Result<Option<Secret<Vec<u8>>>> {
+    pub(crate) async fn stored_cluster_secret(&self) -> Result<Option<Secret<Vec<u8>>>> {
         let state = self.state.load_full();
         let Some(unsealed) = state.unsealed() else { return Ok(None) };
         let stored = unsealed.barrier.get(CLUSTER_SECRET).await.map_err(translate)?;

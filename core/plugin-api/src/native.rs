@@ -25,7 +25,7 @@ use crate::{
     abi::{self, SrBytes, SrCall, SrHost, SrPlugin, SrSetting, struct_size},
     native::{
         arguments::{read, settings_of},
-        call::{Call, Effect},
+        call::{Effect, IncomingCall},
         instance::Instance,
     },
 };
@@ -125,7 +125,8 @@ unsafe extern "C" fn query(name: *const c_char, major: u32) -> *const c_void {
 
 unsafe extern "C" fn open(settings: *const SrSetting, n: usize, call: *const SrCall) {
     // SAFETY: R3 of the header, the arguments are valid.
-    let (call, settings) = unsafe { (Call::new(call, Effect::Reads), settings_of(settings, n)) };
+    let (call, settings) =
+        unsafe { (IncomingCall::new(call, Effect::Reads), settings_of(settings, n)) };
     let Some(call) = call else { return };
     let result = call.run(async {
         let opened = call.plugin.provider.open(Settings::new(settings?)).await?;
@@ -138,7 +139,7 @@ unsafe extern "C" fn close(h: *mut c_void, call: *const SrCall) {
     // SAFETY: R3 and R7 of the header. `open` made the handle with `Arc::into_raw`, and the server
     // does not use it after this call.
     let (call, instance) =
-        unsafe { (Call::new(call, Effect::Reads), Arc::from_raw(h.cast::<Instance>())) };
+        unsafe { (IncomingCall::new(call, Effect::Reads), Arc::from_raw(h.cast::<Instance>())) };
     let Some(call) = call else { return };
     let result = call.run(async move {
         match &instance.opened.storage {

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use plugin_api::{HaLock, Opened, Provider, Seal, Settings, Storage, Transport};
 
-use crate::{Error, Kind, Loaded, PluginSpec};
+use crate::{Error, Loaded, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
 pub struct Catalog {
-    providers: Vec<(Kind, String, Arc<dyn Provider>)>,
+    providers: Vec<(ProviderKind, String, Arc<dyn Provider>)>,
     loaded: Vec<(PluginSpec, Loaded)>,
 }
 
 impl Catalog {
     /// Creates a catalog of bundled providers.
-    pub fn new(bundled: Vec<(Kind, Arc<dyn Provider>)>) -> Self {
+    pub fn new(bundled: Vec<(ProviderKind, Arc<dyn Provider>)>) -> Self {
         let named = bundled.into_iter().map(|(kind, it)| (kind, it.name().to_owned(), it));
         Self { providers: named.collect(), loaded: Vec::new() }
     }
@@ -46,7 +46,7 @@ impl Catalog {
     }
 
     /// Returns a loaded plugin, or `None` if the provider is bundled or unknown.
-    pub fn loaded_as(&self, kind: Kind, name: &str) -> Option<&(PluginSpec, Loaded)> {
+    pub fn loaded_as(&self, kind: ProviderKind, name: &str) -> Option<&(PluginSpec, Loaded)> {
         self.loaded.iter().find(|(spec, _)| spec.kind == kind && spec.name == name)
     }
 
@@ -59,7 +59,7 @@ impl Catalog {
     }
 
     /// Returns the sorted labels of all providers of a kind.
-    pub fn labels(&self, kind: Kind) -> Vec<String> {
+    pub fn labels(&self, kind: ProviderKind) -> Vec<String> {
         let of_kind = self.providers.iter().filter(|(k, ..)| *k == kind);
         let mut labels: Vec<String> = of_kind.map(|(_, name, _)| name.clone()).collect();
         labels.sort();
@@ -75,44 +75,49 @@ impl Catalog {
         settings: Settings,
         transport: Option<Arc<dyn Transport>>,
     ) -> Result<(Arc<dyn Storage>, Option<Arc<dyn HaLock>>), Error> {
-        let provider = self.find(Kind::Storage, label)?;
+        let provider = self.find(ProviderKind::Storage, label)?;
         let opened = match transport {
             Some(transport) => provider.open_clustered(settings, transport).await,
             None => provider.open(settings).await,
         };
-        let opened = opened.map_err(|source| failed(Kind::Storage, label, source))?;
-        let wrong = || Error::WrongKind { kind: Kind::Storage, label: label.to_owned() };
+        let opened = opened.map_err(|source| failed(ProviderKind::Storage, label, source))?;
+        let wrong = || Error::WrongKind { kind: ProviderKind::Storage, label: label.to_owned() };
         Ok((opened.storage.ok_or_else(wrong)?, opened.ha_lock))
     }
 
     /// Opens the provider of a `ha_storage` stanza.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
-        let opened = self.open(Kind::HaLock, label, settings).await?;
-        let wrong = || Error::WrongKind { kind: Kind::HaLock, label: label.to_owned() };
+        let opened = self.open(ProviderKind::HaLock, label, settings).await?;
+        let wrong = || Error::WrongKind { kind: ProviderKind::HaLock, label: label.to_owned() };
         opened.ha_lock.ok_or_else(wrong)
     }
 
     /// Opens the provider of a `seal` stanza.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
-        let opened = self.open(Kind::Seal, label, settings).await?;
-        let wrong = || Error::WrongKind { kind: Kind::Seal, label: label.to_owned() };
+        let opened = self.open(ProviderKind::Seal, label, settings).await?;
+        let wrong = || Error::WrongKind { kind: ProviderKind::Seal, label: label.to_owned() };
         opened.seal.ok_or_else(wrong)
     }
 
     /// Returns the provider with this kind and label.
-    pub fn find(&self, kind: Kind, label: &str) -> Result<&Arc<dyn Provider>, Error> {
+    pub fn find(&self, kind: ProviderKind, label: &str) -> Result<&Arc<dyn Provider>, Error> {
         let found = self.providers.iter().find(|(k, name, _)| *k == kind && name == label);
         let absent = || Error::NotFound { kind, label: label.to_owned(), known: self.labels(kind) };
         found.map(|(.., provider)| provider).ok_or_else(absent)
     }
 
-    async fn open(&self, kind: Kind, label: &str, settings: Settings) -> Result<Opened, Error> {
+    async fn open(
+        &self,
+        kind: ProviderKind,
+        label: &str,
+        settings: Settings,
+    ) -> Result<Opened, Error> {
         let provider = self.find(kind, label)?;
         provider.open(settings).await.map_err(|source| failed(kind, label, source))
     }
 }
 
-fn failed(kind: Kind, label: &str, source: plugin_api::Error) -> Error {
+fn failed(kind: ProviderKind, label: &str, source: plugin_api::Error) -> Error {
     Error::Open { kind, label: label.to_owned(), source }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::{Kind, LoadError};
+use crate::{LoadError, ProviderKind};
 
 /// Why a provider cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -12,7 +12,7 @@ pub enum Error {
     #[error("provider not found: {kind} \"{label}\" (this build has: {})", known.join(", "))]
     NotFound {
         /// Kind of the stanza.
-        kind: Kind,
+        kind: ProviderKind,
         /// Label of the stanza.
         label: String,
         /// Labels of all providers of this kind.
@@ -22,7 +22,7 @@ pub enum Error {
     #[error("the provider \"{label}\" offers no {kind}")]
     WrongKind {
         /// Kind of the stanza.
-        kind: Kind,
+        kind: ProviderKind,
         /// Label of the stanza.
         label: String,
     },
@@ -30,7 +30,7 @@ pub enum Error {
     #[error("{kind} \"{label}\": {source}")]
     Open {
         /// Kind of the stanza.
-        kind: Kind,
+        kind: ProviderKind,
         /// Label of the stanza.
         label: String,
         /// Error of the provider.
@@ -40,7 +40,7 @@ pub enum Error {
     #[error("plugin {kind} \"{name}\" ({}): {source}", path.display())]
     Load {
         /// Kind of the plugin.
-        kind: Kind,
+        kind: ProviderKind,
         /// Name of the plugin.
         name: String,
         /// Path of the file.
@@ -52,7 +52,7 @@ pub enum Error {
     #[error("plugin {kind} \"{name}\" keeps its old version: {why}")]
     Reload {
         /// Kind of the plugin.
-        kind: Kind,
+        kind: ProviderKind,
         /// Name of the plugin.
         name: String,
         /// The reason.

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// The kind of a provider.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Kind {
+pub enum ProviderKind {
     /// A provider for `storage` stanzas.
     Storage,
     /// A provider for `ha_storage` stanzas.
@@ -13,7 +13,7 @@ pub enum Kind {
     Seal,
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for ProviderKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Storage => "storage",
@@ -23,7 +23,7 @@ impl fmt::Display for Kind {
     }
 }
 
-impl Kind {
+impl ProviderKind {
     /// Parses the name of a kind. The HA lock has the names `ha-lock`, `ha_lock` and `ha_storage`.
     pub fn from_word(word: &str) -> Option<Self> {
         match word {

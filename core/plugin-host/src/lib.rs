@@ -38,10 +38,10 @@ pub use crate::{
     error::Error,
     file::FILE_BYTES_MAX,
     host_version::HostVersion,
-    kind::Kind,
+    kind::ProviderKind,
     load::{check_file, load, load_for},
     load_error::LoadError,
     report::Report,
     runtime::{Change, OpenedStorage, ReloadRequest, ReloadResult, Runtime},
-    spec::{Grant, GrantTls, Limits, Loaded, Loader, PluginSpec},
+    spec::{GrantTls, Loaded, Loader, PluginLimits, PluginSpec, SandboxGrant},
 };

@@ -25,7 +25,7 @@ use plugin_api::{
 };
 
 use crate::{
-    HostVersion, Kind, LoadError, Loaded, Loader, PluginSpec,
+    HostVersion, LoadError, Loaded, Loader, PluginSpec, ProviderKind,
     file::PluginFile,
     native::{
         library::Library,
@@ -94,8 +94,8 @@ pub(crate) fn load(
 }
 
 /// Checks that a file provides the kind that the stanza names.
-fn check_kind(wanted: Kind, manifest: &Manifest) -> Result<(), LoadError> {
-    if manifest.kinds.iter().any(|word| Kind::from_word(word) == Some(wanted)) {
+fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError> {
+    if manifest.kinds.iter().any(|word| ProviderKind::from_word(word) == Some(wanted)) {
         return Ok(());
     }
     Err(LoadError::WrongKind { found: manifest.kinds.clone(), wanted: wanted.to_string() })

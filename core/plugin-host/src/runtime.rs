@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use plugin_api::{HaLock, Seal, Settings, Storage, Transport};
 
 use crate::{
-    Catalog, Error, Kind, Loaded, PluginSpec,
+    Catalog, Error, Loaded, PluginSpec, ProviderKind,
     runtime::{
         ha_lock::ReloadableHaLock, metrics::ProviderMetrics, seal::ReloadableSeal,
         storage::ReloadableStorage,
@@ -56,7 +56,7 @@ pub struct OpenedStorage {
 
 /// An open provider. Its plugin may be replaced.
 struct OpenProvider {
-    kind: Kind,
+    kind: ProviderKind,
     name: String,
     contract: Contract,
     metrics: Arc<ProviderMetrics>,
@@ -117,13 +117,13 @@ impl Runtime {
     ) -> Result<OpenedStorage, Error> {
         let catalog = self.catalog.lock().clone();
         let (opened, ha_lock) = catalog.storage(label, settings.clone(), transport).await?;
-        let metrics = ProviderMetrics::new(Kind::Storage, label);
-        let bundled = catalog.loaded_as(Kind::Storage, label).is_none();
+        let metrics = ProviderMetrics::new(ProviderKind::Storage, label);
+        let bundled = catalog.loaded_as(ProviderKind::Storage, label).is_none();
         let ha_lock = ha_lock.map(|lock| Arc::new(ReloadableHaLock::new(lock, &metrics)));
         let storage = ReloadableStorage::new(opened, ha_lock.clone(), bundled, &metrics);
         let storage = Arc::new(storage);
         let contract = Contract::Storage(Arc::clone(&storage));
-        self.add(Kind::Storage, label, contract, metrics, settings);
+        self.add(ProviderKind::Storage, label, contract, metrics, settings);
         Ok(OpenedStorage { storage, ha_lock: ha_lock.map(|lock| lock as _) })
     }
 
@@ -131,9 +131,15 @@ impl Runtime {
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
         let catalog = self.catalog.lock().clone();
         let opened = catalog.ha_lock(label, settings.clone()).await?;
-        let metrics = ProviderMetrics::new(Kind::HaLock, label);
+        let metrics = ProviderMetrics::new(ProviderKind::HaLock, label);
         let lock = Arc::new(ReloadableHaLock::new(opened, &metrics));
-        self.add(Kind::HaLock, label, Contract::HaLock(Arc::clone(&lock)), metrics, settings);
+        self.add(
+            ProviderKind::HaLock,
+            label,
+            Contract::HaLock(Arc::clone(&lock)),
+            metrics,
+            settings,
+        );
         Ok(lock)
     }
 
@@ -141,9 +147,9 @@ impl Runtime {
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let catalog = self.catalog.lock().clone();
         let opened = catalog.seal(label, settings.clone()).await?;
-        let metrics = ProviderMetrics::new(Kind::Seal, label);
+        let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
         let seal = Arc::new(ReloadableSeal::new(opened, &metrics));
-        self.add(Kind::Seal, label, Contract::Seal(Arc::clone(&seal)), metrics, settings);
+        self.add(ProviderKind::Seal, label, Contract::Seal(Arc::clone(&seal)), metrics, settings);
         Ok(seal)
     }
 
@@ -157,13 +163,13 @@ impl Runtime {
     }
 
     /// Fails if the catalog has no provider with this kind and label.
-    pub fn find(&self, kind: Kind, label: &str) -> Result<(), Error> {
+    pub fn find(&self, kind: ProviderKind, label: &str) -> Result<(), Error> {
         self.catalog.lock().find(kind, label).map(drop)
     }
 
     fn add(
         &self,
-        kind: Kind,
+        kind: ProviderKind,
         name: &str,
         contract: Contract,
         metrics: Arc<ProviderMetrics>,
@@ -177,7 +183,7 @@ impl Runtime {
     }
 
     /// Returns the open providers with this kind and name. Several stanzas can use the same seal.
-    fn open_providers(&self, kind: Kind, name: &str) -> Vec<Arc<OpenProvider>> {
+    fn open_providers(&self, kind: ProviderKind, name: &str) -> Vec<Arc<OpenProvider>> {
         let open = self.open.lock();
         open.iter().filter(|it| it.kind == kind && it.name == name).cloned().collect()
     }

@@ -4,13 +4,13 @@ use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use plugin_api::{Manifest, Provider, digest};
 
-use crate::{Kind, Report, instances::InstanceCounts};
+use crate::{ProviderKind, Report, instances::InstanceCounts};
 
 /// A `plugin` stanza.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PluginSpec {
     /// Kind of the provider.
-    pub kind: Kind,
+    pub kind: ProviderKind,
     /// Name under which other stanzas use the plugin.
     pub name: String,
     /// Path of the file.
@@ -24,9 +24,9 @@ pub struct PluginSpec {
     /// Folder for the compiled code of components. Without it, they are compiled at each start.
     pub code_cache: Option<PathBuf>,
     /// Resources that a sandboxed plugin may use.
-    pub grants: Vec<Grant>,
+    pub grants: Vec<SandboxGrant>,
     /// Limits on memory, time and log lines.
-    pub limits: Limits,
+    pub limits: PluginLimits,
 }
 
 impl PluginSpec {
@@ -35,7 +35,7 @@ impl PluginSpec {
     pub(crate) fn tls_digest(&self) -> [u8; 32] {
         let mut all = Vec::new();
         for grant in &self.grants {
-            let Grant::Http { tls, .. } = grant else { continue };
+            let SandboxGrant::Http { tls, .. } = grant else { continue };
             let client = tls.client.iter().flat_map(|(certificate, key)| [certificate, key]);
             for path in tls.ca_file.iter().chain(client) {
                 // An unreadable file is reported when the plugin is loaded.
@@ -48,7 +48,7 @@ impl PluginSpec {
 
 /// A resource outside the sandbox that a plugin may use.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Grant {
+pub enum SandboxGrant {
     /// HTTP requests.
     Http {
         /// Name of the grant.
@@ -94,7 +94,7 @@ pub struct GrantTls {
 
 /// Limits of a plugin.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Limits {
+pub struct PluginLimits {
     /// Memory of one instance in bytes. Applies to sandboxed plugins.
     pub memory_bytes: u64,
     /// Longest duration of a call, even if its deadline is later.
@@ -135,7 +135,7 @@ pub enum Loader {
     Wasm,
 }
 
-impl Default for Limits {
+impl Default for PluginLimits {
     fn default() -> Self {
         Self {
             memory_bytes: 256 << 20,

@@ -9,7 +9,7 @@ use std::{
 use config::{PluginGrant, PluginStanza};
 use hcl::units;
 
-use crate::{Error, Grant, GrantTls, Kind, Limits, PluginSpec, file::path_of};
+use crate::{Error, GrantTls, PluginLimits, PluginSpec, ProviderKind, SandboxGrant, file::path_of};
 
 type Values = BTreeMap<String, String>;
 
@@ -32,7 +32,7 @@ impl PluginSpec {
     }
 
     fn read(stanza: &PluginStanza, plugin_directory: Option<&Path>) -> Result<Self, String> {
-        let kind = Kind::from_word(&stanza.kind).ok_or_else(|| {
+        let kind = ProviderKind::from_word(&stanza.kind).ok_or_else(|| {
             format!("the kind \"{}\" is unknown; write storage, ha-lock or seal", stanza.kind)
         })?;
         let mut settings = stanza.settings.clone();
@@ -48,7 +48,7 @@ impl PluginSpec {
         finish(&settings)?;
         let grants = stanza.grants.iter().map(|it| {
             let at = |why| format!("{}: grant \"{}\" \"{}\": {why}", it.location, it.kind, it.name);
-            Grant::from_stanza(it).map_err(at)
+            SandboxGrant::from_stanza(it).map_err(at)
         });
         Ok(Self {
             kind,
@@ -59,12 +59,12 @@ impl PluginSpec {
             report,
             code_cache: None,
             grants: grants.collect::<Result<_, _>>()?,
-            limits: Limits::from_values(stanza.limits.clone())?,
+            limits: PluginLimits::from_values(stanza.limits.clone())?,
         })
     }
 }
 
-impl Grant {
+impl SandboxGrant {
     fn from_stanza(stanza: &PluginGrant) -> Result<Self, String> {
         let (name, mut settings) = (stanza.name.clone(), stanza.settings.clone());
         let grant = match stanza.kind.as_str() {
@@ -123,7 +123,7 @@ fn incomplete(present: &str, missing: &str) -> String {
     format!("\"{present}\" requires \"{missing}\"; set both or neither")
 }
 
-impl Limits {
+impl PluginLimits {
     fn from_values(mut values: Values) -> Result<Self, String> {
         let mut limits = Self::default();
         if let Some(bytes) = number(&mut values, "memory", |text| units::size(text).ok())? {

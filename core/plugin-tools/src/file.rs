@@ -10,7 +10,7 @@ use std::{
 };
 
 use plugin_api::{Manifest, digest};
-use plugin_host::{Kind, Limits, LoadError, PluginSpec};
+use plugin_host::{LoadError, PluginLimits, PluginSpec, ProviderKind};
 
 use crate::error::{Error, Result};
 pub(crate) use crate::file::{component::Component, library::Library};
@@ -101,9 +101,9 @@ impl PluginFile {
     pub(crate) fn spec(&self) -> Result<PluginSpec> {
         let manifest = self.manifest()?;
         let kind =
-            manifest.kinds.iter().find_map(|word| Kind::from_word(word)).ok_or_else(|| {
-                Error::new(format!("{}: the manifest names no kind", self.path.display()))
-            })?;
+            manifest.kinds.iter().find_map(|word| ProviderKind::from_word(word)).ok_or_else(
+                || Error::new(format!("{}: the manifest names no kind", self.path.display())),
+            )?;
         Ok(PluginSpec {
             kind,
             name: manifest.name.clone(),
@@ -113,7 +113,7 @@ impl PluginFile {
             report: None,
             code_cache: None,
             grants: Vec::new(),
-            limits: Limits::default(),
+            limits: PluginLimits::default(),
         })
     }
 

@@ -33,7 +33,7 @@ pub use crate::{
     doctor::{Finding, Severity, diagnose},
     error::{Error, Result},
     info::{PluginInfo, inspect},
-    list::{Provider, list},
+    list::{ListedProvider, list},
     new::{NewPlugin, NewProject, create},
     subject::Target,
     test::{TestOptions, test},

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use plugin_host::{Catalog, Kind, PluginSpec};
+use plugin_host::{Catalog, PluginSpec, ProviderKind};
 use serde::Serialize;
 
 use crate::{error::Result, file::PluginFile, subject};
 
 /// A provider that is bundled, or that a `plugin` stanza names.
 #[derive(Debug, Serialize)]
-pub struct Provider {
+pub struct ListedProvider {
     /// Kind: `storage`, `ha-lock` or `seal`.
     pub kind: String,
     /// Name, which is the label of the stanza that uses the provider.
@@ -23,10 +23,10 @@ pub struct Provider {
 }
 
 /// Lists all bundled providers, and the plugins of a server's configuration. Loads none of them.
-pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<Provider>> {
+pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<ListedProvider>> {
     let mut all = Vec::new();
-    for kind in [Kind::Storage, Kind::HaLock, Kind::Seal] {
-        all.extend(bundled.labels(kind).into_iter().map(|name| Provider {
+    for kind in [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal] {
+        all.extend(bundled.labels(kind).into_iter().map(|name| ListedProvider {
             kind: kind.to_string(),
             name,
             loader: "bundled".to_owned(),
@@ -39,7 +39,7 @@ pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<Provider>> {
     for stanza in &config.plugins {
         all.push(match PluginSpec::from_stanza(stanza, folder) {
             Ok(spec) => of_file(&spec),
-            Err(error) => Provider {
+            Err(error) => ListedProvider {
                 kind: stanza.kind.clone(),
                 name: stanza.name.clone(),
                 loader: String::new(),
@@ -51,7 +51,7 @@ pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<Provider>> {
     Ok(all)
 }
 
-fn of_file(spec: &PluginSpec) -> Provider {
+fn of_file(spec: &PluginSpec) -> ListedProvider {
     let path = spec.path.display().to_string();
     let (loader, state) = match PluginFile::read(&path) {
         Err(error) => (String::new(), error.to_string()),
@@ -64,5 +64,5 @@ fn of_file(spec: &PluginSpec) -> Provider {
             (file.loader().to_owned(), state)
         }
     };
-    Provider { kind: spec.kind.to_string(), name: spec.name.clone(), loader, path, state }
+    ListedProvider { kind: spec.kind.to_string(), name: spec.name.clone(), loader, path, state }
 }

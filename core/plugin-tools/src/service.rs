@@ -1,6 +1,6 @@
 //! Replaces the address of a provider's service by that of a proxy, for tests of network faults.
 
-use plugin_host::{Grant, PluginSpec};
+use plugin_host::{PluginSpec, SandboxGrant};
 
 /// Address in a setting or a grant: `host:port`, or a URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -47,12 +47,14 @@ impl<'a> ServiceAddress<'a> {
         let is_service = |address: &str| ServiceAddress::parse(address).target() == self.target();
         for grant in &mut spec.grants {
             match grant {
-                Grant::Http { origins, .. } => {
+                SandboxGrant::Http { origins, .. } => {
                     for origin in origins.iter_mut().filter(|origin| is_service(origin)) {
                         *origin = ServiceAddress::parse(origin).moved_to(proxy);
                     }
                 }
-                Grant::Tcp { address, .. } if is_service(address) => *address = proxy.to_owned(),
+                SandboxGrant::Tcp { address, .. } if is_service(address) => {
+                    *address = proxy.to_owned()
+                }
                 _ => (),
             }
         }

@@ -9,7 +9,7 @@ use std::{
 use config::{Config, Stanza};
 use conformance::ProcessState;
 use plugin_api::{ErrorKind, Opened, Provider, Settings};
-use plugin_host::{Catalog, HostVersion, Kind, PluginSpec};
+use plugin_host::{Catalog, HostVersion, PluginSpec, ProviderKind};
 
 use crate::{
     error::{Error, Result},
@@ -39,7 +39,7 @@ pub(crate) struct Subject {
 
 enum Source {
     File(Arc<LoadedFile>),
-    Bundled(Catalog, Kind),
+    Bundled(Catalog, ProviderKind),
 }
 
 /// A plugin that was loaded from its file.
@@ -120,7 +120,8 @@ impl Subject {
     }
 
     fn bundled(label: &str, catalog: &Catalog, config: Option<&Config>) -> Option<Self> {
-        let mut kinds = [Kind::Storage, Kind::HaLock, Kind::Seal].into_iter();
+        let mut kinds =
+            [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal].into_iter();
         let kind = kinds.find(|kind| catalog.labels(*kind).iter().any(|known| known == label))?;
         let about = conformance::Subject {
             name: label.to_owned(),
@@ -189,13 +190,15 @@ impl Subject {
                 let mut opened = Opened::default();
                 let label = &self.about.name;
                 let failed = match kind {
-                    Kind::Storage => catalog.storage(label, settings, None).await.map(|(it, _)| {
-                        opened.storage = Some(it);
-                    }),
-                    Kind::HaLock => catalog.ha_lock(label, settings).await.map(|it| {
+                    ProviderKind::Storage => {
+                        catalog.storage(label, settings, None).await.map(|(it, _)| {
+                            opened.storage = Some(it);
+                        })
+                    }
+                    ProviderKind::HaLock => catalog.ha_lock(label, settings).await.map(|it| {
                         opened.ha_lock = Some(it);
                     }),
-                    Kind::Seal => catalog.seal(label, settings).await.map(|it| {
+                    ProviderKind::Seal => catalog.seal(label, settings).await.map(|it| {
                         opened.seal = Some(it);
                     }),
                 };
@@ -250,12 +253,12 @@ pub(crate) fn stanza<'a>(
 }
 
 /// Returns the settings of the storage, lock or seal stanza that uses a provider.
-fn settings(config: &Config, kind: Kind, name: &str) -> BTreeMap<String, String> {
+fn settings(config: &Config, kind: ProviderKind, name: &str) -> BTreeMap<String, String> {
     let seals = || config.seals.iter().map(|seal| &seal.stanza);
     let used: Vec<&Stanza> = match kind {
-        Kind::Storage => vec![&config.storage],
-        Kind::HaLock => config.ha_storage.iter().chain([&config.storage]).collect(),
-        Kind::Seal => seals().collect(),
+        ProviderKind::Storage => vec![&config.storage],
+        ProviderKind::HaLock => config.ha_storage.iter().chain([&config.storage]).collect(),
+        ProviderKind::Seal => seals().collect(),
     };
     let found = used.into_iter().find(|stanza| stanza.label == name);
     found.map(Stanza::flat).unwrap_or_default()

@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use config::{Config, Stanza};
 use logical::Data;
 use plugin_api::Settings;
-use plugin_host::{Change, Kind, PluginSpec, ReloadRequest, Runtime};
+use plugin_host::{Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
 
 use crate::{
     error::{Error, Result},
@@ -101,9 +101,9 @@ pub(crate) async fn reload(runtime: &Runtime, config: &Config) {
 fn stanza_using<'c>(config: &'c Config, spec: &PluginSpec) -> Option<&'c Stanza> {
     let seals = config.seals.iter().filter(|seal| !seal.disabled).map(|seal| &seal.stanza);
     let mut used: Box<dyn Iterator<Item = &Stanza>> = match spec.kind {
-        Kind::Storage => Box::new(std::iter::once(&config.storage)),
-        Kind::HaLock => Box::new(config.ha_storage.iter()),
-        Kind::Seal => Box::new(seals),
+        ProviderKind::Storage => Box::new(std::iter::once(&config.storage)),
+        ProviderKind::HaLock => Box::new(config.ha_storage.iter()),
+        ProviderKind::Seal => Box::new(seals),
     };
     used.find(|stanza| provider_name(&stanza.label) == spec.name)
 }

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use plugin_api::EnvironmentLookup;
-use plugin_host::{Catalog, Kind};
+use plugin_host::{Catalog, ProviderKind};
 
 /// Providers that are part of the server only if it is built with the cargo feature of this name.
-const OPTIONAL: [(Kind, &str); 8] = [
-    (Kind::Storage, "etcd"),
-    (Kind::HaLock, "etcd"),
-    (Kind::Storage, "postgresql"),
-    (Kind::HaLock, "postgresql"),
-    (Kind::Storage, "raft"),
-    (Kind::Seal, "awskms"),
-    (Kind::Seal, "azurekeyvault"),
-    (Kind::Seal, "pkcs11"),
+const OPTIONAL: [(ProviderKind, &str); 8] = [
+    (ProviderKind::Storage, "etcd"),
+    (ProviderKind::HaLock, "etcd"),
+    (ProviderKind::Storage, "postgresql"),
+    (ProviderKind::HaLock, "postgresql"),
+    (ProviderKind::Storage, "raft"),
+    (ProviderKind::Seal, "awskms"),
+    (ProviderKind::Seal, "azurekeyvault"),
+    (ProviderKind::Seal, "pkcs11"),
 ];
 
 /// Returns a catalog of all bundled providers. A storage that has an HA lock occurs twice, so that
@@ -22,31 +22,34 @@ const OPTIONAL: [(Kind, &str); 8] = [
 pub fn bundled_providers() -> Catalog {
     let environment: EnvironmentLookup = Arc::new(|name: &str| std::env::var(name).ok());
     Catalog::new(vec![
-        (Kind::Storage, Arc::new(storage::InmemProvider)),
-        (Kind::Storage, Arc::new(storage_file::FileProvider)),
+        (ProviderKind::Storage, Arc::new(storage::InmemProvider)),
+        (ProviderKind::Storage, Arc::new(storage_file::FileProvider)),
         #[cfg(feature = "etcd")]
-        (Kind::Storage, Arc::new(storage_etcd::EtcdProvider)),
+        (ProviderKind::Storage, Arc::new(storage_etcd::EtcdProvider)),
         #[cfg(feature = "etcd")]
-        (Kind::HaLock, Arc::new(storage_etcd::EtcdProvider)),
+        (ProviderKind::HaLock, Arc::new(storage_etcd::EtcdProvider)),
         #[cfg(feature = "postgresql")]
-        (Kind::Storage, Arc::new(storage_postgresql::PostgresqlProvider)),
+        (ProviderKind::Storage, Arc::new(storage_postgresql::PostgresqlProvider)),
         #[cfg(feature = "postgresql")]
-        (Kind::HaLock, Arc::new(storage_postgresql::PostgresqlProvider)),
+        (ProviderKind::HaLock, Arc::new(storage_postgresql::PostgresqlProvider)),
         #[cfg(feature = "raft")]
-        (Kind::Storage, Arc::new(storage_raft::RaftProvider)),
+        (ProviderKind::Storage, Arc::new(storage_raft::RaftProvider)),
         #[cfg(feature = "awskms")]
-        (Kind::Seal, Arc::new(seal_awskms::AwsKmsProvider::new(environment.clone()))),
+        (ProviderKind::Seal, Arc::new(seal_awskms::AwsKmsProvider::new(environment.clone()))),
         #[cfg(feature = "azurekeyvault")]
-        (Kind::Seal, Arc::new(seal_azurekeyvault::AzureKeyVaultProvider::new(environment.clone()))),
+        (
+            ProviderKind::Seal,
+            Arc::new(seal_azurekeyvault::AzureKeyVaultProvider::new(environment.clone())),
+        ),
         #[cfg(feature = "pkcs11")]
-        (Kind::Seal, Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone()))),
-        (Kind::Seal, Arc::new(seal::StaticProvider::new(environment))),
+        (ProviderKind::Seal, Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone()))),
+        (ProviderKind::Seal, Arc::new(seal::StaticProvider::new(environment))),
     ])
 }
 
 /// Reports whether a cargo feature adds this provider to the server. The feature and the provider
 /// have the same name.
-pub(crate) fn is_optional(kind: Kind, label: &str) -> bool {
+pub(crate) fn is_optional(kind: ProviderKind, label: &str) -> bool {
     OPTIONAL.contains(&(kind, label))
 }
 

@@ -15,7 +15,7 @@ use node::{
     NodeIdentity, NodeSettings, SysSettings, SystemTtls,
 };
 use plugin_api::{HaLock, Storage, Transport};
-use plugin_host::{Kind, OpenedStorage, Runtime};
+use plugin_host::{OpenedStorage, ProviderKind, Runtime};
 use seal::Protection;
 use serde_json::{Value, json};
 use storage::{CacheOptions, Options, stack};
@@ -259,7 +259,7 @@ pub(crate) fn refused(stanza: &Stanza, error: &plugin_host::Error) -> Error {
             format!("; to add it, build the server with: cargo build --release --features {label}")
         }
         plugin_host::Error::NotFound { .. } => "; name one of these".to_owned(),
-        plugin_host::Error::WrongKind { kind: Kind::HaLock, .. } => {
+        plugin_host::Error::WrongKind { kind: ProviderKind::HaLock, .. } => {
             "; set ha_enabled = true in this stanza, or name another provider".to_owned()
         }
         _ => String::new(),

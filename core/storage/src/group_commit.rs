@@ -39,14 +39,14 @@ struct Shared {
 
 struct Queue {
     /// Number of calls for which new batches wait.
-    under_way: usize,
+    in_flight: usize,
     waiting: Vec<Batch>,
     /// Maximum number of batches in the next group.
     group_max: usize,
 }
 
-/// A call that is under way. Dropping this starts the next group.
-struct Turn(Arc<Shared>);
+/// Guard that counts a storage call as in flight. Dropping the last guard starts the next group.
+struct InFlightGuard(Arc<Shared>);
 
 // === impl GroupCommit ===
 
@@ -58,7 +58,7 @@ impl GroupCommit {
 
     fn with_patience(inner: Arc<dyn Storage>, patience: Duration) -> Self {
         let capabilities = inner.capabilities();
-        let queue = Queue { under_way: 0, waiting: Vec::new(), group_max: usize::MAX };
+        let queue = Queue { in_flight: 0, waiting: Vec::new(), group_max: usize::MAX };
         let queue = Mutex::new(queue);
         Self { shared: Arc::new(Shared { inner, capabilities, patience, queue }) }
     }
@@ -89,7 +89,7 @@ impl Storage for GroupCommit {
             result = &mut call => return result,
             () = std::future::ready(()) => {}
         }
-        let (_turn, result) = Turn::new(&self.shared).run(call).await;
+        let (_guard, result) = InFlightGuard::new(&self.shared).run(call).await;
         result
     }
 
@@ -130,7 +130,7 @@ impl Shared {
             return None;
         }
         let mut queue = self.queue.lock();
-        if queue.under_way == 0 {
+        if queue.in_flight == 0 {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
@@ -141,14 +141,19 @@ impl Shared {
 
     /// Writes a group of the waiting batches. The others wait for the next group, unless the result
     /// shows that one of their checks fails.
-    async fn write(self: Arc<Self>, turn: Turn, mut waiting: Vec<Batch>, group_max: usize) {
+    async fn write(
+        self: Arc<Self>,
+        guard: InFlightGuard,
+        mut waiting: Vec<Batch>,
+        group_max: usize,
+    ) {
         // The callers of these batches have stopped waiting.
         waiting.retain(|batch| !batch.result.is_closed());
         // The layer `Limits` ends the wait of each caller at its own deadline.
         let Some(deadline) = waiting.iter().map(|batch| batch.deadline).max() else { return };
         let group = Group::new(&waiting, &self.capabilities, group_max);
         let call = self.inner.apply(Op { deadline }, group.checks(), group.writes());
-        let (_turn, result) = turn.run(call).await;
+        let (_guard, result) = guard.run(call).await;
         let results = group.results(&waiting, &result);
         // A group that was refused as a whole is divided until the batch is found that causes this.
         let is_refused = results.iter().all(Option::is_none);
@@ -167,11 +172,11 @@ impl Shared {
     }
 }
 
-// === impl Turn ===
+// === impl InFlightGuard ===
 
-impl Turn {
+impl InFlightGuard {
     fn new(shared: &Arc<Shared>) -> Self {
-        shared.queue.lock().under_way += 1;
+        shared.queue.lock().in_flight += 1;
         Self(Arc::clone(shared))
     }
 
@@ -188,19 +193,19 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for InFlightGuard {
     fn drop(&mut self) {
         let mut queue = self.0.queue.lock();
-        queue.under_way -= 1;
-        if queue.waiting.is_empty() || queue.under_way > 0 {
+        queue.in_flight -= 1;
+        if queue.waiting.is_empty() || queue.in_flight > 0 {
             return;
         }
         let (waiting, group_max) = (std::mem::take(&mut queue.waiting), queue.group_max);
         drop(queue);
         // Without a runtime, the process is stopping, and the callers are gone.
         if let Ok(runtime) = Handle::try_current() {
-            let turn = Self::new(&self.0);
-            runtime.spawn(Arc::clone(&self.0).write(turn, waiting, group_max));
+            let guard = Self::new(&self.0);
+            runtime.spawn(Arc::clone(&self.0).write(guard, waiting, group_max));
         }
     }
 }

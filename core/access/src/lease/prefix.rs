@@ -43,8 +43,8 @@ impl Leases {
     pub async fn resume(&self, view: &dyn View, key: &str, now: Timestamp) -> Result<()> {
         match Intent::take(view, key).await? {
             None => Ok(()),
-            Some(Intent::Remains(remains)) => {
-                self.tokens.finish(view, remains, now, &mut Budget::full()).await
+            Some(Intent::TokenCleanup(cleanup)) => {
+                self.tokens.finish(view, cleanup, now, &mut Budget::full()).await
             }
             Some(Intent::Prefix(intent)) => {
                 let mode = if intent.forced { RevokeMode::Forced } else { RevokeMode::Queued };

@@ -18,7 +18,7 @@ use crate::{TokenEntry, Tokens, intent::Intent, json, time::earlier, token::id_k
 pub(crate) const ANCESTORS_MAX: usize = 100;
 
 /// A valid token.
-pub(crate) struct Living {
+pub(crate) struct ValidToken {
     pub entry: TokenEntry,
     /// Earliest expiry time of the token and its ancestors; `None` for never.
     pub until: Option<Timestamp>,
@@ -42,12 +42,12 @@ impl Tokens {
     ///
     /// The commit does not check these reads, so changes of an ancestor cause no conflicts in
     /// requests of its descendants.
-    pub(crate) async fn living(
+    pub(crate) async fn find_valid(
         &self,
         view: &dyn View,
         id: &str,
         now: Timestamp,
-    ) -> Result<Option<Living>> {
+    ) -> Result<Option<ValidToken>> {
         let view = &PeekView(view);
         let Some(mut entry) = self.stored(view, id).await? else { return Ok(None) };
         let (mut until, mut ancestors) = (None, 0);
@@ -58,7 +58,7 @@ impl Tokens {
             }
             until = earlier(until, link.expires);
             if link.parent.is_empty() {
-                return Ok(Some(Living { entry, until, ancestors }));
+                return Ok(Some(ValidToken { entry, until, ancestors }));
             }
             if let Some(parent) = read(view, &link.parent).await? {
                 id = mem::replace(&mut link, parent).parent;
@@ -70,7 +70,7 @@ impl Tokens {
                 if ancestors == 0 {
                     entry.parent.clear();
                 }
-                return Ok(Some(Living { entry, until, ancestors }));
+                return Ok(Some(ValidToken { entry, until, ancestors }));
             }
             // The token may have become an orphan after its record was read.
             match read(view, &id).await? {

@@ -147,7 +147,7 @@ impl Tokens {
         }
         // The children of a revoked token with the same ID must not become children of the new
         // token. Their records are deleted soon, so the request is retried as after a conflict.
-        if chosen && Intent::remains_of(view, &id).await? {
+        if chosen && Intent::has_token_cleanup(view, &id).await? {
             let why = "a revoked token with this ID is still being deleted; retry the request";
             return Err(logical::Error::unavailable(why, barrier::Error::Conflict));
         }

@@ -181,7 +181,7 @@ impl Handlers {
     async fn create(&self, call: Call<'_>, fields: Fields, orphan: bool) -> Result<Response> {
         let caller = caller(call)?;
         Error::unless_service(caller.token_type, "create more tokens")?;
-        let parent = self.tokens.living(call.view, &caller.token_id, call.now).await?;
+        let parent = self.tokens.find_valid(call.view, &caller.token_id, call.now).await?;
         let parent = parent.ok_or(Error::NoToken)?;
         let request = CreateRequest::parse(&fields)?;
         let new = request.permit(&Parent {

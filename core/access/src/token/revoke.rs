@@ -12,7 +12,7 @@ use logical::{PeekView, Result, View};
 
 use crate::{
     TokenEntry, Tokens,
-    intent::{Budget, Children, Intent, Remains},
+    intent::{Budget, Children, Intent, TokenCleanup},
     lease::records::lease_marker,
     token::{child_key, children_marker, id_key},
     walk::Walk,
@@ -48,20 +48,20 @@ impl Tokens {
     pub(crate) async fn finish(
         &self,
         view: &dyn View,
-        first: Remains,
+        first: TokenCleanup,
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<()> {
         let mut work = vec![first];
-        while let Some(remains) = work.pop() {
-            let leases = self.leases().release(view, &remains.id, now, budget).await?;
-            let children = match remains.children {
-                Children::Revoke => self.end_children(view, &remains.id, budget, &mut work).await?,
-                Children::Orphan => self.free_children(view, &remains.id, budget).await?,
+        while let Some(cleanup) = work.pop() {
+            let leases = self.leases().release(view, &cleanup.id, now, budget).await?;
+            let children = match cleanup.children {
+                Children::Revoke => self.end_children(view, &cleanup.id, budget, &mut work).await?,
+                Children::Orphan => self.free_children(view, &cleanup.id, budget).await?,
             };
-            let cubbyhole = self.empty_cubbyhole(view, &remains.cubbyhole_id, budget).await?;
+            let cubbyhole = self.empty_cubbyhole(view, &cleanup.cubbyhole_id, budget).await?;
             if !(leases && children && cubbyhole) {
-                Intent::Remains(remains).put(view)?;
+                Intent::TokenCleanup(cleanup).put(view)?;
             }
         }
         Ok(())
@@ -82,14 +82,14 @@ impl Tokens {
         };
         let Some(entry) = entry else { return Ok(false) };
         budget.spend(TOKEN_WRITES);
-        let remains = self.remove(view, id, &entry, children)?;
+        let cleanup = self.remove(view, id, &entry, children)?;
         let has_children = is_marked(view, &children_marker(id)).await?;
         if has_children && children == Children::Revoke {
             self.forget_descendants(view);
         }
         match has_children || is_marked(view, &lease_marker(id)).await? {
-            true => Intent::Remains(remains).put(view)?,
-            false => self.finish(view, remains, now, budget).await?,
+            true => Intent::TokenCleanup(cleanup).put(view)?,
+            false => self.finish(view, cleanup, now, budget).await?,
         }
         Ok(true)
     }
@@ -101,7 +101,7 @@ impl Tokens {
         id: &str,
         entry: &TokenEntry,
         children: Children,
-    ) -> Result<Remains> {
+    ) -> Result<TokenCleanup> {
         view.delete(&id_key(id))?;
         view.delete(&self.accessor_key(&entry.accessor))?;
         if !entry.parent.is_empty() {
@@ -111,7 +111,7 @@ impl Tokens {
             self.leases().remove(view, &lease_id, &lease)?;
         }
         self.forget(view, id);
-        Ok(Remains { id: id.to_owned(), cubbyhole_id: entry.cubbyhole_id.clone(), children })
+        Ok(TokenCleanup { id: id.to_owned(), cubbyhole_id: entry.cubbyhole_id.clone(), children })
     }
 
     /// Deletes the children of a token, and adds their remaining records to `work`. Reports whether
@@ -121,7 +121,7 @@ impl Tokens {
         view: &dyn View,
         parent: &str,
         budget: &mut Budget,
-        work: &mut Vec<Remains>,
+        work: &mut Vec<TokenCleanup>,
     ) -> Result<bool> {
         let Some((names, more)) = self.children(view, parent, budget).await? else {
             return Ok(true);

@@ -25,7 +25,7 @@ pub struct WrapDetails {
 
 /// Stored response. Clients can also read this record as a secret of the cubbyhole.
 #[derive(Debug, Deserialize, Serialize)]
-pub(crate) struct Kept {
+pub(crate) struct StoredResponse {
     pub response: String,
 }
 

@@ -50,8 +50,8 @@ impl Link {
     /// sealed.
     pub(crate) async fn new(node: &Node, active: ActiveNode) -> Result<Option<Self>> {
         let address = active.cluster_addr.trim_start_matches("https://").to_owned();
-        let identity = node.cluster_identity().await?;
-        Ok(identity.map(|identity| Self { active, channel: Channel::new(address, identity) }))
+        let secret = node.cluster_secret().await?;
+        Ok(secret.map(|secret| Self { active, channel: Channel::new(address, secret) }))
     }
 
     /// Sends a request of a client.

@@ -29,7 +29,7 @@ use tokio::{
 };
 
 use super::{Channel, SendError};
-use crate::{ConnectError, Identity, Listener, Members, serve};
+use crate::{ClusterListener, ClusterSecret, ConnectError, Members, serve};
 
 type Text = Full<Bytes>;
 
@@ -70,8 +70,8 @@ impl TestNode {
 
 async fn run(tcp: TcpListener, events: Arc<Events>) {
     let (streams, mut accepted) = mpsc::unbounded_channel();
-    let (_, members) = watch::channel(Some(Members { identity: identity(), streams }));
-    let mut port = pin!(Listener::new(tcp, members, None).run(|error| panic!("{error}")));
+    let (_, members) = watch::channel(Some(Members { secret: secret(), streams }));
+    let mut port = pin!(ClusterListener::new(tcp, members, None).run(|error| panic!("{error}")));
     let mut connections = JoinSet::new();
     loop {
         let stream = tokio::select! {
@@ -96,8 +96,8 @@ async fn answer(
     Ok(Response::new(request.into_body()))
 }
 
-fn identity() -> Identity {
-    Identity::new(&Secret::new([1; 32])).unwrap()
+fn secret() -> ClusterSecret {
+    ClusterSecret::new(&Secret::new([1; 32])).unwrap()
 }
 
 fn request(path: &str, body: &'static str) -> Request<Text> {
@@ -112,7 +112,7 @@ async fn text(response: Result<Response<Incoming>, SendError<Text>>) -> String {
 #[tokio::test]
 async fn requests_share_a_connection() {
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     let waiting = channel.send(request("/wait", "first"));
     let others = async {
         node.events.arrived.notified().await;
@@ -131,7 +131,7 @@ async fn large_bodies_are_streamed() {
     const CHUNK: usize = 64 << 10;
     const CHUNKS: usize = 800;
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     let chunk = |index: usize| Bytes::from(vec![index.to_le_bytes()[0]; CHUNK]);
     let chunks = (0..CHUNKS).map(move |index| Ok::<_, Infallible>(Frame::data(chunk(index))));
     let body = StreamBody::new(stream::iter(chunks));
@@ -149,7 +149,7 @@ async fn large_bodies_are_streamed() {
 #[tokio::test]
 async fn an_unsent_request_is_returned() {
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     assert_eq!(text(channel.send(request("/", "one")).await).await, "one");
 
     let address = node.kill().await;
@@ -180,7 +180,7 @@ async fn retry_lost(
 #[tokio::test]
 async fn a_connection_that_the_node_has_closed_is_replaced() {
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     for connections in 1..=3 {
         assert_eq!(text(channel.send(request("/", "hello")).await).await, "hello");
         assert_eq!(node.events.connections.load(SeqCst), connections);
@@ -192,7 +192,7 @@ async fn a_connection_that_the_node_has_closed_is_replaced() {
 #[tokio::test]
 async fn a_stopping_node_completes_running_requests() {
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     let running = channel.send(request("/wait", "hello"));
     let stop = async {
         node.events.arrived.notified().await;
@@ -208,7 +208,7 @@ async fn a_stopping_node_completes_running_requests() {
 #[tokio::test]
 async fn a_connection_lost_after_the_request_leaves_the_outcome_unknown() {
     let node = TestNode::start("127.0.0.1:0").await;
-    let channel = Channel::new(&node.address, identity());
+    let channel = Channel::new(&node.address, secret());
     let events = Arc::clone(&node.events);
     let kill = async {
         events.arrived.notified().await;
@@ -224,7 +224,7 @@ async fn a_connection_lost_after_the_request_leaves_the_outcome_unknown() {
 async fn a_dead_node_is_noticed() {
     let node = TestNode::start("127.0.0.1:0").await;
     let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let channel = Channel::new(relay.local_addr().unwrap().to_string(), identity());
+    let channel = Channel::new(relay.local_addr().unwrap().to_string(), secret());
     let network = async {
         let (mut client, _) = relay.accept().await.unwrap();
         let mut server = TcpStream::connect(&node.address).await.unwrap();
@@ -245,7 +245,7 @@ async fn a_dead_node_is_noticed() {
 #[tokio::test]
 async fn waiting_requests_share_a_failed_attempt_to_connect() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let channel = Channel::new(listener.local_addr().unwrap().to_string(), identity());
+    let channel = Channel::new(listener.local_addr().unwrap().to_string(), secret());
     let mut attempts = 0;
     let refuse = async {
         loop {

@@ -13,13 +13,13 @@ use tokio::{
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Client, ServerKeys, accept, connect};
-use crate::{AcceptError, ConnectError, Identity, Stream};
+use crate::{AcceptError, ClusterSecret, ConnectError, Stream};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const SHORT: Duration = Duration::from_millis(100);
 
-fn identity(secret: u8) -> Identity {
-    Identity::new(&Secret::new([secret; 32])).unwrap()
+fn secret(byte: u8) -> ClusterSecret {
+    ClusterSecret::new(&Secret::new([byte; 32])).unwrap()
 }
 
 async fn bind() -> (TcpListener, String) {
@@ -31,25 +31,25 @@ async fn bind() -> (TcpListener, String) {
 async fn accept_within(
     timeout: Duration,
     listener: &TcpListener,
-    identity: &Identity,
+    secret: &ClusterSecret,
 ) -> Result<Stream, AcceptError> {
     let (tcp, address) = listener.accept().await.unwrap();
-    let keys = ServerKeys { identity: Some(identity.clone()), peer: None };
+    let keys = ServerKeys { secret: Some(secret.clone()), peer: None };
     match accept(tcp, address, keys, timeout).await? {
         Some(Client::Member(stream)) => Ok(stream),
         _ => panic!("the client is no member"),
     }
 }
 
-async fn accept_one(listener: &TcpListener, identity: &Identity) -> Result<Stream, AcceptError> {
-    accept_within(TIMEOUT, listener, identity).await
+async fn accept_one(listener: &TcpListener, secret: &ClusterSecret) -> Result<Stream, AcceptError> {
+    accept_within(TIMEOUT, listener, secret).await
 }
 
 /// Connects to a server that handles one connection with `serve`, and returns the error.
 async fn refused<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError {
     let (listener, address) = bind().await;
     let server = async { serve(listener.accept().await.unwrap().0).await };
-    let node = identity(1);
+    let node = secret(1);
     let (connected, _) = join!(connect(&address, &node, TIMEOUT), server);
     let error = connected.unwrap_err();
     assert!(error.to_string().contains(&address), "{error}");
@@ -60,7 +60,7 @@ async fn refused<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError 
 async fn turned_away<F: Future>(client: impl FnOnce(TcpStream) -> F) -> AcceptError {
     let (listener, address) = bind().await;
     let client = async { client(TcpStream::connect(address).await.unwrap()).await };
-    let node = identity(1);
+    let node = secret(1);
     join!(accept_one(&listener, &node), client).0.unwrap_err()
 }
 
@@ -71,8 +71,8 @@ fn name() -> ServerName<'static> {
 #[tokio::test]
 async fn nodes_of_a_cluster_connect() {
     let (listener, address) = bind().await;
-    // Each node creates its own identity from the secret.
-    let (one, other) = (identity(1), identity(1));
+    // Each node creates its own TLS key.
+    let (one, other) = (secret(1), secret(1));
     let (client, server) = join!(connect(&address, &one, TIMEOUT), accept_one(&listener, &other));
     let (mut client, mut server) = (client.unwrap(), server.unwrap());
     assert_eq!(client.peer_address().to_string(), address);
@@ -86,7 +86,7 @@ async fn nodes_of_a_cluster_connect() {
 #[tokio::test]
 async fn a_node_of_another_cluster_is_refused() {
     let (listener, address) = bind().await;
-    let (one, other) = (identity(1), identity(2));
+    let (one, other) = (secret(1), secret(2));
     let (client, server) = join!(connect(&address, &one, TIMEOUT), accept_one(&listener, &other));
     assert!(matches!(client, Err(ConnectError::OtherCluster { .. })), "{client:?}");
     assert!(matches!(server, Err(AcceptError::OtherCluster { .. })), "{server:?}");
@@ -96,7 +96,7 @@ async fn a_node_of_another_cluster_is_refused() {
 #[tokio::test]
 async fn a_relay_between_two_tls_sessions_is_refused() {
     let (listener, address) = bind().await;
-    let attacker = identity(9);
+    let attacker = secret(9);
     let relay = async |client| {
         let acceptor = TlsAcceptor::from(Arc::clone(&attacker.key.server));
         let mut client = acceptor.accept(client).await.unwrap();
@@ -105,7 +105,7 @@ async fn a_relay_between_two_tls_sessions_is_refused() {
         // Ends with an error, because the client closes the connection without a notice.
         let _ = copy_bidirectional(&mut client, &mut node).await;
     };
-    let node = identity(1);
+    let node = secret(1);
     let (client, server) = join!(refused(relay), accept_one(&listener, &node));
     assert!(matches!(client, ConnectError::OtherCluster { .. }), "{client:?}");
     assert!(matches!(server, Err(AcceptError::OtherCluster { .. })), "{server:?}");
@@ -113,7 +113,7 @@ async fn a_relay_between_two_tls_sessions_is_refused() {
 
 #[tokio::test]
 async fn a_client_that_returns_the_proof_of_the_server_is_refused() {
-    let attacker = identity(9);
+    let attacker = secret(9);
     let error = turned_away(async |tcp| {
         let mut tls = attacker.key.connector.connect(name(), tcp).await.unwrap();
         let mut proof = [0; 32];
@@ -129,7 +129,7 @@ async fn a_client_that_returns_the_proof_of_the_server_is_refused() {
 #[tokio::test]
 async fn silent_peers_are_given_up() {
     let (listener, address) = bind().await;
-    let node = identity(1);
+    let node = secret(1);
     let connected = connect(&address, &node, SHORT).await;
     assert!(matches!(connected, Err(ConnectError::Silent { .. })), "{connected:?}");
 
@@ -201,6 +201,6 @@ async fn errors_name_a_port_that_is_not_a_cluster_port() {
 
     let (listener, address) = bind().await;
     drop(listener);
-    let error = connect(&address, &identity(1), TIMEOUT).await.unwrap_err();
+    let error = connect(&address, &secret(1), TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ConnectError::Unreachable { .. }), "{error:?}");
 }

@@ -10,7 +10,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{TIMEOUT, TestNode, identity};
+use super::{TIMEOUT, TestNode, secret};
 use crate::{AcceptError, ConnectError, connect};
 
 #[tokio::test]
@@ -19,19 +19,19 @@ async fn a_sealed_node_serves_its_storage_only() {
     other.open_storage();
     let (fingerprint, mut connections) = node.open_storage();
 
-    let refused = connect(&node.address, &identity(), TIMEOUT).await;
+    let refused = connect(&node.address, &secret(), TIMEOUT).await;
     assert!(matches!(refused, Err(ConnectError::Closed { .. })), "{refused:?}");
     let _connection = other.connect(&node.address, &fingerprint).await.unwrap();
     assert!(connections.recv().await.is_some());
 
     let mut streams = node.unseal();
-    let _stream = connect(&node.address, &identity(), TIMEOUT).await.unwrap();
+    let _stream = connect(&node.address, &secret(), TIMEOUT).await.unwrap();
     assert!(streams.recv().await.is_some());
     let _connection = other.connect(&node.address, &fingerprint).await.unwrap();
     assert!(connections.recv().await.is_some());
 
     node.members.send_replace(None);
-    let refused = connect(&node.address, &identity(), TIMEOUT).await;
+    let refused = connect(&node.address, &secret(), TIMEOUT).await;
     assert!(matches!(refused, Err(ConnectError::Closed { .. })), "{refused:?}");
 }
 
@@ -64,7 +64,7 @@ async fn clients_that_are_not_nodes_do_no_harm() {
     let error = node.errors.recv().await.unwrap();
     assert!(matches!(error, AcceptError::Closed { .. }), "{error}");
 
-    let _stream = connect(&node.address, &identity(), TIMEOUT).await.unwrap();
+    let _stream = connect(&node.address, &secret(), TIMEOUT).await.unwrap();
     assert!(streams.recv().await.is_some());
     let _connection = node.connect(&node.address, &fingerprint).await.unwrap();
     assert!(connections.recv().await.is_some());
@@ -77,13 +77,13 @@ async fn silent_clients_do_not_keep_nodes_out() {
     let mut silent = Vec::new();
     for _ in 0..100 {
         silent.push(TcpStream::connect(&node.address).await.unwrap());
-        let connected = connect(&node.address, &identity(), TIMEOUT).await;
+        let connected = connect(&node.address, &secret(), TIMEOUT).await;
         let is_ok = matches!(connected, Ok(_) | Err(ConnectError::Closed { .. }));
         assert!(is_ok, "{connected:?}");
     }
     let error = node.errors.recv().await.unwrap();
     assert!(matches!(error, AcceptError::TooManyClients { .. }), "{error}");
-    connect(&node.address, &identity(), TIMEOUT).await.unwrap();
+    connect(&node.address, &secret(), TIMEOUT).await.unwrap();
     // The server has closed the first connection.
     let read = timeout(TIMEOUT, silent[0].read(&mut [0])).await.unwrap();
     assert!(matches!(read, Ok(0) | Err(_)));

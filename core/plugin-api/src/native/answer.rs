@@ -8,7 +8,7 @@ use crate::{
         self, SrAnswer, SrApplied, SrBlob, SrBytes, SrChanges, SrGranted, SrOpened, SrPage,
         SrSealStatus, SrSecret, SrValue, struct_size,
     },
-    native::{call::Call, instance::Instance},
+    native::{call::IncomingCall, instance::Instance},
 };
 
 /// The answer of a successful call without a result.
@@ -22,12 +22,12 @@ const NOTHING: SrAnswer = SrAnswer {
 };
 
 /// The result type of a function of the contracts.
-pub(super) trait Answer {
+pub(super) trait CallOutput {
     /// Completes the call with this result.
-    fn send(&self, call: &Call);
+    fn send(&self, call: &IncomingCall);
 }
 
-impl Call {
+impl IncomingCall {
     /// Completes the call with the struct that the header names for its function.
     fn succeed<T>(&self, out: &T) {
         self.done(&SrAnswer { out: ptr::from_ref(out).cast(), ..NOTHING });
@@ -51,14 +51,14 @@ impl Call {
     }
 }
 
-impl Answer for () {
-    fn send(&self, call: &Call) {
+impl CallOutput for () {
+    fn send(&self, call: &IncomingCall) {
         call.done(&NOTHING);
     }
 }
 
-impl Answer for Option<Entry> {
-    fn send(&self, call: &Call) {
+impl CallOutput for Option<Entry> {
+    fn send(&self, call: &IncomingCall) {
         let missing = Entry { value: Bytes::new(), version: Version::NONE };
         let Entry { value, version } = self.as_ref().unwrap_or(&missing);
         call.succeed(&SrValue {
@@ -70,8 +70,8 @@ impl Answer for Option<Entry> {
     }
 }
 
-impl Answer for Page {
-    fn send(&self, call: &Call) {
+impl CallOutput for Page {
+    fn send(&self, call: &IncomingCall) {
         let packed = pack(self.keys.iter().map(String::as_bytes));
         call.succeed(&SrPage {
             struct_size: struct_size::<SrPage>(),
@@ -84,8 +84,8 @@ impl Answer for Page {
 }
 
 /// The result of `apply`: the new versions of the written keys.
-impl Answer for Vec<Version> {
-    fn send(&self, call: &Call) {
+impl CallOutput for Vec<Version> {
+    fn send(&self, call: &IncomingCall) {
         let packed = pack(self.iter().map(Version::as_bytes));
         call.succeed(&SrApplied {
             struct_size: struct_size::<SrApplied>(),
@@ -95,8 +95,8 @@ impl Answer for Vec<Version> {
     }
 }
 
-impl Answer for Changes {
-    fn send(&self, call: &Call) {
+impl CallOutput for Changes {
+    fn send(&self, call: &IncomingCall) {
         let packed = pack(self.keys.iter().map(String::as_bytes));
         call.succeed(&SrChanges {
             struct_size: struct_size::<SrChanges>(),
@@ -110,8 +110,8 @@ impl Answer for Changes {
 }
 
 /// The result of `acquire` and `renew`: for how long the lock excludes all other owners.
-impl Answer for Option<Duration> {
-    fn send(&self, call: &Call) {
+impl CallOutput for Option<Duration> {
+    fn send(&self, call: &IncomingCall) {
         // Rounded down, because the lock must exclude other owners for the whole time.
         let milliseconds = self.unwrap_or_default().as_millis();
         call.succeed(&SrGranted {
@@ -122,8 +122,8 @@ impl Answer for Option<Duration> {
     }
 }
 
-impl Answer for SealStatus {
-    fn send(&self, call: &Call) {
+impl CallOutput for SealStatus {
+    fn send(&self, call: &IncomingCall) {
         call.succeed(&SrSealStatus {
             struct_size: struct_size::<SrSealStatus>(),
             healthy: self.healthy.into(),
@@ -133,8 +133,8 @@ impl Answer for SealStatus {
     }
 }
 
-impl Answer for Blob {
-    fn send(&self, call: &Call) {
+impl CallOutput for Blob {
+    fn send(&self, call: &IncomingCall) {
         call.succeed(&SrBlob {
             struct_size: struct_size::<SrBlob>(),
             reserved: 0,
@@ -146,16 +146,16 @@ impl Answer for Blob {
     }
 }
 
-impl Answer for Secret<Vec<u8>> {
-    fn send(&self, call: &Call) {
+impl CallOutput for Secret<Vec<u8>> {
+    fn send(&self, call: &IncomingCall) {
         let (struct_size, bytes) = (struct_size::<SrSecret>(), SrBytes::of(self.expose()));
         call.succeed(&SrSecret { struct_size, reserved: 0, bytes });
     }
 }
 
-impl Answer for Arc<Instance> {
+impl CallOutput for Arc<Instance> {
     /// Passes one reference to the server as the handle. `close` takes it back.
-    fn send(&self, call: &Call) {
+    fn send(&self, call: &IncomingCall) {
         let (opened, capabilities) = (&self.opened, &self.capabilities);
         let flags = |flags: &[(bool, u32)]| {
             flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum()

@@ -11,7 +11,7 @@ use tokio::time::sleep_until;
 use crate::{
     Error, ErrorKind, Op, Result,
     abi::SrCall,
-    native::{PLUGIN, Plugin, answer::Answer, arguments::read, instance::Instance},
+    native::{PLUGIN, Plugin, answer::CallOutput, arguments::read, instance::Instance},
 };
 
 /// How long after its deadline a call is cancelled if the server has not done so. This ends calls
@@ -26,14 +26,14 @@ pub(super) enum Effect {
 }
 
 /// A call that must be completed.
-pub(super) struct Call {
+pub(super) struct IncomingCall {
     pub(super) plugin: &'static Plugin,
     pub(super) op_id: u64,
     op: Op,
     effect: Effect,
 }
 
-impl Call {
+impl IncomingCall {
     /// # Safety
     ///
     /// `call` is null or the server's description of a call.
@@ -62,7 +62,7 @@ impl Call {
     }
 
     /// Sends the result to the server. Must be called exactly once.
-    pub(super) fn complete<T: Answer>(&self, result: &Result<T>) {
+    pub(super) fn complete<T: CallOutput>(&self, result: &Result<T>) {
         match result {
             Ok(value) => value.send(self),
             Err(error) => self.fail(error),
@@ -75,14 +75,15 @@ impl Call {
 /// # Safety
 ///
 /// `h` is the handle of an open instance, and `call` the server's description of the call.
-pub(super) unsafe fn run<T: Answer>(
+pub(super) unsafe fn run<T: CallOutput>(
     h: *mut c_void,
     call: *const SrCall,
     effect: Effect,
     function: impl AsyncFnOnce(&Instance, Op) -> Result<T>,
 ) {
     // SAFETY: the caller's promise. The instance stays open until this function returns (R7).
-    let (call, instance) = unsafe { (Call::new(call, effect), h.cast::<Instance>().as_ref()) };
+    let (call, instance) =
+        unsafe { (IncomingCall::new(call, effect), h.cast::<Instance>().as_ref()) };
     let (Some(call), Some(instance)) = (call, instance) else { return };
     let cancelled = instance.begin(call.op_id);
     let result = call.run(async {

@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Result of an exported function.
-type Answer<T> = std::result::Result<T, types::Error>;
+type ExportResult<T> = std::result::Result<T, types::Error>;
 
 /// The open provider of this component instance.
 static OPENED: OnceLock<Opened> = OnceLock::new();
@@ -47,12 +47,12 @@ fn seal() -> Result<Arc<dyn Seal>> {
 }
 
 /// Runs a call and converts its result to the WIT type.
-fn answer<T, A: From<T>>(call: impl Future<Output = Result<T>>) -> Answer<A> {
+fn answer<T, A: From<T>>(call: impl Future<Output = Result<T>>) -> ExportResult<A> {
     Ok(run(call)?.into())
 }
 
 impl<C: Component> provider::Guest for C {
-    fn open(settings: Vec<(String, String)>) -> Answer<provider::Opened> {
+    fn open(settings: Vec<(String, String)>) -> ExportResult<provider::Opened> {
         let settings = Settings::new(settings.into_iter().collect::<BTreeMap<_, _>>());
         let opened = run(async { C::provider().open(settings).await })?;
         let answer = provider::Opened {
@@ -67,7 +67,7 @@ impl<C: Component> provider::Guest for C {
         Ok(answer)
     }
 
-    fn close() -> Answer<()> {
+    fn close() -> ExportResult<()> {
         match storage() {
             Ok(storage) => answer(async { storage.close().await }),
             Err(_none) => Ok(()),
@@ -76,12 +76,12 @@ impl<C: Component> provider::Guest for C {
 }
 
 impl<C: Component> storage::Guest for C {
-    fn get(cx: Op, key: String) -> Answer<Option<storage::Entry>> {
+    fn get(cx: Op, key: String) -> ExportResult<Option<storage::Entry>> {
         let entry = run(async { storage()?.get(op(cx), &key).await })?;
         Ok(entry.map(storage::Entry::from))
     }
 
-    fn list(cx: Op, prefix: String, after: String, limit: u32) -> Answer<storage::Page> {
+    fn list(cx: Op, prefix: String, after: String, limit: u32) -> ExportResult<storage::Page> {
         answer(async { storage()?.list(op(cx), &prefix, &after, limit as usize).await })
     }
 
@@ -89,59 +89,63 @@ impl<C: Component> storage::Guest for C {
         cx: Op,
         checks: Vec<storage::Check>,
         writes: Vec<storage::Write>,
-    ) -> Answer<Vec<Vec<u8>>> {
+    ) -> ExportResult<Vec<Vec<u8>>> {
         let checks = checks.into_iter().map(Check::try_from).collect::<Result<Vec<_>>>()?;
         let writes: Vec<Write> = writes.into_iter().map(Write::from).collect();
         let versions = run(async { storage()?.apply(op(cx), &checks, &writes).await })?;
         Ok(versions.iter().map(|version| version.as_bytes().to_vec()).collect())
     }
 
-    fn health(cx: Op) -> Answer<()> {
+    fn health(cx: Op) -> ExportResult<()> {
         answer(async { storage()?.health(op(cx)).await })
     }
 }
 
 impl<C: Component> storage_changes::Guest for C {
-    fn poll(cx: Op, cursor: Option<String>, wait_ms: u32) -> Answer<storage_changes::Changes> {
+    fn poll(
+        cx: Op,
+        cursor: Option<String>,
+        wait_ms: u32,
+    ) -> ExportResult<storage_changes::Changes> {
         let wait = Duration::from_millis(wait_ms.into());
         answer(async { storage()?.changes(op(cx), cursor.as_deref(), wait).await })
     }
 }
 
 impl<C: Component> ha_lock::Guest for C {
-    fn acquire(cx: Op, key: String, owner: String, ttl_ms: u32) -> Answer<Option<u32>> {
+    fn acquire(cx: Op, key: String, owner: String, ttl_ms: u32) -> ExportResult<Option<u32>> {
         let ttl = Duration::from_millis(ttl_ms.into());
         let granted = run(async { ha_lock()?.acquire(op(cx), &key, &owner, ttl).await })?;
         Ok(granted.map(whole_milliseconds))
     }
 
-    fn renew(cx: Op, key: String, owner: String, ttl_ms: u32) -> Answer<Option<u32>> {
+    fn renew(cx: Op, key: String, owner: String, ttl_ms: u32) -> ExportResult<Option<u32>> {
         let ttl = Duration::from_millis(ttl_ms.into());
         let granted = run(async { ha_lock()?.renew(op(cx), &key, &owner, ttl).await })?;
         Ok(granted.map(whole_milliseconds))
     }
 
-    fn release(cx: Op, key: String, owner: String) -> Answer<()> {
+    fn release(cx: Op, key: String, owner: String) -> ExportResult<()> {
         answer(async { ha_lock()?.release(op(cx), &key, &owner).await })
     }
 }
 
 impl<C: Component> seal::Guest for C {
-    fn status(cx: Op) -> Answer<seal::SealStatus> {
+    fn status(cx: Op) -> ExportResult<seal::SealStatus> {
         answer(async { seal()?.status(op(cx)).await })
     }
 
-    fn wrap(cx: Op, plaintext: Vec<u8>, aad: Vec<u8>) -> Answer<seal::Blob> {
+    fn wrap(cx: Op, plaintext: Vec<u8>, aad: Vec<u8>) -> ExportResult<seal::Blob> {
         let plaintext = Secret::new(plaintext);
         answer(async { seal()?.wrap(op(cx), &plaintext, &aad).await })
     }
 
-    fn unwrap(cx: Op, blob: seal::Blob, aad: Vec<u8>) -> Answer<Vec<u8>> {
+    fn unwrap(cx: Op, blob: seal::Blob, aad: Vec<u8>) -> ExportResult<Vec<u8>> {
         let plaintext = run(async { seal()?.unwrap(op(cx), &blob.into(), &aad).await })?;
         Ok(plaintext.expose().clone())
     }
 
-    fn random(cx: Op, length: u32) -> Answer<Vec<u8>> {
+    fn random(cx: Op, length: u32) -> ExportResult<Vec<u8>> {
         let bytes = run(async { seal()?.random(op(cx), length as usize).await })?;
         Ok(bytes.expose().clone())
     }

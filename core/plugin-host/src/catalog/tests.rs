@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use plugin_api::{Opened, Provider, Result, Settings, async_trait};
 
-use super::{Catalog, Kind};
+use super::{Catalog, ProviderKind};
 
 /// A provider that requires the setting `path` and implements no contract.
 struct Empty(&'static str);
@@ -24,9 +24,9 @@ impl Provider for Empty {
 
 async fn check(label: &str, settings: &[(&str, &str)], want: &str) {
     let catalog = Catalog::new(vec![
-        (Kind::Storage, Arc::new(Empty("zinc"))),
-        (Kind::Storage, Arc::new(Empty("file"))),
-        (Kind::Seal, Arc::new(Empty("awskms"))),
+        (ProviderKind::Storage, Arc::new(Empty("zinc"))),
+        (ProviderKind::Storage, Arc::new(Empty("file"))),
+        (ProviderKind::Seal, Arc::new(Empty("awskms"))),
     ]);
     let settings: BTreeMap<_, _> =
         settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();

@@ -13,7 +13,7 @@ use plugin_api::{
 };
 
 use crate::native::{
-    call::{Call, Opening, Output},
+    call::{NativeCall, Opening, Output},
     check::{self, ensure, text, violation},
     instance::Instance,
     library::Library,
@@ -27,7 +27,7 @@ use crate::native::{
 /// `answer` is null or the plugin's answer to this call, and valid during this function.
 pub(super) unsafe fn decode(
     library: &'static Library,
-    call: &Call,
+    call: &NativeCall,
     answer: *const SrAnswer,
 ) -> Result<Output> {
     // SAFETY: the caller's promise.
@@ -47,28 +47,32 @@ pub(super) unsafe fn decode(
 /// # Safety
 ///
 /// `answer` is the plugin's answer to this call, and valid during this function.
-unsafe fn output_of(library: &'static Library, call: &Call, answer: &SrAnswer) -> Result<Output> {
+unsafe fn output_of(
+    library: &'static Library,
+    call: &NativeCall,
+    answer: &SrAnswer,
+) -> Result<Output> {
     // SAFETY: the caller's promise. `out` has the type that the header names for the function.
     unsafe {
         Ok(match call {
-            Call::Open { .. } => Output::Opened(opening(library, &out(answer)?)?),
-            Call::Get { .. } => {
+            NativeCall::Open { .. } => Output::Opened(opening(library, &out(answer)?)?),
+            NativeCall::Get { .. } => {
                 let it: SrValue = out(answer)?;
                 let entry = || check::entry(slice(it.value)?, slice(it.version)?);
                 Output::Entry((it.found != 0).then(entry).transpose()?)
             }
-            Call::List { prefix, after, limit } => {
+            NativeCall::List { prefix, after, limit } => {
                 let it: SrPage = out(answer)?;
                 let keys = check::unpack(slice(it.packed)?, it.count)?;
                 let page = Page { keys, more: it.more != 0 };
                 check::page(&page, prefix, after, *limit)?;
                 Output::Page(page)
             }
-            Call::Apply { writes, .. } => {
+            NativeCall::Apply { writes, .. } => {
                 let it: SrApplied = out(answer)?;
                 Output::Applied(check::versions(slice(it.packed)?, it.count, writes)?)
             }
-            Call::Changes { .. } => {
+            NativeCall::Changes { .. } => {
                 let it: SrChanges = out(answer)?;
                 let cursor = text("cursor", slice(it.cursor)?)?;
                 let keys = check::unpack(slice(it.packed)?, it.count)?;
@@ -76,7 +80,7 @@ unsafe fn output_of(library: &'static Library, call: &Call, answer: &SrAnswer) -
                 check::changes(&changes)?;
                 Output::Changes(changes)
             }
-            Call::Acquire { ttl_ms, .. } | Call::Renew { ttl_ms, .. } => {
+            NativeCall::Acquire { ttl_ms, .. } | NativeCall::Renew { ttl_ms, .. } => {
                 let it: SrGranted = out(answer)?;
                 let time = (it.held != 0).then_some(it.exclusive_ms);
                 ensure(
@@ -85,13 +89,13 @@ unsafe fn output_of(library: &'static Library, call: &Call, answer: &SrAnswer) -
                 )?;
                 Output::Granted(time.map(Duration::from_millis))
             }
-            Call::Status => {
+            NativeCall::Status => {
                 let it: SrSealStatus = out(answer)?;
                 let key_id = text("key id", slice(it.key_id)?)?;
                 let detail = check::message(slice(it.detail)?);
                 Output::Status(SealStatus { healthy: it.healthy != 0, key_id, detail })
             }
-            Call::Wrap { .. } => {
+            NativeCall::Wrap { .. } => {
                 let it: SrBlob = out(answer)?;
                 let blob = Blob {
                     ciphertext: slice(it.ciphertext)?.to_vec(),
@@ -102,11 +106,11 @@ unsafe fn output_of(library: &'static Library, call: &Call, answer: &SrAnswer) -
                 check::wrapped(&blob)?;
                 Output::Wrapped(blob)
             }
-            Call::Unwrap { .. } | Call::Random { .. } => {
+            NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
                 let it: SrSecret = out(answer)?;
                 Output::Secret(check::secret(slice(it.bytes)?)?)
             }
-            Call::Close | Call::Health | Call::Release { .. } => Output::Nothing,
+            NativeCall::Close | NativeCall::Health | NativeCall::Release { .. } => Output::Nothing,
         })
     }
 }
@@ -116,14 +120,14 @@ unsafe fn output_of(library: &'static Library, call: &Call, answer: &SrAnswer) -
 /// # Safety
 ///
 /// `answer` is the plugin's answer to this call, and valid during this function.
-unsafe fn error_of(call: &Call, answer: &SrAnswer) -> Error {
+unsafe fn error_of(call: &NativeCall, answer: &SrAnswer) -> Error {
     // SAFETY: the caller's promise.
     let message = unsafe { slice(answer.message) };
     let message = message.map_or_else(|error| error.message, check::message);
     let mut error = Error::new(ErrorKind::from_number(answer.kind), message);
     error.retryable = answer.flags & abi::RETRYABLE != 0;
     error.maybe_applied = answer.flags & abi::MAYBE_APPLIED != 0;
-    if let Call::Apply { checks, .. } = call
+    if let NativeCall::Apply { checks, .. } = call
         && error.kind == ErrorKind::Conflict
         && (answer.failed_check as usize) < checks.len()
     {

@@ -7,12 +7,12 @@ use plugin_api::{
     abi::{self, SrBatch, SrBlob, SrBytes, SrCall, SrCheck, SrSetting, SrWrite, struct_size},
 };
 
-use crate::native::{call::Call, instance::OpenInstance, tables::Handle};
+use crate::native::{call::NativeCall, instance::OpenInstance, tables::Handle};
 
 /// The arguments of a call. The structs of the ABI contain pointers into `call` and into the
 /// vectors.
 pub(super) struct Arguments {
-    pub(super) call: Call,
+    pub(super) call: NativeCall,
     pub(super) context: SrCall,
     /// Null when a plugin is opened.
     pub(super) handle: Handle,
@@ -28,7 +28,7 @@ pub(super) struct Arguments {
 
 impl Arguments {
     pub(super) fn new(
-        call: Call,
+        call: NativeCall,
         context: SrCall,
         handle: Handle,
         instance: Option<OpenInstance>,
@@ -36,12 +36,12 @@ impl Arguments {
         let (mut settings, mut checks, mut writes) = (Vec::new(), Vec::new(), Vec::new());
         let (mut cursor, mut blob) = (None, None);
         match &call {
-            Call::Open { settings: pairs } => settings.extend(pairs.iter().map(setting_of)),
-            Call::Changes { cursor: text, .. } => {
+            NativeCall::Open { settings: pairs } => settings.extend(pairs.iter().map(setting_of)),
+            NativeCall::Changes { cursor: text, .. } => {
                 cursor = text.as_ref().map(|text| SrBytes::of(text.as_bytes()));
             }
-            Call::Unwrap { blob: wrapped, .. } => blob = Some(blob_of(wrapped)),
-            Call::Apply { checks: all_checks, writes: all_writes } => {
+            NativeCall::Unwrap { blob: wrapped, .. } => blob = Some(blob_of(wrapped)),
+            NativeCall::Apply { checks: all_checks, writes: all_writes } => {
                 checks.extend(all_checks.iter().map(check_of));
                 writes.extend(all_writes.iter().map(write_of));
             }

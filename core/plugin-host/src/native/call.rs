@@ -10,7 +10,7 @@ use crate::native::instance::Instance;
 
 /// A function and its arguments. The arguments are owned, because the plugin may use them until it
 /// has completed the call, even if the caller no longer waits.
-pub(super) enum Call {
+pub(super) enum NativeCall {
     Open { settings: Vec<(String, String)> },
     Close,
     Get { key: String },
@@ -51,7 +51,7 @@ pub(super) struct Opening {
     pub(super) capabilities: Capabilities,
 }
 
-impl Call {
+impl NativeCall {
     /// Returns whether the call may have changed something when it ends without an answer.
     pub(super) const fn writes(&self) -> bool {
         matches!(

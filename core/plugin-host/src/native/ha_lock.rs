@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use plugin_api::{HaLock, Op, Result};
 
 use crate::native::{
-    call::{Call, Output},
+    call::{NativeCall, Output},
     instance::Instance,
     storage::{milliseconds, unexpected},
 };
@@ -22,7 +22,7 @@ impl NativeHaLock {
     }
 
     /// Calls `acquire` or `renew`.
-    async fn granted(&self, op: Op, call: Call) -> Result<Option<Duration>> {
+    async fn granted(&self, op: Op, call: NativeCall) -> Result<Option<Duration>> {
         match self.instance.call(op, call).await? {
             Output::Granted(time) => Ok(time),
             _ => Err(unexpected()),
@@ -40,7 +40,7 @@ impl HaLock for NativeHaLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let (key, owner) = (key.to_owned(), owner.to_owned());
-        self.granted(op, Call::Acquire { key, owner, ttl_ms: milliseconds(ttl) }).await
+        self.granted(op, NativeCall::Acquire { key, owner, ttl_ms: milliseconds(ttl) }).await
     }
 
     async fn renew(
@@ -51,11 +51,11 @@ impl HaLock for NativeHaLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let (key, owner) = (key.to_owned(), owner.to_owned());
-        self.granted(op, Call::Renew { key, owner, ttl_ms: milliseconds(ttl) }).await
+        self.granted(op, NativeCall::Renew { key, owner, ttl_ms: milliseconds(ttl) }).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
         let (key, owner) = (key.to_owned(), owner.to_owned());
-        self.instance.call(op, Call::Release { key, owner }).await.map(drop)
+        self.instance.call(op, NativeCall::Release { key, owner }).await.map(drop)
     }
 }

@@ -12,7 +12,7 @@ use tokio::{
 };
 
 use crate::native::{
-    call::{Call, Output},
+    call::{NativeCall, Output},
     library::Library,
     tables::Handle,
 };
@@ -46,7 +46,7 @@ impl Instance {
     }
 
     /// Calls a function of the instance.
-    pub(super) async fn call(&self, op: Op, call: Call) -> Result<Output> {
+    pub(super) async fn call(&self, op: Op, call: NativeCall) -> Result<Output> {
         let state = Arc::clone(&self.state).try_read_owned().ok();
         let open = state.and_then(|it| OwnedRwLockReadGuard::try_map(it, Option::as_ref).ok());
         let Some(open) = open else {

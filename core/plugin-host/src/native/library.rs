@@ -23,11 +23,11 @@ use tokio::{
 };
 
 use crate::{
-    Kind, LoadError, PluginSpec,
+    LoadError, PluginSpec, ProviderKind,
     instances::{InstanceCounts, Instances},
     native::{
         arguments::Arguments,
-        call::{Call, Output},
+        call::{NativeCall, Output},
         check::violation,
         instance::OpenInstance,
         tables::{Handle, Tables},
@@ -46,12 +46,12 @@ const NICE: i32 = 5;
 /// The origin of the clock that plugins share with the server.
 static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-type Answer = Result<Output>;
+type NativeResult = Result<Output>;
 
 /// A loaded plugin.
 pub(super) struct Library {
     pub(super) name: String,
-    pub(super) kind: Kind,
+    pub(super) kind: ProviderKind,
     /// The longest time that a call may take.
     pub(super) call_time: Duration,
     pub(super) telemetry: PluginTelemetry,
@@ -78,7 +78,7 @@ struct PendingCalls {
 /// A call that the plugin has not completed. The caller may have stopped waiting.
 pub(super) struct PendingCall {
     pub(super) arguments: Arc<Arguments>,
-    pub(super) answer: oneshot::Sender<Answer>,
+    pub(super) answer: oneshot::Sender<NativeResult>,
 }
 
 /// Returns the time of the plugins' clock in nanoseconds.
@@ -134,12 +134,12 @@ impl Library {
         &'static self,
         op: Op,
         instance: Option<OpenInstance>,
-        call: Call,
+        call: NativeCall,
     ) -> Result<Output> {
         self.check_usable()?;
         // A long poll is asked to wait, so that time is added.
         let wait = match &call {
-            Call::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
+            NativeCall::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
             _ => Duration::ZERO,
         };
         let start = Instant::now();
@@ -159,7 +159,7 @@ impl Library {
         let plugin_deadline = match &call {
             // `acquire` may wait until its deadline. The answer must still arrive before
             // `deadline`.
-            Call::Acquire { .. } => start + (deadline - start) / 10 * 9,
+            NativeCall::Acquire { .. } => start + (deadline - start) / 10 * 9,
             _ => deadline,
         };
         let (arguments, answer) = self.register(call, plugin_deadline, handle, instance);
@@ -187,10 +187,10 @@ impl Library {
 
     /// Closes an instance. This does not wait for a permit, so that an instance can be closed while
     /// other calls block.
-    pub(super) fn close(&'static self, handle: Handle) -> oneshot::Receiver<Answer> {
+    pub(super) fn close(&'static self, handle: Handle) -> oneshot::Receiver<NativeResult> {
         self.open.fetch_sub(1, Ordering::Relaxed);
         let deadline = Instant::now() + self.call_time;
-        let (arguments, answer) = self.register(Call::Close, deadline, handle, None);
+        let (arguments, answer) = self.register(NativeCall::Close, deadline, handle, None);
         self.threads.spawn_blocking(move || self.run(&arguments));
         answer
     }
@@ -241,11 +241,11 @@ impl Library {
     /// Registers a call, so that the plugin can complete it.
     fn register(
         &self,
-        call: Call,
+        call: NativeCall,
         deadline: Instant,
         handle: Handle,
         instance: Option<OpenInstance>,
-    ) -> (Arc<Arguments>, oneshot::Receiver<Answer>) {
+    ) -> (Arc<Arguments>, oneshot::Receiver<NativeResult>) {
         let (answer, receiver) = oneshot::channel();
         let mut calls = self.calls.lock();
         calls.last_id += 1;

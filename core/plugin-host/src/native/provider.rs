@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use plugin_api::{Op, Opened, Provider, Result, Settings, abi};
 
 use crate::{
-    Kind,
+    ProviderKind,
     native::{
-        call::{Call, Opening, Output},
+        call::{NativeCall, Opening, Output},
         check::ensure,
         ha_lock::NativeHaLock,
         library::Library,
@@ -37,15 +37,16 @@ impl Provider for NativeProvider {
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let op = Op { deadline: Instant::now() + self.library.call_time };
         let settings = settings.into_values().into_iter().collect();
-        let Output::Opened(opening) = self.library.call(op, None, Call::Open { settings }).await?
+        let Output::Opened(opening) =
+            self.library.call(op, None, NativeCall::Open { settings }).await?
         else {
             return Err(unexpected());
         };
         let Opening { instance, interfaces, capabilities } = opening;
         let (needed, kind) = match self.library.kind {
-            Kind::Storage => (abi::STORAGE, "storage"),
-            Kind::HaLock => (abi::HA_LOCK, "HA lock"),
-            Kind::Seal => (abi::SEAL, "seal"),
+            ProviderKind::Storage => (abi::STORAGE, "storage"),
+            ProviderKind::HaLock => (abi::HA_LOCK, "HA lock"),
+            ProviderKind::Seal => (abi::SEAL, "seal"),
         };
         ensure(interfaces & needed != 0, &format!("it opened an instance that is no {kind}"))?;
         let mut opened = Opened::default();

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 
 use crate::native::{
-    call::{Call, Output},
+    call::{NativeCall, Output},
     check::ensure,
     instance::Instance,
     storage::unexpected,
@@ -23,7 +23,7 @@ impl NativeSeal {
         Self { instance }
     }
 
-    async fn secret(&self, op: Op, call: Call) -> Result<Secret<Vec<u8>>> {
+    async fn secret(&self, op: Op, call: NativeCall) -> Result<Secret<Vec<u8>>> {
         match self.instance.call(op, call).await? {
             Output::Secret(secret) => Ok(secret),
             _ => Err(unexpected()),
@@ -34,7 +34,7 @@ impl NativeSeal {
 #[async_trait]
 impl Seal for NativeSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
-        match self.instance.call(op, Call::Status).await? {
+        match self.instance.call(op, NativeCall::Status).await? {
             Output::Status(status) => Ok(status),
             _ => Err(unexpected()),
         }
@@ -47,7 +47,7 @@ impl Seal for NativeSeal {
                 format!("the secret has {bytes} bytes, the limit is {PLAINTEXT_BYTES_MAX}");
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
-        let call = Call::Wrap { plaintext: plaintext.clone(), aad: aad.to_vec() };
+        let call = NativeCall::Wrap { plaintext: plaintext.clone(), aad: aad.to_vec() };
         match self.instance.call(op, call).await? {
             Output::Wrapped(blob) => Ok(blob),
             _ => Err(unexpected()),
@@ -55,11 +55,11 @@ impl Seal for NativeSeal {
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-        self.secret(op, Call::Unwrap { blob: blob.clone(), aad: aad.to_vec() }).await
+        self.secret(op, NativeCall::Unwrap { blob: blob.clone(), aad: aad.to_vec() }).await
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let secret = self.secret(op, Call::Random { length: length as u64 }).await?;
+        let secret = self.secret(op, NativeCall::Random { length: length as u64 }).await?;
         ensure(secret.expose().len() == length, "it returned a wrong number of random bytes")?;
         Ok(secret)
     }

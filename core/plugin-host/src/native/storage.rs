@@ -11,7 +11,7 @@ use plugin_api::{
 };
 
 use crate::native::{
-    call::{Call, Output},
+    call::{NativeCall, Output},
     check::{ensure, violation},
     instance::Instance,
 };
@@ -37,7 +37,7 @@ impl Storage for NativeStorage {
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         self.capabilities.check_entry(key, 0)?;
         let Output::Entry(entry) =
-            self.instance.call(op, Call::Get { key: key.to_owned() }).await?
+            self.instance.call(op, NativeCall::Get { key: key.to_owned() }).await?
         else {
             return Err(unexpected());
         };
@@ -49,7 +49,7 @@ impl Storage for NativeStorage {
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
-        let call = Call::List { prefix: prefix.to_owned(), after: after.to_owned(), limit };
+        let call = NativeCall::List { prefix: prefix.to_owned(), after: after.to_owned(), limit };
         match self.instance.call(op, call).await? {
             Output::Page(page) => Ok(page),
             _ => Err(unexpected()),
@@ -58,7 +58,7 @@ impl Storage for NativeStorage {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities.check_batch(checks, writes)?;
-        let call = Call::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
+        let call = NativeCall::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
         match self.instance.call(op, call).await? {
             Output::Applied(versions) => Ok(versions),
             _ => Err(unexpected()),
@@ -69,7 +69,8 @@ impl Storage for NativeStorage {
         if !self.capabilities.changes {
             return Err(Error::unsupported("changes"));
         }
-        let call = Call::Changes { cursor: cursor.map(str::to_owned), wait_ms: milliseconds(wait) };
+        let call =
+            NativeCall::Changes { cursor: cursor.map(str::to_owned), wait_ms: milliseconds(wait) };
         match self.instance.call(op, call).await? {
             Output::Changes(changes) => Ok(changes),
             _ => Err(unexpected()),
@@ -77,7 +78,7 @@ impl Storage for NativeStorage {
     }
 
     async fn health(&self, op: Op) -> Result<()> {
-        match self.instance.call(op, Call::Health).await {
+        match self.instance.call(op, NativeCall::Health).await {
             // The function is optional.
             Err(error) if error.kind == ErrorKind::Unsupported => Ok(()),
             answer => answer.map(drop),

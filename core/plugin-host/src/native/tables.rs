@@ -12,10 +12,10 @@ use plugin_api::{
 };
 
 use crate::{
-    Kind, LoadError,
+    LoadError, ProviderKind,
     native::{
         arguments::{Arguments, pointer},
-        call::Call,
+        call::NativeCall,
         check::violation,
     },
 };
@@ -60,7 +60,10 @@ impl Tables {
     /// # Safety
     ///
     /// `plugin` is the result of the entry point of a plugin of this ABI.
-    pub(super) unsafe fn read(plugin: *const SrPlugin, kind: Kind) -> Result<Self, LoadError> {
+    pub(super) unsafe fn read(
+        plugin: *const SrPlugin,
+        kind: ProviderKind,
+    ) -> Result<Self, LoadError> {
         // SAFETY: the caller's promise.
         let plugin = unsafe { read(plugin) }
             .ok_or_else(|| refused("its entry point returned no function table"))?;
@@ -85,9 +88,9 @@ impl Tables {
             }
         };
         let is_there = match kind {
-            Kind::Storage => tables.storage.is_some(),
-            Kind::HaLock => tables.ha_lock.is_some(),
-            Kind::Seal => tables.seal.is_some(),
+            ProviderKind::Storage => tables.storage.is_some(),
+            ProviderKind::HaLock => tables.ha_lock.is_some(),
+            ProviderKind::Seal => tables.seal.is_some(),
         };
         if !is_there {
             return Err(refused("it has no function table for its kind"));
@@ -139,38 +142,38 @@ impl Tables {
         let (h, cx) = (arguments.handle.0, ptr::from_ref(&arguments.context));
         let text = |text: &String| SrBytes::of(text.as_bytes());
         match &arguments.call {
-            Call::Open { .. } => {
+            NativeCall::Open { .. } => {
                 let settings = &arguments.settings;
                 call!(Some(plugin), open, settings.as_ptr(), settings.len(), cx)
             }
-            Call::Close => call!(Some(plugin), close, h, cx),
-            Call::Get { key } => call!(storage, get, h, text(key), cx),
-            Call::List { prefix, after, limit } => {
+            NativeCall::Close => call!(Some(plugin), close, h, cx),
+            NativeCall::Get { key } => call!(storage, get, h, text(key), cx),
+            NativeCall::List { prefix, after, limit } => {
                 let limit = u32::try_from(*limit).unwrap_or(u32::MAX);
                 call!(storage, list, h, text(prefix), text(after), limit, cx)
             }
-            Call::Apply { .. } => call!(storage, apply, h, &raw const arguments.batch, cx),
-            Call::Changes { wait_ms, .. } => {
+            NativeCall::Apply { .. } => call!(storage, apply, h, &raw const arguments.batch, cx),
+            NativeCall::Changes { wait_ms, .. } => {
                 call!(storage, changes, h, pointer(arguments.cursor.as_ref()), *wait_ms, cx)
             }
-            Call::Health => call!(storage, health, h, cx),
-            Call::Acquire { key, owner, ttl_ms } => {
+            NativeCall::Health => call!(storage, health, h, cx),
+            NativeCall::Acquire { key, owner, ttl_ms } => {
                 call!(ha_lock, acquire, h, text(key), text(owner), *ttl_ms, cx)
             }
-            Call::Renew { key, owner, ttl_ms } => {
+            NativeCall::Renew { key, owner, ttl_ms } => {
                 call!(ha_lock, renew, h, text(key), text(owner), *ttl_ms, cx)
             }
-            Call::Release { key, owner } => {
+            NativeCall::Release { key, owner } => {
                 call!(ha_lock, release, h, text(key), text(owner), cx)
             }
-            Call::Status => call!(seal, status, h, cx),
-            Call::Wrap { plaintext, aad } => {
+            NativeCall::Status => call!(seal, status, h, cx),
+            NativeCall::Wrap { plaintext, aad } => {
                 call!(seal, wrap, h, SrBytes::of(plaintext.expose()), SrBytes::of(aad), cx)
             }
-            Call::Unwrap { aad, .. } => {
+            NativeCall::Unwrap { aad, .. } => {
                 call!(seal, unwrap, h, pointer(arguments.blob.as_ref()), SrBytes::of(aad), cx)
             }
-            Call::Random { length } => call!(seal, random, h, *length, cx),
+            NativeCall::Random { length } => call!(seal, random, h, *length, cx),
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use plugin_api::Error;
 
-use crate::Kind;
+use crate::ProviderKind;
 
 /// The minimum time between two lines about the same operation.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -44,7 +44,7 @@ impl FailureLog {
     ///
     /// The line contains neither keys nor values. Providers must not put secrets into the message of
     /// a [`plugin_api::Error`].
-    pub(super) fn add(&self, kind: Kind, provider: &str, operation: &str, error: &Error) {
+    pub(super) fn add(&self, kind: ProviderKind, provider: &str, operation: &str, error: &Error) {
         let Some(skipped) = self.state.lock().admit(Instant::now()) else { return };
         let message: String = error.message.chars().take(MESSAGE_CHARS_MAX).collect();
         tracing::warn!(

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
 
 use crate::{
-    Kind,
+    ProviderKind,
     runtime::failures::{Access, FailureLog},
 };
 
@@ -23,7 +23,7 @@ const LATENCY_DIGITS: u8 = 2;
 
 /// Statistics about one provider. They continue when a reload replaces the plugin.
 pub(super) struct ProviderMetrics {
-    kind: Kind,
+    kind: ProviderKind,
     provider: String,
     operations: Mutex<Vec<Arc<OperationMetrics>>>,
     last_error: Mutex<Option<LastError>>,
@@ -71,7 +71,7 @@ pub(super) struct CallSummary {
 // === impl ProviderMetrics ===
 
 impl ProviderMetrics {
-    pub(super) fn new(kind: Kind, name: &str) -> Arc<Self> {
+    pub(super) fn new(kind: ProviderKind, name: &str) -> Arc<Self> {
         Arc::new(Self {
             kind,
             provider: name.to_owned(),
@@ -113,9 +113,11 @@ impl ProviderMetrics {
     /// Returns the name of a metric. Storages have the names that Vault uses, such as `vault.file.get`.
     fn metric(&self, operation: &str) -> String {
         match self.kind {
-            Kind::Storage if operation == "apply" => format!("vault.{}.transaction", self.provider),
-            Kind::Storage => format!("vault.{}.{operation}", self.provider),
-            Kind::HaLock | Kind::Seal => {
+            ProviderKind::Storage if operation == "apply" => {
+                format!("vault.{}.transaction", self.provider)
+            }
+            ProviderKind::Storage => format!("vault.{}.{operation}", self.provider),
+            ProviderKind::HaLock | ProviderKind::Seal => {
                 format!("vault.{}.{}.{operation}", self.kind, self.provider)
             }
         }
@@ -201,7 +203,8 @@ mod tests {
     fn a_call_appears_once_in_the_metrics() {
         let recorder = PrometheusBuilder::new().build_recorder();
         metrics::with_local_recorder(&recorder, || {
-            let get = ProviderMetrics::new(Kind::Storage, "file").operation("get", Access::Reads);
+            let get =
+                ProviderMetrics::new(ProviderKind::Storage, "file").operation("get", Access::Reads);
             get.start().end(Ok(())).unwrap();
             let lost = Error::new(ErrorKind::Unavailable, "no connection");
             get.start().end::<()>(Err(lost)).unwrap_err();
@@ -214,7 +217,7 @@ mod tests {
 
     #[test]
     fn latencies_are_summarized() {
-        let provider = ProviderMetrics::new(Kind::Storage, "tested");
+        let provider = ProviderMetrics::new(ProviderKind::Storage, "tested");
         let operation = provider.operation("get", Access::Reads);
         assert!(provider.calls().is_empty());
         for micros in 1..=1_000 {

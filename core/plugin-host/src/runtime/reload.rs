@@ -13,7 +13,7 @@ use plugin_api::{
 };
 
 use crate::{
-    Error, Kind, Loaded, PluginSpec, Runtime,
+    Error, Loaded, PluginSpec, ProviderKind, Runtime,
     runtime::{
         Contract, OpenProvider, ha_lock::ReloadableHaLock, seal::ReloadableSeal,
         storage::ReloadableStorage,
@@ -46,7 +46,7 @@ pub struct ReloadRequest {
 #[derive(Debug)]
 pub struct ReloadResult {
     /// Kind of the plugin.
-    pub kind: Kind,
+    pub kind: ProviderKind,
     /// Name of the plugin.
     pub name: String,
     /// The change, or why the old version is still used.

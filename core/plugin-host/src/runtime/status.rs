@@ -6,7 +6,7 @@ use plugin_api::Storage;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Grant, Kind, Limits, Loaded, PluginSpec, Runtime,
+    Loaded, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
     runtime::{
         Contract, OpenProvider,
         metrics::{CallSummary, LastError},
@@ -33,7 +33,7 @@ impl Runtime {
 }
 
 fn status(
-    kind: Kind,
+    kind: ProviderKind,
     name: &str,
     open: Option<&OpenProvider>,
     loaded: Option<&(PluginSpec, Loaded)>,
@@ -97,21 +97,23 @@ fn error(last: &LastError) -> Value {
     })
 }
 
-fn grant(grant: &Grant) -> Value {
+fn grant(grant: &SandboxGrant) -> Value {
     match grant {
-        Grant::Http { name, origins, methods, .. } => {
+        SandboxGrant::Http { name, origins, methods, .. } => {
             json!({ "kind": "http", "name": name, "origins": origins, "methods": methods })
         }
-        Grant::Tcp { name, address } => json!({ "kind": "tcp", "name": name, "address": address }),
-        Grant::Dir { name, path, writable } => {
+        SandboxGrant::Tcp { name, address } => {
+            json!({ "kind": "tcp", "name": name, "address": address })
+        }
+        SandboxGrant::Dir { name, path, writable } => {
             json!({ "kind": "dir", "name": name, "path": path, "writable": writable })
         }
         // The value of the variable is left out: it may be a secret.
-        Grant::Env { variable } => json!({ "kind": "env", "name": variable }),
+        SandboxGrant::Env { variable } => json!({ "kind": "env", "name": variable }),
     }
 }
 
-fn limits(limits: &Limits) -> Value {
+fn limits(limits: &PluginLimits) -> Value {
     json!({
         "memory_bytes": limits.memory_bytes,
         "call_time_seconds": limits.call_time.as_secs_f64(),

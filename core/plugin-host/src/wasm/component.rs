@@ -7,7 +7,7 @@ use wasmtime::component::{Component, InstancePre, ResourceTable};
 use wasmtime_wasi_http::WasiHttpCtx;
 
 use crate::{
-    Kind, Limits, PluginSpec,
+    PluginLimits, PluginSpec, ProviderKind,
     telemetry::{PluginTelemetry, truncated},
     wasm::{
         bindings::{ha_lock, provider, seal, storage, storage_changes},
@@ -27,8 +27,8 @@ use crate::{
 /// A compiled component with its limits, its grants and its connections.
 pub(crate) struct CompiledComponent {
     pub(crate) name: String,
-    pub(crate) kind: Kind,
-    pub(crate) limits: Limits,
+    pub(crate) kind: ProviderKind,
+    pub(crate) limits: PluginLimits,
     pub(crate) grants: Grants,
     http: Option<Arc<HttpGrants>>,
     tcp: Arc<TcpGrants>,
@@ -142,7 +142,7 @@ fn no_engine(why: wasmtime::Error) -> ComponentError {
 
 fn link(
     component: &Component,
-    kind: Kind,
+    kind: ProviderKind,
 ) -> Result<(InstancePre<HostState>, Indices), ComponentError> {
     let unfit = |why: wasmtime::Error| ComponentError::Unfit(one_line(&why));
     let linker = linker(component.engine()).map_err(no_engine)?;
@@ -151,10 +151,10 @@ fn link(
     // right types.
     let indices = Indices {
         provider: provider::GuestIndices::new(&linked).map_err(unfit)?,
-        storage: optional(storage::GuestIndices::new(&linked), kind == Kind::Storage)?,
+        storage: optional(storage::GuestIndices::new(&linked), kind == ProviderKind::Storage)?,
         storage_changes: optional(storage_changes::GuestIndices::new(&linked), false)?,
-        ha_lock: optional(ha_lock::GuestIndices::new(&linked), kind == Kind::HaLock)?,
-        seal: optional(seal::GuestIndices::new(&linked), kind == Kind::Seal)?,
+        ha_lock: optional(ha_lock::GuestIndices::new(&linked), kind == ProviderKind::HaLock)?,
+        seal: optional(seal::GuestIndices::new(&linked), kind == ProviderKind::Seal)?,
     };
     Ok((linked, indices))
 }

@@ -7,7 +7,7 @@ use tracing::Level;
 use wasmtime_wasi::{FsPerms, WasiCtx, WasiCtxBuilder};
 
 use crate::{
-    Grant, PluginSpec,
+    PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
         compiled::private, component_error::ComponentError, folders::Writable,
@@ -94,7 +94,7 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
         return Ok(());
     }
     if HTTP.contains(&name) {
-        if spec.grants.iter().any(|grant| matches!(grant, Grant::Http { .. })) {
+        if spec.grants.iter().any(|grant| matches!(grant, SandboxGrant::Http { .. })) {
             return Ok(());
         }
         return Err(ComponentError::NotGranted {
@@ -112,8 +112,8 @@ impl Grants {
         let compiled = spec.code_cache.as_deref().and_then(|folder| private(folder).ok());
         for grant in &spec.grants {
             match grant {
-                Grant::Http { .. } | Grant::Tcp { .. } => (),
-                Grant::Dir { name, path, writable } => {
+                SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } => (),
+                SandboxGrant::Dir { name, path, writable } => {
                     let unusable = |why: io::Error| {
                         refused("dir", name, &format!("{}: {why}", path.display()))
                     };
@@ -132,7 +132,7 @@ impl Grants {
                         permissions: if *writable { FsPerms::ReadWrite } else { FsPerms::ReadOnly },
                     });
                 }
-                Grant::Env { variable } => match std::env::var(variable) {
+                SandboxGrant::Env { variable } => match std::env::var(variable) {
                     Ok(value) => grants.environment.push((variable.clone(), value)),
                     Err(_absent) => {
                         return Err(refused("env", variable, "the server has no such variable"));

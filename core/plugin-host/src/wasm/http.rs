@@ -26,7 +26,7 @@ use tracing::Level;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use crate::{
-    Grant, PluginSpec,
+    PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
         addresses::{Lookups, is_denied, literal},
@@ -101,7 +101,7 @@ impl HttpGrants {
         let lookups = Lookups::default();
         let mut clients = Vec::new();
         for grant in &spec.grants {
-            if let Grant::Http { name, origins, methods, tls } = grant {
+            if let SandboxGrant::Http { name, origins, methods, tls } = grant {
                 let refused = |why: String| ComponentError::Grant {
                     grant: format!("\"http\" \"{name}\""),
                     why,

@@ -38,16 +38,19 @@ pub(crate) struct Exports {
 }
 
 /// The result of a call: an error of the engine, or the guest's own answer.
-pub(crate) type Answer<T> = wasmtime::Result<Result<T, types::Error>>;
+pub(crate) type GuestResult<T> = wasmtime::Result<Result<T, types::Error>>;
 
 /// A function that calls an export of an instance.
-pub(crate) type Call<T> =
-    Box<dyn for<'a> FnOnce(&'a mut Instance, types::Op) -> BoxFuture<'a, Answer<T>> + Send>;
+pub(crate) type GuestCall<T> =
+    Box<dyn for<'a> FnOnce(&'a mut Instance, types::Op) -> BoxFuture<'a, GuestResult<T>> + Send>;
 
-/// Boxes a closure as a [`Call`]. The compiler cannot infer its lifetimes without this function.
-pub(crate) fn guest_call<T, F>(call: F) -> Call<T>
+/// Boxes a closure as a [`GuestCall`]. The compiler cannot infer its lifetimes without this
+/// function.
+pub(crate) fn guest_call<T, F>(call: F) -> GuestCall<T>
 where
-    F: for<'a> FnOnce(&'a mut Instance, types::Op) -> BoxFuture<'a, Answer<T>> + Send + 'static,
+    F: for<'a> FnOnce(&'a mut Instance, types::Op) -> BoxFuture<'a, GuestResult<T>>
+        + Send
+        + 'static,
 {
     Box::new(call)
 }
@@ -78,7 +81,7 @@ impl Instance {
         let started = started.map_err(|_elapsed| component.overdue("start"))?;
         let mut live = started.map_err(failed)?;
         let settings = settings.to_vec();
-        let open: Call<provider::Opened> = Box::new(move |live, _op| {
+        let open: GuestCall<provider::Opened> = Box::new(move |live, _op| {
             Box::pin(async move {
                 let Self { store, exports, .. } = live;
                 exports.provider.call_open(store, &settings).await
@@ -134,7 +137,7 @@ impl Instance {
         &mut self,
         deadline: Instant,
         limit: Instant,
-        call: Call<T>,
+        call: GuestCall<T>,
     ) -> Result<T, CallError> {
         let deadline = deadline.min(limit);
         self.store.set_epoch_deadline(1);
@@ -150,7 +153,7 @@ impl Instance {
 
     /// Lets the provider release what it holds.
     pub(crate) async fn close(mut self) -> Result<(), Error> {
-        let close: Call<()> = Box::new(|live, _op| {
+        let close: GuestCall<()> = Box::new(|live, _op| {
             Box::pin(async move {
                 let Self { store, exports, .. } = live;
                 exports.provider.call_close(store).await

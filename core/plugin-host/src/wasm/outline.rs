@@ -3,7 +3,7 @@
 use plugin_api::manifest::WASM_SECTION;
 use wasmparser::{Encoding, Parser, Payload};
 
-use crate::{Kind, wasm::component_error::ComponentError};
+use crate::{ProviderKind, wasm::component_error::ComponentError};
 
 /// The WIT package of our interfaces.
 const PACKAGE: &str = "strongroom:plugin/";
@@ -64,7 +64,7 @@ impl Outline {
     }
 
     /// Checks that the component exports the interfaces of a plugin of this kind.
-    pub(crate) fn check_exports(&self, kind: Kind) -> Result<(), ComponentError> {
+    pub(crate) fn check_exports(&self, kind: ProviderKind) -> Result<(), ComponentError> {
         let ours = self.imports.iter().chain(&self.exports).filter_map(|it| contract(it));
         for (_, version) in ours {
             if !compatible(version) {
@@ -94,7 +94,7 @@ impl Outline {
 
     /// Returns the kinds that the component exports: `storage`, `ha-lock`, `seal`.
     pub(crate) fn kinds(&self) -> Vec<String> {
-        let kinds = [Kind::Storage, Kind::HaLock, Kind::Seal];
+        let kinds = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
         let words = kinds.into_iter().map(|kind| needed(kind).0);
         words.filter(|word| self.exports_contract(word)).map(str::to_owned).collect()
     }
@@ -110,11 +110,11 @@ impl Outline {
 }
 
 /// Returns the interface that a plugin of this kind must export, and the world that contains it.
-fn needed(kind: Kind) -> (&'static str, &'static str) {
+fn needed(kind: ProviderKind) -> (&'static str, &'static str) {
     match kind {
-        Kind::Storage => ("storage", "storage-plugin"),
-        Kind::HaLock => ("ha-lock", "ha-plugin"),
-        Kind::Seal => ("seal", "seal-plugin"),
+        ProviderKind::Storage => ("storage", "storage-plugin"),
+        ProviderKind::HaLock => ("ha-lock", "ha-plugin"),
+        ProviderKind::Seal => ("seal", "seal-plugin"),
     }
 }
 

@@ -27,7 +27,7 @@ use crate::wasm::{
     component::CompiledComponent,
     folders::FolderLocks,
     grants::Writing,
-    instance::{Call, CallError, Instance},
+    instance::{CallError, GuestCall, Instance},
     worker,
 };
 
@@ -131,7 +131,7 @@ impl Pool {
         &self,
         op: Op,
         effect: Effect,
-        call: Call<T>,
+        call: GuestCall<T>,
     ) -> Result<T> {
         let permit = self.shared.permit(op).await?;
         let left = op.remaining();
@@ -210,7 +210,7 @@ async fn open(
 // === impl PermittedCall ===
 
 impl PermittedCall {
-    async fn run<T>(self, op: Op, effect: Effect, call: Call<T>) -> Result<T> {
+    async fn run<T>(self, op: Op, effect: Effect, call: GuestCall<T>) -> Result<T> {
         let Self { shared, permit } = self;
         let mut instance = shared.instance().await?;
         // The instance may have started too late. The caller does not expect a write after its

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use plugin_api::{Opened, Provider, Result, Settings};
 
 use crate::{
-    Kind,
+    ProviderKind,
     wasm::{
         bindings::provider, component::CompiledComponent, convert, ha_lock::WasmHaLock, pool::Pool,
         seal::WasmSeal, storage::WasmStorage,
@@ -26,9 +26,9 @@ impl WasmProvider {
     /// Checks that the opened provider has the kind of its stanza and exports what it claims.
     fn check(&self, opened: &provider::Opened) -> Result<()> {
         let fulfils = match self.component.kind {
-            Kind::Storage => opened.storage.is_some(),
-            Kind::HaLock => opened.ha_lock,
-            Kind::Seal => opened.seal,
+            ProviderKind::Storage => opened.storage.is_some(),
+            ProviderKind::HaLock => opened.ha_lock,
+            ProviderKind::Seal => opened.seal,
         };
         let exports = &self.component.indices;
         if !fulfils {
@@ -70,7 +70,7 @@ impl Provider for WasmProvider {
         if opened.ha_lock {
             answer.ha_lock = Some(Arc::new(WasmHaLock::new(pool.clone())));
         }
-        if self.component.kind == Kind::Seal {
+        if self.component.kind == ProviderKind::Seal {
             answer.seal = Some(Arc::new(WasmSeal::new(pool)));
         }
         Ok(answer)

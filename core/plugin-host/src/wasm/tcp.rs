@@ -32,7 +32,7 @@ use wasmtime_wasi::{
 };
 
 use crate::{
-    Grant, PluginSpec,
+    PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
         addresses::{LOOKUPS_MAX, is_denied, literal},
@@ -104,7 +104,7 @@ impl TcpGrants {
     ) -> Result<Arc<Self>, ComponentError> {
         let mut targets = Vec::new();
         for grant in &spec.grants {
-            if let Grant::Tcp { name, address } = grant {
+            if let SandboxGrant::Tcp { name, address } = grant {
                 let target = Target::parse(name, address).map_err(|why| ComponentError::Grant {
                     grant: format!("\"tcp\" \"{name}\""),
                     why,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use plugin_api::digest;
-use plugin_host::{Kind, Limits, PluginSpec};
+use plugin_host::{PluginLimits, PluginSpec, ProviderKind};
 
 /// Returns the root folder of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -59,7 +59,7 @@ pub(crate) fn everything() -> PathBuf {
 }
 
 /// Returns a stanza for a file, with its digest.
-pub(crate) fn spec(kind: Kind, path: &Path) -> PluginSpec {
+pub(crate) fn spec(kind: ProviderKind, path: &Path) -> PluginSpec {
     let bytes = std::fs::read(path).unwrap();
     PluginSpec {
         kind,
@@ -70,6 +70,6 @@ pub(crate) fn spec(kind: Kind, path: &Path) -> PluginSpec {
         report: None,
         code_cache: None,
         grants: Vec::new(),
-        limits: Limits::default(),
+        limits: PluginLimits::default(),
     }
 }

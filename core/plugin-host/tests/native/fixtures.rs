@@ -8,7 +8,7 @@ use std::{
 };
 
 use plugin_api::{Op, Opened, Settings, Storage};
-use plugin_host::{Kind, Loaded, PluginSpec, load};
+use plugin_host::{Loaded, PluginSpec, ProviderKind, load};
 
 pub(crate) use crate::build::{everything, spec};
 
@@ -22,7 +22,7 @@ pub(crate) fn faulty(defines: &[&str]) -> Option<PathBuf> {
 
 /// Returns a stanza for a storage plugin with the limit [`CALL_TIME`].
 pub(crate) fn with_call_time(path: &Path) -> PluginSpec {
-    let mut spec = spec(Kind::Storage, path);
+    let mut spec = spec(ProviderKind::Storage, path);
     spec.limits.call_time = CALL_TIME;
     spec
 }

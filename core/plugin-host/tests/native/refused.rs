@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use plugin_host::{Catalog, FILE_BYTES_MAX, Kind, Loader, PluginSpec, load};
+use plugin_host::{Catalog, FILE_BYTES_MAX, Loader, PluginSpec, ProviderKind, load};
 
 use crate::fixtures::{faulty, spec, with_call_time};
 
@@ -34,7 +34,7 @@ fn file(folder: &tempfile::TempDir, name: &str, content: &[u8]) -> PathBuf {
 #[tokio::test]
 async fn stanzas() {
     let Some(path) = faulty(&[]) else { return };
-    let good = spec(Kind::Storage, &path);
+    let good = spec(ProviderKind::Storage, &path);
     let loaded = load(&good).unwrap();
     assert_eq!((loaded.loader, loaded.digest), (Loader::Native, good.sha256.unwrap()));
     assert_eq!((loaded.manifest.name.as_str(), loaded.provider.name()), ("faulty", "tested"));
@@ -47,7 +47,7 @@ async fn stanzas() {
     refuses(&with(&good, |it| it.path = "/".into()), "this is not a regular file");
     refuses(&with(&good, |it| it.path = "/dev/zero".into()), "this is not a regular file");
     refuses(
-        &with(&good, |it| it.kind = Kind::Seal),
+        &with(&good, |it| it.kind = ProviderKind::Seal),
         "the plugin provides storage, not seal; correct",
     );
     load(&good).unwrap();
@@ -59,7 +59,7 @@ async fn files() {
     let bytes = std::fs::read(&path).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let check = |name: &str, content: &[u8], words: &str| {
-        refuses(&spec(Kind::Storage, &file(&folder, name, content)), words);
+        refuses(&spec(ProviderKind::Storage, &file(&folder, name, content)), words);
     };
     check("text.so", b"I am a library, trust me\n", "neither a library (ELF) nor a WASM component");
     check("empty.so", b"", "neither a library (ELF) nor a WASM component");
@@ -78,9 +78,9 @@ async fn files() {
 
     let large = folder.path().join("large.so");
     std::fs::File::create(&large).unwrap().set_len(FILE_BYTES_MAX + 1).unwrap();
-    let large = with(&spec(Kind::Storage, &path), |it| it.path = large);
+    let large = with(&spec(ProviderKind::Storage, &path), |it| it.path = large);
     refuses(&large, &format!("the limit is {FILE_BYTES_MAX}"));
-    load(&spec(Kind::Storage, &path)).unwrap();
+    load(&spec(ProviderKind::Storage, &path)).unwrap();
 }
 
 fn check(defines: &[&str], words: &str) {
@@ -114,7 +114,7 @@ async fn changed_files() {
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("copy.so");
     std::fs::copy(&path, &copy).unwrap();
-    let spec = spec(Kind::Storage, &copy);
+    let spec = spec(ProviderKind::Storage, &copy);
     let loaded = load(&spec).unwrap();
     std::fs::write(&copy, b"something else").unwrap();
     assert!(crate::fixtures::open(&loaded, &[]).await.is_ok());
@@ -124,13 +124,13 @@ async fn changed_files() {
 #[tokio::test]
 async fn catalog() {
     let Some(path) = faulty(&[]) else { return };
-    let good = spec(Kind::Storage, &path);
+    let good = spec(ProviderKind::Storage, &path);
     let mut catalog = Catalog::default();
     let twice = catalog.load(&[good.clone(), good.clone()]).unwrap_err().to_string();
     assert!(twice.contains("there are two stanzas of this name"), "{twice}");
-    assert!(catalog.labels(Kind::Storage).is_empty());
+    assert!(catalog.labels(ProviderKind::Storage).is_empty());
     catalog.load(&[good]).unwrap();
-    assert_eq!(catalog.labels(Kind::Storage), ["tested"]);
+    assert_eq!(catalog.labels(ProviderKind::Storage), ["tested"]);
     assert!(catalog.storage("tested", plugin_api::Settings::default(), None).await.is_ok());
     assert_eq!(catalog.loaded().len(), 1);
     assert!(Path::new(&catalog.loaded()[0].0.path).is_absolute());

@@ -10,7 +10,7 @@ use std::{
 };
 
 use plugin_api::{Bytes, Entry, Settings, Storage};
-use plugin_host::{Catalog, Change, Kind, PluginSpec, ReloadRequest, Runtime};
+use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
 
 use crate::{
     build::rust,
@@ -30,7 +30,7 @@ fn runtime(spec: &PluginSpec) -> Runtime {
 
 /// Returns a stanza for a copy with another digest. Bytes after the last ELF section have no
 /// effect.
-fn again(kind: Kind, library: &Path, folder: &Path, text: &str) -> PluginSpec {
+fn again(kind: ProviderKind, library: &Path, folder: &Path, text: &str) -> PluginSpec {
     let mut bytes = std::fs::read(library).unwrap();
     bytes.extend_from_slice(text.as_bytes());
     let path = folder.join(format!("{text}.so"));
@@ -72,7 +72,7 @@ async fn storages_that_lock_their_folder_are_replaced() {
     let (library, folder) = (storage_file(), tempfile::tempdir().unwrap());
     let data = folder.path().join("data");
     let path = [("path", data.to_str().unwrap())];
-    let first = spec(Kind::Storage, &library);
+    let first = spec(ProviderKind::Storage, &library);
     let runtime = runtime(&first);
     let storage = runtime.storage("tested", settings(&path), None).await.unwrap().storage;
     storage.put(op(), "kept/key", Bytes::from_static(b"value")).await.unwrap();
@@ -80,18 +80,22 @@ async fn storages_that_lock_their_folder_are_replaced() {
     let calls: Vec<_> = (0..4).map(|i| traffic(storage.clone(), stop.clone(), i)).collect();
     assert_eq!(reload(&runtime, first, settings(&path)).await, Ok(Change::None));
     for generation in 2..=4 {
-        let next =
-            again(Kind::Storage, &library, folder.path(), &format!("generation-{generation}"));
+        let next = again(
+            ProviderKind::Storage,
+            &library,
+            folder.path(),
+            &format!("generation-{generation}"),
+        );
         let done = reload(&runtime, next, settings(&path)).await;
         assert_eq!(done, Ok(Change::Replaced { generation }));
     }
     // The new version cannot be opened, so the old one is opened again.
-    let next = again(Kind::Storage, &library, folder.path(), "refused");
+    let next = again(ProviderKind::Storage, &library, folder.path(), "refused");
     let wrong = [("path", data.to_str().unwrap()), ("colour", "blue")];
     let why = reload(&runtime, next, settings(&wrong)).await.unwrap_err();
     assert!(why.contains("keeps its old version") && why.contains("colour"), "{why}");
     // A change of the settings alone also reopens the plugin.
-    let present = again(Kind::Storage, &library, folder.path(), "generation-4");
+    let present = again(ProviderKind::Storage, &library, folder.path(), "generation-4");
     assert_eq!(reload(&runtime, present.clone(), settings(&path)).await, Ok(Change::None));
     let elsewhere = folder.path().join("elsewhere");
     let elsewhere = settings(&[("path", elsewhere.to_str().unwrap())]);
@@ -127,11 +131,15 @@ fn copies_in_memory(file: &Path) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn data_is_not_lost() {
     let (library, folder) = (everything(), tempfile::tempdir().unwrap());
-    let runtime = runtime(&spec(Kind::Storage, &library));
+    let runtime = runtime(&spec(ProviderKind::Storage, &library));
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
-    let next =
-        again(Kind::Storage, &library, folder.path(), "a generation of a size that no other has");
+    let next = again(
+        ProviderKind::Storage,
+        &library,
+        folder.path(),
+        "a generation of a size that no other has",
+    );
     // The second reload uses the loaded copy, because libraries are never unloaded.
     for _ in 0..2 {
         let why = reload(&runtime, next.clone(), settings(&[])).await.unwrap_err();
@@ -144,14 +152,14 @@ async fn data_is_not_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bad_file_changes_nothing() {
     let (library, folder) = (everything(), tempfile::tempdir().unwrap());
-    let runtime = runtime(&spec(Kind::Storage, &library));
+    let runtime = runtime(&spec(ProviderKind::Storage, &library));
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
     let text = folder.path().join("text.so");
     std::fs::write(&text, "not a library").unwrap();
-    let mut wrong = again(Kind::Storage, &library, folder.path(), "other");
+    let mut wrong = again(ProviderKind::Storage, &library, folder.path(), "other");
     wrong.sha256 = Some([7; 32]);
-    for (next, words) in [(spec(Kind::Storage, &text), "text.so"), (wrong, "sha256")] {
+    for (next, words) in [(spec(ProviderKind::Storage, &text), "text.so"), (wrong, "sha256")] {
         let why = reload(&runtime, next, settings(&[])).await.unwrap_err();
         assert!(why.contains(words), "{why}");
         assert_eq!(storage.get(op(), "a").await.unwrap().unwrap().value, "value");
@@ -162,12 +170,12 @@ async fn a_bad_file_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plugin_is_replaced_for_all_seals_that_use_it() {
     let (library, folder) = (everything(), tempfile::tempdir().unwrap());
-    let runtime = runtime(&spec(Kind::Seal, &library));
+    let runtime = runtime(&spec(ProviderKind::Seal, &library));
     let seals = [
         runtime.seal("tested", settings(&[])).await.unwrap(),
         runtime.seal("tested", settings(&[])).await.unwrap(),
     ];
-    let next = again(Kind::Seal, &library, folder.path(), "next");
+    let next = again(ProviderKind::Seal, &library, folder.path(), "next");
     let done = reload(&runtime, next.clone(), settings(&[])).await;
     assert_eq!(done, Ok(Change::Replaced { generation: 2 }));
     let shown = runtime.status();

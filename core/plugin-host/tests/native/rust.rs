@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{Bytes, ErrorKind, Op, Storage};
-use plugin_host::{Kind, load};
+use plugin_host::{ProviderKind, load};
 
 use crate::fixtures::{everything, op, open, spec, storage, with_call_time};
 
 async fn fresh() -> Arc<dyn Storage> {
-    storage(&spec(Kind::Storage, &everything()), &[]).await
+    storage(&spec(ProviderKind::Storage, &everything()), &[]).await
 }
 
 async fn good_call(storage: &dyn Storage) {
@@ -30,7 +30,7 @@ async fn panics() {
     let storage = fresh().await;
     check_panic(storage.as_ref(), "panic").await;
     check_panic(storage.as_ref(), "panic-later").await;
-    let loaded = load(&spec(Kind::Storage, &everything())).unwrap();
+    let loaded = load(&spec(ProviderKind::Storage, &everything())).unwrap();
     let error = open(&loaded, &[("panics", "true")]).await.err().unwrap();
     assert_eq!(error.kind, ErrorKind::Panicked);
     // This panic happens after the provider was opened.
@@ -123,7 +123,7 @@ async fn blocked_calls_time_out() {
 /// `acquire` waits for the lock until shortly before the deadline, so that its answer is in time.
 #[tokio::test]
 async fn acquire_waits_for_the_lock() {
-    let loaded = load(&spec(Kind::HaLock, &everything())).unwrap();
+    let loaded = load(&spec(ProviderKind::HaLock, &everything())).unwrap();
     let lock = open(&loaded, &[]).await.unwrap().ha_lock.unwrap();
     let ttl = Duration::from_secs(60);
     assert_eq!(lock.acquire(op(), "lock", "first", ttl).await.unwrap(), Some(ttl));

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use parking_lot::Mutex;
-use plugin_host::{Kind, load};
+use plugin_host::{ProviderKind, load};
 use tracing::{
     Event, Metadata, Subscriber,
     field::{Field, Visit},
@@ -55,7 +55,7 @@ fn lines(plugin: &str) -> Vec<String> {
 #[tokio::test]
 async fn logs() {
     let _ = tracing::subscriber::set_global_default(Recorder);
-    let mut rust = spec(Kind::Storage, &everything());
+    let mut rust = spec(ProviderKind::Storage, &everything());
     rust.name = "talks".to_owned();
     let storage = open(&load(&rust).unwrap(), &[]).await.unwrap().storage.unwrap();
     storage.get(op(), "log").await.unwrap();

@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{HaLock, Opened, Result, Seal, Settings, Storage};
-use plugin_host::{Kind, Loaded, load};
+use plugin_host::{Loaded, ProviderKind, load};
 
 use crate::build::{c, everything, rust, spec};
 
@@ -118,7 +118,7 @@ impl conformance::storage::Factory for FileStorages {
     }
 }
 
-async fn opened(path: &std::path::Path, kind: Kind) -> Shared {
+async fn opened(path: &std::path::Path, kind: ProviderKind) -> Shared {
     let loaded = load(&spec(kind, path)).unwrap();
     Shared(loaded.provider.open(Settings::default()).await.unwrap())
 }
@@ -127,7 +127,7 @@ async fn opened(path: &std::path::Path, kind: Kind) -> Shared {
 async fn storage_in_c() {
     let _running = RUNNING.lock().await;
     let Some(path) = c("plugins/examples/storage-c/storage.c", &[]) else { return };
-    let report = conformance::storage::all(&opened(&path, Kind::Storage).await).await;
+    let report = conformance::storage::all(&opened(&path, ProviderKind::Storage).await).await;
     println!("{report}");
     report.assert_ok();
 }
@@ -155,7 +155,7 @@ async fn storage_file() {
     let command = ["rustc", "--quiet", "-p", "storage-file", "--features", "native"];
     let command = [&command[..], &["--crate-type", "cdylib"]].concat();
     let path = rust(".", &command, "libstorage_file.so");
-    let loaded = load(&spec(Kind::Storage, &path)).unwrap();
+    let loaded = load(&spec(ProviderKind::Storage, &path)).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let files = FileStorages { loaded, folder, opened: Mutex::new(None) };
     let report = conformance::storage::all(&files).await;
@@ -167,10 +167,10 @@ async fn storage_file() {
 async fn everything_in_rust() {
     let _running = RUNNING.lock().await;
     let path = everything();
-    let storage = opened(&path, Kind::Storage).await;
+    let storage = opened(&path, ProviderKind::Storage).await;
     conformance::storage::all(&storage).await.assert_ok();
-    let lock = opened(&path, Kind::HaLock).await;
+    let lock = opened(&path, ProviderKind::HaLock).await;
     conformance::ha_lock::all(&lock).await.assert_ok();
-    let seal = opened(&path, Kind::Seal).await;
+    let seal = opened(&path, ProviderKind::Seal).await;
     conformance::seal::all(&seal).await.assert_ok();
 }

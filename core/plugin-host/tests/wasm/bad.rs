@@ -8,13 +8,13 @@ use std::{
 };
 
 use plugin_api::{Error, ErrorKind, Op, Storage};
-use plugin_host::{Grant, Kind, Limits, PluginSpec, load};
+use plugin_host::{PluginLimits, PluginSpec, ProviderKind, SandboxGrant, load};
 
 use crate::fixtures::{component, folder, op, open, spec, storage};
 
 fn misbehaving() -> PluginSpec {
-    let mut spec = spec(Kind::Storage, &component("misbehaving.wasm"));
-    spec.limits = Limits {
+    let mut spec = spec(ProviderKind::Storage, &component("misbehaving.wasm"));
+    spec.limits = PluginLimits {
         memory_bytes: 64 << 20,
         call_time: Duration::from_millis(300),
         fuel: 128 << 20,
@@ -248,7 +248,7 @@ async fn opening() {
 #[tokio::test(flavor = "multi_thread")]
 async fn starting() {
     let mut spec = misbehaving();
-    spec.grants = vec![Grant::Env { variable: "CARGO_PKG_NAME".to_owned() }];
+    spec.grants = vec![SandboxGrant::Env { variable: "CARGO_PKG_NAME".to_owned() }];
     let error = open(&load(&spec).unwrap(), &[]).await.err().unwrap();
     expect(&error, ErrorKind::Timeout, "did not answer within its limit \"call_time\" of 300ms");
 }
@@ -308,7 +308,7 @@ async fn a_component_can_use_its_grants_only() {
     let mut spec = misbehaving();
     spec.grants = vec![
         folder("/in", open_folder.path(), false),
-        Grant::Env { variable: "CARGO_MANIFEST_DIR".to_owned() },
+        SandboxGrant::Env { variable: "CARGO_MANIFEST_DIR".to_owned() },
     ];
     let storage = storage(&spec, &[]).await;
     assert_eq!(storage.get(op(), "read/in/note").await.unwrap().unwrap().value, "hello");

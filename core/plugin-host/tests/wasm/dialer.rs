@@ -9,7 +9,7 @@ use std::{
 };
 
 use plugin_api::Storage;
-use plugin_host::{Grant, Kind, PluginSpec};
+use plugin_host::{PluginSpec, ProviderKind, SandboxGrant};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpListener,
@@ -46,8 +46,8 @@ impl Service {
 }
 
 fn granted(grants: &[(&str, String)]) -> PluginSpec {
-    let mut spec = spec(Kind::Storage, &component("dialer.wasm"));
-    let tcp = |(name, address): &(&str, String)| Grant::Tcp {
+    let mut spec = spec(ProviderKind::Storage, &component("dialer.wasm"));
+    let tcp = |(name, address): &(&str, String)| SandboxGrant::Tcp {
         name: (*name).to_owned(),
         address: address.clone(),
     };

@@ -8,7 +8,7 @@ use std::{
 };
 
 use plugin_api::{Op, Opened, Seal, Settings, Storage, digest};
-use plugin_host::{Grant, Kind, Limits, Loaded, PluginSpec, load};
+use plugin_host::{Loaded, PluginLimits, PluginSpec, ProviderKind, SandboxGrant, load};
 
 /// Returns the folder of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -28,7 +28,7 @@ pub(crate) fn component(name: &str) -> PathBuf {
 }
 
 /// Returns the configuration of a plugin, with the correct digest of its file.
-pub(crate) fn spec(kind: Kind, path: &Path) -> PluginSpec {
+pub(crate) fn spec(kind: ProviderKind, path: &Path) -> PluginSpec {
     let bytes = std::fs::read(path).unwrap();
     PluginSpec {
         kind,
@@ -39,12 +39,12 @@ pub(crate) fn spec(kind: Kind, path: &Path) -> PluginSpec {
         report: None,
         code_cache: None,
         grants: Vec::new(),
-        limits: Limits { call_time: Duration::from_secs(20), ..Limits::default() },
+        limits: PluginLimits { call_time: Duration::from_secs(20), ..PluginLimits::default() },
     }
 }
 
-pub(crate) fn folder(name: &str, path: &Path, writable: bool) -> Grant {
-    Grant::Dir { name: name.to_owned(), path: path.to_owned(), writable }
+pub(crate) fn folder(name: &str, path: &Path, writable: bool) -> SandboxGrant {
+    SandboxGrant::Dir { name: name.to_owned(), path: path.to_owned(), writable }
 }
 
 pub(crate) async fn open(loaded: &Loaded, settings: &[(&str, &str)]) -> plugin_api::Result<Opened> {

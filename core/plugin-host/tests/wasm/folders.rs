@@ -3,13 +3,13 @@
 use std::{path::Path, process::Command, sync::Arc};
 
 use plugin_api::{ErrorKind, Provider as _, Result, Settings, Storage};
-use plugin_host::{Kind, PluginSpec, load};
+use plugin_host::{PluginSpec, ProviderKind, load};
 use storage_file::FileProvider;
 
 use crate::fixtures::{component, folder, op, open, spec};
 
 fn files(data: &Path, writable: bool) -> PluginSpec {
-    let mut spec = spec(Kind::Storage, &component("storage-file.wasm"));
+    let mut spec = spec(ProviderKind::Storage, &component("storage-file.wasm"));
     spec.grants = vec![folder("/data", data, writable)];
     spec
 }
@@ -101,7 +101,7 @@ async fn plugins_without_write_access_do_not_count() {
     let data = tempfile::tempdir().unwrap();
     std::fs::write(data.path().join("note"), "hello").unwrap();
     let _writer = opened(&files(data.path(), true)).await.unwrap();
-    let mut reader = spec(Kind::Storage, &component("misbehaving.wasm"));
+    let mut reader = spec(ProviderKind::Storage, &component("misbehaving.wasm"));
     reader.grants = vec![folder("/in", data.path(), false)];
     for _ in 0..2 {
         let storage = crate::fixtures::storage(&reader, &[]).await;

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use plugin_host::{Kind, load};
+use plugin_host::{ProviderKind, load};
 
 use crate::{
     fixtures::{root, spec},
@@ -37,7 +37,7 @@ fn build(command: &mut Command) {
 }
 
 async fn conforms(path: &Path) {
-    let mut spec = spec(Kind::Storage, path);
+    let mut spec = spec(ProviderKind::Storage, path);
     // In test builds, wasmtime is not optimized, so components are slow.
     spec.limits.call_time = Duration::from_secs(60);
     let loaded = load(&spec).unwrap();

@@ -8,7 +8,7 @@ use std::{
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, HaLock, Opened, Result, Storage};
-use plugin_host::{Kind, Loaded, PluginSpec, load};
+use plugin_host::{Loaded, PluginSpec, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, spec};
 
@@ -20,7 +20,7 @@ struct Ledger {
     _folder: tempfile::TempDir,
 }
 
-fn granted(kind: Kind, path: &std::path::Path) -> PluginSpec {
+fn granted(kind: ProviderKind, path: &std::path::Path) -> PluginSpec {
     let mut spec = spec(kind, &component("ledger.wasm"));
     spec.grants = vec![folder("/data", path, true)];
     spec
@@ -29,7 +29,7 @@ fn granted(kind: Kind, path: &std::path::Path) -> PluginSpec {
 const SETTINGS: [(&str, &str); 1] = [("path", "/data")];
 
 impl Ledger {
-    fn new(kind: Kind) -> Self {
+    fn new(kind: ProviderKind) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let loaded = load(&granted(kind, folder.path())).unwrap();
         assert_eq!(loaded.manifest.kinds, ["storage", "storage-changes", "ha-lock"]);
@@ -99,21 +99,21 @@ impl conformance::ha_lock::Factory for Ledger {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conforms_as_a_storage() {
-    let report = conformance::storage::all(&Ledger::new(Kind::Storage)).await;
+    let report = conformance::storage::all(&Ledger::new(ProviderKind::Storage)).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conforms_as_a_lock() {
-    let report = conformance::ha_lock::all(&Ledger::new(Kind::HaLock)).await;
+    let report = conformance::ha_lock::all(&Ledger::new(ProviderKind::HaLock)).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_for_changes_does_not_block_writes() {
-    let storage = Ledger::new(Kind::Storage).opened().await.unwrap().storage.unwrap();
+    let storage = Ledger::new(ProviderKind::Storage).opened().await.unwrap().storage.unwrap();
     let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
     let poll = tokio::spawn({
         let storage = storage.clone();
@@ -130,7 +130,7 @@ async fn waiting_for_changes_does_not_block_writes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_for_changes_may_exceed_the_call_time() {
     let folder = tempfile::tempdir().unwrap();
-    let mut spec = granted(Kind::Storage, folder.path());
+    let mut spec = granted(ProviderKind::Storage, folder.path());
     spec.limits.call_time = Duration::from_millis(500);
     let storage = open(&load(&spec).unwrap(), &SETTINGS).await.unwrap().storage.unwrap();
     let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
@@ -144,7 +144,7 @@ async fn waiting_for_changes_may_exceed_the_call_time() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lock_outlives_its_instance() {
-    let ledger = Ledger::new(Kind::HaLock);
+    let ledger = Ledger::new(ProviderKind::HaLock);
     let lock = ledger.opened().await.unwrap().ha_lock.unwrap();
     let ttl = Duration::from_secs(60);
     assert_eq!(lock.acquire(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));

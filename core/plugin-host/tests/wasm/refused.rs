@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use plugin_host::{Grant, GrantTls, Kind, PluginSpec, check_file, load};
+use plugin_host::{GrantTls, PluginSpec, ProviderKind, SandboxGrant, check_file, load};
 
 use crate::fixtures::{component, folder, spec};
 
@@ -37,7 +37,7 @@ fn bytes(name: &str) -> Vec<u8> {
 fn files() {
     let files = Files(tempfile::tempdir().unwrap());
     let whole = bytes("misbehaving.wasm");
-    let of = |path: &Path| spec(Kind::Storage, path);
+    let of = |path: &Path| spec(ProviderKind::Storage, path);
     let mut wrong = of(&component("misbehaving.wasm"));
     wrong.sha256 = Some([7; 32]);
     check(&wrong, "the file has the sha256 ");
@@ -68,17 +68,17 @@ fn files() {
 #[test]
 fn worlds() {
     check(
-        &spec(Kind::Seal, &component("storage-rust-mem.wasm")),
+        &spec(ProviderKind::Seal, &component("storage-rust-mem.wasm")),
         "was built for a storage plugin and cannot be a seal: it does not export \
          strongroom:plugin/seal@0.2.0; correct the stanza's first label, or build it for the world \
          seal-plugin",
     );
     check(
-        &spec(Kind::Storage, &component("seal-rust-http.wasm")),
+        &spec(ProviderKind::Storage, &component("seal-rust-http.wasm")),
         "was built for a seal plugin and cannot be a storage",
     );
     check(
-        &spec(Kind::HaLock, &component("storage-rust-mem.wasm")),
+        &spec(ProviderKind::HaLock, &component("storage-rust-mem.wasm")),
         "was built for a storage plugin and cannot be a ha-lock",
     );
     let files = Files(tempfile::tempdir().unwrap());
@@ -90,22 +90,22 @@ fn worlds() {
         other.get_mut(place..place + name.len()).unwrap().copy_from_slice(newer);
     }
     check(
-        &spec(Kind::Storage, &files.file("newer.wasm", &other)),
+        &spec(ProviderKind::Storage, &files.file("newer.wasm", &other)),
         "was built for strongroom:plugin 0.3.0, and this server has 0.2.0; build it again",
     );
 }
 
 #[test]
 fn imports_and_grants() {
-    let seal = || spec(Kind::Seal, &component("seal-rust-http.wasm"));
+    let seal = || spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
     check(&seal(), "imports wasi:http/");
     check(&seal(), "if it may use this, write grant \"http\" \"service\" { origins = [");
-    let granted = |grant: Grant| {
+    let granted = |grant: SandboxGrant| {
         let mut spec = seal();
         spec.grants = vec![grant];
         spec
     };
-    let http = |origin: &str| Grant::Http {
+    let http = |origin: &str| SandboxGrant::Http {
         name: "kms".to_owned(),
         origins: vec![origin.to_owned()],
         methods: Vec::new(),
@@ -122,10 +122,11 @@ fn imports_and_grants() {
     check(&spec, "the grant \"dir\" \"/data\" cannot be given: /nonexistent/folder: ");
     spec.grants = vec![
         http("https://kms.example.com"),
-        Grant::Env { variable: "NO_SUCH_VARIABLE_HERE".to_owned() },
+        SandboxGrant::Env { variable: "NO_SUCH_VARIABLE_HERE".to_owned() },
     ];
     check(&spec, "the grant \"env\" \"NO_SUCH_VARIABLE_HERE\" cannot be given");
-    let tcp = |address: &str| Grant::Tcp { name: "db".to_owned(), address: address.to_owned() };
+    let tcp =
+        |address: &str| SandboxGrant::Tcp { name: "db".to_owned(), address: address.to_owned() };
     spec.grants = vec![http("https://kms.example.com"), tcp("localhost")];
     check(
         &spec,
@@ -138,7 +139,7 @@ fn imports_and_grants() {
 /// `check_file` returns all problems of a file, not only the first one.
 #[test]
 fn all_problems() {
-    let mut spec = spec(Kind::Storage, &component("seal-rust-http.wasm"));
+    let mut spec = spec(ProviderKind::Storage, &component("seal-rust-http.wasm"));
     spec.sha256 = Some([7; 32]);
     let faults: Vec<String> = check_file(&spec).iter().map(ToString::to_string).collect();
     for words in [
@@ -149,6 +150,6 @@ fn all_problems() {
     ] {
         assert!(faults.iter().any(|fault| fault.contains(words)), "{words}: {faults:#?}");
     }
-    let fits = crate::fixtures::spec(Kind::Storage, &component("dialer.wasm"));
+    let fits = crate::fixtures::spec(ProviderKind::Storage, &component("dialer.wasm"));
     assert!(check_file(&fits).is_empty());
 }

@@ -3,7 +3,9 @@
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use plugin_api::{Bytes, Secret, Settings};
-use plugin_host::{Catalog, Change, Grant, GrantTls, Kind, PluginSpec, ReloadRequest, Runtime};
+use plugin_host::{
+    Catalog, Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime, SandboxGrant,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -41,7 +43,7 @@ async fn reload(runtime: &Runtime, spec: PluginSpec) -> Result<Change, String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_storage_in_memory_is_not_replaced() {
     let folder = tempfile::tempdir().unwrap();
-    let first = spec(Kind::Storage, &component("storage-rust-mem.wasm"));
+    let first = spec(ProviderKind::Storage, &component("storage-rust-mem.wasm"));
     let runtime = runtime(&first);
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
@@ -54,7 +56,7 @@ async fn a_storage_in_memory_is_not_replaced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_version_takes_over_the_folder() {
     let (folder, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut first = spec(Kind::Storage, &component("storage-file.wasm"));
+    let mut first = spec(ProviderKind::Storage, &component("storage-file.wasm"));
     first.grants = vec![crate::fixtures::folder("data", data.path(), true)];
     let runtime = runtime(&first);
     let storage =
@@ -83,8 +85,8 @@ async fn a_new_version_takes_over_the_folder() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_seal_must_unwrap_existing_secrets() {
     let (folder, kms) = (tempfile::tempdir().unwrap(), Kms::start().await);
-    let mut first = spec(Kind::Seal, &component("seal-rust-http.wasm"));
-    first.grants = vec![Grant::Http {
+    let mut first = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
+    first.grants = vec![SandboxGrant::Http {
         name: "kms".to_owned(),
         origins: vec![kms.address.clone()],
         methods: Vec::new(),
@@ -101,7 +103,7 @@ async fn a_new_seal_must_unwrap_existing_secrets() {
     // Another KMS cannot unwrap the secret, so the present seal stays in use.
     let other = Kms::start().await;
     let mut moved = first.clone();
-    moved.grants = vec![Grant::Http {
+    moved.grants = vec![SandboxGrant::Http {
         name: "kms".to_owned(),
         origins: vec![kms.address.clone(), other.address.clone()],
         methods: Vec::new(),
@@ -117,7 +119,7 @@ async fn a_new_seal_must_unwrap_existing_secrets() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status() {
     let folder = tempfile::tempdir().unwrap();
-    let mut first = spec(Kind::Storage, &component("misbehaving.wasm"));
+    let mut first = spec(ProviderKind::Storage, &component("misbehaving.wasm"));
     let report = folder.path().join("report.json");
     let document = json!({
         "suite_version": "1", "contract": "storage", "class": "quick",

@@ -8,7 +8,7 @@ use std::{
 use async_trait::async_trait;
 use conformance::{Environment, seal::Factory};
 use plugin_api::{ErrorKind, Result, Seal, Secret};
-use plugin_host::{Grant, GrantTls, Kind, Loaded, PluginSpec, load};
+use plugin_host::{GrantTls, Loaded, PluginSpec, ProviderKind, SandboxGrant, load};
 
 use crate::{
     fixtures::{component, op, open, seal, spec},
@@ -16,8 +16,8 @@ use crate::{
 };
 
 fn granted(origin: &str) -> PluginSpec {
-    let mut spec = spec(Kind::Seal, &component("seal-rust-http.wasm"));
-    spec.grants = vec![Grant::Http {
+    let mut spec = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
+    spec.grants = vec![SandboxGrant::Http {
         name: "kms".to_owned(),
         origins: vec![origin.to_owned()],
         methods: vec!["GET".to_owned(), "POST".to_owned()],
@@ -154,7 +154,7 @@ async fn only_granted_addresses() {
 async fn only_granted_methods() {
     let kms = Kms::start().await;
     let mut spec = granted(&kms.address);
-    if let Some(Grant::Http { methods, .. }) = spec.grants.first_mut() {
+    if let Some(SandboxGrant::Http { methods, .. }) = spec.grants.first_mut() {
         *methods = vec!["GET".to_owned()];
     }
     let seal = seal(&spec, &settings(&kms.address, TOKEN)).await;

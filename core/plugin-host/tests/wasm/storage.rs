@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use conformance::storage::Factory;
 use parking_lot::Mutex;
 use plugin_api::{Result, Storage};
-use plugin_host::{Kind, Loaded, Loader, load};
+use plugin_host::{Loaded, Loader, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, root, spec, storage, target_folder};
 
@@ -64,7 +64,7 @@ impl Factory for Components {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_memory() {
-    let loaded = load(&spec(Kind::Storage, &component("storage-rust-mem.wasm"))).unwrap();
+    let loaded = load(&spec(ProviderKind::Storage, &component("storage-rust-mem.wasm"))).unwrap();
     assert_eq!(loaded.loader, Loader::Wasm);
     assert_eq!(loaded.manifest.name, "mem-rust");
     assert_eq!(loaded.manifest.kinds, ["storage"]);
@@ -98,7 +98,7 @@ fn storage_file() -> PathBuf {
 #[tokio::test(flavor = "multi_thread")]
 async fn file() {
     let data = tempfile::tempdir().unwrap();
-    let mut spec = spec(Kind::Storage, &storage_file());
+    let mut spec = spec(ProviderKind::Storage, &storage_file());
     spec.grants = vec![folder("/data", data.path(), true)];
     let loaded = load(&spec).unwrap();
     let files = Components::new(loaded, &[("path", "/data")], true);
@@ -109,7 +109,8 @@ async fn file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn closed() {
-    let storage = storage(&spec(Kind::Storage, &component("storage-rust-mem.wasm")), &[]).await;
+    let storage =
+        storage(&spec(ProviderKind::Storage, &component("storage-rust-mem.wasm")), &[]).await;
     storage.put(op(), "a", "1".into()).await.unwrap();
     assert_eq!(storage.get(op(), "a").await.unwrap().unwrap().value, "1");
     storage.close().await.unwrap();
@@ -119,7 +120,7 @@ async fn closed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn settings() {
-    let loaded = load(&spec(Kind::Storage, &component("storage-rust-mem.wasm"))).unwrap();
+    let loaded = load(&spec(ProviderKind::Storage, &component("storage-rust-mem.wasm"))).unwrap();
     let error = open(&loaded, &[("pth", "/x")]).await.err().unwrap();
     assert!(error.message.contains("the setting \"pth\" is not known here"), "{error}");
     // Each instance has its own data.

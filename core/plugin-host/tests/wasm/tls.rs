@@ -9,7 +9,7 @@ use std::{
 
 use plugin_api::Secret;
 use plugin_host::{
-    Catalog, Change, Grant, GrantTls, Kind, PluginSpec, ReloadRequest, Runtime, load,
+    Catalog, Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime, SandboxGrant, load,
 };
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{
@@ -78,9 +78,9 @@ impl Authority {
 }
 
 fn granted(origin: &str, tls: GrantTls) -> PluginSpec {
-    let mut spec = spec(Kind::Seal, &component("seal-rust-http.wasm"));
+    let mut spec = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
     spec.limits.call_time = Duration::from_secs(5);
-    spec.grants = vec![Grant::Http {
+    spec.grants = vec![SandboxGrant::Http {
         name: "kms".to_owned(),
         origins: vec![origin.to_owned()],
         methods: Vec::new(),

@@ -86,7 +86,7 @@ impl Busy {
     async fn finish(self) -> Vec<Vec<String>> {
         self.probe.permits.add_permits(100);
         self.first.await.unwrap().unwrap();
-        while self.layer.shared.queue.lock().under_way > 0 {
+        while self.layer.shared.queue.lock().in_flight > 0 {
             tokio::task::yield_now().await;
         }
         self.probe.calls.lock().split_off(1)

@@ -20,7 +20,7 @@ use std::{
 use bench::{Args, Error, Result};
 use bytes::Bytes;
 use plugin_api::{Op, Provider, Settings, Storage, digest};
-use plugin_host::{Kind, Limits, PluginSpec, load};
+use plugin_host::{PluginLimits, PluginSpec, ProviderKind, load};
 
 /// Calls per measurement.
 const CALLS: u32 = 20_000;
@@ -77,7 +77,7 @@ async fn run(args: &Args) -> Result<()> {
 fn spec(path: &Path) -> Result<PluginSpec> {
     let bytes = fs::read(path).map_err(Error::io("reading a plugin"))?;
     Ok(PluginSpec {
-        kind: Kind::Storage,
+        kind: ProviderKind::Storage,
         name: "measured".to_owned(),
         path: PathBuf::from(path),
         sha256: Some(digest::sha256(&bytes)),
@@ -85,7 +85,7 @@ fn spec(path: &Path) -> Result<PluginSpec> {
         report: None,
         code_cache: None,
         grants: Vec::new(),
-        limits: Limits::default(),
+        limits: PluginLimits::default(),
     })
 }
 

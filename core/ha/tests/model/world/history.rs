@@ -15,7 +15,7 @@ pub(super) enum Step {
     ClaimTakesEffect { new: Id },
     LoadState { node: Name, value: u8 },
     SendCommit { claim: Id, value: u8 },
-    CommitTakesEffect { claim: Id, value: u8, answer: Answer },
+    CommitTakesEffect { claim: Id, value: u8, answer: CommitReply },
     CommitTimesOut { node: Name },
     BeginRead { node: Name, value: u8, seen: u8 },
     AnswerRead { node: Name, value: u8 },
@@ -34,7 +34,7 @@ pub(super) enum Step {
 
 /// What a node learns of its commit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Answer {
+pub(super) enum CommitReply {
     Arrives,
     IsLost,
     /// The node has stopped to wait for it.
@@ -92,9 +92,9 @@ impl fmt::Display for Step {
             }
             Self::CommitTakesEffect { claim, value, answer } => {
                 let answer = match answer {
-                    Answer::Arrives => "the client learns of it",
-                    Answer::IsLost => "the answer is lost",
-                    Answer::IsLate => "nobody waits for the answer",
+                    CommitReply::Arrives => "the client learns of it",
+                    CommitReply::IsLost => "the answer is lost",
+                    CommitReply::IsLate => "nobody waits for the answer",
                 };
                 write!(
                     f,

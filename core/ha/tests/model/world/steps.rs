@@ -5,7 +5,7 @@
 
 use super::{
     Id, Lock, Message, Mistake, Model, Name, Node, Phase, Read, World, Wrong,
-    history::{Answer, Step},
+    history::{CommitReply, Step},
 };
 
 impl Model {
@@ -317,13 +317,16 @@ impl Steps<'_> {
     fn commit(&mut self, message: Message, claim: Id, number: u8, based_on: u8) {
         let value = self.world.value + 1;
         let is_awaited = self.world.node(claim.node).commit == Some(number);
-        let answers: &[Answer] =
-            if is_awaited { &[Answer::Arrives, Answer::IsLost] } else { &[Answer::IsLate] };
+        let answers: &[CommitReply] = if is_awaited {
+            &[CommitReply::Arrives, CommitReply::IsLost]
+        } else {
+            &[CommitReply::IsLate]
+        };
         for &answer in answers {
             self.take(message, Step::CommitTakesEffect { claim, value, answer }, |world| {
                 world.wrong = (based_on != world.value).then_some(Wrong::LostUpdate);
                 world.value = value;
-                if answer == Answer::Arrives {
+                if answer == CommitReply::Arrives {
                     world.seen = value;
                     world.node_mut(claim.node).memory = value;
                     world.node_mut(claim.node).commit = None;

@@ -13,7 +13,7 @@ use plugin_api::{
 
 use super::{INTERVAL, State};
 use crate::{
-    Kind,
+    ProviderKind,
     runtime::{metrics::ProviderMetrics, storage::ReloadableStorage},
 };
 
@@ -66,7 +66,7 @@ async fn logged(error: Error) -> String {
         .with_writer(move || LogWriter(sender.clone()))
         .finish();
     let guard = tracing::subscriber::set_default(subscriber);
-    let metrics = ProviderMetrics::new(Kind::Storage, "mystore");
+    let metrics = ProviderMetrics::new(ProviderKind::Storage, "mystore");
     let storage = ReloadableStorage::new(Arc::new(FullDisk(error)), None, true, &metrics);
     let op = || Op::within(Duration::from_secs(10));
     for _ in 0..100 {

@@ -11,7 +11,7 @@ use wasmtime::component::Component;
 
 use super::{ENTRIES_MAX, Entry, code_digest, is_entry};
 use crate::{
-    Grant, Kind, Limits, PluginSpec,
+    PluginLimits, PluginSpec, ProviderKind, SandboxGrant,
     wasm::{engine::engine, grants::Grants},
 };
 
@@ -95,19 +95,19 @@ fn no_plugin_may_write_there() {
     let cache = root.path().join("plugins");
     let check = |granted: &Path, writable, refused| {
         let spec = PluginSpec {
-            kind: Kind::Storage,
+            kind: ProviderKind::Storage,
             name: "tested".to_owned(),
             path: PathBuf::new(),
             sha256: None,
             trust_full: false,
             report: None,
             code_cache: Some(cache.clone()),
-            grants: vec![Grant::Dir {
+            grants: vec![SandboxGrant::Dir {
                 name: "/data".to_owned(),
                 path: granted.to_owned(),
                 writable,
             }],
-            limits: Limits::default(),
+            limits: PluginLimits::default(),
         };
         let grants = Grants::new(&spec);
         assert_eq!(grants.is_err(), refused, "{}: {grants:?}", granted.display());

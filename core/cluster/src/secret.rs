@@ -11,9 +11,9 @@ use crate::{
 /// Label of the value that a TLS session exports. RFC 5705 reserves this prefix for private use.
 const EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL strongroom cluster";
 
-/// Membership of a cluster. All its nodes must create their identity from the same secret.
+/// The secret that all nodes of a cluster share, together with the TLS key of this process.
 #[derive(Clone)]
-pub struct Identity {
+pub struct ClusterSecret {
     secret: Hmac,
     pub(crate) key: NodeKey,
 }
@@ -24,8 +24,8 @@ pub(crate) struct Proofs {
     pub(crate) server: [u8; 32],
 }
 
-impl Identity {
-    /// Creates an identity, and a TLS key that is only used by this process.
+impl ClusterSecret {
+    /// Takes the shared secret, and generates a TLS key that only this process uses.
     pub fn new(secret: &Secret<[u8; 32]>) -> Result<Self, KeyError> {
         let key = NodeKey::new(&NodeKey::generate()?, MEMBER_PROTOCOL)?;
         Ok(Self { secret: Hmac::new(secret.expose()), key })
