@@ -12,6 +12,7 @@ pub mod abi;
 pub mod capabilities;
 pub mod clustered;
 pub mod digest;
+pub mod duration;
 pub mod error;
 mod export;
 pub mod ha_lock;

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use plugin_api::{Error, ErrorKind, Result, Secret, Settings};
+use plugin_api::{Error, ErrorKind, Result, Secret, Settings, duration};
 
 /// Address of etcd if none is set.
 const ADDRESS: &str = "http://127.0.0.1:2379";
@@ -157,35 +157,10 @@ fn take_number(settings: &mut Settings, name: &str) -> Result<Option<usize>> {
 
 fn take_duration(settings: &mut Settings, name: &str) -> Result<Option<Duration>> {
     let Some(text) = settings.take(name) else { return Ok(None) };
-    match duration(&text) {
-        Some(duration) if !duration.is_zero() => Ok(Some(duration)),
+    match duration::parse(&text) {
+        Ok(duration) if !duration.is_zero() => Ok(Some(duration)),
         _ => invalid(name, "must be a duration greater than 0, such as \"5s\""),
     }
-}
-
-/// Parses a number of seconds, or a duration such as `1m30s` or `500ms`.
-fn duration(text: &str) -> Option<Duration> {
-    if let Ok(seconds) = text.parse() {
-        return Some(Duration::from_secs(seconds));
-    }
-    let mut total = Duration::ZERO;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
-        let (unit, next) =
-            after.split_at(after.find(|c: char| c.is_ascii_digit()).unwrap_or(after.len()));
-        let millis = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            _ => return None,
-        };
-        let part = Duration::from_millis(number.parse::<u64>().ok()?.checked_mul(millis)?);
-        total = total.checked_add(part)?;
-        rest = next;
-    }
-    Some(total)
 }
 
 #[cfg(test)]

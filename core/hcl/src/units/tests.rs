@@ -2,49 +2,8 @@
 
 use std::time::Duration;
 
-use super::{duration, duration_of, signed_seconds, size};
+use super::{duration_of, signed_seconds, size};
 use crate::Value;
-
-fn lasts(text: &str, want: Duration) {
-    assert_eq!(duration(text), Ok(want), "{text}");
-}
-
-fn refuses(text: &str, want: &str) {
-    assert_eq!(duration(text).unwrap_err().to_string(), want);
-}
-
-#[test]
-fn durations_are_parsed() {
-    lasts("", Duration::ZERO);
-    lasts("0", Duration::ZERO);
-    lasts("0s", Duration::ZERO);
-    lasts("3600", Duration::from_secs(3600));
-    lasts("90s", Duration::from_secs(90));
-    lasts("1h30m", Duration::from_secs(5400));
-    lasts("1.5s", Duration::from_millis(1500));
-    lasts(".5s", Duration::from_millis(500));
-    lasts("100ms", Duration::from_millis(100));
-    lasts("2us3ns", Duration::from_nanos(2003));
-    lasts("7d", Duration::from_secs(604_800));
-    lasts("+1m", Duration::from_secs(60));
-    lasts("768h", Duration::from_secs(2_764_800));
-}
-
-#[test]
-fn invalid_durations_are_rejected() {
-    refuses("x", "time: invalid duration \"x\"");
-    refuses("-", "time: invalid duration \"-\"");
-    refuses("1.5", "time: missing unit in duration \"1.5\"");
-    refuses("1w", "time: unknown unit \"w\" in duration \"1w\"");
-    refuses("-1h", "duration \"-1h\" must not be negative");
-    refuses("-5", "duration \"-5\" must not be negative");
-    refuses("9999999999", "time: invalid duration \"9999999999\"");
-    refuses("9999999h", "time: invalid duration \"9999999h\"");
-    refuses(
-        "99999999999999999999999999999999999999999h",
-        "time: invalid duration \"99999999999999999999999999999999999999999h\"",
-    );
-}
 
 #[test]
 fn signed_seconds_are_parsed() {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use plugin_api::{ErrorKind, Settings};
 
-use super::{Config, duration};
+use super::Config;
 
 fn settings(pairs: &[(&str, &str)]) -> Settings {
     let pairs = pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
@@ -74,12 +74,10 @@ fn invalid_settings_are_refused_by_name() {
 }
 
 #[test]
-fn durations() {
-    assert_eq!(duration("5"), Some(Duration::from_secs(5)));
-    assert_eq!(duration("1m30s"), Some(Duration::from_secs(90)));
-    assert_eq!(duration("1h500ms"), Some(Duration::from_millis(3_600_500)));
-    for text in ["5x", "s", "-5s", "5 s"] {
-        assert_eq!(duration(text), None, "{text:?}");
+fn the_request_timeout_is_a_positive_duration() {
+    assert_eq!(read(&[("request_timeout", "1m30s")]).request_timeout, Duration::from_secs(90));
+    for text in ["0", "5x", "s", "-5s", "5 s"] {
+        refused(&[("request_timeout", text)], "\"request_timeout\"");
     }
 }
 

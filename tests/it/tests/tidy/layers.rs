@@ -18,7 +18,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 8] = [
+const SAME_LAYER: [(&str, &[&str]); 9] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client"]),
     ("node", &["sys"]),
@@ -26,6 +26,7 @@ const SAME_LAYER: [(&str, &[&str]); 8] = [
     ("config", &["hcl"]),
     ("policy", &["hcl"]),
     ("logical", &["hcl", "policy", "plugin-api"]),
+    ("hcl", &["plugin-api"]),
     ("crypto", &["plugin-api"]),
 ];
 
