@@ -24,7 +24,6 @@ mod tests;
 mod time;
 mod token;
 mod ttl;
-mod walk;
 mod wrapping;
 
 pub use crate::{

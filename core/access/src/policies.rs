@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{PeekView, Result, View, Walk};
 use policy::{Acl, Policy};
 
 use crate::{
     Error, Identity, PolicyRecord, PolicyWrite, json,
     policies::compiled::{Compiled, Parsed, PolicyCache},
     time::earlier,
-    walk::Walk,
 };
 
 pub(crate) mod compiled;

@@ -1,4 +1,6 @@
 //! Walks through a tree of storage keys, breadth first.
+//!
+//! Clients see this order in recursive lists. [`logical::Walk`] is depth first.
 
 use std::collections::VecDeque;
 
@@ -7,14 +9,14 @@ use logical::{Entries, Error, Result};
 /// Maximum number of keys that a walk returns.
 pub(crate) const WALK_KEYS_MAX: usize = 1_000_000;
 
-/// State of a walk. The caller lists each folder from [`Walk::next_folder`].
+/// State of a walk. The caller lists each folder from [`BreadthFirstWalk::next_folder`].
 #[derive(Debug)]
-pub(crate) struct Walk {
+pub(crate) struct BreadthFirstWalk {
     folders: VecDeque<String>,
     found: Vec<String>,
 }
 
-impl Walk {
+impl BreadthFirstWalk {
     /// Starts a walk at the top folder, whose name is empty.
     pub(crate) fn new() -> Self {
         Self { folders: VecDeque::from([String::new()]), found: Vec::new() }

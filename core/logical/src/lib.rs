@@ -24,9 +24,10 @@ pub mod pattern;
 pub mod request;
 pub mod response;
 pub mod table;
-#[cfg(feature = "testing")]
+#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod view;
+pub mod walk;
 
 pub use policy::PathAuth;
 
@@ -47,4 +48,5 @@ pub use crate::{
     response::{LeaseTerms, NodeAction, Outcome, Raw, Response, WrapInfo},
     table::Table,
     view::{Entries, INTENTS, PeekView, PrefixView, View},
+    walk::Walk,
 };

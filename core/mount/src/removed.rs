@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use logical::{Result, View};
+use logical::{Result, View, Walk};
 
 use crate::{Mount, MountClass, MountRecord, MountTable};
 
@@ -63,29 +63,9 @@ impl MountTable {
 
 /// Deletes up to `max` keys below a prefix. Returns how many.
 async fn delete(view: &dyn View, prefix: &str, max: usize) -> Result<usize> {
-    let mut deleted = 0;
-    let mut folders = vec![prefix.to_owned()];
-    while let Some(folder) = folders.pop() {
-        let mut after = String::new();
-        loop {
-            if deleted == max {
-                return Ok(deleted);
-            }
-            let page = view.list(&folder, &after, max - deleted).await?;
-            for name in &page.keys {
-                let full = format!("{folder}{name}");
-                if name.ends_with('/') {
-                    folders.push(full);
-                } else {
-                    view.delete(&full)?;
-                    deleted += 1;
-                }
-            }
-            match page.keys.last() {
-                Some(last) if page.more => after.clone_from(last),
-                _ => break,
-            }
-        }
+    let keys = Walk::new(view, prefix).with_page_size(max).take(max).await?;
+    for key in &keys {
+        view.delete(&format!("{prefix}{key}"))?;
     }
-    Ok(deleted)
+    Ok(keys.len())
 }

@@ -87,6 +87,7 @@ impl Cleanup {
     }
 }
 
+/// Returns all keys of the storage. [`logical::Walk`] cannot do this: its view needs the keyring.
 async fn keys(storage: &dyn Storage) -> Result<BTreeSet<String>> {
     let mut keys = BTreeSet::new();
     let mut folders = vec![String::new()];

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use barrier::Transaction;
-use logical::{Code, Error, Result, View};
+use logical::{Code, Error, Result, View, Walk};
 use mount::{TransactionView, view::is_store_failure};
 use tokio::{task::JoinSet, time::Instant};
 
@@ -46,11 +46,11 @@ pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
 
 /// Returns the keys of all intents in the storage.
 async fn find(view: &dyn View) -> Result<Vec<String>> {
-    let (mut keys, mut folders) = (Vec::new(), FOLDERS.map(str::to_owned).to_vec());
-    while let Some(folder) = folders.pop() {
-        for name in view.list(&folder, "", 0).await?.keys {
-            let found = if name.ends_with('/') { &mut folders } else { &mut keys };
-            found.push(format!("{folder}{name}"));
+    let mut keys = Vec::new();
+    for folder in FOLDERS {
+        let mut walk = Walk::new(view, folder);
+        while let Some(key) = walk.next().await? {
+            keys.push(format!("{folder}{key}"));
         }
     }
     Ok(keys)

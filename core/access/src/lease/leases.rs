@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use crypto::random;
 use jiff::Timestamp;
-use logical::{LeaseTerms, PeekView, Result, TokenType, View};
+use logical::{LeaseTerms, PeekView, Result, TokenType, View, Walk};
 
 use crate::{
     Error, Identity, MountLookup, Tokens, TtlLimits,
@@ -16,7 +16,6 @@ use crate::{
     },
     time::{after, until},
     ttl::TtlRequest,
-    walk::Walk,
 };
 
 /// Number of writes to end the lease of a secret.

@@ -1,7 +1,7 @@
 //! Revocation of all leases below a prefix, and continuation of unfinished revocations.
 
 use jiff::Timestamp;
-use logical::{Result, View};
+use logical::{Result, View, Walk};
 
 use crate::{
     Leases,
@@ -10,7 +10,6 @@ use crate::{
         leases::RevokeMode,
         records::{LEASES, is_id},
     },
-    walk::Walk,
 };
 
 impl Leases {

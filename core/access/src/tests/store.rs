@@ -43,13 +43,6 @@ struct State {
 pub(crate) struct Conflict;
 
 impl Store {
-    pub(crate) fn with(keys: &[&str]) -> Self {
-        let store = Self::default();
-        let entry = |key: &&str| (key.to_string(), (0, Bytes::new()));
-        store.shared.lock().keys = keys.iter().map(entry).collect();
-        store
-    }
-
     pub(crate) fn begin(&self) -> Transaction {
         Transaction { store: self.clone(), state: Mutex::default(), other: Mutex::default() }
     }

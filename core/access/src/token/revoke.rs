@@ -8,14 +8,13 @@
 //! renewals, uses, new children or new leases change.
 
 use jiff::Timestamp;
-use logical::{PeekView, Result, View};
+use logical::{PeekView, Result, View, Walk};
 
 use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children, Intent, TokenCleanup},
     lease::records::lease_marker,
     token::{child_key, children_marker, id_key},
-    walk::Walk,
 };
 
 /// Number of writes to end one token.

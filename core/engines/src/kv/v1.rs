@@ -9,7 +9,7 @@ use logical::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{entry, path, walk::Walk};
+use crate::{entry, path, walk::BreadthFirstWalk};
 
 /// Prefix of the keys of secrets.
 pub(super) const PREFIX: &str = "kv1/";
@@ -89,7 +89,7 @@ async fn list(call: Call<'_>) -> Result<Response> {
 
 async fn scan(call: Call<'_>) -> Result<Response> {
     let top = path::folder(call.path)?;
-    let mut walk = Walk::new();
+    let mut walk = BreadthFirstWalk::new();
     while let Some(folder) = walk.next_folder() {
         let entries = call.view.list(&key(&format!("{top}{folder}")), "", 0).await?;
         walk.add(&folder, entries)?;

@@ -2,7 +2,7 @@
 
 use logical::Entries;
 
-use super::Walk;
+use super::BreadthFirstWalk;
 
 #[test]
 fn walk_visits_all_folders() {
@@ -12,7 +12,7 @@ fn walk_visits_all_folders() {
         ("d/", vec!["y"]),
         ("b/deep/", vec!["z"]),
     ];
-    let mut walk = Walk::new();
+    let mut walk = BreadthFirstWalk::new();
     while let Some(folder) = walk.next_folder() {
         let (_, names) = tree.iter().find(|(name, _)| *name == folder).unwrap();
         let keys = names.iter().map(|&name| name.to_owned()).collect();

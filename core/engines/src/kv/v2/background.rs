@@ -14,7 +14,7 @@ use crate::{
         v1,
         v2::store::{Store, version_key},
     },
-    walk::Walk,
+    walk::BreadthFirstWalk,
 };
 
 /// Maximum number of versions that one transaction removes. Some storages accept 128 writes per
@@ -92,7 +92,7 @@ async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
 
 /// Returns the paths of some secrets that are not converted.
 async fn next(view: &dyn View) -> Result<Vec<String>> {
-    let mut walk = Walk::new();
+    let mut walk = BreadthFirstWalk::new();
     while walk.len() < REWRITTEN_MAX
         && let Some(folder) = walk.next_folder()
     {

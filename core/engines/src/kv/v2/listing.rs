@@ -3,7 +3,7 @@
 use logical::{Call, Data, Field, FieldType, Fields, Operation, Path, PeekView, Response, Result};
 use serde::de::IgnoredAny;
 
-use crate::{kv::v2::store::Store, path, walk::Walk};
+use crate::{kv::v2::store::Store, path, walk::BreadthFirstWalk};
 
 const FIELDS: &[Field] = &[
     Field::new("after", FieldType::String, "List names after this one."),
@@ -59,7 +59,7 @@ async fn descendants(
     top: &str,
     fields: &Fields,
 ) -> Result<Vec<String>> {
-    let mut walk = Walk::new();
+    let mut walk = BreadthFirstWalk::new();
     while let Some(folder) = walk.next_folder() {
         let entries = store.list(call.view, &format!("{top}{folder}"), "", 0).await?;
         walk.add(&folder, entries)?;

@@ -1,20 +1,25 @@
 //! Tests of the iteration over keys.
 
+use bytes::Bytes;
+
 use super::Walk;
-use crate::tests::store::Store;
+use crate::{Result, View, testing::Memory};
 
 const KEYS: &[&str] = &["r/a", "r/a/b", "r/a/c/d", "r/b", "r/c/x/y/z", "r/c/x/z", "s/a"];
 const WANT: &[&str] = &["a", "a/b", "a/c/d", "b", "c/x/y/z", "c/x/z"];
 
-fn store() -> Store {
-    Store::with(KEYS)
+fn store() -> Memory {
+    let store = Memory::default();
+    for key in KEYS {
+        store.put(key, Bytes::new()).unwrap();
+    }
+    store
 }
 
 #[tokio::test]
-async fn all_keys_are_visited() -> logical::Result<()> {
-    let (store, mut got) = (store(), Vec::new());
-    let view = store.begin();
-    let mut walk = Walk::new(&view, "r/");
+async fn all_keys_are_visited() -> Result<()> {
+    let (view, mut got) = (store(), Vec::new());
+    let mut walk = Walk::new(&view, "r/").with_page_size(2);
     while let Some(key) = walk.next().await? {
         got.push(key);
     }
@@ -24,9 +29,8 @@ async fn all_keys_are_visited() -> logical::Result<()> {
 }
 
 #[tokio::test]
-async fn iteration_continues_after_any_key() -> logical::Result<()> {
-    let store = store();
-    let view = store.begin();
+async fn iteration_continues_after_any_key() -> Result<()> {
+    let view = store();
     for (done, key) in WANT.iter().enumerate() {
         let mut walk = Walk::after(&view, "r/", key);
         let rest = walk.take(100).await?;

@@ -2,19 +2,20 @@
 
 use std::vec;
 
-use logical::{Result, View};
+use crate::{Result, View};
 
 #[cfg(test)]
 mod tests;
 
-/// Number of names in each listing.
-const PAGE: usize = 1024;
+/// Default number of names in each listing.
+const PAGE_SIZE: usize = 1024;
 
 /// Iterator over all keys below a prefix, in byte order within each folder. A later iteration can
 /// continue after any key.
-pub(crate) struct Walk<'a> {
+pub struct Walk<'a> {
     view: &'a dyn View,
     root: String,
+    page_size: usize,
     /// Open folders, the outermost first.
     frames: Vec<Frame>,
 }
@@ -33,12 +34,17 @@ struct Frame {
 
 impl<'a> Walk<'a> {
     /// Iterates over all keys below `root`, which must end in `/`.
-    pub(crate) fn new(view: &'a dyn View, root: impl Into<String>) -> Self {
-        Self { view, root: root.into(), frames: vec![Frame::after("", String::new())] }
+    pub fn new(view: &'a dyn View, root: impl Into<String>) -> Self {
+        Self {
+            view,
+            root: root.into(),
+            page_size: PAGE_SIZE,
+            frames: vec![Frame::after("", String::new())],
+        }
     }
 
     /// Continues an earlier iteration after `key`.
-    pub(crate) fn after(view: &'a dyn View, root: impl Into<String>, key: &str) -> Self {
+    pub fn after(view: &'a dyn View, root: impl Into<String>, key: &str) -> Self {
         let mut frames = Vec::new();
         let mut folder = 0;
         for (slash, _) in key.match_indices('/') {
@@ -48,11 +54,16 @@ impl<'a> Walk<'a> {
         }
         let (before, name) = key.split_at_checked(folder).unwrap_or((key, ""));
         frames.push(Frame::after(before, name.to_owned()));
-        Self { view, root: root.into(), frames }
+        Self { view, root: root.into(), page_size: PAGE_SIZE, frames }
+    }
+
+    /// Sets the number of names in each listing. A small page is cheaper if few keys are needed.
+    pub fn with_page_size(self, page_size: usize) -> Self {
+        Self { page_size, ..self }
     }
 
     /// Returns the next key, relative to the root.
-    pub(crate) async fn next(&mut self) -> Result<Option<String>> {
+    pub async fn next(&mut self) -> Result<Option<String>> {
         loop {
             let Some(frame) = self.frames.last_mut() else { return Ok(None) };
             if let Some(name) = frame.names.next() {
@@ -70,14 +81,14 @@ impl<'a> Walk<'a> {
                 continue;
             }
             let prefix = format!("{}{}", self.root, frame.folder);
-            let entries = self.view.list(&prefix, &frame.last, PAGE).await?;
+            let entries = self.view.list(&prefix, &frame.last, self.page_size).await?;
             frame.more = entries.more && !entries.keys.is_empty();
             frame.names = entries.keys.into_iter();
         }
     }
 
     /// Returns up to `limit` further keys.
-    pub(crate) async fn take(&mut self, limit: usize) -> Result<Vec<String>> {
+    pub async fn take(&mut self, limit: usize) -> Result<Vec<String>> {
         let mut keys = Vec::new();
         while keys.len() < limit {
             match self.next().await? {
