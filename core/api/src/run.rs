@@ -9,7 +9,6 @@
 //! once.
 
 use std::{
-    any::Any,
     future::{Future, poll_fn},
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
@@ -75,7 +74,9 @@ impl<T: Send> DetachOnDrop<T> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
         let Some(future) = &mut self.0 else { return Poll::Pending };
         let step = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context)));
-        let step = step.unwrap_or_else(|panic| Poll::Ready(Err(panicked(panic.as_ref()))));
+        let step = step.unwrap_or_else(|panic| {
+            Poll::Ready(Err(Error::from_panic("the request handler panicked", panic.as_ref())))
+        });
         if step.is_ready() {
             self.0 = None;
         }
@@ -90,12 +91,6 @@ impl<T: Send + 'static> Drop for DetachOnDrop<T> {
             runtime.spawn(future);
         }
     }
-}
-
-fn panicked(panic: &(dyn Any + Send)) -> Error {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    Error::internal(format!("the request handler panicked: {}", text.unwrap_or_default()))
 }
 
 fn too_long(duration_max: Duration) -> Error {

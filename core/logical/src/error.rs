@@ -1,6 +1,6 @@
 //! Errors of requests, with a code that determines the HTTP status.
 
-use std::borrow::Cow;
+use std::{any::Any, borrow::Cow};
 
 /// Result of a handler.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -98,15 +98,27 @@ impl Error {
         Self { code: Code::Internal, public: "internal error".into(), source: Some(source.into()) }
     }
 
+    /// Creates an internal error from the payload of a panic. `context` precedes the message of the
+    /// panic in the log.
+    pub fn from_panic(context: &str, panic: &(dyn Any + Send)) -> Self {
+        let text = panic.downcast_ref::<&str>().copied();
+        let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+        Self::internal(format!("{context}: {}", text.unwrap_or("no message")))
+    }
+
     /// Reports whether this error, or any error that it wraps, is a conflict.
     ///
     /// An error type that wraps an `Error` must return it from `source`. The `transparent`
     /// attribute of thiserror hides the wrapped error.
     pub fn is_conflict(&self) -> bool {
+        self.chain::<Self>().any(|error| error.code == Code::Conflict)
+    }
+
+    /// Returns the errors of type `E` among this error and its causes, the outermost first.
+    pub fn chain<E: std::error::Error + 'static>(&self) -> impl Iterator<Item = &E> {
         let first: &(dyn std::error::Error + 'static) = self;
         std::iter::successors(Some(first), |error| error.source())
-            .filter_map(|error| error.downcast_ref::<Self>())
-            .any(|error| error.code == Code::Conflict)
+            .filter_map(|error| error.downcast_ref::<E>())
     }
 
     /// Creates an error for a temporary failure, after which the client may retry.

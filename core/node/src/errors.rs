@@ -32,8 +32,7 @@ pub(crate) fn lock_error(error: plugin_api::Error) -> Error {
 
 /// Reports whether a commit has failed because another node has taken over the storage.
 pub(crate) fn is_deposed(error: &Error) -> bool {
-    let cause = error.source.as_ref().and_then(|cause| cause.downcast_ref::<barrier::Error>());
-    matches!(cause, Some(barrier::Error::Deposed))
+    error.chain::<barrier::Error>().any(|cause| matches!(cause, barrier::Error::Deposed))
 }
 
 /// Returns the text of an error with its cause, for log messages.

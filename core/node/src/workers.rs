@@ -1,6 +1,6 @@
 //! Background workers of an activation. Each worker repeats one step.
 
-use std::{any::Any, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use logical::{Error, Result};
@@ -74,11 +74,7 @@ pub(crate) async fn repeat(
 /// Returns an error if the work panics.
 pub(crate) async fn catch_panic<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     let result = AssertUnwindSafe(work).catch_unwind().await;
-    result.unwrap_or_else(|panic| Err(panicked(panic.as_ref())))
-}
-
-fn panicked(panic: &(dyn Any + Send)) -> Error {
-    let text = panic.downcast_ref::<&str>().copied();
-    let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-    Error::internal(format!("panic (a bug in the server): {}", text.unwrap_or("no message")))
+    result.unwrap_or_else(|panic| {
+        Err(Error::from_panic("panic (a bug in the server)", panic.as_ref()))
+    })
 }
