@@ -6,7 +6,7 @@ use http::{
     header::{CACHE_CONTROL, STRICT_TRANSPORT_SECURITY},
 };
 
-use crate::{Error, Result, SharedState};
+use crate::{Error, Result};
 
 const NO_STORE: HeaderValue = HeaderValue::from_static("no-store");
 const ONE_YEAR: HeaderValue = HeaderValue::from_static("max-age=31536000; includeSubDomains");
@@ -20,7 +20,7 @@ pub(crate) struct DefaultHeaders {
 }
 
 impl DefaultHeaders {
-    pub(crate) fn new(headers: &[ResponseHeaders], shared: &SharedState) -> Result<Self> {
+    pub(crate) fn new(headers: &[ResponseHeaders], hostname: Option<&str>) -> Result<Self> {
         let mut custom = Vec::new();
         for group in headers {
             for (name, value) in &group.headers {
@@ -29,7 +29,7 @@ impl DefaultHeaders {
                 custom.push((group.status, parsed, value));
             }
         }
-        let hostname = shared.hostname.as_deref().map(|name| {
+        let hostname = hostname.map(|name| {
             HeaderValue::from_str(name).map_err(|_| Error::Header("X-Vault-Hostname".to_owned()))
         });
         Ok(Self { custom, hostname: hostname.transpose()? })

@@ -34,7 +34,7 @@ pub struct Listener {
 impl Listener {
     /// Loads the TLS certificates and binds the configured address.
     pub async fn bind(settings: ListenerSettings, shared: SharedState) -> Result<Self> {
-        let default_headers = DefaultHeaders::new(&settings.headers, &shared)?;
+        let default_headers = DefaultHeaders::new(&settings.headers, shared.hostname.as_deref())?;
         let tls = settings.tls.clone().map(Tls::load).transpose()?.map(Arc::new);
         let socket = match &settings.bind {
             Bind::Tcp(address) => Socket::Tcp(tcp("address", address).await?),

@@ -9,10 +9,7 @@ use api::{
 use cluster::PeerTransport;
 use config::Config;
 
-use crate::{
-    error::{Error, Result},
-    setup::LOCK_TTL,
-};
+use crate::error::{Error, Result};
 
 /// Version that the API reports. Clients enable features by Vault's version; ours is the build
 /// part.
@@ -22,8 +19,8 @@ pub(crate) const VERSION: &str = concat!("1.21.4+strongroom.", env!("CARGO_PKG_V
 const ACTIVATION_MAX: Duration = Duration::from_secs(5);
 
 /// Creates the state that all listeners share. `open_files` is the limit of open files of the
-/// process.
-pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
+/// process, and `lock_ttl` is the time to live of the HA lock.
+pub(crate) fn shared_state(config: &Config, open_files: u64, lock_ttl: Duration) -> SharedState {
     let limits = config.listeners.iter().map(|listener| &listener.limits);
     SharedState {
         build: BuildInfo { version: VERSION.into(), ..BuildInfo::default() },
@@ -31,7 +28,7 @@ pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
         hostname: config.enable_response_header_hostname.then(hostname).flatten(),
         connections: Arc::new(Connections::for_open_files(open_files)),
         memory: Arc::new(MemoryBudget::for_requests(limits)),
-        forwarder: Arc::new(Forwarder::new(LOCK_TTL + ACTIVATION_MAX)),
+        forwarder: Arc::new(Forwarder::new(lock_ttl + ACTIVATION_MAX)),
     }
 }
 

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use config::Stanza;
 use plugin_api::EnvironmentLookup;
 use plugin_host::{Catalog, ProviderKind};
+
+use crate::error::Error;
 
 /// Providers that are part of the server only if it is built with the cargo feature of this name.
 const OPTIONAL: [(ProviderKind, &str); 8] = [
@@ -49,7 +52,7 @@ pub fn bundled_providers() -> Catalog {
 
 /// Reports whether a cargo feature adds this provider to the server. The feature and the provider
 /// have the same name.
-pub(crate) fn is_optional(kind: ProviderKind, label: &str) -> bool {
+fn is_optional(kind: ProviderKind, label: &str) -> bool {
     OPTIONAL.contains(&(kind, label))
 }
 
@@ -60,4 +63,19 @@ pub(crate) fn provider_name(label: &str) -> &str {
         "inmem_ha" | "inmem_transactional" | "inmem_transactional_ha" => "inmem",
         other => other,
     }
+}
+
+/// Returns the error for a stanza whose provider cannot be opened, with advice for the operator.
+pub(crate) fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
+    let hint = match error {
+        plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {
+            format!("; to add it, build the server with: cargo build --release --features {label}")
+        }
+        plugin_host::Error::NotFound { .. } => "; name one of these".to_owned(),
+        plugin_host::Error::WrongKind { kind: ProviderKind::HaLock, .. } => {
+            "; set ha_enabled = true in this stanza, or name another provider".to_owned()
+        }
+        _ => String::new(),
+    };
+    Error::at(&stanza.location, format!("{error}{hint}"))
 }

@@ -7,7 +7,7 @@ use seal::{Auto, ConfiguredSeal, HealthChecks, SHAMIR, SealName, WrapMode};
 
 use crate::{
     error::{Error, Result},
-    setup::refused,
+    providers::open_error,
 };
 
 /// Opens all seals. Disabled ones are needed for the migration to another seal.
@@ -33,7 +33,7 @@ pub(crate) async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<Confi
 async fn provider(plugins: &Runtime, seal: &SealStanza) -> Result<Auto> {
     let stanza = &seal.stanza;
     let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
-    let opened = opened.map_err(|error| refused(stanza, &error))?;
+    let opened = opened.map_err(|error| open_error(stanza, &error))?;
     // As in Vault, which must be able to unwrap the keys.
     let wrapping = match stanza.label.as_str() {
         "awskms" | "azurekeyvault" => WrapMode::Envelope,

@@ -15,7 +15,7 @@ use node::{
     NodeIdentity, NodeSettings, SysSettings, SystemTtls,
 };
 use plugin_api::{HaLock, Storage, Transport};
-use plugin_host::{OpenedStorage, ProviderKind, Runtime};
+use plugin_host::{OpenedStorage, Runtime};
 use seal::Protection;
 use serde_json::{Value, json};
 use storage::{CacheOptions, Options, stack};
@@ -24,7 +24,7 @@ use tokio::time::sleep;
 use crate::{
     error::{Error, Result},
     join, listeners, plugins, process,
-    providers::{is_optional, provider_name},
+    providers::{open_error, provider_name},
     seals,
     telemetry::Telemetry,
 };
@@ -104,7 +104,7 @@ where
             Err(error) => error,
         };
         if !matches!(&error, plugin_host::Error::Open { source, .. } if source.retryable) {
-            return Err(refused(stanza, &error));
+            return Err(open_error(stanza, &error));
         }
         if !is_logged {
             tracing::warn!(
@@ -251,18 +251,4 @@ fn declared(stanza: &config::AuditStanza) -> DeclaredDevice {
             options: stanza.options.clone(),
         },
     }
-}
-
-pub(crate) fn refused(stanza: &Stanza, error: &plugin_host::Error) -> Error {
-    let hint = match error {
-        plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {
-            format!("; to add it, build the server with: cargo build --release --features {label}")
-        }
-        plugin_host::Error::NotFound { .. } => "; name one of these".to_owned(),
-        plugin_host::Error::WrongKind { kind: ProviderKind::HaLock, .. } => {
-            "; set ha_enabled = true in this stanza, or name another provider".to_owned()
-        }
-        _ => String::new(),
-    };
-    Error::at(&stanza.location, format!("{error}{hint}"))
 }
