@@ -72,29 +72,11 @@ impl Router {
         peer: &Peer,
         guard: &mut activity::RequestGuard,
     ) -> Result<HttpResponse, HttpResponse> {
-        if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
-            let text = "400 Bad Request: missing required Host header";
-            return Err(
-                HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing()
-            );
-        }
+        check_host(parts)?;
         let method = Method::of(&parts.method);
         let path = self.path(parts, method)?;
-        let Some(method) = method else {
-            return Err(HttpResponse::empty_error(StatusCode::METHOD_NOT_ALLOWED));
-        };
-        if self.settings.require_request_header && !is_true(&parts.headers, &REQUEST) {
-            let why = "missing 'X-Vault-Request' header";
-            return Err(Error::new(Code::PreconditionFailed, why).into());
-        }
-        let mut peer = peer.clone();
-        if let Some(rules) = &self.settings.forwarded_for {
-            peer.address = forwarded::client(rules, peer.address, &parts.headers)?;
-        }
-        let head = RequestHead { parts, path: &path, method, peer };
-        if !public::accepts(&path, method) {
-            return Err(HttpResponse::empty_error(StatusCode::METHOD_NOT_ALLOWED));
-        }
+        let head = self.head(parts, &path, method, peer)?;
+        let method = head.method;
         let endpoint = public::find(&path);
         let in_all_namespaces = endpoint.is_some_and(|endpoint| endpoint.in_all_namespaces);
         if in_unknown_namespace(&parts.headers) && !in_all_namespaces {
@@ -120,20 +102,52 @@ impl Router {
         }
         let (body, share) = self.body(&head, body, guard).await?;
         guard.set_complete();
-        match endpoint {
-            Some(endpoint) => {
-                let call = PublicCall {
-                    node: &self.node,
-                    limits: &self.settings.limits,
-                    build: &self.shared.build,
-                    is_disconnected: self.must_forward() && self.shared.forwarder.is_unreachable(),
-                    head: &head,
-                    body: &body,
-                };
-                (endpoint.handler)(call).await
-            }
-            None => self.serve(&head, &body, share).await,
+        let Some(endpoint) = endpoint else { return self.serve(&head, &body, share).await };
+        let call = PublicCall {
+            node: &self.node,
+            limits: &self.settings.limits,
+            build: &self.shared.build,
+            is_disconnected: self.must_forward() && self.shared.forwarder.is_unreachable(),
+            head: &head,
+            body: &body,
+        };
+        (endpoint.handler)(call).await
+    }
+
+    /// Refuses an HTTP/1.1 request without a `Host` header, as RFC 9112 requires.
+    fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
+        if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
+            let text = "400 Bad Request: missing required Host header";
+            return Err(
+                HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing()
+            );
         }
+        Ok(())
+    }
+
+    /// Checks the method and the required headers, and determines the address of the client.
+    fn head<'a>(
+        &self,
+        parts: &'a Parts,
+        path: &'a str,
+        method: Option<Method>,
+        peer: &Peer,
+    ) -> Result<RequestHead<'a>, HttpResponse> {
+        let Some(method) = method else {
+            return Err(HttpResponse::empty_error(StatusCode::METHOD_NOT_ALLOWED));
+        };
+        if self.settings.require_request_header && !is_true(&parts.headers, &REQUEST) {
+            let why = "missing 'X-Vault-Request' header";
+            return Err(Error::new(Code::PreconditionFailed, why).into());
+        }
+        let mut peer = peer.clone();
+        if let Some(rules) = &self.settings.forwarded_for {
+            peer.address = forwarded::client(rules, peer.address, &parts.headers)?;
+        }
+        if !public::accepts(path, method) {
+            return Err(HttpResponse::empty_error(StatusCode::METHOD_NOT_ALLOWED));
+        }
+        Ok(RequestHead { parts, path, method, peer })
     }
 
     /// Reads the body of a write or patch. Other methods have an empty body, except requests of

@@ -19,7 +19,7 @@ use http::{
     HeaderMap, HeaderName, HeaderValue, Method, StatusCode,
     header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER},
 };
-use reqwest::Url;
+use reqwest::{RequestBuilder, Url};
 use serde_json::Value;
 
 use crate::{ClientSettings, Error, Reply, Request, Result, Token, transport};
@@ -215,35 +215,9 @@ impl Client {
         url: &Url,
         file: Option<Transfer<'_>>,
     ) -> std::result::Result<Reply, Failure> {
-        let failed = |reason: String| Error::Transport {
-            method: request.method.clone(),
-            url: url.to_string(),
-            reason,
-        };
-        let named = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
-        let mut headers = self.headers(request).map_err(Failure::Final)?;
-        let call = if named {
-            let (pool, named_url) =
-                transport::connect_as(&self.settings, url).await.map_err(Failure::Final)?;
-            if let Ok(host) = HeaderValue::from_str(url.authority()) {
-                headers.insert(HOST, host);
-            }
-            pool.request(request.method.clone(), named_url)
-        } else {
-            self.pool.request(request.method.clone(), url.clone())
-        };
-        let call = match (&request.body, file) {
-            (_, Some(Transfer::Upload(file))) => {
-                let (length, body) =
-                    upload(file).map_err(|error| Failure::Final(failed(error.to_string())))?;
-                headers.insert(CONTENT_LENGTH, length.into());
-                call.body(body).timeout(TRANSFER_MAX)
-            }
-            (_, Some(Transfer::Download(_))) => call.timeout(TRANSFER_MAX),
-            (Some(body), None) => call.body(body.to_string()),
-            (None, None) => call,
-        };
-        let response = call.headers(headers).send().await.map_err(|error| {
+        let failed = |reason| transport_error(request, url, reason);
+        let call = self.prepare(request, url, file).await.map_err(Failure::Final)?;
+        let response = call.send().await.map_err(|error| {
             let nothing_arrived = error.is_connect();
             let failure = failed(transport::reason(&error));
             if nothing_arrived || request.idempotent() {
@@ -268,6 +242,38 @@ impl Client {
             json: serde_json::from_str(&text).ok(),
             text,
         })
+    }
+
+    /// Builds the HTTP request for one URL, with its headers and its body.
+    async fn prepare(
+        &self,
+        request: &Request,
+        url: &Url,
+        file: Option<Transfer<'_>>,
+    ) -> Result<RequestBuilder> {
+        let named = url.scheme() == "https" && !self.settings.tls_server_name.is_empty();
+        let mut headers = self.headers(request)?;
+        let call = if named {
+            let (pool, named_url) = transport::connect_as(&self.settings, url).await?;
+            if let Ok(host) = HeaderValue::from_str(url.authority()) {
+                headers.insert(HOST, host);
+            }
+            pool.request(request.method.clone(), named_url)
+        } else {
+            self.pool.request(request.method.clone(), url.clone())
+        };
+        let call = match (&request.body, file) {
+            (_, Some(Transfer::Upload(file))) => {
+                let (length, body) = upload(file)
+                    .map_err(|error| transport_error(request, url, error.to_string()))?;
+                headers.insert(CONTENT_LENGTH, length.into());
+                call.body(body).timeout(TRANSFER_MAX)
+            }
+            (_, Some(Transfer::Download(_))) => call.timeout(TRANSFER_MAX),
+            (Some(body), None) => call.body(body.to_string()),
+            (None, None) => call,
+        };
+        Ok(call.headers(headers))
     }
 
     fn headers(&self, request: &Request) -> Result<HeaderMap> {
@@ -301,6 +307,10 @@ enum Failure {
     Retryable(Error),
     /// A retry would fail, too, or could repeat a write.
     Final(Error),
+}
+
+fn transport_error(request: &Request, url: &Url, reason: String) -> Error {
+    Error::Transport { method: request.method.clone(), url: url.to_string(), reason }
 }
 
 /// Parses the address of a server.

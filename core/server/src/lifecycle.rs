@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use api::Server;
-use config::LoadedConfig;
+use config::{Config, LoadedConfig};
 use node::Node;
 use plugin_api::Storage;
 
@@ -43,14 +43,7 @@ pub fn run(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result
 
 async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Result {
     let generated = dev_config(options)?;
-    let LoadedConfig { config, warnings } = match &generated {
-        Some(generated) => generated.loaded.clone(),
-        None => reload::load_config(options)?,
-    };
-    let log = Log::start(options, &config.log)?;
-    for warning in warnings {
-        tracing::warn!("{warning}");
-    }
+    let (config, log) = load_config_and_start_log(options, generated.as_ref())?;
     let open_files = process::prepare(&config);
     let telemetry = Telemetry::start()?;
     let upkeep = telemetry.upkeep();
@@ -75,13 +68,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         cluster_ports = listeners::open_cluster_ports(&config, &shared, None).await?;
     }
     let _pid_file = config.pid_file.as_deref().map(PidFile::create).transpose()?;
-    let mut dev_server = None;
-    if let Some(dev) = &options.dev {
-        let ca_file = generated.as_ref().and_then(DevConfig::ca_file);
-        dev_server = Some(dev::prepare(&node, dev, ca_file).await?);
-    } else if config.storage.label == "inmem" {
-        tracing::warn!("storage \"inmem\" is not durable: all data is lost when the server stops");
-    }
+    let dev_server = prepare_dev(options, generated.as_ref(), &config, &node).await?;
     let mut servers = serve_listeners(listeners, &node);
     // The server stops them in this order, so that standbys can forward requests until the end.
     servers.extend(cluster_ports.iter().map(|port| port.serve(Arc::clone(&node))));
@@ -89,10 +76,6 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     if let Some(dev_server) = &dev_server {
         on_dev_ready(dev_server);
     }
-    let auto_unseal = tokio::spawn({
-        let node = Arc::clone(&node);
-        async move { node.auto_unseal().await }
-    });
     let reload = Reload {
         options,
         log: &log,
@@ -101,12 +84,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         plugins: &plugins,
         seals: config.seals.clone().into(),
     };
-    let outcome = tokio::select! {
-        () = signals.wait_for_stop(&reload) => Ok(()),
-        error = storage_health::wait_for_damage(storage.as_ref()) => Err(error),
-    };
-    tracing::info!("stopping: finishing open requests, then sealing");
-    auto_unseal.abort();
+    let outcome = run_until_stop(&node, storage.as_ref(), &mut signals, &reload).await;
     stop(servers, &node, storage.as_ref()).await;
     upkeep.abort();
     outcome
@@ -116,6 +94,57 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
 fn dev_config(options: &ServerOptions) -> Result<Option<DevConfig>> {
     let dev = options.dev.as_ref().filter(|_| options.config.is_empty());
     dev.map(DevConfig::generate).transpose()
+}
+
+fn load_config_and_start_log(
+    options: &ServerOptions,
+    generated: Option<&DevConfig>,
+) -> Result<(Config, Log)> {
+    let LoadedConfig { config, warnings } = match generated {
+        Some(generated) => generated.loaded.clone(),
+        None => reload::load_config(options)?,
+    };
+    let log = Log::start(options, &config.log)?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok((config, log))
+}
+
+/// Prepares a development server. Warns if any other server keeps its data only in memory.
+async fn prepare_dev(
+    options: &ServerOptions,
+    generated: Option<&DevConfig>,
+    config: &Config,
+    node: &Arc<Node>,
+) -> Result<Option<DevServer>> {
+    if let Some(dev) = &options.dev {
+        return dev::prepare(node, dev, generated.and_then(DevConfig::ca_file)).await.map(Some);
+    }
+    if config.storage.label == "inmem" {
+        tracing::warn!("storage \"inmem\" is not durable: all data is lost when the server stops");
+    }
+    Ok(None)
+}
+
+/// Runs the auto-unseal and handles SIGHUP, until a signal or a damaged storage stops the server.
+async fn run_until_stop(
+    node: &Arc<Node>,
+    storage: &dyn Storage,
+    signals: &mut Signals,
+    reload: &Reload<'_>,
+) -> Result {
+    let auto_unseal = tokio::spawn({
+        let node = Arc::clone(node);
+        async move { node.auto_unseal().await }
+    });
+    let outcome = tokio::select! {
+        () = signals.wait_for_stop(reload) => Ok(()),
+        error = storage_health::wait_for_damage(storage) => Err(error),
+    };
+    tracing::info!("stopping: finishing open requests, then sealing");
+    auto_unseal.abort();
+    outcome
 }
 
 fn serve_listeners(listeners: Vec<api::Listener>, node: &Arc<Node>) -> Vec<Server> {

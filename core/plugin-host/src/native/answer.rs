@@ -72,22 +72,9 @@ unsafe fn output_of(
                 let it: SrApplied = out(answer)?;
                 Output::Applied(check::versions(slice(it.packed)?, it.count, writes)?)
             }
-            NativeCall::Changes { .. } => {
-                let it: SrChanges = out(answer)?;
-                let cursor = text("cursor", slice(it.cursor)?)?;
-                let keys = check::unpack(slice(it.packed)?, it.count)?;
-                let changes = Changes { cursor, keys, overflow: it.overflow != 0 };
-                check::changes(&changes)?;
-                Output::Changes(changes)
-            }
+            NativeCall::Changes { .. } => Output::Changes(changes_of(&out(answer)?)?),
             NativeCall::Acquire { ttl_ms, .. } | NativeCall::Renew { ttl_ms, .. } => {
-                let it: SrGranted = out(answer)?;
-                let time = (it.held != 0).then_some(it.exclusive_ms);
-                ensure(
-                    time <= Some(*ttl_ms),
-                    "a lock is granted for longer than its time to live",
-                )?;
-                Output::Granted(time.map(Duration::from_millis))
+                Output::Granted(granted_time(&out(answer)?, *ttl_ms)?)
             }
             NativeCall::Status => {
                 let it: SrSealStatus = out(answer)?;
@@ -95,17 +82,7 @@ unsafe fn output_of(
                 let detail = check::message(slice(it.detail)?);
                 Output::Status(SealStatus { healthy: it.healthy != 0, key_id, detail })
             }
-            NativeCall::Wrap { .. } => {
-                let it: SrBlob = out(answer)?;
-                let blob = Blob {
-                    ciphertext: slice(it.ciphertext)?.to_vec(),
-                    iv: slice(it.iv)?.to_vec(),
-                    key_id: text("key id", slice(it.key_id)?)?,
-                    mechanism: it.mechanism,
-                };
-                check::wrapped(&blob)?;
-                Output::Wrapped(blob)
-            }
+            NativeCall::Wrap { .. } => Output::Wrapped(blob_of(&out(answer)?)?),
             NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
                 let it: SrSecret = out(answer)?;
                 Output::Secret(check::secret(slice(it.bytes)?)?)
@@ -113,6 +90,48 @@ unsafe fn output_of(
             NativeCall::Close | NativeCall::Health | NativeCall::Release { .. } => Output::Nothing,
         })
     }
+}
+
+/// Copies and validates the changes of a storage.
+///
+/// # Safety
+///
+/// The pointers in `it` are valid during this function.
+unsafe fn changes_of(it: &SrChanges) -> Result<Changes> {
+    // SAFETY: the caller's promise.
+    unsafe {
+        let cursor = text("cursor", slice(it.cursor)?)?;
+        let keys = check::unpack(slice(it.packed)?, it.count)?;
+        let changes = Changes { cursor, keys, overflow: it.overflow != 0 };
+        check::changes(&changes)?;
+        Ok(changes)
+    }
+}
+
+/// Copies and validates a wrapped secret.
+///
+/// # Safety
+///
+/// The pointers in `it` are valid during this function.
+unsafe fn blob_of(it: &SrBlob) -> Result<Blob> {
+    // SAFETY: the caller's promise.
+    unsafe {
+        let blob = Blob {
+            ciphertext: slice(it.ciphertext)?.to_vec(),
+            iv: slice(it.iv)?.to_vec(),
+            key_id: text("key id", slice(it.key_id)?)?,
+            mechanism: it.mechanism,
+        };
+        check::wrapped(&blob)?;
+        Ok(blob)
+    }
+}
+
+/// Returns the time for which a lock is exclusive, or `None` if the lock was not granted.
+fn granted_time(it: &SrGranted, ttl_ms: u64) -> Result<Option<Duration>> {
+    let time = (it.held != 0).then_some(it.exclusive_ms);
+    ensure(time <= Some(ttl_ms), "a lock is granted for longer than its time to live")?;
+    Ok(time.map(Duration::from_millis))
 }
 
 /// Converts the error of a failed call.
