@@ -11,6 +11,9 @@ use crate::{
     TemplateOptions, Verbatim,
 };
 
+mod patterns;
+mod restrictions;
+
 const ENFORCED: &str = r#"
 path "kv/a" { capabilities = ["read"] }
 path "kv/new/*" { capabilities = ["create"] }
@@ -152,79 +155,6 @@ path "open/a/" { capabilities = ["list", "scan"] }
     capabilities(&acl, "kv/private/", &["deny"]);
 }
 
-#[test]
-fn parameter_rules_apply_to_writes() {
-    let acl = acl(&[ENFORCED]);
-    let check = |path, parameters, want| check_parameters(&acl, "update", path, parameters, want);
-    check("kv/par/k", json!({"a": "x"}), true);
-    check("kv/par/k", json!({"b": "1"}), true);
-    check("kv/par/k", json!({"b": "2xyz"}), true);
-    check("kv/par/k", json!({"b": "3"}), false);
-    check("kv/par/k", json!({"b": 1}), false);
-    check("kv/par/k", json!({"b": null}), false);
-    check("kv/par/k", json!({"c": "1"}), false);
-    check("kv/par/k", json!({"a": "x", "z": 1}), false);
-    check("kv/par/k", json!({}), true);
-    check("kv/parall/k", json!({"q": 1}), true);
-    check("kv/parall/k", json!({"a": "2"}), false);
-    check("kv/parall/k", json!({"A": "2"}), false);
-    check("kv/parall/k", json!({"*": "2"}), true);
-    check("kv/den/k", json!({"y": "bad"}), false);
-    check("kv/den/k", json!({"y": ["ok", "bad"]}), false);
-    check("kv/den/k", json!({"y": "ok"}), true);
-    check("kv/den/k", json!({"z": "1"}), false);
-    check("kv/den/k", json!({"Z": "1"}), false);
-    check("kv/denall/k", json!({"a": 1}), false);
-    check("kv/denall/k", json!({}), true);
-    check("kv/req/k", json!({"a": 1}), false);
-    check("kv/req/k", json!({}), false);
-    check("kv/req/k", json!({"a": 1, "b": 2}), true);
-}
-
-#[test]
-fn parameter_values_match_patterns() {
-    let acl = acl(&[r#"
-        path "n" { capabilities = ["read"] allowed_parameters = { n = [1, true, "*x*", "*y", "*"] } }
-        path "d" { capabilities = ["patch"] denied_parameters = { n = [5, false, "7"] } }
-        path "e" { capabilities = ["delete"] denied_parameters = { "*" = [] } required_parameters = ["q"] }
-    "#]);
-    let allowed = |n: Value, want| check_parameters(&acl, "read", "n", json!({ "n": n }), want);
-    allowed(json!(1), true);
-    allowed(json!(1.0), true);
-    allowed(json!("1"), false);
-    allowed(json!(2), false);
-    allowed(json!(true), true);
-    allowed(json!(false), false);
-    allowed(json!("axb"), true);
-    allowed(json!("ay"), true);
-    allowed(json!("ya"), false);
-    allowed(json!("*"), true);
-    allowed(json!([1]), false);
-    let denied = |n: Value, want| check_parameters(&acl, "patch", "d", json!({ "n": n }), want);
-    denied(json!(5), false);
-    denied(json!(5.0), false);
-    denied(json!("5"), false);
-    denied(json!("false"), false);
-    denied(json!(7), false);
-    denied(json!([[7]]), false);
-    denied(json!(6), true);
-    denied(json!({"n": 5}), true);
-    check_parameters(&acl, "delete", "e", json!({"a": 1}), true);
-}
-
-#[test]
-fn wrapping_ttl_must_be_in_range() {
-    let acl = acl(&[ENFORCED]);
-    for (ttl, want) in
-        [(None, false), (Some(0), false), (Some(30), false), (Some(60), true), (Some(300), true)]
-    {
-        assert_eq!(decide(&acl, "read", "kv/wrap", json!({}), ttl).granted().is_some(), want);
-    }
-    for (ttl, want) in [(600, true), (601, false), (3600, false)] {
-        assert_eq!(decide(&acl, "read", "kv/wrap", json!({}), Some(ttl)).granted().is_some(), want);
-    }
-}
-
 fn capabilities(acl: &Acl, path: &str, want: &[&str]) {
     assert_eq!(acl.capabilities(path), want, "{path}");
 }
@@ -265,66 +195,6 @@ fn only_the_most_specific_pattern_applies() {
         capabilities(&three, "kv/a", &["deny"]);
         capabilities(&three, "kv/b", &["delete"]);
     }
-}
-
-/// Checks that `winner` applies to a path that both patterns match.
-fn beats(winner: &str, loser: &str, path: &str) {
-    let winning = format!("path {winner:?} {{ capabilities = [\"read\"] }}");
-    let losing = format!("path {loser:?} {{ capabilities = [\"deny\"] }}");
-    for texts in [[&winning, &losing], [&losing, &winning]] {
-        let acl = acl(&[texts[0], texts[1]]);
-        assert_eq!(acl.capabilities(path), ["read"], "{winner} against {loser} for {path}");
-    }
-}
-
-#[test]
-fn more_specific_pattern_has_priority() {
-    beats("a/b", "a/*", "a/b");
-    beats("a/b", "a/+", "a/b");
-    beats("foo/a*", "foo/+", "foo/ab");
-    beats("foo/bar/+/baz", "foo/+/bar/baz", "foo/bar/bar/baz");
-    beats("foo/+/bar", "foo/+/ba*", "foo/x/bar");
-    beats("foo/+", "foo/*", "foo/x");
-    beats("foo/bar/+/baz", "foo/+/+/baz", "foo/bar/x/baz");
-    beats("foo/+/bar/ba*", "foo/+/bar/b*", "foo/x/bar/baz");
-    beats("foo/*", "foo/+/+/x/*", "foo/a/b/x/y");
-    beats("foo/bar*", "foo/b*", "foo/barn");
-    beats("foo/b*", "foo/*", "foo/ba");
-    beats("foo/*", "*", "foo/ba");
-    beats("*", "+", "x/y");
-    beats("+", "*", "x");
-    beats("foo/+/b/+", "foo/+/+/c", "foo/a/b/c");
-}
-
-#[test]
-fn wildcards_match_segments_and_prefixes() {
-    let acl = acl(&[r#"
-        path "/lead" { capabilities = ["read"] }
-        path "a/b+c/d" { capabilities = ["read"] }
-        path "a/*/b" { capabilities = ["read"] }
-        path "e/+/f*" { capabilities = ["read", "list"] }
-        path "g/+" { capabilities = ["list", "scan"] }
-        path "h/+/*" { capabilities = ["read"] }
-        path "i" { capabilities = ["list", "scan"] }
-    "#]);
-    check_path(&acl, "read", "lead", true);
-    check_path(&acl, "read", "a/b+c/d", true);
-    check_path(&acl, "read", "a/bxc/d", false);
-    check_path(&acl, "read", "a/*/b", true);
-    check_path(&acl, "read", "a/x/b", false);
-    check_path(&acl, "read", "e/x/f", true);
-    check_path(&acl, "read", "e/x/fun/more", true);
-    check_path(&acl, "read", "e/x", false);
-    check_path(&acl, "read", "e/x/g", false);
-    check_path(&acl, "list", "g/x/", true);
-    check_path(&acl, "scan", "g/x/", true);
-    check_path(&acl, "list", "g/x/y/", false);
-    check_path(&acl, "read", "h/x/", true);
-    check_path(&acl, "read", "h/x/y/z", true);
-    check_path(&acl, "read", "h/x", false);
-    check_path(&acl, "list", "i/", true);
-    check_path(&acl, "scan", "i/", true);
-    check_path(&acl, "list", "i", true);
 }
 
 #[test]
@@ -402,51 +272,6 @@ fn grants_below_a_prefix() {
     let both = r#"path "kv/*" { capabilities = ["deny"] } path "kv/a" { capabilities = ["list"] }"#;
     check(both, "kv/", true);
     check("", "kv/", false);
-}
-
-#[test]
-fn page_limits() {
-    let acl = acl(&[r#"
-        path "free" { capabilities = ["list"] }
-        path "ten" { capabilities = ["list", "scan"] pagination_limit = 10 }
-        path "must" { capabilities = ["list"] pagination_limit = "10" required_parameters = ["Limit"] }
-    "#]);
-    let check = |path, parameters, want: Option<Option<u64>>| {
-        let granted = decide(&acl, "list", path, parameters, None).granted();
-        assert_eq!(granted.map(|grant| grant.page_limit()), want, "{path}");
-    };
-    check("free", json!({}), Some(None));
-    check("free", json!({"limit": "max"}), Some(Some(0)));
-    check("free", json!({"limit": "x"}), Some(None));
-    check("ten", json!({}), Some(Some(10)));
-    check("ten", json!({"limit": "max"}), Some(Some(10)));
-    check("ten", json!({"limit": "10"}), Some(None));
-    check("ten", json!({"limit": 3}), Some(None));
-    check("ten", json!({"limit": "11"}), None);
-    check("ten", json!({"limit": "0"}), Some(Some(10)));
-    check("ten", json!({"limit": -1}), Some(Some(10)));
-    check("ten", json!({"limit": "x"}), None);
-    check("must", json!({}), None);
-    check("must", json!({"limit": "5"}), Some(None));
-}
-
-#[test]
-fn filtered_lists() {
-    let acl = acl(&[r#"
-        path "s/metadata/" { capabilities = ["list"] list_scan_response_keys_filter_path = "s/data/{{ .key }}" }
-        path "s/data/a" { capabilities = ["read"] }
-        path "s/data/b" { capabilities = ["deny"] }
-        path "s/data/c/*" { capabilities = ["list"] }
-        path "s/data/e" { capabilities = ["create"] }
-        path "s/data/f/*" { capabilities = ["read"] }
-    "#]);
-    let grant = decide(&acl, "list", "s/metadata/", json!({}), None).granted().unwrap();
-    let filter = grant.list_filter().unwrap();
-    let shown: Vec<_> = ["a", "b", "c/", "d", "e", "f/"]
-        .into_iter()
-        .filter(|key| acl.shows(filter, "s/metadata/", key))
-        .collect();
-    assert_eq!(shown, ["a", "c/"]);
 }
 
 #[test]

@@ -2,8 +2,7 @@
 
 use super::{File, assert_none, files};
 
-const LINES_MAX: usize = 800;
-const TEST_LINES_MAX: usize = 1200;
+const LINES_MAX: usize = 500;
 /// Modules that may contain unsafe code: the two sides of the C ABI.
 const UNSAFE_ALLOWED: [&str; 2] = ["core/plugin-api/src/native", "core/plugin-host/src/native"];
 
@@ -25,8 +24,8 @@ fn sources() -> Vec<File> {
 fn files_are_not_too_long() {
     let complaint = |file: File| {
         let lines = file.text.lines().count();
-        let max = if file.is_test() { TEST_LINES_MAX } else { LINES_MAX };
-        (lines > max).then(|| format!("{}: {lines} lines, at most {max}: split it", file.path))
+        (lines > LINES_MAX)
+            .then(|| format!("{}: {lines} lines, at most {LINES_MAX}: split it", file.path))
     };
     assert_none(sources().into_iter().filter_map(complaint).collect());
 }

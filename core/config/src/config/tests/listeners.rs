@@ -1,0 +1,175 @@
+//! Tests of the `listener` stanza.
+
+use super::*;
+
+#[test]
+fn tls_keys_are_parsed() {
+    const KEYS: &str = "tls_cert_file = \"c\" tls_key_file = \"k\"";
+    for off in ["true", "1", "\"true\"", "\"1\""] {
+        let text = format!("listener \"tcp\" {{ tls_disable = {off} }}");
+        check(&text, |config| config.listeners[0].tls.is_none(), true);
+    }
+    for on in ["", "tls_disable = 0", "tls_disable = \"0\"", "tls_disable = false"] {
+        let text = format!("listener \"tcp\" {{ {on} {KEYS} }}");
+        let files = CertificateFiles::Pem { cert_file: "c".into(), key_file: "k".into() };
+        check(&text, |config| config.listeners[0].tls.clone().unwrap().certificate, files);
+    }
+    let pkcs12 = "listener \"tcp\" { tls_pkcs12_file = \"f\" tls_pkcs12_password = \"secret\" }";
+    let files =
+        CertificateFiles::Pkcs12 { file: "f".into(), password: Password("secret".to_owned()) };
+    assert!(!format!("{files:?}").contains("secret"));
+    check(pkcs12, |config| config.listeners[0].tls.clone().unwrap().certificate, files);
+    let with = |keys: &str| format!("listener \"tcp\" {{ {KEYS} {keys} }}");
+    refuses(
+        &with("tls_pkcs12_file = \"f\""),
+        "c.hcl:1: tls_pkcs12_file: cannot be set together with tls_cert_file or tls_key_file",
+    );
+    check(
+        &with(
+            "tls_min_version = \"tls13\" tls_auto_reload = true tls_auto_reload_interval = \"1s\"",
+        ),
+        |config| {
+            let tls = config.listeners[0].tls.clone().unwrap();
+            (tls.min_version, tls.auto_reload, tls.client_certificates)
+        },
+        (TlsVersion::Tls13, Some(seconds(5)), ClientCertificates::Requested),
+    );
+    check(
+        &with("tls_require_and_verify_client_cert = true"),
+        |config| config.listeners[0].tls.clone().unwrap().client_certificates,
+        ClientCertificates::Required,
+    );
+    refuses(
+        "listener \"tcp\" {}",
+        "c.hcl:1: listener: TLS is on, but tls_cert_file is not set: set tls_cert_file and tls_key_file, or tls_disable = true",
+    );
+    refuses(
+        "listener \"tcp\" { tls_cert_file = \"c\" }",
+        "c.hcl:1: listener: TLS is on, but tls_key_file is not set: set tls_cert_file and tls_key_file, or tls_disable = true",
+    );
+    refuses(
+        &with("tls_min_version = \"tls11\""),
+        "c.hcl:1: tls_min_version: tls11 is insecure and not supported; write tls12 or tls13",
+    );
+    refuses(
+        &with("tls_min_version = \"tls13\" tls_max_version = \"tls12\""),
+        "c.hcl:1: tls_min_version: must not be newer than tls_max_version",
+    );
+    refuses(
+        &with("tls_require_and_verify_client_cert = true tls_disable_client_certs = true"),
+        "c.hcl:1: tls_require_and_verify_client_cert: cannot be set together with tls_disable_client_certs",
+    );
+}
+
+#[test]
+fn listener_keys_are_parsed() {
+    check_listener("max_request_size = 100000", |it| it.limits.max_request_size, 100_000);
+    check_listener("max_request_size = \"1MiB\"", |it| it.limits.max_request_size, 1 << 20);
+    check_listener("max_request_size = -1", |it| it.limits.max_request_size, u64::MAX);
+    check_listener(
+        "max_request_duration = \"5s\"",
+        |it| it.limits.max_request_duration,
+        seconds(5),
+    );
+    check_listener("max_request_json_strings = 6", |it| it.limits.max_request_json_strings, 6);
+    check_listener("http_idle_timeout = 0", |it| it.timeouts.idle, None);
+    check_listener(
+        "disable_unauthed_rekey_endpoints = false",
+        |it| it.disable_unauthed_rekey_endpoints,
+        false,
+    );
+    check_listener(
+        "telemetry { unauthenticated_metrics_access = true }",
+        |it| it.unauthenticated_metrics,
+        true,
+    );
+    check_listener("role = \"metrics_only\"", |it| it.metrics_only, true);
+    check(
+        &format!("default_max_request_duration = \"7s\" {}", plain_listener("")),
+        |config| config.listeners[0].limits.max_request_duration,
+        seconds(7),
+    );
+    check(
+        "listener \"unix\" { address = \"/run/s.sock\" socket_mode = \"0660\" tls_disable = 1 }",
+        |config| match &config.listeners[0].bind {
+            Bind::Unix(socket) => (socket.path.clone(), socket.mode),
+            Bind::Tcp(_) => (PathBuf::new(), None),
+        },
+        (PathBuf::from("/run/s.sock"), Some(0o660)),
+    );
+    let invalid =
+        |keys: &str, want: &str| refuses(&plain_listener(keys), &format!("c.hcl:1: {want}"));
+    invalid(
+        "address = \"1.2.3.4\"",
+        "address: the port is missing; write host:port like 127.0.0.1:8200, not \"1.2.3.4\"",
+    );
+    invalid("socket_mode = \"rw\"", "socket_mode: must be like 0660, not \"rw\"");
+    invalid(
+        "x_forwarded_for_authorized_addrs = \"10.0.0.0/8,x\"",
+        "x_forwarded_for_authorized_addrs: must be an address or a network like 10.0.0.0/8, not \"x\"",
+    );
+    refuses(
+        "listener \"udp\" { tls_disable = 1 }",
+        "c.hcl:1: listener: a listener is \"tcp\" or \"unix\", not \"udp\"",
+    );
+    refuses(
+        "listener \"unix\" { tls_disable = 1 }",
+        "c.hcl:1: address: a unix listener needs the path of its socket",
+    );
+}
+
+#[test]
+fn trusted_proxies() {
+    check_listener(
+        "x_forwarded_for_authorized_addrs = \"127.0.0.1, 10.0.0.0/8\"",
+        |it| {
+            let forwarded = it.forwarded_for.clone().unwrap();
+            (forwarded.authorized.len(), forwarded.reject_not_present, forwarded.hop_skips)
+        },
+        (2, true, 0),
+    );
+    check_listener(
+        "x_forwarded_for_reject_not_present = false",
+        |it| it.forwarded_for.is_none(),
+        true,
+    );
+}
+
+#[test]
+fn response_headers() {
+    let text = r#"custom_response_headers {
+        "default" = { "X-Def" = ["a","b"] }
+        "200" = { "X-Two" = ["c"] }
+        "4xx" = { "X-Four" = "d, e" } }"#;
+    check_listener(
+        text,
+        |it| {
+            let headers = it.response_headers.iter();
+            headers.map(|these| (these.status, these.headers[0].1.clone())).collect::<Vec<_>>()
+        },
+        vec![
+            (StatusPattern::Default, "a; b".to_owned()),
+            (StatusPattern::Exact(200), "c".to_owned()),
+            (StatusPattern::Class(4), "d, e".to_owned()),
+        ],
+    );
+    assert!(StatusPattern::Class(4).matches(404) && !StatusPattern::Class(4).matches(500));
+    for (keys, want) in [
+        ("\"6xx\" = {}", "6xx: must be \"default\", a class like \"4xx\" or a status like \"404\""),
+        ("\"200\" = 1", "200: must be an object of headers, not a number"),
+        (
+            "\"200\" = { \"X-Vault-A\" = \"b\" }",
+            "X-Vault-A: headers that begin with X-Vault- are the server's own",
+        ),
+        (
+            "\"200\" = { \"A\" = \"b\\n\" }",
+            "A: must not hold line breaks or other control characters",
+        ),
+        ("\"200\" = { \"A b\" = \"c\" }", "A b: is not a valid header name"),
+    ] {
+        refuses(
+            &plain_listener(&format!("custom_response_headers {{ {keys} }}")),
+            &format!("c.hcl:1: {want}"),
+        );
+    }
+}
