@@ -94,7 +94,7 @@ pub enum Error {
     /// A limit of tokens is exceeded.
     #[error("a token has at most {max} {what}")]
     TooMany {
-        /// What is limited, in the plural, for example `policies`.
+        /// Name of the limited items, in the plural, for example `policies`.
         what: &'static str,
         /// Maximum number.
         max: usize,

@@ -45,7 +45,7 @@ pub(crate) struct TokenCleanup {
     pub children: Children,
 }
 
-/// What happens to the children of a revoked token.
+/// Treatment of the children of a revoked token.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Children {

@@ -33,7 +33,7 @@ pub struct Forwarder {
     is_started: AtomicBool,
 }
 
-/// Where the requests of a standby must go.
+/// Destination of the requests that a standby receives.
 #[derive(Clone)]
 pub(crate) enum Target {
     /// The active node is not known yet, or does not respond. Requests wait.

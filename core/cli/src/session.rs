@@ -22,7 +22,7 @@ pub(crate) struct Session {
     mode: Mode,
 }
 
-/// What a session does with a request.
+/// Action that a session takes for each request.
 #[derive(Clone, Copy)]
 enum Mode {
     Send,

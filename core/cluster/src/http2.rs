@@ -24,8 +24,8 @@ const REQUESTS_MAX: u32 = 10_000;
 const HEADERS_MAX: u32 = 256 << 10;
 /// Number of bytes of one body that may be sent before the receiver has read them.
 const STREAM_WINDOW: u32 = 1 << 20;
-/// The same limit for all bodies of a connection together. It is larger than [`STREAM_WINDOW`], so
-/// that a body that nobody reads does not stop the others.
+/// Number of unread bytes that all bodies of a connection may have together. It is larger than
+/// [`STREAM_WINDOW`], so that a body that nobody reads does not stop the others.
 const CONNECTION_WINDOW: u32 = 32 << 20;
 
 /// Answers the HTTP/2 requests on a connection until the other node closes it.

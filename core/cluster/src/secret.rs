@@ -18,7 +18,7 @@ pub struct ClusterSecret {
     pub(crate) key: NodeKey,
 }
 
-/// What each side of a TLS session sends to prove that it holds the secret.
+/// HMACs with which the two sides of a TLS session prove that they hold the secret.
 pub(crate) struct Proofs {
     pub(crate) client: [u8; 32],
     pub(crate) server: [u8; 32],

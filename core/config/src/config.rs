@@ -24,7 +24,7 @@ pub struct Config {
     pub storage: Stanza,
     /// HA lock, if the storage does not provide it.
     pub ha_storage: Option<Stanza>,
-    /// How this node joins a cluster, if the storage is `raft`.
+    /// Settings for joining a cluster, if the storage is `raft`.
     pub raft: Option<RaftJoin>,
     /// Seals. If none is enabled, the server has a Shamir seal.
     pub seals: Vec<SealStanza>,

@@ -9,7 +9,7 @@ use crate::{
     section::{Entry, Section, flag},
 };
 
-/// How a node without data joins the cluster of the storage `raft`.
+/// Settings with which a node without data joins the cluster of the storage `raft`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RaftJoin {
     /// Clusters to join. The node tries all of them, again and again, until one accepts it.
@@ -21,7 +21,7 @@ pub struct RaftJoin {
 /// A `retry_join` block.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RetryJoin {
-    /// Where to find a node of the cluster.
+    /// Address of a node of the cluster.
     pub leader: JoinAddress,
     /// Name in the certificate of the other node, if it is not the host of its URL.
     pub leader_tls_servername: Option<String>,
@@ -33,7 +33,7 @@ pub struct RetryJoin {
     pub location: Location,
 }
 
-/// Where to find a node of the cluster to join.
+/// Address of a node of the cluster to join.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum JoinAddress {
     /// The `api_addr` of a node (`leader_api_addr`).

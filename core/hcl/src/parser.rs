@@ -22,8 +22,8 @@ pub fn parse_hcl(text: &str) -> Result<Body> {
     Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Scope::Text)
 }
 
-/// Surroundings of a list of items: the whole text, or a block in braces. They decide where the list
-/// ends.
+/// Scope of a list of items. A top-level list ends with the text, and a list in a block ends at
+/// `}`.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Scope {
     Text,

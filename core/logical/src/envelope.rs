@@ -1,6 +1,6 @@
 //! The JSON body of responses, with members in the fixed order of the API.
 //!
-//! The same format is sent to clients and stored for wrapped responses.
+//! Responses to clients and stored wrapped responses both have this format.
 
 use std::collections::BTreeMap;
 

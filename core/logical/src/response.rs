@@ -54,7 +54,7 @@ pub struct Response {
     /// Whether this is an unwrapped response. It is sent as it was stored, and its lease terms are
     /// final.
     pub unwrapped: bool,
-    /// What the node does after the request is committed and audited.
+    /// Action that the node takes after the request is committed and audited.
     pub then: Option<NodeAction>,
 }
 

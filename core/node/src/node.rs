@@ -77,7 +77,7 @@ impl StartError {
 pub struct Node {
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) cache: Option<Arc<Cache>>,
-    /// The same storage, in the form that [`Barrier`] takes.
+    /// The storage of this node, in the form that [`Barrier`] takes.
     pub(crate) store: Store,
     /// The HA lock. For a single server, it is always free.
     pub(crate) lock: Lock,

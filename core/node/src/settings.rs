@@ -42,7 +42,7 @@ pub struct NodeSettings {
     pub ttls: SystemTtls,
     /// Storage type, as reported by `sys/seal-status`.
     pub storage_kind: String,
-    /// How this node joins a cluster, if the nodes store the data themselves.
+    /// Settings for joining a cluster, if the nodes store the data themselves.
     pub join: JoinSettings,
     /// Audit devices that the configuration file declares.
     pub audit_devices: Vec<DeclaredDevice>,
@@ -78,7 +78,7 @@ pub struct JoinTarget {
     pub candidate: Candidate,
 }
 
-/// How a node joins a cluster.
+/// Settings with which a node joins a cluster.
 #[derive(Clone)]
 pub struct JoinSettings {
     /// Clusters from the configuration. The node tries all of them until one accepts it.

@@ -115,7 +115,7 @@ pub struct Member {
     pub last_index: Option<u64>,
 }
 
-/// How far a node has applied the writes of the cluster.
+/// Progress of a node in applying the writes of the cluster.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Progress {
     /// Term of the current leader.

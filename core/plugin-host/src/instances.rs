@@ -1,6 +1,6 @@
 //! Counts of a plugin's instances, reported by `sys/plugins/runtime`.
 
-/// Access to the counts, which each loader implements.
+/// Source of the numbers of instances and calls of a plugin. Each loader implements this trait.
 pub(crate) trait InstanceCounts: Send + Sync {
     /// Returns the current counts.
     fn now(&self) -> Instances;

@@ -49,7 +49,11 @@ impl PluginFile {
             return Err(failed("this is not a file; name the built plugin".to_owned()));
         }
         if size.len() > plugin_host::FILE_BYTES_MAX {
-            return Err(failed(format!("it has {} bytes, which is too much", size.len())));
+            return Err(failed(format!(
+                "the file has {} bytes, but a plugin may have at most {}; remove its debug symbols",
+                size.len(),
+                plugin_host::FILE_BYTES_MAX
+            )));
         }
         let bytes = fs::read(shown).map_err(|error| failed(error.to_string()))?;
         let (form, section) = parsed(&bytes).map_err(failed)?;

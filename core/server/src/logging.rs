@@ -46,7 +46,7 @@ impl Log {
     /// Changes the log level.
     pub(crate) fn set_level(&self, level: LogLevel) {
         if let Err(error) = self.level.reload(filter(level)) {
-            tracing::error!(%error, "cannot change the log level");
+            tracing::error!(%error, "reload cannot change the log level; keeping the previous one");
         }
     }
 }

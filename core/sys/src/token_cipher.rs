@@ -8,7 +8,7 @@ use base64::{
 use crypto::{PgpKey, Secret};
 use logical::{Error, Result};
 
-/// How a new root token is encrypted.
+/// Encryption method for a new root token.
 #[derive(Clone)]
 pub(crate) enum TokenCipher {
     OneTimePassword(Secret<String>),

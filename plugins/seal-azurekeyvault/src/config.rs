@@ -21,7 +21,7 @@ pub(crate) struct Config {
     pub(crate) authority: String,
     /// Identity of the server.
     pub(crate) identity: Identity,
-    /// How the server connects to Azure.
+    /// Network settings for connections to Azure.
     pub(crate) network: Network,
 }
 
@@ -69,7 +69,7 @@ pub(crate) enum ManagedIdentity {
     ResourceId(String),
 }
 
-/// How the server connects to Azure.
+/// Network settings for connections to Azure.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Network {
     /// Certificate authorities. Without a file, those of the system are trusted.

@@ -10,11 +10,11 @@ use tonic::{Code, ConnectError, Status};
 pub(crate) struct Failure {
     /// Error for the caller. `maybe_applied` is set unless etcd certainly did nothing.
     pub(crate) error: Error,
-    /// Where the request can be sent next.
+    /// Members of etcd on which the request can be retried.
     pub(crate) next: Next,
 }
 
-/// Where a failed request can be sent next.
+/// Members of etcd on which a failed request can be retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
     /// Nowhere, because each member would refuse the request.

@@ -30,7 +30,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(3);
 /// Idle time after which TCP checks a connection, unless the URL sets it.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
-/// Where the database is, and how to connect to it.
+/// Address of the database, and the settings of its connections.
 #[derive(Clone)]
 pub(crate) struct Address {
     pub(crate) config: tokio_postgres::Config,

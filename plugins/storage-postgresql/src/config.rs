@@ -48,7 +48,10 @@ impl Config {
         };
         for (name, reason) in WITHOUT_EFFECT {
             if settings.take(name).is_some() {
-                tracing::warn!("the setting \"{name}\" has no effect: {reason}");
+                tracing::warn!(
+                    "storage \"postgresql\": the setting \"{name}\" has no effect and can be \
+                     removed: {reason}"
+                );
             }
         }
         settings.finish()?;

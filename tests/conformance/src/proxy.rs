@@ -43,7 +43,7 @@ pub enum Direction {
     Down,
 }
 
-/// How the proxy treats data.
+/// Forwarding mode of the proxy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Mode {
     Pass,

@@ -67,7 +67,7 @@ pub struct Renewed {
     pub warnings: Vec<String>,
 }
 
-/// How a lease is revoked.
+/// Mode of a lease revocation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RevokeMode {
     /// The background worker calls the backend soon after the request.

@@ -36,7 +36,7 @@ struct Handlers {
     policies: Arc<Policies>,
 }
 
-/// How a request names the token that it is about.
+/// The way in which a request identifies its target token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Target {
     /// By the parameter `token`.

@@ -4,7 +4,7 @@ use hcl::network::{self, IpNet};
 
 use crate::{error::Result, section::Section};
 
-/// How a listener handles the header `X-Forwarded-For`.
+/// Rules of a listener for the header `X-Forwarded-For`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ForwardedFor {
     /// Networks of trusted proxies.

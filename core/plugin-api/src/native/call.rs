@@ -14,8 +14,8 @@ use crate::{
     native::{PLUGIN, Plugin, answer::CallOutput, arguments::read, instance::Instance},
 };
 
-/// How long after its deadline a call is cancelled if the server has not done so. This ends calls
-/// whose cancellation arrived before they had begun.
+/// Time after its deadline at which a call is cancelled, if the server has not done so. This ends
+/// calls whose cancellation arrived before they had begun.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Whether a call can change data. A write that ends with a panic may have taken effect.

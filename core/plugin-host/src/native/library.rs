@@ -39,8 +39,8 @@ use crate::{
 /// this many calls unanswered after their deadline gets no more calls.
 const CALLS_MAX: usize = 256;
 
-/// How much the priority of the plugin's threads is reduced. If a plugin loops on many threads, the
-/// server's own threads still get the processor at once.
+/// Nice value that lowers the priority of the plugin's threads. If a plugin loops on many threads,
+/// the server's own threads still get the processor at once.
 const NICE: i32 = 5;
 
 /// The origin of the clock that plugins share with the server.

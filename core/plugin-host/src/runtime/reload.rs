@@ -26,7 +26,7 @@ const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 /// The key of an entry that the old version writes and the new one must read. It is then deleted.
 const PROBE_KEY: &str = "core/plugin-reload-probe";
-/// How often the server tries to open the old version again. Its lock may be released late.
+/// Number of attempts to open the old version again. Its lock may be released late.
 const REOPEN_TRIES: u32 = 50;
 /// The pause between two attempts to open the old version again.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);

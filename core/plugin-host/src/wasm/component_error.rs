@@ -30,7 +30,7 @@ pub enum ComponentError {
     World {
         /// The kinds of plugins for which the component has exports.
         found: String,
-        /// The kind in the stanza.
+        /// The provider kind that the `plugin` stanza declares, for example `seal`.
         wanted: String,
         /// The missing export.
         missing: String,
@@ -64,7 +64,7 @@ pub enum ComponentError {
     NotProvided {
         /// The name of the import.
         import: String,
-        /// What the author of the plugin can use instead.
+        /// An alternative that the author of the plugin can use instead.
         advice: &'static str,
     },
     /// A grant of the stanza cannot be used.

@@ -5,7 +5,7 @@ use std::{sync::OnceLock, thread, time::Duration};
 use parking_lot::Mutex;
 use wasmtime::{Cache, Config, Engine, EngineWeak};
 
-/// How long a guest can run before it yields. Its time limit is checked at each yield.
+/// Time for which a guest can run before it yields. Its time limit is checked at each yield.
 const TICK: Duration = Duration::from_millis(10);
 /// The stack size of WASM code, in bytes.
 const STACK_BYTES: usize = 1 << 20;

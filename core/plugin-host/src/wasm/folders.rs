@@ -16,7 +16,8 @@ use tracing::Level;
 
 use crate::telemetry::PluginTelemetry;
 
-/// How often locking is tried. A plugin that was just closed may hold its lock for a moment.
+/// Number of attempts to lock a folder. A plugin that was just closed may hold its lock for a
+/// moment.
 const TRIES: u32 = 25;
 const PAUSE: Duration = Duration::from_millis(20);
 

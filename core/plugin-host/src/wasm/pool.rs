@@ -31,7 +31,7 @@ use crate::wasm::{
     worker,
 };
 
-/// How long an instance may be idle before it is closed. The last one is kept.
+/// Idle time after which an instance is closed. The last instance is kept.
 const IDLE: Duration = Duration::from_secs(60);
 /// The longest time for which a long poll may occupy an instance.
 const WAIT_MAX: Duration = Duration::from_secs(1);

@@ -33,18 +33,18 @@ impl WasmProvider {
         let exports = &self.component.indices;
         if !fulfils {
             return Err(convert::contract_violation(
-                "it opened as something else than its stanza says",
+                "open did not return the kind of provider that the plugin stanza declares",
             ));
         }
         if opened.ha_lock && exports.ha_lock.is_none() {
             return Err(convert::contract_violation(
-                "it has an HA lock, and does not export ha-lock",
+                "open returned an HA lock, but the component does not export ha-lock",
             ));
         }
         let changes = opened.storage.is_some_and(|caps| caps.changes);
         if changes && exports.storage_changes.is_none() {
             return Err(convert::contract_violation(
-                "it claims changes, and does not export storage-changes",
+                "open reported support for changes, but storage-changes is not exported",
             ));
         }
         Ok(())

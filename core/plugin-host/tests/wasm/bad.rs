@@ -240,7 +240,7 @@ async fn opening() {
     let error = open(&loaded, &[("open", "loop")]).await.err().unwrap();
     expect(&error, ErrorKind::Timeout, "did not answer within its limit \"call_time\" of 300ms");
     let error = open(&loaded, &[("open", "nothing")]).await.err().unwrap();
-    expect(&error, ErrorKind::Internal, "opened as something else than its stanza says");
+    expect(&error, ErrorKind::Internal, "did not return the kind of provider");
     good(&open(&loaded, &[]).await.unwrap().storage.unwrap()).await;
 }
 

@@ -27,7 +27,7 @@ pub(super) struct Group<'a> {
     /// For each waiting batch, whether it belongs to the group.
     members: Vec<bool>,
     len: usize,
-    /// Checks of all members. Equal ones occur once.
+    /// Version checks of all batches in the group, without duplicates.
     checks: Vec<Check>,
     writes: Vec<Write>,
     bytes: usize,

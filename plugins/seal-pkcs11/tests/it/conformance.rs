@@ -15,7 +15,7 @@ use crate::softhsm::{PIN, RSA_HASH, SoftHsm, with_hsm};
 /// A secret in the format of version 0.1.0, encrypted with the AES key of the tests.
 const GOLDEN_AES: &str = "3568847c6c9431b321db9f7f6798053a9eaf10b92341da117bcb9515be88f1";
 const GOLDEN_NONCE: &str = "03762de82833dbda717ec9cd";
-/// The same secret, encrypted with the RSA key of the tests.
+/// A secret in the format of version 0.1.0, encrypted with the RSA key of the tests.
 const GOLDEN_RSA: &str = concat!(
     "0d6c5fb93c58e25b6c6bd0be4a5692d0338abc519f1e762066ddb5241c013fea137bf5b6bbd10b24580f3db30a64",
     "807937fea3fd6df8d37e33c63a1c9b5d7a353c783d085437b0691e5c2f74a9a286a6da85d33b9ab95a01962e560f",

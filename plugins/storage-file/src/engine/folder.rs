@@ -25,7 +25,8 @@ use crate::{
     },
 };
 
-/// Content of the layout file.
+/// Content of the marker file that identifies a folder as a file storage and names its format
+/// version.
 const LAYOUT: &str = "strongroom file storage, layout 1\n";
 /// Number of attempts to lock the folder. A server that is stopping may hold the lock a little
 /// longer.

@@ -29,7 +29,7 @@ pub(crate) struct Postgres {
     process: Mutex<Child>,
 }
 
-/// How a server is stopped.
+/// Shutdown mode of a PostgreSQL server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Stop {
     /// Ends all connections and writes a checkpoint.

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{Shared, raw, raw_bytes};
 
-/// How long the server may take to refuse such a request, on a busy machine.
+/// Time limit for refusing a request that exceeds a limit, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// CVE-2023-6337 (HCSEC-2023-34): a client without a token could fill the memory with the body of

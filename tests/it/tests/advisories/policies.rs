@@ -41,7 +41,7 @@ async fn a_denied_folder_is_not_listed() {
     }
 }
 
-/// The same advisories for KV 2, which lists names under two paths.
+/// CVE-2026-63131 and CVE-2026-12624 for KV 2, which lists names under two paths.
 #[tokio::test]
 async fn a_denied_folder_is_not_listed_with_its_metadata() {
     let shared = Shared::get().await;

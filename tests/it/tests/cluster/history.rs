@@ -18,7 +18,7 @@ pub(crate) struct Event {
     pub(crate) outcome: Outcome,
 }
 
-/// What a client has learned from an operation. No two writes have the same value.
+/// Result of an operation, as the client has observed it. No two writes have the same value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
     /// The newest version and its value, or `None` if it is deleted. Version 0 means that the

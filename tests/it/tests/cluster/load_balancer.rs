@@ -28,7 +28,7 @@ const ACTIVE_NODE: &str =
     "/v1/sys/health?activecode=200&standbycode=429&sealedcode=200&uninitcode=200";
 /// Number of requests in a row that must reach the active node.
 const STREAK: usize = 5 * NODES;
-/// Pause after a request that has reached another node.
+/// Polling interval while a test waits, for example until the load balancer finds the active node.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// A load balancer with an address for each probe. Dropping it ends its process.

@@ -32,12 +32,12 @@ pub(super) enum Step {
     CacheFillEnds { node: Name, value: u8 },
 }
 
-/// What a node learns of its commit.
+/// Delivery of the storage's reply to a commit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum CommitReply {
     Arrives,
     IsLost,
-    /// The node has stopped to wait for it.
+    /// The node has stopped waiting for the reply.
     IsLate,
 }
 
