@@ -1,15 +1,11 @@
 //! Tokens, leases, policies and response wrapping.
 //!
-//! [`Access`] has all of them; start there, then read [`Tokens`] and [`Identity`]. All functions
-//! work in the transaction of a request. Caches and timers in memory are copies of committed
-//! records, and change only in [`View::on_commit`](logical::View::on_commit).
+//! Start with [`Access`], which combines these four parts, then read [`Tokens`] and [`Identity`].
+//! All functions work in the transaction of a request. Caches and timers in memory are copies of
+//! committed records, and change only in [`View::on_commit`](logical::View::on_commit).
 //!
 //! A revocation takes effect with its commit. Records that do not fit into one transaction are
 //! deleted later, see `token/ancestry.rs` and `intent.rs`.
-//!
-//! Commits do not check listings. Each new child or lease of a token therefore also writes a marker
-//! entry, which the revocation of the token reads. So a revocation cannot miss a child or a lease
-//! that is created at the same time.
 
 mod access;
 mod blobs;

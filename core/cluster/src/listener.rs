@@ -1,4 +1,12 @@
 //! The cluster port: accepts connections and passes them on, each protocol to its receiver.
+//!
+//! The client names one of two protocols in the TLS handshake.
+//!
+//! - **`strongroom-cluster/1`**: a standby forwards requests to the active node, over HTTP/2. The
+//!   port accepts such connections while its node is unsealed. [`Members`] receives a [`Stream`]
+//!   for each connection.
+//! - **`strongroom-storage/1`**: the nodes of a clustered storage exchange messages, also while they
+//!   are sealed. [`PeerTransport`] receives these connections.
 
 use std::{io, sync::Arc, time::Duration};
 

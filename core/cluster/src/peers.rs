@@ -1,4 +1,8 @@
 //! Connections between the nodes of a clustered storage.
+//!
+//! Each node keeps its key pair in the folder of the storage. The members know each other by the
+//! fingerprints of their keys, so they need no other secret. The storage can start before any node
+//! is unsealed.
 
 use std::sync::Arc;
 

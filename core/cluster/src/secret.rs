@@ -1,4 +1,13 @@
 //! The secret that all nodes of a cluster hold, and the proofs of it.
+//!
+//! Nodes that forward requests create a new key pair at each start, which nobody verifies. Instead,
+//! all nodes of a cluster hold the same [`ClusterSecret`]: a secret of 32 bytes, which the caller
+//! keeps encrypted in the store. Each side proves that it holds the secret, and the client verifies
+//! the server before it sends anything. A proof is an HMAC of a value that only the two ends of
+//! this TLS session can compute ([RFC 8446, section 7.5][exporter]). So a proof is useless on any
+//! other connection, and a relay between two sessions is refused.
+//!
+//! [exporter]: https://www.rfc-editor.org/rfc/rfc8446#section-7.5
 
 use crypto::{Hmac, Secret};
 use rustls::ConnectionCommon;

@@ -1,7 +1,8 @@
 //! TLS 1.3 with public keys instead of certificates ([RFC 7250]).
 //!
 //! The handshake proves that each node holds the private key of its public key. It accepts every
-//! key: the callers of this module decide which nodes they trust.
+//! key: the callers of this module decide which nodes they trust. There is no certificate
+//! authority, and nothing expires: a cluster that was off for a year starts by itself.
 //!
 //! [RFC 7250]: https://www.rfc-editor.org/rfc/rfc7250
 

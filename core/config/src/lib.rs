@@ -5,12 +5,11 @@
 //! invalid value is an error with file and line. An unknown key, or a known key without effect on
 //! this server, is a warning.
 //!
-//! The stanzas of providers (`storage`, `ha_storage`, `seal`) become a [`Stanza`] of plain
-//! strings, which only the provider interprets. These strings can be secrets, so `Debug` prints
-//! their keys only.
+//! The stanzas of providers (`storage`, `ha_storage`, `seal`) become a [`Stanza`] of plain strings,
+//! which only the provider interprets.
 //!
-//! To add a key, start reading at [`Config`]. Each key is either read into a field or listed in
-//! a `WITHOUT_EFFECT` constant.
+//! Start reading at [`Config`]. Each key is either read into a field or listed in a
+//! `WITHOUT_EFFECT` constant.
 
 mod address;
 mod audit;

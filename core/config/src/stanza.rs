@@ -1,4 +1,6 @@
 //! Stanzas of providers, whose settings only the provider interprets.
+//!
+//! The settings can be secrets, so `Debug` prints their keys only.
 
 use std::{collections::BTreeMap, fmt};
 

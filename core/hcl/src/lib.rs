@@ -5,9 +5,6 @@
 //! `storage "raft" { … }` and for `{"storage": {"raft": {…}}}`. Positions and error messages equal
 //! those of the original Go parser, because clients print them.
 //!
-//! The crate `hcl-rs` parses HCL 2, in which each attribute needs its own line. That language
-//! rejects valid policies such as `path "a" { capabilities = ["read"] min_wrapping_ttl = "1s" }`.
-//!
 //! [`units`] parses durations and sizes, [`network`] parses networks in CIDR notation. Start
 //! reading at [`parse`].
 

@@ -1,4 +1,7 @@
 //! Builds the tree of items from the tokens of an HCL text.
+//!
+//! The crate `hcl-rs` parses HCL 2, in which each attribute needs its own line. That language
+//! rejects valid policies such as `path "a" { capabilities = ["read"] min_wrapping_ttl = "1s" }`.
 
 use crate::{
     cursor::check_length,

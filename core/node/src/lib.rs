@@ -1,20 +1,14 @@
-//! The node: its life cycle and the request pipeline.
+//! The node: its life cycle, its status and the request pipeline.
 //!
-//! A [`Node`] is uninitialized, sealed, standby or active. It initializes, unseals and seals the
-//! server, and reports its status. While it is active, it authorizes each request, writes the audit
-//! entries, calls the backend of the mount and commits one transaction. Background workers revoke
-//! expired leases, carry out intents and rotate the encryption key.
+//! A [`Node`] is uninitialized, sealed, standby or active. While it is active, it authorizes each
+//! request, writes the audit entries, calls the backend of the mount and commits one transaction.
+//! Background workers revoke expired leases, carry out intents and rotate the encryption key.
 //!
 //! Start with `node` and `state`, then read `pipeline` with its `stages`. `leadership` decides when
-//! the node becomes active, and `activation` and `active` show what happens then. `leader` contains
-//! what the active node stores for the standbys. `gate` and `reopen` handle a storage that fails to
-//! confirm a write.
-//!
-//! For a storage such as Raft, whose nodes keep the data themselves, `join` adds new nodes,
-//! `autopilot` gives them a vote, and `snapshots` saves and restores all data.
-//!
-//! The public async methods of a [`Node`] return boxed futures, so that the compiler creates their
-//! code once, in this crate, and not again in each crate that awaits them.
+//! the node becomes active, `activation` and `active` load its state, and `leader` stores its
+//! addresses for the standbys. `gate` and `reopen` handle a storage that fails to confirm a write.
+//! For a clustered storage such as Raft, `join` adds new nodes, `autopilot` gives them a vote, and
+//! `snapshots` saves and restores all data.
 
 // Each group of modules uses only the groups above it.
 

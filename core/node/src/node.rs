@@ -1,4 +1,7 @@
 //! The [`Node`]: start, request entry point and status.
+//!
+//! The public async methods of a [`Node`] return boxed futures. So the compiler creates their code
+//! once, and not again in each crate that awaits them.
 
 use std::{
     collections::BTreeMap,

@@ -1,16 +1,13 @@
 //! Loads, opens and reloads the providers of storages, HA locks and seals.
 //!
-//! A provider is either linked into the server or comes from the file of a `plugin` stanza. A file
-//! is a native library with a C ABI, or a WASM component that runs in a sandbox. [`Catalog`] finds
-//! a provider by kind and label. [`Runtime`] opens providers, measures their calls and replaces
-//! plugins by new versions while the server runs. Start with `catalog.rs`, `load.rs` and
-//! `runtime.rs`.
+//! A provider is either linked into the server or comes from the file of a `plugin` stanza
+//! (`stanza.rs`, `spec.rs`). After the checks in `file.rs`, `wasm.rs` loads a sandboxed WASM
+//! component, or `native.rs` loads a library with a C ABI. Only the native loader contains unsafe
+//! code. [`Catalog`] finds a provider by kind and label. [`Runtime`] opens providers, measures
+//! their calls and replaces plugins by new versions while the server runs. `report.rs` and
+//! `telemetry.rs` handle the conformance report, the log lines and the metrics of a plugin.
 //!
-//! - `stanza.rs`, `spec.rs`: the `plugin` stanza, with grants and limits.
-//! - `file.rs`, `load_error.rs`: checks of a plugin's file, and their errors.
-//! - `native.rs`: loader for libraries. It contains the only unsafe code of this crate.
-//! - `wasm.rs`: loader for components.
-//! - `report.rs`, `telemetry.rs`: conformance report, log lines and metrics of a plugin.
+//! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
 
 mod catalog;
 mod error;

@@ -6,7 +6,8 @@
 //! providers.
 //!
 //! The functions return values for the caller to print. The programs that a build starts, and the
-//! log of a plugin, write to standard error.
+//! log of a plugin, write to standard error. Start with `new.rs`, `build.rs` and `test.rs`, in the
+//! order in which an author uses them.
 
 mod bench;
 mod build;

@@ -4,10 +4,6 @@
 //! to one access control list. [`decide`] checks a request against this list, and returns a
 //! [`Grant`] if the request is allowed. Engines require the grant as proof. Start with
 //! `decision.rs`.
-//!
-//! Two differences from Vault and OpenBao are deliberate. Rules check parameters in the form that
-//! the endpoint uses ([`ParameterConverter`]), so that another spelling cannot evade a rule.
-//! Numbers in parameter lists are compared by value, not as text.
 
 mod acl;
 mod builtin;

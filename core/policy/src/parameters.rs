@@ -1,4 +1,8 @@
 //! Checks the parameters of a request against the values that a rule allows or denies.
+//!
+//! Two differences from Vault and OpenBao are deliberate. Rules check parameters in the form that
+//! the endpoint uses ([`ParameterConverter`]), so that another spelling cannot evade a rule.
+//! Numbers in parameter lists are compared by value, not as text.
 
 use std::{borrow::Cow, collections::BTreeMap};
 

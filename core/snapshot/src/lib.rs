@@ -11,6 +11,7 @@
 //!
 //! A [`Writer`] creates an archive, and [`read`] checks one and returns its entries. Neither holds
 //! more than one entry in memory. Both block, so async code calls them on a thread of its own.
+//! Start with `writer.rs`, then read `reader.rs`.
 
 use std::{fs::File, io, path::PathBuf};
 

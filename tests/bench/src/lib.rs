@@ -3,7 +3,8 @@
 //! storages, and `plugins` compares the forms of a provider.
 //!
 //! Results depend on the machine and its state. So each run also measures the bare server with the
-//! same responses, and prints the ratio.
+//! same responses, and prints the ratio. Start with the program `drive` in `bin/`, then read
+//! `load.rs`.
 
 pub mod args;
 pub mod connection;

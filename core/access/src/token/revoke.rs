@@ -6,6 +6,10 @@
 //!
 //! Constant changes of a token cannot delay its revocation. The commit does not check entries that
 //! renewals, uses, new children or new leases change.
+//!
+//! Commits do not check listings. Each new child or lease of a token therefore also writes a marker
+//! entry, which the revocation of the token reads. So a revocation cannot miss a child or a lease
+//! that is created at the same time.
 
 use jiff::Timestamp;
 use logical::{PeekView, Result, View, Walk};
