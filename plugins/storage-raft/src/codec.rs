@@ -36,7 +36,7 @@ pub(crate) enum Change {
 
 #[derive(Clone, PartialEq, Message)]
 struct CommandMessage {
-    #[prost(enumeration = "Kind", tag = "1")]
+    #[prost(enumeration = "CommandKind", tag = "1")]
     kind: i32,
     #[prost(message, repeated, tag = "2")]
     checks: Vec<CheckMessage>,
@@ -50,7 +50,7 @@ struct CommandMessage {
 
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd, prost::Enumeration)]
 #[repr(i32)]
-enum Kind {
+enum CommandKind {
     Apply = 0,
     Stage = 1,
     Import = 2,
@@ -81,25 +81,25 @@ impl Command {
         let put = |(key, value)| WriteMessage { key, value: Some(value) };
         let message = match change {
             Change::Apply { checks, writes } => CommandMessage {
-                kind: Kind::Apply.into(),
+                kind: CommandKind::Apply.into(),
                 checks: checks.into_iter().map(CheckMessage::from).collect(),
                 writes: writes.into_iter().map(WriteMessage::from).collect(),
                 ..CommandMessage::default()
             },
             Change::Stage { import, entries } => CommandMessage {
-                kind: Kind::Stage.into(),
+                kind: CommandKind::Stage.into(),
                 writes: entries.into_iter().map(put).collect(),
                 import,
                 ..CommandMessage::default()
             },
             Change::Import { import, entries } => CommandMessage {
-                kind: Kind::Import.into(),
+                kind: CommandKind::Import.into(),
                 import,
                 entries,
                 ..CommandMessage::default()
             },
             Change::Discard => {
-                CommandMessage { kind: Kind::Discard.into(), ..CommandMessage::default() }
+                CommandMessage { kind: CommandKind::Discard.into(), ..CommandMessage::default() }
             }
         };
         Self(message.encode_to_vec().into())
@@ -115,16 +115,16 @@ impl Command {
         let CommandMessage { kind, checks, writes, import, entries } =
             CommandMessage::decode(self.0.clone())?;
         let entry = |write: WriteMessage| (write.key, write.value.unwrap_or_default());
-        Ok(match Kind::try_from(kind) {
-            Ok(Kind::Apply) => Change::Apply {
+        Ok(match CommandKind::try_from(kind) {
+            Ok(CommandKind::Apply) => Change::Apply {
                 checks: checks.into_iter().map(Check::from).collect(),
                 writes: writes.into_iter().map(Write::from).collect(),
             },
-            Ok(Kind::Stage) => {
+            Ok(CommandKind::Stage) => {
                 Change::Stage { import, entries: writes.into_iter().map(entry).collect() }
             }
-            Ok(Kind::Import) => Change::Import { import, entries },
-            Ok(Kind::Discard) => Change::Discard,
+            Ok(CommandKind::Import) => Change::Import { import, entries },
+            Ok(CommandKind::Discard) => Change::Discard,
             Err(_) => {
                 #[expect(deprecated, reason = "prost has no other way to create this error")]
                 return Err(DecodeError::new(format!("unknown kind of command: {kind}")));

@@ -8,7 +8,7 @@ use prost::Message;
 use tokio::{task::JoinHandle, time::timeout};
 
 use crate::{
-    message::{Answer, Call, Reply, Request},
+    message::{Reply, ReplyBody, Request, RequestBody},
     types::NodeId,
 };
 
@@ -84,7 +84,7 @@ impl Link {
     }
 
     /// Sends a request and returns the answer.
-    pub(crate) async fn call(&mut self, call: Call, wait: Duration) -> Result<Answer> {
+    pub(crate) async fn call(&mut self, call: RequestBody, wait: Duration) -> Result<ReplyBody> {
         let mut open = self.take(wait).await?;
         let answer = async {
             open.send(Request::encode(call)).await?;
@@ -104,11 +104,11 @@ impl OpenLink {
     }
 
     /// Returns the next answer. No answer is lost if the future is dropped.
-    pub(crate) async fn receive(&mut self) -> Result<Answer> {
+    pub(crate) async fn receive(&mut self) -> Result<ReplyBody> {
         loop {
             let closed = || Error::new(ErrorKind::Unavailable, "the other node has disconnected");
             let message = self.connection.receiver.receive().await?.ok_or_else(closed)?;
-            let answer = Reply::decode(message).ok().and_then(|reply| reply.answer);
+            let answer = Reply::decode(message).ok().and_then(|reply| reply.body);
             let answer = answer.ok_or_else(|| {
                 let problem = "the other node has sent an unknown answer; use the same version of \
                                the server on all nodes";

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use crate::{
     lease::{Leadership, SuspensionWatch},
     link::Link,
-    message::{Call, Ready},
+    message::{Ready, RequestBody},
     node::Node,
     types::NodeId,
 };
@@ -234,7 +234,7 @@ impl Node {
         let Some(info) = self.members().get_node(leader).cloned() else { return };
         let mut link = Link::new(self.transport.clone(), leader.clone(), info.address);
         // If this fails, the next one follows after a second.
-        tokio::spawn(async move { link.call(Call::Ready(Ready {}), READY_PERIOD).await });
+        tokio::spawn(async move { link.call(RequestBody::Ready(Ready {}), READY_PERIOD).await });
     }
 
     /// Transfers the leadership to a voter that can be active, preferably `to`. Returns when another

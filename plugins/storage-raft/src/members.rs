@@ -1,4 +1,4 @@
-//! What the connections to other nodes need to know about the members of the cluster.
+//! The members of the cluster with their addresses, and the detection that this node was removed.
 
 use std::sync::{
     OnceLock,

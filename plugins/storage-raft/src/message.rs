@@ -1,7 +1,7 @@
 //! The messages between the nodes.
 //!
 //! A node sends requests on a connection that it has opened, and gets one reply to each, in their
-//! order. After a request [`Call::Snapshot`], the messages of the snapshot follow.
+//! order. After a request [`RequestBody::Snapshot`], the messages of the snapshot follow.
 
 use bytes::Bytes;
 use openraft::raft::{
@@ -17,20 +17,20 @@ use crate::{
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Request {
-    #[prost(oneof = "Call", tags = "1, 2, 3, 4, 5, 6, 7")]
-    pub(crate) call: Option<Call>,
+    #[prost(oneof = "RequestBody", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub(crate) body: Option<RequestBody>,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
-pub(crate) enum Call {
+pub(crate) enum RequestBody {
     /// Log entries, or a heartbeat.
     #[prost(message, tag = "1")]
     Append(Append),
     #[prost(message, tag = "2")]
-    Vote(VoteCall),
+    Vote(Candidacy),
     /// Asks whether the node would vote for the sender.
     #[prost(message, tag = "3")]
-    PreVote(VoteCall),
+    PreVote(Candidacy),
     /// Asks the node to start an election, because the leader steps down.
     #[prost(message, tag = "4")]
     Transfer(Transfer),
@@ -58,7 +58,7 @@ pub(crate) struct Append {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct VoteCall {
+pub(crate) struct Candidacy {
     #[prost(message, required, tag = "1")]
     pub(crate) vote: Vote,
     #[prost(message, optional, tag = "2")]
@@ -89,12 +89,12 @@ pub(crate) struct Moved {
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Reply {
-    #[prost(oneof = "Answer", tags = "1, 2, 3, 4, 5, 6, 7")]
-    pub(crate) answer: Option<Answer>,
+    #[prost(oneof = "ReplyBody", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub(crate) body: Option<ReplyBody>,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
-pub(crate) enum Answer {
+pub(crate) enum ReplyBody {
     /// The log of the node is equal up to this entry.
     #[prost(message, tag = "1")]
     Matches(Matches),
@@ -145,14 +145,14 @@ pub(crate) struct Refused {
 }
 
 impl Request {
-    pub(crate) fn encode(call: Call) -> Bytes {
-        Self { call: Some(call) }.encode_to_vec().into()
+    pub(crate) fn encode(body: RequestBody) -> Bytes {
+        Self { body: Some(body) }.encode_to_vec().into()
     }
 }
 
 impl Reply {
-    pub(crate) fn encode(answer: Answer) -> Bytes {
-        Self { answer: Some(answer) }.encode_to_vec().into()
+    pub(crate) fn encode(body: ReplyBody) -> Bytes {
+        Self { body: Some(body) }.encode_to_vec().into()
     }
 }
 
@@ -178,7 +178,7 @@ impl From<Append> for AppendEntriesRequest<TypeConfig> {
     }
 }
 
-impl From<VoteRequest<TypeConfig>> for VoteCall {
+impl From<VoteRequest<TypeConfig>> for Candidacy {
     fn from(request: VoteRequest<TypeConfig>) -> Self {
         Self {
             vote: request.vote.into(),
@@ -188,10 +188,10 @@ impl From<VoteRequest<TypeConfig>> for VoteCall {
     }
 }
 
-impl From<VoteCall> for VoteRequest<TypeConfig> {
-    fn from(call: VoteCall) -> Self {
-        let mut request = Self::new(call.vote.into(), call.last.map(Into::into));
-        request.leadership_transfer = call.is_transfer;
+impl From<Candidacy> for VoteRequest<TypeConfig> {
+    fn from(candidacy: Candidacy) -> Self {
+        let mut request = Self::new(candidacy.vote.into(), candidacy.last.map(Into::into));
+        request.leadership_transfer = candidacy.is_transfer;
         request
     }
 }
@@ -230,7 +230,7 @@ impl From<Transfer> for TransferLeaderRequest<TypeConfig> {
     }
 }
 
-impl From<StreamAppendResult<TypeConfig>> for Answer {
+impl From<StreamAppendResult<TypeConfig>> for ReplyBody {
     fn from(result: StreamAppendResult<TypeConfig>) -> Self {
         match result {
             Ok(last) => Self::Matches(Matches { last: last.map(LogId::from) }),

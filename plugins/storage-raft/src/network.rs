@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::{
     link::{Link, OpenLink},
     members::Members,
-    message::{Answer, Call, Refused, Request},
+    message::{Refused, ReplyBody, Request, RequestBody},
     snapshot::{Snapshot, SnapshotData},
     types::{NodeId, NodeInfo, TypeConfig, Vote},
 };
@@ -125,21 +125,23 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 continue;
             };
             self.sent += 1;
-            if let Err(error) = open.send(Request::encode(Call::Append(request.into()))).await {
+            if let Err(error) =
+                open.send(Request::encode(RequestBody::Append(request.into()))).await
+            {
                 self.open = None;
                 return Some(Err(failed(&error)));
             }
         }
     }
 
-    fn finish(&mut self, answer: plugin_api::Result<Answer>) -> AppendResult {
+    fn finish(&mut self, answer: plugin_api::Result<ReplyBody>) -> AppendResult {
         let result = match answer {
-            Ok(Answer::Matches(matches)) => {
+            Ok(ReplyBody::Matches(matches)) => {
                 self.sent -= 1;
                 return Ok(Ok(matches.last.map(Into::into)));
             }
-            Ok(Answer::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id.into()))),
-            Ok(Answer::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(vote.into()))),
+            Ok(ReplyBody::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id.into()))),
+            Ok(ReplyBody::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(vote.into()))),
             Ok(other) => Err(self.client.unexpected(other)),
             Err(error) => Err(failed(&error)),
         };
@@ -165,7 +167,7 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(Call::Vote(request.into()), option).await
+        self.ask_for_vote(RequestBody::Vote(request.into()), option).await
     }
 
     async fn pre_vote(
@@ -173,7 +175,7 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(Call::PreVote(request.into()), option).await
+        self.ask_for_vote(RequestBody::PreVote(request.into()), option).await
     }
 }
 
@@ -183,9 +185,9 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let call = Call::Transfer(request.into());
+        let call = RequestBody::Transfer(request.into());
         match self.link().call(call, option.soft_ttl()).await.map_err(|error| failed(&error))? {
-            Answer::Done(_) => Ok(Ok(())),
+            ReplyBody::Done(_) => Ok(Ok(())),
             other => Err(self.unexpected(other)),
         }
     }
@@ -221,11 +223,11 @@ impl PeerClient {
 
     async fn ask_for_vote(
         &mut self,
-        call: Call,
+        call: RequestBody,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         match self.link().call(call, option.soft_ttl()).await.map_err(|error| failed(&error))? {
-            Answer::Voted(voted) => Ok(voted.into()),
+            ReplyBody::Voted(voted) => Ok(voted.into()),
             other => Err(self.unexpected(other)),
         }
     }
@@ -240,7 +242,7 @@ impl PeerClient {
         };
         let transfer = async {
             let mut open = self.link().take(SNAPSHOT_WAIT).await?;
-            open.send(Request::encode(Call::Snapshot(vote.into()))).await?;
+            open.send(Request::encode(RequestBody::Snapshot(vote.into()))).await?;
             let mut messages = view.messages();
             while let Some(message) = messages.receive().await? {
                 open.send(message).await?;
@@ -252,16 +254,16 @@ impl PeerClient {
             Ok(answer)
         };
         match transfer.await.map_err(|error| failed(&error))? {
-            Answer::Installed(vote) => Ok(SnapshotResponse::new(vote.into())),
+            ReplyBody::Installed(vote) => Ok(SnapshotResponse::new(vote.into())),
             other => Err(self.unexpected(other)),
         }
     }
 
     /// Returns the error for an answer that does not fit the request. A node also refuses to serve
     /// this one after it was removed from the cluster.
-    fn unexpected(&self, answer: Answer) -> RpcError {
+    fn unexpected(&self, answer: ReplyBody) -> RpcError {
         let reason = match answer {
-            Answer::Refused(refused) => {
+            ReplyBody::Refused(refused) => {
                 self.members.check(&refused);
                 let Refused { reason, .. } = refused;
                 reason

@@ -66,10 +66,10 @@ pub(crate) struct Node {
 /// Passes the connections of other nodes to a node that does not exist yet when the transport is
 /// started.
 #[derive(Default)]
-struct Entrance(OnceLock<Weak<Node>>);
+struct PeerAcceptor(OnceLock<Weak<Node>>);
 
 #[async_trait]
-impl plugin_api::PeerService for Entrance {
+impl plugin_api::PeerService for PeerAcceptor {
     async fn serve(&self, connection: plugin_api::Connection) {
         if let Some(node) = self.0.get().and_then(Weak::upgrade) {
             node.serve(connection).await;
@@ -93,8 +93,8 @@ impl Node {
         let cancelled = |_| Error::new(ErrorKind::Cancelled, "the server stops");
         let (folder, mut log, state) = opened.await.map_err(cancelled)??;
         let key = folder.key(|| transport.generate_key())?;
-        let entrance = Arc::new(Entrance::default());
-        let fingerprint = transport.start(&key, entrance.clone())?;
+        let acceptor = Arc::new(PeerAcceptor::default());
+        let fingerprint = transport.start(&key, acceptor.clone())?;
         let default = fingerprint.get(..16).unwrap_or(&fingerprint);
         let name = folder.node_id(settings.node_id.as_deref(), default)?;
         let id = NodeId(fingerprint);
@@ -135,7 +135,7 @@ impl Node {
             is_full: AtomicBool::new(false),
             upkeep: Mutex::default(),
         });
-        entrance.0.get_or_init(|| Arc::downgrade(&node));
+        acceptor.0.get_or_init(|| Arc::downgrade(&node));
         node.update_free_space();
         if is_alone {
             // No other node can be the leader, so there is nothing to wait for.
@@ -233,7 +233,10 @@ impl Node {
         let state = self.state.clone();
         let checkpoint = crate::state::blocking(move || state.checkpoint().map(drop)).await;
         if let Err(error) = checkpoint {
-            tracing::warn!("storage \"raft\": the next start takes longer: {error}");
+            tracing::warn!(
+                "storage \"raft\": the checkpoint at shutdown failed, so the next start applies \
+                 more log entries and takes longer: {error}"
+            );
         }
         self.log.close().await;
         Ok(())

@@ -10,7 +10,7 @@ use prost::Message;
 
 use crate::{
     codec::{LogId, Vote},
-    message::{Answer, Append, Call, Done, Refused, Reply, Request},
+    message::{Append, Done, Refused, Reply, ReplyBody, Request, RequestBody},
     node::Node,
     types::NodeId,
 };
@@ -22,7 +22,7 @@ impl Node {
         let peer = NodeId(peer);
         let served = match self.is_known(&peer) {
             true => self.serve_peer(&peer, sender, receiver).await,
-            false => sender.send(Reply::encode(Answer::Refused(self.refusal()))).await,
+            false => sender.send(Reply::encode(ReplyBody::Refused(self.refusal()))).await,
         };
         if let Err(error) = served {
             tracing::debug!(%error, "the connection of another node has failed");
@@ -49,7 +49,7 @@ impl Node {
     ) -> Result<()> {
         while let Some(message) = receiver.receive().await? {
             let answer = match decode(message)? {
-                Call::Append(first) => {
+                RequestBody::Append(first) => {
                     let served = self.serve_appends(first, sender, receiver).await;
                     // A new member may have become known only now.
                     if self.is_member(peer) {
@@ -57,7 +57,9 @@ impl Node {
                     }
                     return served;
                 }
-                Call::Snapshot(vote) => self.install_snapshot(vote, receiver.as_mut()).await?,
+                RequestBody::Snapshot(vote) => {
+                    self.install_snapshot(vote, receiver.as_mut()).await?
+                }
                 call => self.answer(peer, call).await?,
             };
             sender.send(Reply::encode(answer)).await?;
@@ -81,7 +83,7 @@ impl Node {
             let append = match first {
                 Some(first) => first,
                 None => match decode(receiver.receive().await.ok()??) {
-                    Ok(Call::Append(append)) => append,
+                    Ok(RequestBody::Append(append)) => append,
                     _ => return None,
                 },
             };
@@ -104,7 +106,7 @@ impl Node {
         &self,
         vote: Vote,
         messages: &mut dyn MessageReceiver,
-    ) -> Result<Answer> {
+    ) -> Result<ReplyBody> {
         self.update_free_space();
         if self.is_full() {
             let problem = "the disk of this node has no space for a snapshot";
@@ -114,44 +116,46 @@ impl Node {
         let snapshot = crate::snapshot::SnapshotData::Received(received).into_snapshot();
         let installed = self.raft.install_full_snapshot(vote.into(), snapshot).await;
         let response = installed.map_err(|error| self.failure(&error))?;
-        Ok(Answer::Installed(response.vote.into()))
+        Ok(ReplyBody::Installed(response.vote.into()))
     }
 
-    async fn answer(&self, peer: &NodeId, call: Call) -> Result<Answer> {
+    async fn answer(&self, peer: &NodeId, call: RequestBody) -> Result<ReplyBody> {
         let failed = |error: &dyn std::fmt::Display| self.failure(&error.to_string());
         if !self.is_member(peer) {
-            return Ok(Answer::Refused(self.refusal()));
+            return Ok(ReplyBody::Refused(self.refusal()));
         }
         Ok(match call {
-            Call::Vote(_) | Call::PreVote(_)
+            RequestBody::Vote(_) | RequestBody::PreVote(_)
                 if Instant::now() < self.votes_from
                     && !sabotaged!(self.settings, VoteAfterRestart) =>
             {
                 let reason = "this node was restarted and does not vote yet".to_owned();
-                Answer::Refused(Refused { reason, members_at: None })
+                ReplyBody::Refused(Refused { reason, members_at: None })
             }
-            Call::Vote(vote) => {
-                Answer::Voted(self.raft.vote(vote.into()).await.map_err(|e| failed(&e))?.into())
+            RequestBody::Vote(vote) => {
+                ReplyBody::Voted(self.raft.vote(vote.into()).await.map_err(|e| failed(&e))?.into())
             }
-            Call::PreVote(vote) => {
-                Answer::Voted(self.raft.pre_vote(vote.into()).await.map_err(|e| failed(&e))?.into())
-            }
-            Call::Transfer(transfer) => {
+            RequestBody::PreVote(vote) => ReplyBody::Voted(
+                self.raft.pre_vote(vote.into()).await.map_err(|e| failed(&e))?.into(),
+            ),
+            RequestBody::Transfer(transfer) => {
                 let handled = self.raft.handle_transfer_leader(transfer.into()).await;
                 match handled.map_err(|e| failed(&e))? {
-                    Ok(()) => Answer::Done(Done {}),
+                    Ok(()) => ReplyBody::Done(Done {}),
                     Err(error) => refused(error.to_string()),
                 }
             }
-            Call::Ready(_) => {
+            RequestBody::Ready(_) => {
                 self.record_readiness(peer.clone()).await;
-                Answer::Done(Done {})
+                ReplyBody::Done(Done {})
             }
-            Call::Moved(moved) => match self.update_address(peer, &moved.address).await {
-                Ok(()) => Answer::Done(Done {}),
+            RequestBody::Moved(moved) => match self.update_address(peer, &moved.address).await {
+                Ok(()) => ReplyBody::Done(Done {}),
                 Err(error) => refused(error.message),
             },
-            Call::Append(_) | Call::Snapshot(_) => refused("unexpected request".to_owned()),
+            RequestBody::Append(_) | RequestBody::Snapshot(_) => {
+                refused("unexpected request".to_owned())
+            }
         })
     }
 
@@ -190,13 +194,13 @@ impl Node {
     }
 }
 
-fn decode(message: Bytes) -> Result<Call> {
-    let call = Request::decode(message).ok().and_then(|request| request.call);
+fn decode(message: Bytes) -> Result<RequestBody> {
+    let call = Request::decode(message).ok().and_then(|request| request.body);
     let problem = "another node has sent an unknown request; use the same version of the server \
                    on all nodes";
     call.ok_or_else(|| Error::new(ErrorKind::Internal, problem))
 }
 
-fn refused(reason: String) -> Answer {
-    Answer::Refused(Refused { reason, members_at: None })
+fn refused(reason: String) -> ReplyBody {
+    ReplyBody::Refused(Refused { reason, members_at: None })
 }

@@ -9,7 +9,7 @@ use tokio::time::{interval, sleep};
 
 use crate::{
     link::Link,
-    message::{Answer, Call, Moved},
+    message::{Moved, ReplyBody, RequestBody},
     node::Node,
     types::{NodeId, NodeInfo},
 };
@@ -97,11 +97,11 @@ impl Node {
         }
         // The leader may be unknown, because it cannot reach this node.
         for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
-            let moved = Call::Moved(Moved { address: address.to_owned() });
+            let moved = RequestBody::Moved(Moved { address: address.to_owned() });
             let answer = Link::new(self.transport.clone(), id.clone(), member.address.clone())
                 .call(moved, PERIOD)
                 .await;
-            if matches!(answer, Ok(Answer::Done(_))) {
+            if matches!(answer, Ok(ReplyBody::Done(_))) {
                 return;
             }
         }

@@ -6,7 +6,7 @@ use crate::{
     codec::LogId,
     log::{
         record::State,
-        segment::{Place, Position},
+        segment::{Position, RecordLocation},
     },
     types::Entry,
 };
@@ -17,8 +17,8 @@ pub(super) struct Contents {
     pub(super) state: State,
     /// Index of the first entry, if there are entries.
     first: u64,
-    /// Term and place of each entry.
-    entries: VecDeque<(u64, Place)>,
+    /// Term and location of each entry.
+    entries: VecDeque<(u64, RecordLocation)>,
     /// The newest entries.
     cache: VecDeque<Entry>,
     /// Size of the records of the cached entries.
@@ -43,7 +43,7 @@ impl Contents {
     /// Returns the position of the first entry whose index is greater than this one.
     pub(super) fn position_after(&self, index: u64) -> Option<Position> {
         let skipped = (index + 1).saturating_sub(self.first) as usize;
-        self.entries.get(skipped).map(|(_, place)| place.start)
+        self.entries.get(skipped).map(|(_, location)| location.start)
     }
 
     /// Reports whether entries are missing between the deleted ones and the first one.
@@ -58,24 +58,24 @@ impl Contents {
     }
 
     /// Adds an entry. `entry` is missing if only the file contains it.
-    pub(super) fn push(&mut self, id: LogId, place: Place, entry: Option<Entry>) {
+    pub(super) fn push(&mut self, id: LogId, location: RecordLocation, entry: Option<Entry>) {
         if self.entries.is_empty() {
             self.first = id.index;
         }
-        self.entries.push_back((id.term, place));
+        self.entries.push_back((id.term, location));
         if let Some(entry) = entry {
             self.cache.push_back(entry);
-            self.cache_bytes += place.length as usize;
+            self.cache_bytes += location.length as usize;
         }
     }
 
     /// Deletes all entries from this index on.
     pub(super) fn truncate(&mut self, from: u64) {
         while self.end() > from
-            && let Some((_, place)) = self.entries.pop_back()
+            && let Some((_, location)) = self.entries.pop_back()
         {
             if self.cache.pop_back().is_some() {
-                self.cache_bytes -= place.length as usize;
+                self.cache_bytes -= location.length as usize;
             }
         }
     }
@@ -83,12 +83,12 @@ impl Contents {
     /// Deletes all entries up to this one.
     pub(super) fn purge(&mut self, last: LogId) {
         while self.first <= last.index
-            && let Some((_, place)) = self.entries.pop_front()
+            && let Some((_, location)) = self.entries.pop_front()
         {
             self.first += 1;
             if self.cache.len() > self.entries.len() {
                 self.cache.pop_front();
-                self.cache_bytes -= place.length as usize;
+                self.cache_bytes -= location.length as usize;
             }
         }
         let is_newer = self.state.purged.is_none_or(|purged| purged.index < last.index);
@@ -101,31 +101,35 @@ impl Contents {
     /// are durable.
     pub(super) fn shrink_cache(&mut self, durable: Position, limit: usize) {
         while self.cache_bytes > limit
-            && let Some((_, place)) = self.entries.get(self.entries.len() - self.cache.len())
-            && place.start < durable
+            && let Some((_, location)) = self.entries.get(self.entries.len() - self.cache.len())
+            && location.start < durable
         {
             self.cache.pop_front();
-            self.cache_bytes -= place.length as usize;
+            self.cache_bytes -= location.length as usize;
         }
     }
 
-    /// Returns the entries in a range of indexes: first the places of those that only the files
+    /// Returns the entries in a range of indexes: first the locations of those that only the files
     /// contain, then the others. Stops before the size exceeds `limit`, but not before the first
     /// entry.
-    pub(super) fn select(&self, range: Range<u64>, limit: usize) -> (Vec<Place>, Vec<Entry>) {
+    pub(super) fn select(
+        &self,
+        range: Range<u64>,
+        limit: usize,
+    ) -> (Vec<RecordLocation>, Vec<Entry>) {
         let start = range.start.saturating_sub(self.first) as usize;
         let end = range.end.saturating_sub(self.first) as usize;
         let mut bytes = 0;
-        let fits = |(_, place): &&(u64, Place)| {
-            bytes += place.length as usize;
-            bytes <= limit || bytes == place.length as usize
+        let fits = |(_, location): &&(u64, RecordLocation)| {
+            bytes += location.length as usize;
+            bytes <= limit || bytes == location.length as usize
         };
         let count = self.entries.iter().take(end).skip(start).take_while(fits).count();
         let in_files = self.entries.len() - self.cache.len();
-        let places = self.entries.iter().take(in_files).skip(start).take(count);
-        let places: Vec<_> = places.map(|(_, place)| *place).collect();
+        let locations = self.entries.iter().take(in_files).skip(start).take(count);
+        let locations: Vec<_> = locations.map(|(_, location)| *location).collect();
         let cached = self.cache.iter().skip(start.saturating_sub(in_files));
-        let cached = cached.take(count - places.len()).cloned().collect();
-        (places, cached)
+        let cached = cached.take(count - locations.len()).cloned().collect();
+        (locations, cached)
     }
 }

@@ -6,8 +6,8 @@ use prost::Message;
 
 use crate::log::{
     Sizes,
-    record::{self, Kind, State},
-    segment::{Place, Position, SegmentId},
+    record::{self, RecordKind, State},
+    segment::{Position, RecordLocation, SegmentId},
 };
 
 /// Is called when a change is durable, or when it has failed.
@@ -71,18 +71,18 @@ impl Queue {
     /// group with `state` and opens one in the next segment.
     pub(super) fn add(
         &mut self,
-        kind: Kind,
+        kind: RecordKind,
         payload: &impl Message,
         is_command: bool,
         state: &State,
-    ) -> Place {
+    ) -> RecordLocation {
         let length = record::length(payload);
         self.make_room(length, is_command, state);
         let start = self.open.end();
         let Group { segment, number, bytes, .. } = &mut self.open;
         record::write(bytes, *segment, *number, kind, payload);
         self.open.is_changed = true;
-        Place { start, length: length as u32 }
+        RecordLocation { start, length: length as u32 }
     }
 
     /// Ends a change of the log. The callback runs when `state` and all records are durable.
@@ -129,7 +129,7 @@ impl Queue {
 
     fn complete_open(&mut self, state: &State) {
         let Group { number, segment, bytes, .. } = &mut self.open;
-        record::write(bytes, *segment, *number, Kind::State, state);
+        record::write(bytes, *segment, *number, RecordKind::State, state);
         let next =
             Group::new(self.open.number + 1, self.open.segment, self.open.end().offset as usize);
         self.complete.push_back(mem::replace(&mut self.open, next));

@@ -17,7 +17,7 @@ use crate::{
         LogStore,
         error::LogError,
         record::{self, Content, Record},
-        segment::{Place, Segment},
+        segment::{RecordLocation, Segment},
     },
     types::{Entry, TypeConfig, Vote},
 };
@@ -27,7 +27,7 @@ const BATCH_BYTES_MAX: usize = 2 << 20;
 
 /// Consecutive entries. The segments contain the first ones, and the cache contained the others.
 pub(super) struct Selection {
-    places: Vec<Place>,
+    locations: Vec<RecordLocation>,
     segments: BTreeMap<u32, Arc<Segment>>,
     cached: Vec<Entry>,
 }
@@ -37,15 +37,16 @@ impl LogStore {
     /// first ones, but at least one.
     pub(super) fn select(&self, range: Range<u64>, limit: usize) -> Selection {
         self.0.shared.with(|log| {
-            let (places, cached) = log.contents.select(range, limit);
-            let segments = if places.is_empty() { BTreeMap::new() } else { log.segments.clone() };
-            Selection { places, segments, cached }
+            let (locations, cached) = log.contents.select(range, limit);
+            let segments =
+                if locations.is_empty() { BTreeMap::new() } else { log.segments.clone() };
+            Selection { locations, segments, cached }
         })
     }
 
     async fn read(&self, range: Range<u64>, limit: usize) -> io::Result<Vec<Entry>> {
         let selection = self.select(range, limit);
-        if selection.places.is_empty() {
+        if selection.locations.is_empty() {
             return Ok(selection.cached);
         }
         let read = tokio::task::spawn_blocking(|| selection.read());
@@ -60,19 +61,19 @@ impl LogStore {
 impl Selection {
     /// Reads the entries that are not in the cache, with one read per segment.
     pub(super) fn read(self) -> Result<Vec<Entry>, LogError> {
-        let mut entries = Vec::with_capacity(self.places.len() + self.cached.len());
-        for places in self.places.chunk_by(|a, b| a.start.segment == b.start.segment) {
-            let [first, ..] = places else { continue };
+        let mut entries = Vec::with_capacity(self.locations.len() + self.cached.len());
+        for locations in self.locations.chunk_by(|a, b| a.start.segment == b.start.segment) {
+            let [first, ..] = locations else { continue };
             let number = first.start.segment;
             let segment = self.segments.get(&number).ok_or_else(|| {
                 let path = PathBuf::from(format!("log file {number}"));
                 LogError::io("find", path, io::ErrorKind::NotFound.into())
             })?;
             let start = first.start.offset as usize;
-            let end = places.last().map_or(start, Place::end);
+            let end = locations.last().map_or(start, RecordLocation::end);
             let bytes = segment.read(start, end - start)?;
-            for place in places {
-                let offset = place.start.offset as usize;
+            for location in locations {
+                let offset = location.start.offset as usize;
                 let record = record::read(&bytes, offset - start, segment.id, &(1..=u64::MAX));
                 match record.and_then(Record::decode) {
                     Some(Content::Entry(entry)) => entries.push(entry.into()),

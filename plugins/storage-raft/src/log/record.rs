@@ -9,7 +9,7 @@
 //! | | payload, a Protocol Buffer message |
 //!
 //! Numbers are little-endian. The groups of a log are numbered from 1. The last record of each
-//! group has the kind [`Kind::State`]. A group without such a record is incomplete, and has no
+//! group has the kind [`RecordKind::State`]. A group without such a record is incomplete, and has no
 //! effect.
 
 use std::ops::RangeInclusive;
@@ -27,7 +27,7 @@ const HEADER: usize = 17;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
-pub(super) enum Kind {
+pub(super) enum RecordKind {
     /// A log entry.
     Entry = 1,
     /// The index from which on all entries are deleted.
@@ -76,7 +76,7 @@ pub(super) fn write(
     buffer: &mut Vec<u8>,
     segment: SegmentId,
     group: u64,
-    kind: Kind,
+    kind: RecordKind,
     payload: &impl Message,
 ) {
     let start = buffer.len();
@@ -125,14 +125,14 @@ fn checksum(segment: SegmentId, bytes: &[u8]) -> u32 {
 impl Record {
     /// Reports whether this is the last record of its group.
     pub(super) fn is_last(&self) -> bool {
-        self.kind == Kind::State as u8
+        self.kind == RecordKind::State as u8
     }
 
     /// Decodes the payload. Returns `None` if this version does not know the record.
     pub(super) fn decode(self) -> Option<Content> {
-        const ENTRY: u8 = Kind::Entry as u8;
-        const TRUNCATION: u8 = Kind::Truncation as u8;
-        const STATE: u8 = Kind::State as u8;
+        const ENTRY: u8 = RecordKind::Entry as u8;
+        const TRUNCATION: u8 = RecordKind::Truncation as u8;
+        const STATE: u8 = RecordKind::State as u8;
         match self.kind {
             ENTRY => Entry::decode(self.payload).map(Content::Entry).ok(),
             TRUNCATION => u64::decode(self.payload).map(Content::Truncation).ok(),

@@ -17,7 +17,7 @@ use crate::{
         error::LogError,
         queue::Queue,
         record::{self, Content, Record},
-        segment::{Place, Position, Segment, SegmentId},
+        segment::{Position, RecordLocation, Segment, SegmentId},
         shared::{Log, Status},
     },
 };
@@ -35,11 +35,11 @@ struct Recovery {
     /// Number of the next group.
     group: u64,
     /// The last complete group, if there is one.
-    last: Option<Last>,
+    last: Option<LastGroup>,
 }
 
 /// The last complete group.
-struct Last {
+struct LastGroup {
     segment: Arc<Segment>,
     /// The whole segment.
     bytes: Bytes,
@@ -113,7 +113,7 @@ impl Recovery {
         }
         let mut end = 0;
         while let Some(next) = self.apply_group(&segment, &bytes, end)? {
-            self.last = Some(Last {
+            self.last = Some(LastGroup {
                 segment: segment.clone(),
                 bytes: bytes.clone(),
                 start: end,
@@ -150,34 +150,34 @@ impl Recovery {
         bytes: &Bytes,
         start: usize,
     ) -> Result<Option<usize>, LogError> {
-        let mut records: Vec<(Place, Record)> = Vec::new();
+        let mut records: Vec<(RecordLocation, Record)> = Vec::new();
         let mut end = start;
         while records.last().is_none_or(|(_, record)| !record.is_last()) {
             let record = record::read(bytes, end, segment.id, &(self.group..=self.group));
             let Some(record) = record else { return Ok(None) };
-            let place = Place {
+            let location = RecordLocation {
                 start: Position { segment: segment.id.number, offset: end as u32 },
                 length: (record.end - end) as u32,
             };
             end = record.end;
-            records.push((place, record));
+            records.push((location, record));
         }
-        for (place, record) in records {
+        for (location, record) in records {
             match record.decode() {
                 Some(Content::Entry(entry)) if !self.contents.accepts(entry.index) => {
-                    return Err(segment.damaged(place.start.offset as usize));
+                    return Err(segment.damaged(location.start.offset as usize));
                 }
-                Some(content) => self.apply(place, content),
+                Some(content) => self.apply(location, content),
                 None => return Err(LogError::Newer(segment.path.clone())),
             }
         }
         Ok(Some(end))
     }
 
-    fn apply(&mut self, place: Place, content: Content) {
+    fn apply(&mut self, location: RecordLocation, content: Content) {
         match content {
             Content::Entry(Entry { term, index, .. }) => {
-                self.contents.push(LogId { term, index }, place, None);
+                self.contents.push(LogId { term, index }, location, None);
             }
             Content::Truncation(from) => self.contents.truncate(from),
             Content::State(state) => {
@@ -193,7 +193,7 @@ impl Recovery {
     /// Writes the last group again, and replaces an incomplete group after it by zeros. The group
     /// may be in the memory of the kernel only, if a process was killed or a sync has failed.
     fn repair(&self) -> Result<(), LogError> {
-        let Some(Last { segment, bytes, start, end }) = &self.last else { return Ok(()) };
+        let Some(LastGroup { segment, bytes, start, end }) = &self.last else { return Ok(()) };
         if sabotaged!(TailNotSynced) {
             return Ok(());
         }

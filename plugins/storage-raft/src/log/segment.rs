@@ -119,14 +119,14 @@ pub(super) struct Position {
     pub(super) offset: u32,
 }
 
-/// The place of a record.
+/// The location of a record.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct RecordLocation {
     pub(super) start: Position,
     pub(super) length: u32,
 }
 
-impl Place {
+impl RecordLocation {
     /// Returns the offset after the record.
     pub(super) fn end(&self) -> usize {
         self.start.offset as usize + self.length as usize

@@ -12,7 +12,7 @@ use crate::{
         contents::Contents,
         error::LogError,
         queue::{Callback, Group, Queue},
-        record::Kind,
+        record::RecordKind,
         segment::{Position, Segment},
     },
     types::{Entry, LogId, Payload, Vote},
@@ -184,14 +184,14 @@ impl Log {
             return Err(LogError::Gap { last: last.index, index: id.index });
         }
         let is_command = matches!(entry.payload, Payload::Normal(_));
-        let place = self.queue.add(Kind::Entry, &record, is_command, &self.contents.state);
-        self.contents.push(id, place, Some(entry));
+        let location = self.queue.add(RecordKind::Entry, &record, is_command, &self.contents.state);
+        self.contents.push(id, location, Some(entry));
         Ok(())
     }
 
     fn truncate(&mut self, from: u64) {
         self.contents.truncate(from);
-        self.queue.add(Kind::Truncation, &from, false, &self.contents.state);
+        self.queue.add(RecordKind::Truncation, &from, false, &self.contents.state);
     }
 
     fn purge(&mut self, last: codec::LogId) {

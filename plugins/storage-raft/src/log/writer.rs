@@ -32,10 +32,11 @@ impl Writer {
         thread::scope(|scope| {
             let start = |job: Job| {
                 let thread = thread::Builder::new().name("raft-log-files".to_owned());
-                // Without the thread, the next segment is allocated when it is needed, and segments
-                // are deleted later.
                 if let Err(error) = thread.spawn_scoped(scope, job) {
-                    tracing::warn!("storage \"raft\": could not start a thread: {error}");
+                    tracing::warn!(
+                        "storage \"raft\": cannot start the thread that creates and deletes log \
+                         files, so a write may be delayed or old files may remain: {error}"
+                    );
                 }
             };
             while let Some(group) = self.shared.next_group() {
