@@ -8,7 +8,7 @@ use config::Address;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt, Limited};
 use hyper::{body::Incoming, service::service_fn};
-use node::{HealthState, Node, Unsealing};
+use node::{HealthState, Node, UnsealedPeriod};
 use tokio::{
     sync::{mpsc, watch},
     task::{JoinHandle, JoinSet},
@@ -123,10 +123,10 @@ async fn accept(
     connections: &mut JoinSet<()>,
 ) {
     loop {
-        let (unsealing, secret) = unsealed(&router.node).await;
+        let (period, secret) = unsealed(&router.node).await;
         let (streams, mut accepted) = mpsc::unbounded_channel();
         members.send_replace(Some(Members { secret, streams }));
-        let mut sealed = pin!(sealed(&router.node, &unsealing));
+        let mut sealed = pin!(sealed(&router.node, &period));
         loop {
             tokio::select! {
                 Some(stream) = accepted.recv() => {
@@ -142,11 +142,11 @@ async fn accept(
 }
 
 /// Waits until this node is unsealed, and returns the secret of the cluster.
-async fn unsealed(node: &Node) -> (Unsealing, ClusterSecret) {
+async fn unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
     loop {
-        if let Some(unsealing) = node.unsealing() {
+        if let Some(period) = node.unsealed_period() {
             match node.cluster_secret().await {
-                Ok(Some(secret)) => return (unsealing, secret),
+                Ok(Some(secret)) => return (period, secret),
                 Ok(None) => {}
                 Err(error) => tracing::debug!(%error, "cannot read the secret of the cluster port"),
             }
@@ -156,8 +156,8 @@ async fn unsealed(node: &Node) -> (Unsealing, ClusterSecret) {
 }
 
 /// Waits until this node is sealed. It may be unsealed again by then, with another secret.
-async fn sealed(node: &Node, unsealing: &Unsealing) {
-    while node.unsealing().as_ref() == Some(unsealing) {
+async fn sealed(node: &Node, period: &UnsealedPeriod) {
+    while node.unsealed_period().as_ref() == Some(period) {
         sleep(SEAL_PERIOD).await;
     }
 }

@@ -36,7 +36,7 @@ pub(crate) struct Inner {
     pub(crate) change: tokio::sync::Mutex<KeyState>,
 }
 
-/// What this node needs to know to change the stored keyring.
+/// Cached entry of the stored keyring, and the pending undo of a failed change.
 pub(crate) struct KeyState {
     /// Encrypted keyring as it was last read or written.
     pub(crate) stored: Entry,

@@ -95,7 +95,10 @@ mod base64_secret {
         }
 
         fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
-            STANDARD.decode(text).map(Secret::new).map_err(|_| E::custom("not base64 text"))
+            STANDARD
+                .decode(text)
+                .map(Secret::new)
+                .map_err(|_| E::custom("the key is not valid base64"))
         }
     }
 }

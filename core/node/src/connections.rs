@@ -18,22 +18,22 @@ use crate::{HealthState, Node, state::Unsealed};
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Identifies the time from the unsealing of a node to its next sealing.
-pub struct Unsealing(Weak<Unsealed>);
+pub struct UnsealedPeriod(Weak<Unsealed>);
 
-impl PartialEq for Unsealing {
+impl PartialEq for UnsealedPeriod {
     fn eq(&self, other: &Self) -> bool {
         self.0.ptr_eq(&other.0)
     }
 }
 
 impl Node {
-    /// Returns the present unsealing. Returns `None` if this node is sealed, or was removed from
+    /// Returns the present unsealed period. Returns `None` if this node is sealed, or was removed from
     /// its cluster.
-    pub fn unsealing(&self) -> Option<Unsealing> {
+    pub fn unsealed_period(&self) -> Option<UnsealedPeriod> {
         let state = self.state.load();
         let unsealed = state.unsealed()?;
         let is_removed = self.health_state_of(&state) == HealthState::Removed;
-        (!is_removed).then(|| Unsealing(Arc::downgrade(unsealed)))
+        (!is_removed).then(|| UnsealedPeriod(Arc::downgrade(unsealed)))
     }
 
     /// Returns the secret with which this node proves to other nodes that it belongs to the

@@ -73,7 +73,7 @@ pub use snapshot::temporary_file;
 pub use sys::{HaNode, MetricsFormat, SysSettings};
 
 pub use crate::{
-    connections::Unsealing,
+    connections::UnsealedPeriod,
     node::{Node, NodeComponents, StartError},
     settings::{
         ClusterContact, JoinSettings, JoinTarget, NodeIdentity, NodeSettings, RenderMetrics,

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use barrier::Barrier;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use logical::{Code, Error, Result};
-use seal::{SealName, Unsealing};
+use seal::{SealName, UnsealOutcome};
 
 use crate::{
     Node,
@@ -66,7 +66,7 @@ impl Node {
                     self.check_migration(migrate, seal.as_ref())?;
                     let (storage, seal) = (self.storage.as_ref(), seal.as_ref());
                     let given = self.protection.enter_key(storage, seal, key).await;
-                    if let Unsealing::Unsealed(unsealed) = given.map_err(seal_error)? {
+                    if let UnsealOutcome::Unsealed(unsealed) = given.map_err(seal_error)? {
                         self.activate_unsealed(unsealed, migrate).await?;
                     }
                     self.unseal_status(seal)

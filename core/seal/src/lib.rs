@@ -40,10 +40,10 @@ pub use crate::{
     monitor::HealthChecks,
     name::SealName,
     protection::{KeyChange, Maintained, NextStep, Protection, SealInfo},
-    quorum::{Entered, Progress, Quorum},
+    quorum::{Entered, Quorum, QuorumProgress},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},
     seal_key::{SHAMIR_KEK, store_seal_key, stored_seal_key},
     split::{KEY_BYTES_MAX, KEY_BYTES_MIN, Split, SplitRequest},
     static_key::{STATIC_ENVIRONMENT, StaticKey, StaticProvider},
-    unseal::{Unsealed, Unsealing},
+    unseal::{UnsealOutcome, Unsealed},
 };

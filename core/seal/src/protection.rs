@@ -13,8 +13,8 @@ pub use self::{
     maintain::{Maintained, NextStep},
 };
 use crate::{
-    Auto, ConfiguredSeal, Entered, Error, InitParams, Initialized, Progress, Purpose, Quorum,
-    Result, SHAMIR, SealConfig, SealName, Split, SplitRequest, Unsealed, Unsealing,
+    Auto, ConfiguredSeal, Entered, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress,
+    Result, SHAMIR, SealConfig, SealName, Split, SplitRequest, UnsealOutcome, Unsealed,
     configured::Configuration,
     records::{RECOVERY_KEY, ROOT_KEY, Record, Records, Recovery},
     shamir, split, stored,
@@ -181,7 +181,7 @@ impl Protection {
 
     /// Returns the configuration of the keys that operators enter to unseal with this seal, and how
     /// many of them were entered. `None` stands for the main seal.
-    pub fn unseal_keys(&self, seal: Option<&SealName>) -> Result<(SealConfig, Progress)> {
+    pub fn unseal_keys(&self, seal: Option<&SealName>) -> Result<(SealConfig, QuorumProgress)> {
         let records = self.records().ok_or(Error::NotInitialized)?;
         let keys = keys(&records, seal)?;
         let state = self.state.lock();
@@ -192,7 +192,7 @@ impl Protection {
     }
 
     /// Returns the number of keys of the main seal that were entered.
-    pub fn progress(&self) -> Progress {
+    pub fn progress(&self) -> QuorumProgress {
         self.unseal_keys(None).map(|(_, progress)| progress).unwrap_or_default()
     }
 
@@ -251,9 +251,9 @@ impl Protection {
         storage: &dyn Storage,
         seal: Option<&SealName>,
         key: Secret<Vec<u8>>,
-    ) -> Result<Unsealing> {
+    ) -> Result<UnsealOutcome> {
         let Some(shares) = self.collect(seal, key)? else {
-            return Ok(Unsealing::Progress(self.unseal_keys(seal)?.1));
+            return Ok(UnsealOutcome::Progress(self.unseal_keys(seal)?.1));
         };
         let records = Records::require(storage).await?;
         let record = records.entered(seal)?;
@@ -271,7 +271,7 @@ impl Protection {
             };
             Unsealed { entered: Some(key), ..unsealed }
         };
-        Ok(Unsealing::Unsealed(unsealed))
+        Ok(UnsealOutcome::Unsealed(unsealed))
     }
 
     /// Adds a key to those that were entered. Returns all of them when they are complete.

@@ -19,7 +19,7 @@ pub struct Quorum {
 
 /// Progress of a collection.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Progress {
+pub struct QuorumProgress {
     /// Number of different shares.
     pub given: usize,
     /// Names this attempt; empty before the first share.
@@ -61,8 +61,8 @@ impl Quorum {
     }
 
     /// Returns the progress.
-    pub fn progress(&self) -> Progress {
-        Progress { given: self.shares.len(), nonce: self.nonce.clone() }
+    pub fn progress(&self) -> QuorumProgress {
+        QuorumProgress { given: self.shares.len(), nonce: self.nonce.clone() }
     }
 
     /// Discards all shares.

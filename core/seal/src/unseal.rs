@@ -2,12 +2,12 @@
 
 use crypto::{RootKey, Secret};
 
-use crate::Progress;
+use crate::QuorumProgress;
 
 /// Result of entering an unseal key.
-pub enum Unsealing {
+pub enum UnsealOutcome {
     /// More keys are needed.
-    Progress(Progress),
+    Progress(QuorumProgress),
     /// The keys are complete and correct.
     Unsealed(Unsealed),
 }

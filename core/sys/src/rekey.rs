@@ -86,14 +86,14 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
 }
 
 /// The rekey that the path of a request names.
-struct Place<'s> {
+struct RekeyEndpoint<'s> {
     api: Api,
     target: RekeyTarget,
     slot: &'s Slot<Rekey>,
     seal: SealAccess,
 }
 
-impl<'s> Place<'s> {
+impl<'s> RekeyEndpoint<'s> {
     fn of(sys: &'s Services, path: &str) -> Result<Self> {
         let api = if path.starts_with("rotate/") { Api::Token } else { Api::Keys };
         let target = target(path);
@@ -142,14 +142,14 @@ async fn commit(call: &Call<'_>, seal: &SealAccess, change: KeyChange) -> Result
 }
 
 async fn status(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let rekey = place.slot.lock().await;
-    Ok(place.status(rekey.as_ref().filter(|rekey| rekey.is_running(place.protection()))))
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let rekey = endpoint.slot.lock().await;
+    Ok(endpoint.status(rekey.as_ref().filter(|rekey| rekey.is_running(endpoint.protection()))))
 }
 
 async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let protection = place.protection();
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let protection = endpoint.protection();
     let request = RekeyRequest {
         split: SplitRequest {
             shares: fields.int("secret_shares").unwrap_or(0),
@@ -159,18 +159,18 @@ async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
         backup: fields.bool("backup").unwrap_or(false),
         require_verification: fields.bool("require_verification").unwrap_or(false),
     };
-    let mut attempt = AttemptChange::begin(place.slot).await;
+    let mut attempt = AttemptChange::begin(endpoint.slot).await;
     if attempt.next.as_ref().is_some_and(|rekey| rekey.is_running(protection)) {
         return Err(Error::invalid("rekey already in progress"));
     }
-    let is_first = place.target == RekeyTarget::Recovery && protection.authority().is_none();
-    let (rekey, response) = if is_first && place.api == Api::Token {
+    let is_first = endpoint.target == RekeyTarget::Recovery && protection.authority().is_none();
+    let (rekey, response) = if is_first && endpoint.api == Api::Token {
         let (rekey, new) = Rekey::create_recovery_keys(&request).map_err(seal_error)?;
-        let response = place.issue(&call, &rekey.status(), new).await?;
+        let response = endpoint.issue(&call, &rekey.status(), new).await?;
         (rekey, response)
     } else {
-        let rekey = Rekey::begin(protection, place.target, &request).map_err(seal_error)?;
-        let response = place.status(Some(&rekey));
+        let rekey = Rekey::begin(protection, endpoint.target, &request).map_err(seal_error)?;
+        let response = endpoint.status(Some(&rekey));
         (rekey, response)
     };
     attempt.next = Some(rekey);
@@ -179,13 +179,14 @@ async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
 }
 
 async fn cancel(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let mut attempt = AttemptChange::begin(place.slot).await;
-    if let Some(rekey) = attempt.next.as_ref().filter(|rekey| rekey.is_running(place.protection()))
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let mut attempt = AttemptChange::begin(endpoint.slot).await;
+    if let Some(rekey) =
+        attempt.next.as_ref().filter(|rekey| rekey.is_running(endpoint.protection()))
     {
         let status = rekey.status();
         let has_keys = status.progress > 0 || !status.verification_nonce.is_empty();
-        place.api.check_cancel(fields.str("nonce"), &status.nonce, has_keys)?;
+        endpoint.api.check_cancel(fields.str("nonce"), &status.nonce, has_keys)?;
         attempt.next = None;
     }
     attempt.on_commit(call.view);
@@ -193,19 +194,19 @@ async fn cancel(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respon
 }
 
 async fn update(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let (protection, storage) = (place.protection(), place.seal.storage.as_ref());
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let (protection, storage) = (endpoint.protection(), endpoint.seal.storage.as_ref());
     let key = entered_key(&fields)?;
-    let mut attempt = AttemptChange::begin(place.slot).await;
+    let mut attempt = AttemptChange::begin(endpoint.slot).await;
     let Some(rekey) = attempt.next.as_mut().filter(|rekey| !rekey.is_over(protection)) else {
-        return Err(Error::invalid(match place.target {
+        return Err(Error::invalid(match endpoint.target {
             RekeyTarget::Root => "no barrier rekey in progress",
             RekeyTarget::Recovery => "no recovery rekey in progress",
         }));
     };
     let response = match rekey.enter_key(protection, storage, fields.str("nonce"), key).await {
-        Ok(None) => place.status(Some(&*rekey)),
-        Ok(Some(new)) => place.issue(&call, &rekey.status(), new).await?,
+        Ok(None) => endpoint.status(Some(&*rekey)),
+        Ok(Some(new)) => endpoint.issue(&call, &rekey.status(), new).await?,
         Err(error) => {
             attempt.apply();
             return Err(seal_error(error));
@@ -216,24 +217,24 @@ async fn update(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respon
 }
 
 async fn verification(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let rekey = place.slot.lock().await;
-    let running = rekey.as_ref().filter(|rekey| rekey.is_running(place.protection()));
-    Ok(format::verification(place.api, running.ok_or_else(no_rekey)?))
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let rekey = endpoint.slot.lock().await;
+    let running = rekey.as_ref().filter(|rekey| rekey.is_running(endpoint.protection()));
+    Ok(format::verification(endpoint.api, running.ok_or_else(no_rekey)?))
 }
 
 async fn verify_key(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
     let (key, nonce) = (entered_key(&fields)?, fields.str("nonce"));
-    let mut attempt = AttemptChange::begin(place.slot).await;
-    let running = attempt.next.as_mut().filter(|rekey| rekey.is_running(place.protection()));
+    let mut attempt = AttemptChange::begin(endpoint.slot).await;
+    let running = attempt.next.as_mut().filter(|rekey| rekey.is_running(endpoint.protection()));
     let rekey = running.ok_or_else(no_rekey)?;
     let response = match rekey.verify_key(nonce, key) {
-        Ok(None) => format::verification(place.api, rekey),
+        Ok(None) => format::verification(endpoint.api, rekey),
         Ok(Some(change)) => {
-            commit(&call, &place.seal, change).await?;
+            commit(&call, &endpoint.seal, change).await?;
             attempt.next = None;
-            place.api.respond([(true, json!({ "nonce": nonce, "complete": true }))])
+            endpoint.api.respond([(true, json!({ "nonce": nonce, "complete": true }))])
         }
         Err(error) => {
             attempt.apply();
@@ -246,12 +247,12 @@ async fn verify_key(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Re
 
 /// Discards the new keys that were entered. They can be entered again, so this needs no nonce.
 async fn restart_verification(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let place = Place::of(sys, call.path)?;
-    let mut attempt = AttemptChange::begin(place.slot).await;
-    let running = attempt.next.as_mut().filter(|rekey| rekey.is_running(place.protection()));
+    let endpoint = RekeyEndpoint::of(sys, call.path)?;
+    let mut attempt = AttemptChange::begin(endpoint.slot).await;
+    let running = attempt.next.as_mut().filter(|rekey| rekey.is_running(endpoint.protection()));
     let rekey = running.ok_or_else(no_rekey)?;
     rekey.restart_verification();
-    let response = format::verification(place.api, rekey);
+    let response = format::verification(endpoint.api, rekey);
     attempt.on_commit(call.view);
     Ok(response)
 }

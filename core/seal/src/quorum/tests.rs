@@ -26,10 +26,10 @@ fn quorum_collects_distinct_shares() {
         panic!("three are enough")
     };
     assert_eq!(shares.len(), 3);
-    assert_eq!(quorum.progress(), super::Progress::default());
+    assert_eq!(quorum.progress(), super::QuorumProgress::default());
     assert!(matches!(quorum.enter_key(share(1)), Ok(Entered::Incomplete)));
     assert_ne!(quorum.progress().nonce, first.nonce);
     quorum.reset();
-    assert_eq!(quorum.progress(), super::Progress::default());
+    assert_eq!(quorum.progress(), super::QuorumProgress::default());
     assert!(matches!(Quorum::new(1).enter_key(share(1)), Ok(Entered::Complete(_))));
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crypto::Secret;
 use plugin_api::Storage;
-use seal::{ConfiguredSeal, InitParams, Protection, Unsealed, Unsealing};
+use seal::{ConfiguredSeal, InitParams, Protection, UnsealOutcome, Unsealed};
 
 use crate::{
     flaky::{FlakyStorage, KINDS, Kind, Power},
@@ -58,7 +58,7 @@ async fn unseal(
         return Ok(unsealed);
     }
     for key in keys {
-        if let Unsealing::Unsealed(unsealed) =
+        if let UnsealOutcome::Unsealed(unsealed) =
             protection.enter_key(storage, None, key.clone()).await?
         {
             return Ok(unsealed);

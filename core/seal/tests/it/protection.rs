@@ -2,7 +2,7 @@
 
 use crypto::Secret;
 use plugin_api::Storage;
-use seal::{Error, InitParams, Protection, SplitRequest, Unsealing, WrapMode};
+use seal::{Error, InitParams, Protection, SplitRequest, UnsealOutcome, WrapMode};
 use storage::Inmem;
 
 use crate::support::{
@@ -45,7 +45,7 @@ async fn wrong_shares_do_not_unseal() {
         let shares = [a.clone(), wrong, c.clone()];
         let refused = enter_keys(&protection, &storage, &shares).await.err();
         assert_eq!(refused, Some(Error::InvalidKey));
-        assert_eq!(protection.progress(), seal::Progress::default());
+        assert_eq!(protection.progress(), seal::QuorumProgress::default());
         let refused = protection.verify_quorum(&storage, &shares).await;
         assert_eq!(refused, Err(Error::InvalidKey));
     }
@@ -57,7 +57,7 @@ async fn wrong_shares_do_not_unseal() {
     assert_eq!(refused.err(), Some(Error::KeyTooLong(33)));
     // A repeated share does not count, and a reset discards all shares.
     for _ in 0..2 {
-        let Ok(Unsealing::Progress(progress)) =
+        let Ok(UnsealOutcome::Progress(progress)) =
             protection.enter_key(&storage, None, a.clone()).await
         else {
             panic!("one share is not enough")
@@ -65,7 +65,7 @@ async fn wrong_shares_do_not_unseal() {
         assert_eq!((progress.given, progress.nonce.len()), (1, 36));
     }
     protection.reset();
-    assert_eq!(protection.progress(), seal::Progress::default());
+    assert_eq!(protection.progress(), seal::QuorumProgress::default());
     let shares = [c.clone(), a.clone(), b.clone()];
     assert_eq!(enter_keys(&protection, &storage, &shares).await.unwrap().root_key, made.root_key);
 }

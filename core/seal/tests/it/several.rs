@@ -55,7 +55,7 @@ async fn restart_with_keys(
     let mut unsealed = None;
     for key in keys {
         let entered = protection.enter_key(storage.as_ref(), Some(&seal), key.clone()).await;
-        if let seal::Unsealing::Unsealed(keys) = entered.unwrap() {
+        if let seal::UnsealOutcome::Unsealed(keys) = entered.unwrap() {
             unsealed = Some(keys);
         }
     }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use crypto::Secret;
 use plugin_api::{Op, Provider, Seal, Settings, Storage, Write};
 use seal::{
-    Auto, InitParams, Initialized, Protection, SplitRequest, StaticProvider, Unsealed, Unsealing,
-    WrapMode,
+    Auto, InitParams, Initialized, Protection, SplitRequest, StaticProvider, UnsealOutcome,
+    Unsealed, WrapMode,
 };
 use storage::Inmem;
 
@@ -82,8 +82,8 @@ pub(crate) async fn enter_keys(
     for (before, key) in keys.iter().enumerate() {
         assert_eq!(protection.progress().given, before);
         match protection.enter_key(storage, None, key.clone()).await? {
-            Unsealing::Progress(progress) => assert_eq!(progress.given, before + 1),
-            Unsealing::Unsealed(unsealed) => return Ok(unsealed),
+            UnsealOutcome::Progress(progress) => assert_eq!(progress.given, before + 1),
+            UnsealOutcome::Unsealed(unsealed) => return Ok(unsealed),
         }
     }
     panic!("{} keys were not enough", keys.len());
