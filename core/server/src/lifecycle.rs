@@ -84,7 +84,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         plugins: &plugins,
         seals: config.seals.clone().into(),
     };
-    let outcome = run_until_stop(&node, storage.as_ref(), &mut signals, &reload).await;
+    let outcome = run_until_stop(&node, storage.as_ref(), signals, &reload).await;
     stop(servers, &node, storage.as_ref()).await;
     upkeep.abort();
     outcome
@@ -131,7 +131,7 @@ async fn prepare_dev(
 async fn run_until_stop(
     node: &Arc<Node>,
     storage: &dyn Storage,
-    signals: &mut Signals,
+    signals: Signals,
     reload: &Reload<'_>,
 ) -> Result {
     let auto_unseal = tokio::spawn({
