@@ -27,16 +27,17 @@ pub struct Stack {
 /// barrier
 ///    │  cache     returns cached values, which do not count towards the limits below
 ///    │  limits    checks keys, sizes and the deadline, which all retries share; limits concurrency
-///    │  group     for services in the network: writes concurrent batches together
+///    │  group     for storages in the network: writes concurrent batches together
 ///    │  retry     repeats calls that failed and had no effect
 ///    ▼
 /// storage
 /// ```
 pub fn stack(storage: Arc<dyn Storage>, options: &Options) -> Arc<Stack> {
     let mut inner: Arc<dyn Storage> = Arc::new(Retry::new(storage));
-    // A storage that reports changes of other servers is a service in the network. The storages on
-    // the disks of the servers already write concurrent batches together.
-    if inner.capabilities().changes {
+    // These storages exchange messages with other machines for each batch. A storage that reports
+    // changes of other servers is a service in the network.
+    let capabilities = inner.capabilities();
+    if capabilities.changes || capabilities.clustered {
         inner = Arc::new(GroupCommit::new(inner));
     }
     let limits: Arc<dyn Storage> = Arc::new(Limits::new(inner, options.parallel));
