@@ -1,33 +1,53 @@
 //! Commits that are not cancelled together with their request.
 //!
-//! If a commit were cancelled halfway, the store could change while the caches do not.
+//! If a commit were cancelled halfway, the store could change while the caches do not. A commit
+//! gets a task of its own only when its caller gives up, because a new task wakes another thread.
 
 use std::{
-    future::{Future, poll_fn},
-    task::Poll,
+    future::poll_fn,
+    panic::{AssertUnwindSafe, catch_unwind},
+    pin::Pin,
+    task::{Context, Poll},
 };
 
 use plugin_api::ErrorKind;
+use tokio::runtime::Handle;
 
 use crate::{Error, Result};
 
 /// Runs `work` to its end, even if the returned future is dropped.
-pub(crate) async fn detached<T, F>(work: F) -> Result<T>
-where
-    T: Send + 'static,
-    F: Future<Output = Result<T>> + Send + 'static,
-{
-    let mut work = Box::pin(work);
-    // Commits to a storage in memory complete at the first poll and need no task of their own.
-    if let Poll::Ready(done) = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await {
-        return done;
+pub(crate) async fn detached<T: Send + 'static>(
+    work: impl Future<Output = Result<T>> + Send + 'static,
+) -> Result<T> {
+    let mut commit = RunningCommit(Some(Box::pin(work)));
+    poll_fn(|context| commit.poll(context)).await
+}
+
+type CommitFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
+
+/// A commit that continues in a new task if it is dropped. Contains `None` after the commit's end.
+struct RunningCommit<T: Send + 'static>(Option<CommitFuture<T>>);
+
+impl<T: Send> RunningCommit<T> {
+    /// Polls the commit. After a panic, its outcome is unknown.
+    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
+        let Some(mut future) = self.0.take() else { return Poll::Pending };
+        let Ok(step) = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) else {
+            let error = plugin_api::Error::new(ErrorKind::Panicked, "the commit was cut off");
+            return Poll::Ready(Err(Error::Storage(error.maybe_applied())));
+        };
+        self.0 = step.is_pending().then_some(future);
+        step
     }
-    match tokio::spawn(work).await {
-        Ok(done) => done,
-        Err(stopped) => {
-            let kind = if stopped.is_panic() { ErrorKind::Panicked } else { ErrorKind::Cancelled };
-            let error = plugin_api::Error::new(kind, "the commit was cut off");
-            Err(Error::Storage(error.maybe_applied()))
+}
+
+impl<T: Send> Drop for RunningCommit<T> {
+    fn drop(&mut self) {
+        // Without a runtime, the process is about to exit.
+        if let Some(future) = self.0.take()
+            && let Ok(runtime) = Handle::try_current()
+        {
+            runtime.spawn(future);
         }
     }
 }
