@@ -9,9 +9,12 @@ use crate::{
     log::error::LogError,
 };
 
-/// Number of zeros that are written and synced at once. A larger number would delay the writer,
-/// which uses the same disk.
-const ZEROS: usize = 1 << 20;
+/// Number of zeros that are synced at once. A larger number would delay the writer, which uses the
+/// same disk.
+const ZEROS_PER_SYNC: usize = 128 << 10;
+/// Number of zeros that are written at once. Linux caches a file in units as large as its first
+/// writes, and a small change in a large unit takes longer to sync.
+const ZEROS_PER_WRITE: usize = 16 << 10;
 
 /// The identity of a segment, which is also its file name. All checksums in the segment cover it.
 /// So data of another segment is never valid, even if the file system returns old blocks.
@@ -53,17 +56,26 @@ impl Segment {
         }
     }
 
-    /// Creates a segment that contains only zeros.
-    pub(super) fn allocate(disk: &dyn Disk, id: SegmentId, size: usize) -> Result<Self, LogError> {
+    /// Creates a segment that contains only zeros. Calls `pause` between two syncs.
+    pub(super) fn allocate(
+        disk: &dyn Disk,
+        id: SegmentId,
+        size: usize,
+        pause: impl Fn(),
+    ) -> Result<Self, LogError> {
         let name = id.file_name();
         let path = disk.path(&name);
         let allocate = || -> io::Result<_> {
             let file = disk.create(&name)?;
-            let zeros = vec![0; size.min(ZEROS)];
+            let zeros = vec![0; size.min(ZEROS_PER_WRITE)];
             for offset in (0..size).step_by(zeros.len()) {
+                if offset > 0 && offset.is_multiple_of(ZEROS_PER_SYNC) {
+                    file.sync()?;
+                    pause();
+                }
                 file.write(offset as u64, &zeros)?;
-                file.sync()?;
             }
+            file.sync()?;
             if !sabotaged!(FolderNotSynced) {
                 disk.sync()?;
             }

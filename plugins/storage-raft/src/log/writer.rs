@@ -3,6 +3,7 @@
 use std::{
     sync::{Arc, mpsc},
     thread,
+    time::Duration,
 };
 
 use crate::log::{
@@ -12,6 +13,9 @@ use crate::log::{
     shared::Shared,
 };
 
+/// Time for which the allocation of the next segment leaves the disk to the writer after each sync.
+const ALLOCATION_PAUSE: Duration = Duration::from_millis(4);
+
 /// Work that must not delay the next group.
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
@@ -20,11 +24,13 @@ pub(super) struct Writer {
     shared: Arc<Shared>,
     /// The next segment, which a job allocates.
     next: Option<mpsc::Receiver<Result<Segment, LogError>>>,
+    /// The allocation of the next segment makes pauses until this sender is dropped.
+    throttle: Option<mpsc::Sender<()>>,
 }
 
 impl Writer {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, next: None }
+        Self { shared, next: None, throttle: None }
     }
 
     /// Writes groups until the log is closed or has failed. Returns after all jobs have ended.
@@ -42,6 +48,7 @@ impl Writer {
             while let Some(group) = self.shared.next_group() {
                 self.process(group, &start);
             }
+            self.throttle = None;
         });
     }
 
@@ -71,15 +78,20 @@ impl Writer {
         if self.next.is_none() {
             self.prepare(group.segment, start);
         }
+        // The next segment must be ready before this one is full.
+        if group.start > self.shared.sizes.segment / 4 * 3 {
+            self.throttle = None;
+        }
         segment.write(group.start, &group.bytes)
     }
 
     fn start_segment(&mut self, id: SegmentId) -> Result<Arc<Segment>, LogError> {
+        self.throttle = None;
         let prepared = self.next.take().and_then(|next| next.recv().ok());
         let segment = match prepared {
             Some(Ok(segment)) => segment,
             // If the disk was full, there may be space now.
-            _ => Segment::allocate(&*self.shared.disk, id, self.shared.sizes.segment)?,
+            _ => Segment::allocate(&*self.shared.disk, id, self.shared.sizes.segment, || {})?,
         };
         let segment = Arc::new(segment);
         self.shared.with(|log| log.segments.insert(id.number, segment.clone()));
@@ -91,9 +103,12 @@ impl Writer {
         let next = SegmentId { number: current.number + 1, ..current };
         let (sender, receiver) = mpsc::sync_channel(1);
         self.next = Some(receiver);
+        let (throttle, throttled) = mpsc::channel();
+        self.throttle = Some(throttle);
+        let pause = move || throttled.recv_timeout(ALLOCATION_PAUSE).unwrap_or_default();
         let shared = self.shared.clone();
         start(Box::new(move || {
-            let segment = Segment::allocate(&*shared.disk, next, shared.sizes.segment);
+            let segment = Segment::allocate(&*shared.disk, next, shared.sizes.segment, pause);
             if let Err(error) = &segment {
                 tracing::warn!("storage \"raft\": cannot prepare the next log file: {error}");
             }
