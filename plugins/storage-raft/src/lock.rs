@@ -97,6 +97,7 @@ impl HaLock for RaftLock {
         let node = &self.0;
         let _waiting = Waiting::new(&node.lock.waiting);
         let mut metrics = node.metrics.clone();
+        let mut role = node.raft.server_metrics();
         let mut announced: Option<(Option<NodeId>, Instant)> = None;
         loop {
             if let Some(granted) =
@@ -110,13 +111,19 @@ impl HaLock for RaftLock {
                 .is_none_or(|(to, at)| *to != leader || at.elapsed() >= READY_PERIOD);
             if is_due {
                 node.announce_readiness(leader.as_ref());
-                announced = Some((leader, Instant::now()));
+                announced = Some((leader.clone(), Instant::now()));
             }
             let wait = op.remaining().min(READY_PERIOD);
             if wait.is_zero() {
                 return Ok(None);
             }
-            if let Ok(Err(_)) = timeout(wait, metrics.changed()).await {
+            // The metrics change with each log entry. A follower needs only changes of the leader.
+            let changed = async {
+                let latest = role.borrow_watched().current_leader.clone();
+                let follows = latest == leader && latest.is_some_and(|leader| leader != node.id);
+                if follows { role.changed().await } else { metrics.changed().await }
+            };
+            if let Ok(Err(_)) = timeout(wait, changed).await {
                 return Err(Error::new(ErrorKind::Unavailable, "the storage is closed"));
             }
         }
