@@ -114,17 +114,6 @@ impl Router {
         (endpoint.handler)(call).await
     }
 
-    /// Refuses an HTTP/1.1 request without a `Host` header, as RFC 9112 requires.
-    fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
-        if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
-            let text = "400 Bad Request: missing required Host header";
-            return Err(
-                HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing()
-            );
-        }
-        Ok(())
-    }
-
     /// Checks the method and the required headers, and determines the address of the client.
     fn head<'a>(
         &self,
@@ -329,6 +318,15 @@ impl Router {
             }
         }
     }
+}
+
+/// Refuses an HTTP/1.1 request without a `Host` header, as RFC 9112 requires.
+fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
+    if parts.version == Version::HTTP_11 && !parts.headers.contains_key(HOST) {
+        let text = "400 Bad Request: missing required Host header";
+        return Err(HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, text).closing());
+    }
+    Ok(())
 }
 
 /// Reports whether requests or responses of a path contain unseal keys, recovery keys, private keys
