@@ -9,8 +9,8 @@
 //! | | payload, a Protocol Buffer message |
 //!
 //! Numbers are little-endian. The groups of a log are numbered from 1. The last record of each
-//! group has the kind [`RecordKind::State`]. A group without such a record is incomplete, and has no
-//! effect.
+//! group has the kind [`RecordKind::State`]. A group without such a record is incomplete, and has
+//! no effect.
 
 use std::ops::RangeInclusive;
 

@@ -99,6 +99,11 @@ impl Shared {
         })
     }
 
+    /// Calls the callback when all previous changes are durable.
+    pub(super) fn sync(&self, callback: Callback) -> Result<(), LogError> {
+        self.change(Some(callback), |_| Ok(()))
+    }
+
     /// Changes the log, and calls the callback when the change is durable.
     fn change(
         &self,

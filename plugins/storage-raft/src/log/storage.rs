@@ -9,7 +9,7 @@ use openraft::{
 use tokio::sync::oneshot;
 
 use crate::{
-    log::{LogError, LogStore},
+    log::{LogError, LogStore, queue::Callback},
     types::{Entry, LogId, TypeConfig, Vote},
 };
 
@@ -28,11 +28,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        let (sender, receiver) = oneshot::channel();
-        let callback = |result| drop(sender.send(result));
-        self.0.shared.save_vote(vote.clone(), Box::new(callback))?;
-        // The writer calls every callback, unless it has panicked.
-        receiver.await.unwrap_or_else(|_| Err(LogError::Closed.into()))
+        until_durable(|callback| self.0.shared.save_vote(vote.clone(), callback)).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -54,10 +50,28 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        Ok(self.0.shared.truncate(last.map_or(0, |last| last.index + 1))?)
+        self.0.shared.truncate(last.map_or(0, |last| last.index + 1))?;
+        // openraft may install a snapshot next. After a power failure, it would refuse to start
+        // with this snapshot and the deleted entries.
+        self.sync().await
     }
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         Ok(self.0.shared.purge(last)?)
     }
+}
+
+impl LogStore {
+    /// Waits until all previous changes are durable. Creates the first file of a new log.
+    pub(crate) async fn sync(&self) -> io::Result<()> {
+        until_durable(|callback| self.0.shared.sync(callback)).await
+    }
+}
+
+/// Makes a change, and waits until the writer calls its callback.
+async fn until_durable(change: impl FnOnce(Callback) -> Result<(), LogError>) -> io::Result<()> {
+    let (sender, receiver) = oneshot::channel();
+    change(Box::new(|result| drop(sender.send(result))))?;
+    // The writer calls every callback, unless it has panicked.
+    receiver.await.unwrap_or_else(|_| Err(LogError::Closed.into()))
 }

@@ -4,6 +4,8 @@ use std::sync::{Arc, mpsc};
 
 use bytes::Bytes;
 use conformance::Random;
+use futures_util::FutureExt as _;
+use openraft::storage::RaftLogStorage as _;
 
 use crate::{
     bugs::{ACTIVE, Bug},
@@ -193,6 +195,20 @@ fn waiting_changes_need_one_sync() {
         matches!(operations, [Operation::Write { .. }, Operation::SyncFile { .. }]),
         "{operations:?}"
     );
+}
+
+#[test]
+fn a_truncation_is_durable_when_it_returns() {
+    let disk = SimulatedDisk::default();
+    let mut log = TestLog::open(&disk).unwrap();
+    log.write(Snapshot::default().append(3, &mut Random::new(1))).unwrap();
+    let mut store = log.store.clone();
+    let mut truncation = Box::pin(store.truncate_after(None));
+    while truncation.as_mut().now_or_never().is_none() {
+        assert!(log.write_group());
+    }
+    let disk = SimulatedDisk::new(disk.image().after_power_failure(|| true));
+    assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap().entries.len(), 0);
 }
 
 /// Each deliberate bug must be found.
