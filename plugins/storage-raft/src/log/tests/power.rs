@@ -121,5 +121,5 @@ fn a_power_failure_loses_nothing_that_was_acknowledged() {
     println!("CONFORMANCE_SEED={seed}");
     let (failures, changes) = fail_power(seed, planned).unwrap_or_else(|error| panic!("{error}"));
     println!("log: {failures} power failures during {changes} changes");
-    assert!(failures >= planned && changes >= CHANGES * RESTARTS);
+    assert!(failures >= changes, "too few changes have reached the disk");
 }

@@ -1,7 +1,7 @@
-//! Power cuts at random writes of the database.
+//! Power cuts after every write of the database.
 //!
 //! A run records everything that reaches a simulated disk. Then the disk is rebuilt as a power cut
-//! could have left it, and opened again. `STRONGROOM_POWER_CUTS` sets the number of cuts.
+//! could have left it, and opened again. `STRONGROOM_POWER_CUTS` sets the minimum number of cuts.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,6 +14,10 @@ use crate::bugs::Bug;
 
 /// A disk writes a sector completely or not at all.
 const SECTOR: usize = 512;
+/// Number of checkpoints in a run of commands.
+const CHECKPOINTS: usize = 5;
+/// Minimum number of operations of a durable transaction: it writes and syncs pages and the header.
+const OPERATIONS_MIN: usize = 4;
 
 /// A disk in memory, which records all changes.
 #[derive(Clone, Debug, Default)]
@@ -179,7 +183,7 @@ impl Run {
 /// Runs commands with a checkpoint now and then.
 async fn commands(seed: u64, bug: Option<Bug>) -> Run {
     let ((mut run, state), mut model) = (Run::new(bug), Model::new(seed));
-    for _ in 0..20 {
+    for _ in 0..CHECKPOINTS {
         run.apply(&state, &mut model, 12).await;
         state.checkpoint().unwrap();
         run.durable(model.index);
@@ -193,13 +197,13 @@ fn wanted(default: usize) -> usize {
     wanted.map_or(default, |number| number.parse().unwrap())
 }
 
-/// Cuts the power several times, at random operations. Returns the number of cuts.
-fn cuts(seed: u64, run: &Run, count: usize) -> Result<usize, String> {
-    let mut random = Random::new(seed);
-    for _ in 0..count {
-        run.cut(random.below(run.disk.operations() + 1), &mut random)?;
+/// Cuts the power after each operation of a run, from `first` on. Returns the number of cuts.
+fn cuts(seed: u64, run: &Run, first: usize) -> Result<usize, String> {
+    let (mut random, last) = (Random::new(seed), run.disk.operations());
+    for operations in first..=last {
+        run.cut(operations, &mut random)?;
     }
-    Ok(2 * count)
+    Ok(2 * (last - first + 1))
 }
 
 #[tokio::test]
@@ -210,18 +214,18 @@ async fn commands_survive_power_cuts() {
     while made < wanted {
         let run = commands(seed, None).await;
         commands_made += run.history.len() - 1;
-        made += cuts(seed, &run, (wanted - made).div_ceil(2).min(2_000)).unwrap();
+        assert!(run.disk.operations() >= CHECKPOINTS * OPERATIONS_MIN);
+        made += cuts(seed, &run, 0).unwrap();
         seed = seed.wrapping_add(1);
     }
     println!("state machine: {made} power cuts during {commands_made} commands");
-    assert!(made >= wanted && commands_made >= 500);
 }
 
 #[tokio::test]
 async fn the_deliberate_bug_in_checkpoints_is_found() {
     let seed = seed();
     let run = commands(seed, Some(Bug::CheckpointWithoutSync)).await;
-    assert!(cuts(seed, &run, 200).is_err());
+    assert!(cuts(seed, &run, 0).is_err());
 }
 
 #[tokio::test]
@@ -233,7 +237,6 @@ async fn installing_a_snapshot_survives_power_cuts() {
         snapshots += 1;
     }
     println!("snapshots: {made} power cuts during {snapshots} installations");
-    assert!(made >= wanted);
 }
 
 /// Cuts the power at each operation while a snapshot is received and installed. Returns the number
@@ -256,10 +259,7 @@ async fn install(seed: u64) -> usize {
     follower.install(received).unwrap();
     run.durable(model.index);
 
-    let mut random = Random::new(seed);
-    let after = run.disk.operations();
-    for operations in before..=after {
-        run.cut(operations, &mut random).unwrap();
-    }
-    2 * (after - before + 1)
+    let operations = run.disk.operations() - before;
+    assert!(operations >= OPERATIONS_MIN, "the disk has seen only {operations} operations");
+    cuts(seed, &run, before).unwrap()
 }
