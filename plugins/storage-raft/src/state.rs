@@ -25,10 +25,16 @@ use redb::{
     WriteTransaction, backends::FileBackend,
 };
 
-use self::{blocking::catch, changes::Unsaved, list::Listing, position::POSITION};
+use self::{
+    blocking::catch,
+    changes::Unsaved,
+    damage::{ReadFailure, confirm_absence},
+    list::Listing,
+    position::POSITION,
+};
 pub(crate) use self::{
     blocking::{blocking, produce},
-    error::StateError,
+    error::{StateError, with_full_path},
     position::Position,
     record::Record,
     view::View,
@@ -37,6 +43,7 @@ pub(crate) use self::{
 mod apply;
 mod blocking;
 mod changes;
+mod damage;
 mod error;
 mod list;
 mod position;
@@ -72,6 +79,7 @@ struct Inner {
     saving: Mutex<()>,
     /// Locked while a snapshot is received, until it is installed.
     receiving: Arc<tokio::sync::Mutex<()>>,
+    read_failure: ReadFailure,
     #[cfg(test)]
     bug: Option<crate::bugs::Bug>,
 }
@@ -106,6 +114,7 @@ impl State {
                 unsaved: RwLock::default(),
                 saving: Mutex::default(),
                 receiving: Arc::default(),
+                read_failure: ReadFailure::default(),
                 #[cfg(test)]
                 bug: None,
             }));
@@ -130,9 +139,11 @@ impl State {
             };
             return Ok(change.as_ref().map(entry));
         }
-        catch(|| {
+        self.0.read_failure.watch(format_args!("the entry {key:?}"), || {
             let table = self.0.db.begin_read()?.open_table(ENTRIES)?;
-            let Some(stored) = table.get(key)? else { return Ok(None) };
+            let Some(stored) = table.get(key)? else {
+                return confirm_absence(&table, key).map(|()| None);
+            };
             let (version, value) = record::decode(key, stored.value())?;
             Ok(Some(Entry { value: Bytes::copy_from_slice(value), version: version.into() }))
         })
@@ -140,7 +151,7 @@ impl State {
 
     /// Lists the children of a folder, as [`plugin_api::Storage::list`] describes.
     pub(crate) fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page, StateError> {
-        catch(|| {
+        self.0.read_failure.watch(format_args!("the folder {prefix:?}"), || {
             let mut listing = Listing::new(prefix, after, limit);
             // While this lock is held, a checkpoint cannot remove the changes.
             let unsaved = self.0.unsaved.read();
@@ -150,6 +161,11 @@ impl State {
             listing.add_saved(&saved)?;
             Ok(listing.page())
         })
+    }
+
+    /// Returns the message of the first read that has found the file damaged or unreadable.
+    pub(crate) fn read_failure(&self) -> Option<&str> {
+        self.0.read_failure.message()
     }
 
     /// Returns how far the log is applied.
@@ -222,7 +238,8 @@ impl State {
         catch(|| {
             let read = self.0.db.begin_read()?;
             let position = Position::load(&read.open_table(POSITION)?)?;
-            Ok(View { position, read, _db: self.0.db.clone() })
+            let read_failure = self.0.read_failure.clone();
+            Ok(View { position, read, read_failure, _db: self.0.db.clone() })
         })
     }
 

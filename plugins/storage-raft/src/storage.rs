@@ -81,6 +81,9 @@ impl Storage for RaftStorage {
         if let Some(error) = self.node.log.failure() {
             return Err(self.node.failure(&error));
         }
+        if let Some(message) = self.node.state.read_failure() {
+            return Err(self.node.failure(&message));
+        }
         let state = self.node.metrics.borrow_watched().running_state.clone();
         state.map_err(|error| self.node.failure(&error))?;
         if self.node.is_full() {

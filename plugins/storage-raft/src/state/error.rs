@@ -1,6 +1,6 @@
 //! Errors of the state machine.
 
-use std::io;
+use std::{io, path::Path};
 
 use plugin_api::ErrorKind;
 use prost::DecodeError;
@@ -24,6 +24,13 @@ pub(crate) enum StateError {
     Snapshot(String),
     #[error("the call was interrupted, because the server stops or the caller has given up")]
     Interrupted,
+}
+
+/// Adds the folder to the file name in the message of a [`StateError`]. This works on the text,
+/// because openraft passes on only the text of an error.
+pub(crate) fn with_full_path(error: plugin_api::Error, folder: &Path) -> plugin_api::Error {
+    let full = format!("the file {}/state.redb", folder.display());
+    plugin_api::Error { message: error.message.replace("the file state.redb", &full), ..error }
 }
 
 impl From<redb::Error> for StateError {

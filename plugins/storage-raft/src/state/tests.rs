@@ -399,8 +399,7 @@ async fn damaged_pages_are_reported() {
     for n in 1..300 {
         match state.get(&format!("key-{n}")) {
             Ok(Some(entry)) => assert_eq!(entry.value, value(n)),
-            // redb does not find a key that has changed.
-            Ok(None) => {}
+            Ok(None) => panic!("key-{n} has disappeared without an error"),
             Err(error) => errors.push(error),
         }
     }

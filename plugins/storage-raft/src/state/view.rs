@@ -9,7 +9,8 @@ use redb::{Database, ReadTransaction, ReadableTable};
 use tokio::sync::mpsc::Receiver;
 
 use super::{
-    ENTRIES, Position, State, StateError, Table, blocking, produce, record, record::Record,
+    ENTRIES, Position, ReadFailure, State, StateError, Table, blocking, produce, record,
+    record::Record,
 };
 
 /// Size of the keys and values that [`View::batches`] returns at once.
@@ -20,6 +21,7 @@ const BATCH_BYTES: usize = 1 << 20;
 pub(crate) struct View {
     pub(crate) position: Position,
     pub(super) read: ReadTransaction,
+    pub(super) read_failure: ReadFailure,
     /// Keeps the database open, because reads fail after it is closed.
     pub(super) _db: Arc<Database>,
 }
@@ -27,6 +29,15 @@ pub(crate) struct View {
 impl View {
     /// Passes all entries of a table to `handle`, in the order of their keys.
     pub(crate) fn batches(
+        &self,
+        table: Table,
+        handle: impl FnMut(Vec<Record>) -> Result<(), StateError>,
+    ) -> Result<(), StateError> {
+        let read = || self.read_batches(table, handle);
+        self.read_failure.watch(format_args!("the entries for a snapshot"), read)
+    }
+
+    fn read_batches(
         &self,
         table: Table,
         mut handle: impl FnMut(Vec<Record>) -> Result<(), StateError>,

@@ -1,0 +1,55 @@
+//! Damage of the database that reads find.
+
+use std::{
+    fmt,
+    ops::Bound,
+    sync::{Arc, OnceLock},
+};
+
+use redb::ReadableTable;
+
+use super::{StateError, blocking::catch, record};
+
+/// The message of the first read that failed because of the file or the disk. Clones share it.
+#[derive(Clone, Default)]
+pub(super) struct ReadFailure(Arc<OnceLock<String>>);
+
+impl ReadFailure {
+    /// Reads from the database, and records a failure. `what` names the data in the message.
+    pub(super) fn watch<T>(
+        &self,
+        what: fmt::Arguments<'_>,
+        read: impl FnOnce() -> Result<T, StateError>,
+    ) -> Result<T, StateError> {
+        catch(read).inspect_err(|error| {
+            if matches!(error, StateError::Damaged(_) | StateError::Io(_)) {
+                self.0.get_or_init(|| format!("cannot read {what}: {error}"));
+            }
+        })
+    }
+
+    pub(super) fn message(&self) -> Option<&str> {
+        self.0.get().map(String::as_str)
+    }
+}
+
+/// Checks that a key which the database has not found really does not exist.
+///
+/// A search that a damaged key has misled ends next to that key, or between the wrong entries. So
+/// the checksums and the order of the two neighbours show the damage.
+pub(super) fn confirm_absence(
+    table: &impl ReadableTable<&'static str, &'static [u8]>,
+    key: &str,
+) -> Result<(), StateError> {
+    let mut gap = table.lower_bound(Bound::Included(key))?;
+    let (before, after) = (gap.peek_prev()?, gap.peek_next()?);
+    for (neighbour, stored) in before.iter().chain(&after) {
+        record::decode(neighbour.value(), stored.value())?;
+    }
+    if before.is_some_and(|(neighbour, _)| neighbour.value() >= key)
+        || after.is_some_and(|(neighbour, _)| neighbour.value() <= key)
+    {
+        return Err(StateError::Damaged("the keys are in the wrong order".to_owned()));
+    }
+    Ok(())
+}
