@@ -115,11 +115,14 @@ impl ClusteredStorage for RaftCluster {
     }
 
     async fn remove(&self, op: Op, id: &str) -> Result<()> {
-        let members = self.0.members();
         self.refuse_self(id)?;
-        let Some((id, _)) = self.0.member_with_name(id) else { return Ok(()) };
+        if self.0.member_with_name(id).is_none() {
+            return Ok(());
+        }
+        // An interrupted removal leaves a member without a vote, which autopilot must not promote.
+        let id = self.set_candidate(op, id, Candidate::NonVoter).await?;
         let ids = [id.clone()].into();
-        let change = match members.voter_ids().any(|voter| voter == id) {
+        let change = match self.0.members().voter_ids().any(|voter| voter == id) {
             true => ChangeMembers::RemoveVoters(ids),
             false => ChangeMembers::RemoveNodes(ids),
         };

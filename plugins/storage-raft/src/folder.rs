@@ -12,16 +12,21 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::disk::Folder;
 
+const KEY_FILE: &str = "node.key";
+const ID_FILE: &str = "node-id";
+
 /// The folder `raft` below the configured path.
 pub(crate) struct NodeFolder {
     path: PathBuf,
 }
 
 impl NodeFolder {
+    pub(crate) const NAME: &str = "raft";
+
     /// Opens the folder, or creates it. Also returns a lock: until it is dropped, no other process
     /// can open the folder.
     pub(crate) fn open(configured: &Path) -> Result<(Self, File)> {
-        let path = configured.join("raft");
+        let path = configured.join(Self::NAME);
         let failed = |error: io::Error| {
             let problem = format!("cannot open the folder {}: {error}", path.display());
             Error::new(ErrorKind::ConfigInvalid, problem)
@@ -43,25 +48,52 @@ impl NodeFolder {
         &self.path
     }
 
-    /// Returns the stored key, or stores the result of `generate` as the key.
-    pub(crate) fn key(
-        &self,
-        generate: impl FnOnce() -> Result<Secret<Vec<u8>>>,
-    ) -> Result<Secret<Vec<u8>>> {
-        if let Some(key) = self.read("node.key")? {
-            return Ok(Secret::new(key));
+    /// Returns the folder of the log. Fails if the log was deleted, because the node would then
+    /// forget its vote and acknowledged writes. A node has a log file before it gets its identity.
+    pub(crate) fn log_path(&self) -> Result<PathBuf> {
+        let path = self.path.join("log");
+        let is_empty = match fs::read_dir(&path) {
+            Ok(mut files) => files.next().is_none(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => true,
+            Err(error) => return Err(self.failed("read", "log", &error)),
+        };
+        if is_empty && [KEY_FILE, ID_FILE].iter().any(|name| self.path.join(name).exists()) {
+            return Err(self.missing("the Raft log", "log"));
         }
-        let key = generate()?;
-        self.write("node.key", key.expose())?;
-        Ok(key)
+        Ok(path)
+    }
+
+    /// Returns the stored key of the node.
+    pub(crate) fn key(&self) -> Result<Option<Secret<Vec<u8>>>> {
+        Ok(self.read(KEY_FILE)?.map(Secret::new))
+    }
+
+    pub(crate) fn store_key(&self, key: &Secret<Vec<u8>>) -> Result<()> {
+        self.write(KEY_FILE, key.expose())
+    }
+
+    /// Returns the error for a node that has data but no key.
+    pub(crate) fn key_is_missing(&self) -> Error {
+        self.missing("the key", KEY_FILE)
+    }
+
+    fn missing(&self, what: &str, name: &str) -> Error {
+        let problem = format!(
+            "{what} {} is missing, although this node was started before; if it was moved, move it \
+             back; otherwise remove this node from the cluster, delete {} and let it join again, \
+             or restore a snapshot if it is the only node",
+            self.path.join(name).display(),
+            self.path.display()
+        );
+        Error::new(ErrorKind::Corrupt, problem)
     }
 
     /// Returns the ID of the node, which must not change. A new node gets the configured ID, or
     /// else `default`.
     pub(crate) fn node_id(&self, configured: Option<&str>, default: &str) -> Result<String> {
-        let Some(stored) = self.read("node-id")? else {
+        let Some(stored) = self.read(ID_FILE)? else {
             let id = configured.unwrap_or(default);
-            self.write("node-id", id.as_bytes())?;
+            self.write(ID_FILE, id.as_bytes())?;
             return Ok(id.to_owned());
         };
         let stored = String::from_utf8_lossy(&stored).trim().to_owned();

@@ -1,15 +1,16 @@
 //! The members of the cluster with their addresses, and the detection that this node was removed.
 
 use std::sync::{
-    OnceLock,
+    Arc, OnceLock,
     atomic::{AtomicBool, Ordering},
 };
 
 use openraft::async_runtime::WatchReceiver as _;
+use parking_lot::Mutex;
 
 use crate::{
-    message::Refused,
-    types::{LogId, Metrics, NodeId},
+    message::{MemberList, Refused},
+    types::{LogId, Metrics, NodeId, StoredMembership},
 };
 
 /// The members of the cluster, and whether this node was removed from it.
@@ -22,6 +23,9 @@ use crate::{
 pub(crate) struct Members {
     /// The state of this node. It exists after openraft was started.
     metrics: OnceLock<Metrics>,
+    /// The newest members that another member has reported. They count only while the log of this
+    /// node has older ones, and never for a majority.
+    reported: Mutex<Arc<StoredMembership>>,
     is_removed: AtomicBool,
 }
 
@@ -32,8 +36,23 @@ impl Members {
 
     /// Returns the present address of a member.
     pub(crate) fn address(&self, id: &NodeId) -> Option<String> {
-        let metrics = self.metrics.get()?.borrow_watched();
-        Some(metrics.membership_config.get_node(id)?.address.clone())
+        Some(self.newest().get_node(id)?.address.clone())
+    }
+
+    /// Returns the members in the log of this node, or the reported members if they are newer.
+    pub(crate) fn newest(&self) -> Arc<StoredMembership> {
+        let reported = self.reported.lock().clone();
+        let own = self.metrics.get().map(|it| it.borrow_watched().membership_config.clone());
+        own.filter(|own| own.log_id() >= reported.log_id()).unwrap_or(reported)
+    }
+
+    /// Stores the members that another member has reported, unless an earlier report was newer.
+    pub(crate) fn record(&self, list: MemberList) {
+        let log_id = list.log_id.map(LogId::from);
+        let mut reported = self.reported.lock();
+        if log_id > *reported.log_id() {
+            *reported = Arc::new(StoredMembership::new(log_id, list.members.into()));
+        }
     }
 
     pub(crate) fn is_removed(&self) -> bool {

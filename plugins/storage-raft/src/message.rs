@@ -11,13 +11,13 @@ use openraft::raft::{
 use prost::{Message, Oneof};
 
 use crate::{
-    codec::{Entry, LogId, Vote},
+    codec::{Entry, LogId, Membership, Vote},
     types::TypeConfig,
 };
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Request {
-    #[prost(oneof = "RequestBody", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "RequestBody", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub(crate) body: Option<RequestBody>,
 }
 
@@ -43,6 +43,9 @@ pub(crate) enum RequestBody {
     /// Tells the leader the new address of the sender.
     #[prost(message, tag = "7")]
     Moved(Moved),
+    /// Asks for the members of the cluster.
+    #[prost(message, tag = "8")]
+    ListMembers(ListMembers),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -81,6 +84,9 @@ pub(crate) struct Transfer {
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(crate) struct Ready {}
 
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct ListMembers {}
+
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Moved {
     #[prost(string, tag = "1")]
@@ -89,7 +95,7 @@ pub(crate) struct Moved {
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Reply {
-    #[prost(oneof = "ReplyBody", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "ReplyBody", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub(crate) body: Option<ReplyBody>,
 }
 
@@ -114,6 +120,18 @@ pub(crate) enum ReplyBody {
     /// The node does not serve the sender. The connection ends.
     #[prost(message, tag = "7")]
     Refused(Refused),
+    #[prost(message, tag = "8")]
+    Members(MemberList),
+}
+
+/// The last committed members that a node knows.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct MemberList {
+    /// The log entry that contains these members.
+    #[prost(message, optional, tag = "1")]
+    pub(crate) log_id: Option<LogId>,
+    #[prost(message, required, tag = "2")]
+    pub(crate) members: Membership,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -139,7 +157,7 @@ pub(crate) struct Done {}
 pub(crate) struct Refused {
     #[prost(string, tag = "1")]
     pub(crate) reason: String,
-    /// If the sender is not a member: the log entry with the members that the node knows.
+    /// If the sender is not a member: the last committed log entry with members.
     #[prost(message, optional, tag = "2")]
     pub(crate) members_at: Option<LogId>,
 }

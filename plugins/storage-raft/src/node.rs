@@ -1,6 +1,7 @@
 //! A node of the cluster: openraft with its log, its state machine and its peers.
 
 use std::{
+    path::PathBuf,
     sync::{
         Arc, OnceLock, Weak,
         atomic::{AtomicBool, Ordering},
@@ -12,7 +13,7 @@ use openraft::{
     Config, ServerState, SnapshotPolicy, StepDownPolicy, async_runtime::WatchReceiver as _,
 };
 use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, NodeIdentity, Op, Result, Transport, async_trait};
+use plugin_api::{Error, ErrorKind, NodeIdentity, Op, Result, Secret, Transport, async_trait};
 use tokio::{task::JoinHandle, time::timeout};
 
 use crate::{
@@ -24,7 +25,7 @@ use crate::{
     network::Network,
     recovery::Recovery,
     settings::RaftSettings,
-    state::State,
+    state::{State, with_full_path},
     types::{Membership, Metrics, NodeId, NodeInfo, Raft},
     upkeep,
 };
@@ -59,7 +60,11 @@ pub(crate) struct Node {
     /// Locked while the members are changed.
     pub(crate) member_change: tokio::sync::Mutex<()>,
     pub(crate) recovery: Mutex<Option<Recovery>>,
-    is_full: AtomicBool,
+    /// Time at which this node last accepted entries or a heartbeat, or was started.
+    pub(crate) leader_contact: Mutex<Instant>,
+    pub(crate) is_full: Arc<AtomicBool>,
+    #[cfg(test)]
+    pub(crate) simulates_full_disk: AtomicBool,
     upkeep: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -83,16 +88,8 @@ impl Node {
         settings: RaftSettings,
         transport: Arc<dyn Transport>,
     ) -> Result<Arc<Self>> {
-        let path = settings.path.clone();
-        let opened = tokio::task::spawn_blocking(move || {
-            let (folder, lock) = NodeFolder::open(&path)?;
-            let log = LogStore::open(&folder.path().join("log"), lock).map_err(damaged)?;
-            let state = State::open(folder.path())?;
-            Ok::<_, Error>((folder, log, state))
-        });
-        let cancelled = |_| Error::new(ErrorKind::Cancelled, "the server stops");
-        let (folder, mut log, state) = opened.await.map_err(cancelled)??;
-        let key = folder.key(|| transport.generate_key())?;
+        let (folder, mut log, state) = open_files(settings.path.clone()).await?;
+        let key = load_key(&folder, &log, &state, transport.as_ref()).await?;
         let acceptor = Arc::new(PeerAcceptor::default());
         let fingerprint = transport.start(&key, acceptor.clone())?;
         let default = fingerprint.get(..16).unwrap_or(&fingerprint);
@@ -109,13 +106,9 @@ impl Node {
         let metrics = loaded_metrics(&raft).await?;
         directory.observe(metrics.clone());
 
-        let voters: Vec<_> = metrics.borrow_watched().membership_config.voter_ids().collect();
-        let is_alone = voters == [id.clone()];
-        let pause = if voters.is_empty() || is_alone {
-            Duration::ZERO
-        } else {
-            settings.timing.election_max
-        };
+        let has_other_voters =
+            metrics.borrow_watched().membership_config.voter_ids().any(|voter| voter != id);
+        let pause = if has_other_voters { settings.timing.election_max } else { Duration::ZERO };
         let node = Arc::new(Self {
             id,
             name,
@@ -132,17 +125,27 @@ impl Node {
             is_seeking_election: AtomicBool::new(false),
             member_change: tokio::sync::Mutex::default(),
             recovery: Mutex::new(recovery),
-            is_full: AtomicBool::new(false),
+            leader_contact: Mutex::new(Instant::now()),
+            is_full: Arc::default(),
+            #[cfg(test)]
+            simulates_full_disk: AtomicBool::new(false),
             upkeep: Mutex::default(),
         });
         acceptor.0.get_or_init(|| Arc::downgrade(&node));
-        node.update_free_space();
+        node.start_work(pause).await?;
+        Ok(node)
+    }
+
+    /// Starts the regular work. The node takes part in elections after `pause`.
+    async fn start_work(self: &Arc<Self>, pause: Duration) -> Result<()> {
+        self.update_free_space();
+        let is_alone = self.members().voter_ids().eq([self.id.clone()]);
         if is_alone {
             // No other node can be the leader, so there is nothing to wait for.
-            node.become_leader(Op::within(ELECTION_MAX)).await?;
+            self.become_leader(Op::within(ELECTION_MAX)).await?;
         }
-        *node.upkeep.lock() = Some(tokio::spawn(upkeep::run(Arc::downgrade(&node), pause)));
-        Ok(node)
+        *self.upkeep.lock() = Some(tokio::spawn(upkeep::run(Arc::downgrade(self), pause)));
+        Ok(())
     }
 
     /// Makes the only voter of a cluster its leader.
@@ -201,6 +204,8 @@ impl Node {
 
     pub(crate) fn update_free_space(&self) {
         let Ok(free) = self.log.free_space() else { return };
+        #[cfg(test)]
+        let free = if self.simulates_full_disk.load(Ordering::Relaxed) { 0 } else { free };
         let is_full = free < RESERVE;
         if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
             let (free, reserve) = (free >> 20, RESERVE >> 20);
@@ -219,7 +224,10 @@ impl Node {
     pub(crate) fn failure(&self, error: &impl ToString) -> Error {
         match self.log.failure() {
             Some(error) => damaged(error),
-            None => Error::new(ErrorKind::Corrupt, error.to_string()),
+            None => {
+                let error = Error::new(ErrorKind::Corrupt, error.to_string());
+                with_full_path(error, &self.settings.path.join(NodeFolder::NAME))
+            }
         }
     }
 
@@ -241,6 +249,38 @@ impl Node {
         self.log.close().await;
         Ok(())
     }
+}
+
+/// Opens the log and the state below the configured path, or creates them for a new node.
+async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
+    let opened = tokio::task::spawn_blocking(move || {
+        let (folder, lock) = NodeFolder::open(&path)?;
+        let log = LogStore::open(&folder.log_path()?, lock).map_err(damaged)?;
+        let state = State::open(folder.path());
+        let state = state.map_err(|error| with_full_path(error.into(), folder.path()))?;
+        Ok::<_, Error>((folder, log, state))
+    });
+    opened.await.map_err(|_| Error::new(ErrorKind::Cancelled, "the server stops"))?
+}
+
+/// Returns the key of the node. Only a node without data gets a new key.
+async fn load_key(
+    folder: &NodeFolder,
+    log: &LogStore,
+    state: &State,
+    transport: &dyn Transport,
+) -> Result<Secret<Vec<u8>>> {
+    if let Some(key) = folder.key()? {
+        return Ok(key);
+    }
+    if log.last_log_id().is_some() || state.position().applied.is_some() {
+        return Err(folder.key_is_missing());
+    }
+    // The first file of the log must exist before the key, see `NodeFolder::log_path`.
+    log.sync().await.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
+    let key = transport.generate_key()?;
+    folder.store_key(&key)?;
+    Ok(key)
 }
 
 /// Returns the metrics of openraft, as soon as they contain the stored members.

@@ -3,14 +3,14 @@
 use std::{sync::atomic::Ordering, time::Instant};
 
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, future::ready, stream};
 use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{Connection, Error, ErrorKind, MessageReceiver, MessageSender, Result};
 use prost::Message;
 
 use crate::{
     codec::{LogId, Vote},
-    message::{Append, Done, Refused, Reply, ReplyBody, Request, RequestBody},
+    message::{Append, Done, MemberList, Refused, Reply, ReplyBody, Request, RequestBody},
     node::Node,
     types::NodeId,
 };
@@ -22,7 +22,7 @@ impl Node {
         let peer = NodeId(peer);
         let served = match self.is_known(&peer) {
             true => self.serve_peer(&peer, sender, receiver).await,
-            false => sender.send(Reply::encode(ReplyBody::Refused(self.refusal()))).await,
+            false => sender.send(Reply::encode(ReplyBody::Refused(self.refusal(&peer)))).await,
         };
         if let Err(error) = served {
             tracing::debug!(%error, "the connection of another node has failed");
@@ -32,11 +32,24 @@ impl Node {
     /// Reports whether a node is a member, or belongs to the cluster that this node is joining.
     fn is_known(&self, peer: &NodeId) -> bool {
         let is_sponsor = || self.sponsors.lock().iter().any(|node| node.fingerprint == peer.0);
-        self.is_member(peer) || (!self.is_member(&self.id) && is_sponsor())
+        self.belongs_to_cluster(peer) || (!self.is_member(&self.id) && is_sponsor())
     }
 
-    fn refusal(&self) -> Refused {
-        let members_at = *self.metrics.borrow_watched().membership_config.log_id();
+    /// Reports whether a node is a member, even if the log of this node does not say so yet.
+    fn belongs_to_cluster(&self, peer: &NodeId) -> bool {
+        self.directory.newest().get_node(peer).is_some()
+    }
+
+    fn member_list(&self) -> MemberList {
+        let committed = self.metrics.borrow_watched().committed_membership_config.clone();
+        let log_id = committed.log_id().map(LogId::from);
+        MemberList { log_id, members: committed.membership().clone().into() }
+    }
+
+    fn refusal(&self, peer: &NodeId) -> Refused {
+        // The next leader may undo a removal that is not committed.
+        let committed = self.metrics.borrow_watched().committed_membership_config.clone();
+        let members_at = committed.log_id().filter(|_| committed.get_node(peer).is_none());
         let reason = "this node is not a member of the cluster".to_owned();
         Refused { reason, members_at: members_at.map(LogId::from) }
     }
@@ -74,10 +87,11 @@ impl Node {
         mut sender: Box<dyn MessageSender>,
         receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
-        let accepts = |append: &Append| append.entries.is_empty() || !self.is_full();
-        if !accepts(&first) {
-            return Ok(());
-        }
+        // With a full disk, this node still confirms heartbeats. Entries end the connection.
+        let is_full = self.is_full.clone();
+        let accepts = move |append: &Append| {
+            ready(append.entries.is_empty() || !is_full.load(Ordering::Relaxed))
+        };
         // openraft's stream must not borrow the node, so this one ends with the connection.
         let requests = stream::unfold((Some(first), receiver), |(first, mut receiver)| async {
             let append = match first {
@@ -89,15 +103,16 @@ impl Node {
             };
             Some((append, (None, receiver)))
         });
-        let results = self.raft.stream_append(requests.map(Into::into));
+        let results = self.raft.stream_append(requests.take_while(accepts).map(Into::into));
         let mut results = std::pin::pin!(results);
         while let Some(result) = results.next().await {
             let result = result.map_err(|error| self.failure(&error))?;
-            let ends = result.is_err() || self.is_full();
+            let ends = result.is_err();
             sender.send(Reply::encode(result.into())).await?;
             if ends {
                 break;
             }
+            *self.leader_contact.lock() = Instant::now();
         }
         Ok(())
     }
@@ -121,8 +136,8 @@ impl Node {
 
     async fn answer(&self, peer: &NodeId, call: RequestBody) -> Result<ReplyBody> {
         let failed = |error: &dyn std::fmt::Display| self.failure(&error.to_string());
-        if !self.is_member(peer) {
-            return Ok(ReplyBody::Refused(self.refusal()));
+        if !self.belongs_to_cluster(peer) {
+            return Ok(ReplyBody::Refused(self.refusal(peer)));
         }
         Ok(match call {
             RequestBody::Vote(_) | RequestBody::PreVote(_)
@@ -153,6 +168,7 @@ impl Node {
                 Ok(()) => ReplyBody::Done(Done {}),
                 Err(error) => refused(error.message),
             },
+            RequestBody::ListMembers(_) => ReplyBody::Members(self.member_list()),
             RequestBody::Append(_) | RequestBody::Snapshot(_) => {
                 refused("unexpected request".to_owned())
             }

@@ -3,6 +3,8 @@
 //! `network.rs` connects the nodes, and can separate them. `nodes.rs` starts and stops them.
 
 mod conformance;
+mod damage;
+mod full_disk;
 mod growth;
 mod lease;
 mod members;

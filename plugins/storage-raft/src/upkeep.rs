@@ -1,15 +1,16 @@
-//! The regular work of a node: checkpoints, free space, its address, and incomplete changes of the
-//! members.
+//! The regular work of a node: checkpoints, free space, contact with the cluster, and incomplete
+//! changes of the members.
 
 use std::{collections::BTreeSet, sync::Weak, time::Duration};
 
+use futures_util::future::join_all;
 use openraft::{Instant as _, async_runtime::WatchReceiver as _};
 use plugin_api::Op;
-use tokio::time::{interval, sleep};
+use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::{
     link::Link,
-    message::{Moved, ReplyBody, RequestBody},
+    message::{ListMembers, Moved, ReplyBody, RequestBody},
     node::Node,
     types::{NodeId, NodeInfo},
 };
@@ -28,6 +29,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.raft.runtime_config().elect(true);
     }
     let mut ticks = interval(PERIOD);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut silent = BTreeSet::new();
     loop {
         ticks.tick().await;
@@ -35,6 +37,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.update_free_space();
         // An error means that openraft has stopped. `Storage::health` reports it.
         node.make_checkpoint().await.ok();
+        node.ask_for_members().await;
         node.announce_address().await;
         node.complete_member_change(Op::within(PERIOD)).await;
         node.complete_recovery().await;
@@ -84,10 +87,37 @@ impl Node {
         }
     }
 
+    /// Asks the other members for the present members, if no leader is in contact with this node.
+    ///
+    /// The leader may have joined or moved while this node was down, or this node may have been
+    /// removed. In these cases, no log entry can tell it so.
+    async fn ask_for_members(&self) {
+        let has_leader =
+            self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
+        // A joining node has old lists of members, so it would mistake a refusal for its removal.
+        if has_leader || !self.is_member(&self.id) || self.directory.is_removed() {
+            return;
+        }
+        let members = self.directory.newest();
+        let mut replies = Vec::new();
+        for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
+            let mut link = Link::new(self.transport.clone(), id.clone(), member.address.clone());
+            let request = RequestBody::ListMembers(ListMembers {});
+            replies.push(async move { link.call(request, PERIOD).await });
+        }
+        for reply in join_all(replies).await {
+            match reply {
+                Ok(ReplyBody::Members(list)) => self.directory.record(list),
+                Ok(ReplyBody::Refused(refused)) => self.directory.check(&refused),
+                _ => {}
+            }
+        }
+    }
+
     /// Tells the leader the address of this node if the members have another one.
     async fn announce_address(&self) {
         let address = self.transport.address();
-        let members = self.members();
+        let members = self.directory.newest();
         if members.get_node(&self.id).is_none_or(|own| own.address == address) {
             return;
         }

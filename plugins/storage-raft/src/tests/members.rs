@@ -1,9 +1,13 @@
 //! Tests of adding, moving and removing members.
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use plugin_api::{Candidate, ErrorKind, Membership};
 
-use super::nodes::{Nodes, op, until};
+use super::{
+    nodes::{Nodes, op, until},
+    replication::{arrives, put},
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_node_knows_it() {
@@ -79,4 +83,89 @@ async fn a_demoted_member_does_not_count() {
         nodes.stop(node).await;
     }
     nodes.storage(leader).put(op(), "a", Bytes::from_static(b"1")).await.unwrap();
+}
+
+/// A member without a vote starts no elections, so no refused vote tells it.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_non_voter_knows_it() {
+    let nodes = Nodes::start(2).await;
+    let leader = nodes.leader().await;
+    let removed = 1 - leader;
+    let id = nodes.cluster(removed).this_node().id;
+    nodes.cluster(leader).demote(op(), &id).await.unwrap();
+    put(&nodes, leader, "a", "1").await;
+    arrives(&nodes, removed, "a", "1").await;
+    nodes.cluster(leader).remove(op(), &id).await.unwrap();
+    until("the node knows that it was removed", async || {
+        nodes.cluster(removed).membership() == Membership::Removed
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_accepts_a_leader_that_joined_while_it_was_down() {
+    let mut nodes = Nodes::start(3).await;
+    let new = nodes.add_node().await;
+    let old = nodes.leader().await;
+    let absent = (old + 1) % 3;
+    nodes.stop(absent).await;
+    nodes.join(new).await;
+    nodes.cluster(old).promote(op(), &nodes.node(new).name).await.unwrap();
+    until("the new node is the leader", async || {
+        let leader = nodes.leader().await;
+        nodes.node(leader).hand_over(Some(nodes.node(new).id.clone())).await;
+        nodes.node(new).leadership().is_some()
+    })
+    .await;
+    nodes.cluster(new).remove(op(), &nodes.node(old).name).await.unwrap();
+    nodes.stop(old).await;
+    put(&nodes, new, "a", "1").await;
+    nodes.restart(absent).await;
+    arrives(&nodes, absent, "a", "1").await;
+}
+
+/// Node 0 keeps its address. It reaches nobody, so node 1 becomes the leader.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_moved_node_finds_a_moved_leader() {
+    let mut nodes = Nodes::start(3).await;
+    put(&nodes, nodes.leader().await, "a", "1").await;
+    for node in 0..3 {
+        arrives(&nodes, node, "a", "1").await;
+    }
+    for node in [0, 2, 1] {
+        nodes.stop(node).await;
+    }
+    nodes.move_to(1, "new-1:8201");
+    nodes.move_to(2, "new-2:8201");
+    nodes.restart(0).await;
+    nodes.restart(1).await;
+    put(&nodes, nodes.leader().await, "a", "2").await;
+    nodes.restart(2).await;
+    arrives(&nodes, 2, "a", "2").await;
+}
+
+/// The runtime has one thread, so that each poll lets the removal make at most one step.
+#[tokio::test]
+async fn an_interrupted_removal_leaves_no_candidate_for_a_vote() {
+    let nodes = Nodes::start(3).await;
+    let leader = nodes.leader().await;
+    let (cluster, raft) = (nodes.cluster(leader), &nodes.node(leader).raft);
+    let id = nodes.cluster((leader + 1) % 3).this_node().id;
+    let mut removal = cluster.remove(op(), &id);
+    until("the removal is half done", async || {
+        assert!(removal.as_mut().now_or_never().is_none());
+        let groups = raft.with_raft_state(|state| {
+            state.membership_state.effective().membership().get_joint_config().len()
+        });
+        groups.await.unwrap() == 2
+    })
+    .await;
+    drop(removal);
+    let member = async || {
+        cluster.members(op()).await.unwrap().into_iter().find(|member| member.node.id == id)
+    };
+    until("the member has no vote", async || !member().await.unwrap().voter).await;
+    assert_eq!(member().await.unwrap().candidate, Candidate::NonVoter);
+    cluster.remove(op(), &id).await.unwrap();
+    until("the member is removed", async || member().await.is_none()).await;
 }

@@ -17,13 +17,13 @@ impl EntryStream for TooLarge {
     }
 }
 
-async fn put(nodes: &Nodes, node: usize, key: &str, value: &str) {
+pub(super) async fn put(nodes: &Nodes, node: usize, key: &str, value: &str) {
     let value = Bytes::copy_from_slice(value.as_bytes());
     nodes.storage(node).put(op(), key, value).await.unwrap();
 }
 
 /// Waits until a node has this value. A follower may be a moment behind.
-async fn arrives(nodes: &Nodes, node: usize, key: &str, value: &str) {
+pub(super) async fn arrives(nodes: &Nodes, node: usize, key: &str, value: &str) {
     until(&format!("node {node} has {key}"), async || {
         let entry = nodes.storage(node).get(op(), key).await.unwrap();
         entry.is_some_and(|entry| entry.value == value.as_bytes())

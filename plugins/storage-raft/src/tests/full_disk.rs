@@ -1,0 +1,57 @@
+//! Tests of a follower whose disk is full.
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use plugin_api::ErrorKind;
+use tokio::time::sleep;
+
+use super::{
+    nodes::{Nodes, op},
+    replication::{arrives, put},
+};
+
+/// Time in which the leader tries several times to send its data.
+const RETRIES: Duration = Duration::from_secs(2);
+
+fn set_full(nodes: &Nodes, node: usize, is_full: bool) {
+    nodes.node(node).simulates_full_disk.store(is_full, Ordering::Relaxed);
+    nodes.node(node).update_free_space();
+}
+
+/// Checks that a node with a full disk gets the entry `b` only when it has space again.
+async fn catches_up_with_space(nodes: &Nodes, node: usize) {
+    let last = nodes.node(node).log.last_log_id();
+    put(nodes, 0, "b", "2").await;
+    sleep(RETRIES).await;
+    assert_eq!(nodes.node(node).log.last_log_id(), last);
+    assert_eq!(nodes.storage(node).health(op()).await.unwrap_err().kind, ErrorKind::Full);
+    set_full(nodes, node, false);
+    arrives(nodes, node, "b", "2").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_with_a_full_disk_accepts_no_entries() {
+    let mut nodes = Nodes::start(1).await;
+    let follower = nodes.add_node().await;
+    nodes.join(follower).await;
+    put(&nodes, 0, "a", "1").await;
+    arrives(&nodes, follower, "a", "1").await;
+    set_full(&nodes, follower, true);
+    catches_up_with_space(&nodes, follower).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_with_a_full_disk_accepts_no_snapshot() {
+    let mut nodes = Nodes::start(1).await;
+    put(&nodes, 0, "a", "1").await;
+    let (raft, last) = (&nodes.node(0).raft, nodes.node(0).log.last_log_id().unwrap());
+    raft.trigger().snapshot().await.unwrap();
+    raft.wait(Some(op().remaining())).snapshot(last, "checkpoint").await.unwrap();
+    raft.trigger().purge_log(last.index).await.unwrap();
+    raft.wait(Some(op().remaining())).purged(Some(last), "empty log").await.unwrap();
+    let follower = nodes.add_node().await;
+    set_full(&nodes, follower, true);
+    nodes.join(follower).await;
+    catches_up_with_space(&nodes, follower).await;
+    arrives(&nodes, follower, "a", "1").await;
+}
