@@ -95,8 +95,9 @@ fn after(time: Timestamp, pause: Duration) -> Timestamp {
 async fn saved_files(schedule: &SnapshotSchedule) -> io::Result<Vec<SavedFile>> {
     let time = |name: &str| {
         let rest = name.strip_prefix(&schedule.file_prefix)?;
-        let time = rest.strip_prefix('-')?.strip_suffix(".snap")?.parse().ok()?;
-        Timestamp::from_nanosecond(time).ok()
+        // The number has no sign, so that the files of the prefix "a-" do not match the prefix "a".
+        let time: u64 = rest.strip_prefix('-')?.strip_suffix(".snap")?.parse().ok()?;
+        Timestamp::from_nanosecond(time.into()).ok()
     };
     let mut files = Vec::new();
     let mut folder = fs::read_dir(&schedule.path_prefix).await?;
@@ -153,5 +154,26 @@ impl Node {
             drop(fs::remove_file(&unfinished).await);
         }
         saved
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SnapshotSchedule, saved_files};
+
+    #[tokio::test]
+    async fn the_files_of_similar_prefixes_are_ignored() {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["a-1.snap", "a--2.snap", "a-1-3.snap", "ab-4.snap"] {
+            std::fs::write(folder.path().join(name), "").unwrap();
+        }
+        let schedule = SnapshotSchedule {
+            path_prefix: folder.path().display().to_string(),
+            file_prefix: "a".to_owned(),
+            ..SnapshotSchedule::default()
+        };
+        let files = saved_files(&schedule).await.unwrap();
+        let paths: Vec<_> = files.into_iter().map(|file| file.path).collect();
+        assert_eq!(paths, [folder.path().join("a-1.snap")]);
     }
 }

@@ -418,6 +418,12 @@ async fn snapshots_can_be_scheduled() {
         "last_snapshot_start": null, "last_snapshot_url": null, "last_snapshot_error": "",
         "next_snapshot_start": null, "consecutive_errors": 0,
     });
+    let other = "sys/storage/raft/snapshot-auto/config/hourly";
+    let mut hourly = json!({"interval": "1h", "path_prefix": "/backup/"});
+    check(&server, Update, other, hourly.clone(), refused()).await;
+    hourly["file_prefix"] = json!("hourly");
+    check(&server, Update, other, hourly, (204, Value::Null)).await;
+    check(&server, Update, path, json!({"file_prefix": "hourly"}), refused()).await;
     let path_of_status = "sys/storage/raft/snapshot-auto/status/daily";
     check(&server, Read, path_of_status, json!({}), (200, status)).await;
     check(&server, Delete, path, json!({}), (204, Value::Null)).await;

@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 /// Storage folder of the schedules.
 pub(crate) const FOLDER: &str = "core/raft/snapshot-auto/";
+/// Entry that each change of a schedule reads and writes. Two concurrent changes then conflict,
+/// although commits do not check listings.
+const LAST_CHANGED: &str = "core/raft/snapshot-auto-changed";
 /// Minimum time between two snapshots, in seconds.
 const INTERVAL_MIN: u64 = 60;
 
@@ -53,6 +56,24 @@ impl SnapshotSchedule {
     pub(crate) async fn read(view: &dyn View, name: &str) -> Result<Option<Self>> {
         let stored = view.get(&format!("{FOLDER}{name}")).await?;
         stored.map(|stored| serde_json::from_slice(&stored).map_err(Error::internal)).transpose()
+    }
+
+    /// Stores the schedule. Fails if another schedule has the same file names, because each would
+    /// delete the snapshots of the other.
+    pub(crate) async fn store(&self, view: &dyn View, name: &str) -> Result<()> {
+        view.get(LAST_CHANGED).await?;
+        for (other_name, other) in Self::read_all(view).await? {
+            let is_same_folder = Path::new(&other.path_prefix) == Path::new(&self.path_prefix);
+            if other_name != name && is_same_folder && other.file_prefix == self.file_prefix {
+                return Err(Error::invalid(format!(
+                    "the schedule \"{other_name}\" has the same path_prefix and file_prefix, so \
+                     the schedules would delete each other's snapshots; choose another file_prefix"
+                )));
+            }
+        }
+        view.put(LAST_CHANGED, name.to_owned().into())?;
+        let stored = serde_json::to_vec(self).map_err(Error::internal)?;
+        view.put(&format!("{FOLDER}{name}"), stored.into())
     }
 
     /// Changes the given settings, and checks all of them.

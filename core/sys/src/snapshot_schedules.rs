@@ -1,7 +1,7 @@
 //! `sys/storage/raft/snapshot-auto`: schedules for snapshots, which the active node saves in a
 //! folder.
 
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
+use logical::{Call, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
 use serde_json::json;
 
 use crate::{Services, SnapshotSchedule, schedule::FOLDER};
@@ -11,7 +11,11 @@ const FIELDS: &[Field] = &[
     Field::new("retain", FieldType::Int, "Number of snapshots to keep. The default is 1."),
     Field::new("storage_type", FieldType::String, "Must be \"local\"."),
     Field::new("path_prefix", FieldType::String, "Absolute path of an existing folder."),
-    Field::new("file_prefix", FieldType::String, "Beginning of the file names."),
+    Field::new(
+        "file_prefix",
+        FieldType::String,
+        "Beginning of the file names. Schedules with the same folder need different ones.",
+    ),
     Field::new(
         "local_max_space",
         FieldType::Int,
@@ -68,8 +72,7 @@ async fn write(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
     let name = fields.str("name");
     let mut schedule = SnapshotSchedule::read(call.view, name).await?.unwrap_or_default();
     schedule.update(&fields)?;
-    let stored = serde_json::to_vec(&schedule).map_err(Error::internal)?;
-    call.view.put(&format!("{FOLDER}{name}"), stored.into())?;
+    schedule.store(call.view, name).await?;
     Ok(Response::none())
 }
 
