@@ -8,6 +8,9 @@
 //!   storage tolerates at least as many failures as before.
 //! - There is one voter, and two new members are ready. This is the usual start of a cluster.
 //!
+//! In all cases, the member must have all writes that were committed at the previous check. A member
+//! with a full disk responds but stores nothing, so with a vote it could block all writes.
+//!
 //! A member is removed only if `cleanup_dead_servers` is set, the healthy voters are the majority,
 //! and `min_quorum` voters remain.
 
@@ -36,26 +39,23 @@ mod tests;
 /// Time between two checks. A check reads one entry and sends nothing to other nodes.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// Changes one member if necessary, or waits until the next check.
+/// Waits until the next check, and makes all necessary changes of the members.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
-    let node = node.upgrade().filter(|node| node.clustered().is_ok());
-    let Some(node) = node else { return Ok(StepResult::Done) };
+    let progress = node.upgrade().and_then(|node| Some(node.clustered().ok()?.progress()));
+    let Some(previous) = progress else { return Ok(StepResult::Done) };
+    sleep(PERIOD).await;
+    let Some(node) = node.upgrade() else { return Ok(StepResult::Done) };
     let config = {
         let transaction = active.begin();
         AutopilotConfig::read(&TransactionView(&transaction)).await?
     };
-    let members = node.member_states(&active, &config).await?;
-    match next_change(&members, &config, active.clock.now()) {
-        Some((id, change)) => {
-            node.change_member(id, change).await?;
-            tracing::info!(member = id, ?change, "autopilot has changed a member of the storage");
-        }
-        None => {
-            drop(node);
-            sleep(PERIOD).await;
-        }
+    loop {
+        let members = node.member_states(&active, &config).await?;
+        let next = next_change(&members, &config, active.clock.now(), previous.committed);
+        let Some((id, change)) = next else { return Ok(StepResult::Repeat) };
+        node.change_member(id, change).await?;
+        tracing::info!(member = id, ?change, "autopilot has changed a member of the storage");
     }
-    Ok(StepResult::Repeat)
 }
 
 impl Node {
@@ -107,18 +107,22 @@ fn is_healthy(member: &Member, committed: u64, config: &AutopilotConfig) -> bool
     member.leader || (is_reached && missing <= config.max_trailing_logs)
 }
 
-/// Returns the next member to change. Promotions come first.
+/// Returns the next member to change. Promotions come first, and need the log up to `required_index`.
 fn next_change<'m>(
     members: &'m [MemberState],
     config: &AutopilotConfig,
     now: Timestamp,
+    required_index: u64,
 ) -> Option<(&'m str, MemberChange)> {
     let age = |state: &MemberState| {
         Duration::try_from(now.duration_since(state.since)).unwrap_or_default()
     };
     let voters = members.iter().filter(|state| state.member.voter).count();
     let is_ready = |state: &&MemberState| {
-        state.healthy && !state.member.voter && state.member.candidate == Candidate::Voter
+        state.healthy
+            && !state.member.voter
+            && state.member.candidate == Candidate::Voter
+            && state.member.last_index >= Some(required_index)
     };
     let ready = members.iter().filter(is_ready).count();
     let at_once = voters.is_multiple_of(2) || (voters == 1 && ready >= 2);

@@ -32,7 +32,7 @@ fn member(id: &str, role: &str, healthy: bool, age: i64) -> MemberState {
 
 fn check(members: &[MemberState], config: &AutopilotConfig, want: Option<(&str, MemberChange)>) {
     let now = Timestamp::from_second(1_000_000).unwrap();
-    assert_eq!(next_change(members, config, now), want);
+    assert_eq!(next_change(members, config, now, 100), want);
 }
 
 #[test]
@@ -51,6 +51,15 @@ fn a_new_member_gets_a_vote_when_this_is_safe() {
     check(&[leader(), voter("b"), voter("c"), voter("d"), new("e", 0)], &config, promote("e"));
     check(&[leader(), voter("b"), member("c", "observer", true, 100)], &config, None);
     check(&[leader(), voter("b"), member("c", "new", false, 100)], &config, None);
+}
+
+#[test]
+fn a_member_without_the_earlier_writes_gets_no_vote() {
+    for last_index in [None, Some(99)] {
+        let mut new = member("b", "new", true, 100);
+        new.member.last_index = last_index;
+        check(&[member("a", "leader", true, 100), new], &AutopilotConfig::default(), None);
+    }
 }
 
 #[test]
