@@ -3,14 +3,28 @@
 //! Requests run at the same time, and the one whose commit conflicts runs again. If many clients
 //! write the same secret, one of them could lose every time. So such a request gets the lock of its
 //! path for itself, and later writes to the path wait for it.
+//!
+//! The lock only makes conflicts less likely, so a request may run without it. Unrelated clients
+//! share paths such as `sys/leases/revoke`, and must not wait long for each other.
 
 use std::{
     collections::HashMap,
+    pin::Pin,
     sync::{Arc, Weak},
+    time::Duration,
 };
 
 use parking_lot::Mutex;
-use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock};
+use tokio::{
+    sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock},
+    time::timeout,
+};
+
+/// Time after which a request releases the lock, for example while it waits for another system.
+const HOLD_MAX: Duration = Duration::from_secs(1);
+/// Time after which a waiting request runs without the lock. It is long, because the writers in a
+/// queue would conflict again if they all left it.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Locks of the paths where a request is losing or has lost. A lock is dropped after its last use.
 #[derive(Default)]
@@ -20,11 +34,11 @@ impl Contention {
     /// Waits until no request has a path for itself. Does nothing on a path without a lock.
     pub(crate) async fn share(&self, path: &str) -> Option<OwnedRwLockReadGuard<()>> {
         let lock = self.0.lock().get(path).and_then(Weak::upgrade)?;
-        Some(lock.read_owned().await)
+        timeout(WAIT_MAX, lock.read_owned()).await.ok()
     }
 
     /// Waits until a request has a path for itself. Requests that have begun before may still run.
-    pub(crate) async fn take(&self, path: &str) -> OwnedRwLockWriteGuard<()> {
+    pub(crate) async fn take(&self, path: &str) -> Option<OwnedRwLockWriteGuard<()>> {
         let lock = {
             let mut locks = self.0.lock();
             locks.retain(|_, lock| lock.strong_count() > 0);
@@ -32,6 +46,17 @@ impl Contention {
             locks.insert(path.to_owned(), Arc::downgrade(&lock));
             lock
         };
-        lock.write_owned().await
+        timeout(WAIT_MAX, lock.write_owned()).await.ok()
     }
+}
+
+/// Runs `work` to its end. Drops the guard of a lock then, or after [`HOLD_MAX`].
+pub(crate) async fn hold<G, F: Future>(guard: Option<G>, mut work: Pin<&mut F>) -> F::Output {
+    if guard.is_some()
+        && let Ok(output) = timeout(HOLD_MAX, work.as_mut()).await
+    {
+        return output;
+    }
+    drop(guard);
+    work.await
 }

@@ -5,7 +5,7 @@
 //! the commit fails with a conflict, and the pipeline retries from the start. Each audited request
 //! gets exactly one request entry and one response entry, however many attempts it takes.
 
-use std::{ops::Range, time::Instant};
+use std::{ops::Range, pin::pin, time::Instant};
 
 use access::Use;
 use audit::{AuditedResult, Trail};
@@ -16,6 +16,7 @@ use policy::{AccessRequest, Decision, Verbatim};
 
 use crate::{
     active::{ATTEMPTS_MAX, Active, back_off},
+    contention::hold,
     execute::execute,
     intents,
     stages::{Authorized, Decided, Identified, Refused, Routed, Target, capability},
@@ -55,13 +56,14 @@ async fn run_with_retries<'r>(
 ) -> Result<Response> {
     let (path, contention) = (&request.path, &active.contention);
     let shared = if request.operation.writes() { contention.share(path).await } else { None };
-    let result = retry(active, request, audited, committed, 0..SHARED_ATTEMPTS).await;
-    drop(shared);
+    let attempts = 0..SHARED_ATTEMPTS;
+    let result = hold(shared, pin!(retry(active, request, audited, committed, attempts))).await;
     if !result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }
-    let _own = contention.take(path).await;
-    let result = retry(active, request, audited, committed, SHARED_ATTEMPTS..ATTEMPTS_MAX).await;
+    let own = contention.take(path).await;
+    let attempts = SHARED_ATTEMPTS..ATTEMPTS_MAX;
+    let result = hold(own, pin!(retry(active, request, audited, committed, attempts))).await;
     if !result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }

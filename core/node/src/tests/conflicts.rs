@@ -1,14 +1,18 @@
 //! Tests of requests whose commits conflict.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use async_trait::async_trait;
 use logical::{Backend, Call, Error, Response, Result};
 use mount::{BackendCatalog, BackendType, MountClass, TransactionView};
 use serde_json::json;
+use tokio::{sync::Notify, time::timeout};
 
 use super::{
     WRITE,
@@ -52,6 +56,27 @@ impl Backend for Entry {
     }
 }
 
+/// An engine whose first request has three conflicts, and then never ends.
+#[derive(Default)]
+struct HangingEngine {
+    calls: AtomicUsize,
+    hangs: Notify,
+}
+
+#[async_trait]
+impl Backend for HangingEngine {
+    async fn handle(&self, _call: Call<'_>) -> Result<Response> {
+        match self.calls.fetch_add(1, Ordering::SeqCst) {
+            0..3 => Err(mount::conflict()),
+            3 => {
+                self.hangs.notify_one();
+                std::future::pending().await
+            }
+            _ => Ok(Response::none()),
+        }
+    }
+}
+
 /// Starts a server with an engine at `kv/`.
 async fn start(engine: Arc<dyn Backend>) -> Server {
     let server = Server::start().await;
@@ -90,4 +115,18 @@ async fn a_slow_write_succeeds_during_fast_ones() {
         }
     };
     tokio::join!(slow, fast);
+}
+
+#[tokio::test]
+async fn a_hanging_write_does_not_block_its_path() {
+    let engine = Arc::new(HangingEngine::default());
+    let server = start(engine.clone()).await;
+    let other = async {
+        engine.hangs.notified().await;
+        timeout(Duration::from_secs(8), server.write("kv/a", json!({}))).await
+    };
+    tokio::select! {
+        _ = server.write("kv/a", json!({})) => panic!("the first write has ended"),
+        written = other => assert!(written.is_ok(), "the second write still waits"),
+    }
 }
