@@ -5,11 +5,11 @@
 //! at that time, in the same batch as the other writes. So a handler that is retried rotates only
 //! once, and concurrent changes of different settings are all kept.
 
-use crypto::RootKey;
+use crypto::{RootKey, sha256};
 use jiff::Timestamp;
 
 use crate::{
-    Barrier, KeyInfo, Result, RotationChange, RotationConfig, RotationReason,
+    Barrier, Error, KeyInfo, Result, RotationChange, RotationConfig, RotationReason,
     commit::{Batch, put},
     keyring::{Keyring, ROOT_KEY},
     root_key::RootKeyChange,
@@ -45,10 +45,22 @@ impl Barrier {
         self.with_keyring(|keyring| Ok(keyring.rotation().due(&keyring.info(), now)))
     }
 
-    /// Commits a batch together with a change of the keyring.
-    pub(crate) async fn commit_keys(&self, change: KeyChange, mut batch: Batch) -> Result<()> {
-        let KeyChange { rotate, rotation, root_key } = change;
+    /// Commits a batch that changes the keyring, or that depends on the root key with this hash. No
+    /// other change of the keyring runs on this node meanwhile.
+    pub(crate) async fn commit_keys(
+        &self,
+        change: Option<KeyChange>,
+        root_key_hash: Option<[u8; 32]>,
+        mut batch: Batch,
+    ) -> Result<()> {
         let mut keys = self.change().await?;
+        let present = sha256(keys.keyring()?.root_key().expose());
+        if root_key_hash.is_some_and(|hash| hash != present) {
+            return Err(Error::Conflict);
+        }
+        let Some(KeyChange { rotate, rotation, root_key }) = change else {
+            return self.commit(batch).await.map(drop);
+        };
         let next = {
             let before = keys.keyring()?;
             let next = before.with_rotation(rotation.applied_to(before.rotation()));

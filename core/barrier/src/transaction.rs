@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, ops::Bound};
 
 use bytes::Bytes;
-use crypto::RootKey;
+use crypto::{RootKey, sha256};
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use plugin_api::{Check, Page, Version, Write};
@@ -47,6 +47,8 @@ struct State {
     /// Writes of unencrypted entries.
     plain_writes: Vec<Write>,
     keys: Option<KeyChange>,
+    /// SHA-256 hash of the root key that was read first. A copy of the key would survive sealing.
+    root_key_hash: Option<[u8; 32]>,
     callbacks: Vec<Callback>,
 }
 
@@ -142,9 +144,12 @@ impl Transaction {
         self.state.lock().plain_checks.push(check);
     }
 
-    /// Returns the present root key, for a new record of a seal.
+    /// Returns the present root key, for a new record of a seal. A commit with writes fails with a
+    /// conflict if the stored keyring has another root key by then.
     pub fn root_key(&self) -> Result<RootKey> {
-        self.barrier.with_keyring(|keyring| Ok(keyring.root_key().clone()))
+        let root_key = self.barrier.with_keyring(|keyring| Ok(keyring.root_key().clone()))?;
+        self.state.lock().root_key_hash.get_or_insert_with(|| sha256(root_key.expose()));
+        Ok(root_key)
     }
 
     /// Replaces the root key. `records` are the unencrypted entries from which the seal recovers
@@ -244,7 +249,7 @@ impl Transaction {
             return Ok(());
         }
         detached(async move {
-            let State { reads, writes, plain_checks, plain_writes, keys, callbacks } = state;
+            let State { reads, writes, plain_checks, plain_writes, keys, root_key_hash, callbacks } = state;
             let claim = claim.as_ref().map(Claim::check);
             let mut batch = Batch { claim, ..Batch::default() };
             if !claim_only {
@@ -255,10 +260,10 @@ impl Transaction {
             }
             batch.checks.extend(plain_checks);
             batch.writes.extend(plain_writes);
-            match keys {
-                None => drop(barrier.commit(batch).await?),
-                Some(change) => barrier.commit_keys(change, batch).await?,
-            }
+match (keys, root_key_hash) {
+(None, None) => drop(barrier.commit(batch).await?),
+(change, hash) => barrier.commit_keys(change, hash, batch).await?,
+}
             callbacks.into_iter().for_each(|callback| callback());
             Ok(())
         })
