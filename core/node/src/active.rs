@@ -21,7 +21,7 @@ use crate::{
     intent_queue::Queue,
     metrics::Metrics,
     mounts::NodeMounts,
-    proof::IssuedSecret,
+    proof::SecretCache,
     settings::NodeSettings,
     status::Cluster,
 };
@@ -53,8 +53,8 @@ pub(crate) struct Active {
     /// Every commit of the activation passes through this gate.
     pub(crate) gate: Gate,
     pub(crate) contention: Contention,
-    /// Secret for nodes that want to join the cluster. `None` until a node asks for it.
-    pub(crate) join_secret: tokio::sync::Mutex<Option<IssuedSecret>>,
+    /// Secret for nodes that want to join the cluster. Empty until a node asks for it.
+    pub(crate) join_secret: tokio::sync::Mutex<SecretCache>,
     /// Health of each member of a clustered storage, and the time of its last change, by node ID.
     pub(crate) member_health: Mutex<BTreeMap<String, (bool, Timestamp)>>,
     /// Schedules whose last automatic snapshot could not be saved, by name.

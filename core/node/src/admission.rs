@@ -6,7 +6,6 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use crypto::random;
 use logical::{Error, Result};
 use plugin_api::{Candidate, NodeIdentity};
 use seal::SealConfig;
@@ -16,7 +15,7 @@ use crate::{
     Node,
     active::Active,
     errors::{no_longer_active, seal_error},
-    proof::{Challenge, IssuedSecret, JoinSecret},
+    proof::{Challenge, IssuedSecret, JoinSecret, SecretCache},
     storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
 };
 
@@ -25,8 +24,8 @@ use crate::{
 const RENEWAL: Duration = Duration::from_secs(60);
 /// Time for which a new node can answer with a secret.
 const LIFETIME: Duration = Duration::from_secs(120);
-/// Length of a secret, in bytes.
-const SECRET_BYTES: usize = 32;
+/// Time after a failure of the seals in which challenges are refused without a call of a KMS.
+const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 impl Node {
     /// Returns a challenge for a new node.
@@ -34,18 +33,26 @@ impl Node {
         let clustered = self.clustered()?;
         let state = self.state.load_full();
         let active = state.active().ok_or_else(no_longer_active)?;
-        let mut present = lock_secret(active).await?;
+        let mut cache = lock_secret(active).await?;
         let members = clustered.members(op()).await.map_err(storage_error)?;
         let seal_config = self.protection.config();
         let seal_config = seal_config.ok_or_else(|| seal_error(seal::Error::NotInitialized))?;
-        let issued = present.take().filter(|issued| {
+        let issued = cache.issued.take().filter(|issued| {
             issued.is_valid(RENEWAL, &members) && issued.seal_config == seal_config
         });
         let issued = match issued {
             Some(issued) => issued,
-            None => self.issue_secret(active, seal_config).await?,
+            None if cache.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) => {
+                let why = "no seal of the cluster works at present; retry the request";
+                return Err(Error::unavailable(why, "the last secret could not be wrapped"));
+            }
+            None => {
+                let issued = self.issue_secret(active, seal_config).await;
+                cache.failed = issued.is_err().then(Instant::now);
+                issued?
+            }
         };
-        let issued = present.insert(issued);
+        let issued = cache.issued.insert(issued);
         issued.members.extend(members.iter().map(|member| member.node.id.clone()));
         let sealed = issued.secret.seal_members(&members, [server_id, nonce]);
         Ok(Challenge {
@@ -65,9 +72,9 @@ impl Node {
         let clustered = self.clustered()?;
         let state = self.state.load_full();
         let active = state.active().ok_or_else(no_longer_active)?;
-        let mut present = lock_secret(active).await?;
+        let mut cache = lock_secret(active).await?;
         let members = clustered.members(op()).await.map_err(storage_error)?;
-        let issued = present.as_mut().filter(|issued| {
+        let issued = cache.issued.as_mut().filter(|issued| {
             issued.is_valid(LIFETIME, &members) && issued.secret.accepts(&node, candidate, answer)
         });
         let issued = issued.ok_or_else(|| Error::invalid("invalid answer given"))?;
@@ -76,16 +83,16 @@ impl Node {
     }
 
     async fn issue_secret(&self, active: &Active, seal_config: SealConfig) -> Result<IssuedSecret> {
-        let secret = random::secret(SECRET_BYTES);
+        let (secret, bytes) = JoinSecret::generate();
         let kek = self.combined_key(active).await?;
-        let wrapped = self.protection.wrap(kek.as_ref(), &secret).await.map_err(seal_error)?;
-        let (secret, created) = (JoinSecret::new(&secret), Instant::now());
+        let wrapped = self.protection.wrap(kek.as_ref(), &bytes).await.map_err(seal_error)?;
+        let created = Instant::now();
         Ok(IssuedSecret { secret, wrapped, seal_config, created, members: BTreeSet::new() })
     }
 }
 
 /// Waits for a limited time, so that requests do not accumulate while a KMS does not respond.
-async fn lock_secret(active: &Active) -> Result<MutexGuard<'_, Option<IssuedSecret>>> {
+async fn lock_secret(active: &Active) -> Result<MutexGuard<'_, SecretCache>> {
     timeout(STORAGE_TIMEOUT, active.join_secret.lock())
         .await
         .map_err(|error| Error::unavailable("the seal does not respond; retry the request", error))

@@ -101,7 +101,7 @@ impl Node {
     }
 
     /// Joins the cluster that a client describes. Does nothing if this node already belongs to a
-    /// cluster.
+    /// cluster. The client needs no token, so a cluster of the configuration takes precedence.
     pub fn join<'a>(&'a self, request: &'a JoinRequest) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.clustered()?;
@@ -109,6 +109,12 @@ impl Node {
                 return Ok(());
             }
             let target = (self.settings.join.requested)(request)?;
+            for configured in &self.settings.join.targets {
+                if self.join_cluster(configured).await.is_ok() {
+                    self.joining.wake.notify_one();
+                    return Ok(());
+                }
+            }
             match self.join_cluster(&target).await {
                 Err(error) if !request.retry => return Err(error),
                 Ok(_) | Err(_) => {}
@@ -139,10 +145,10 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the clusters that this node can join.
+    /// Returns the clusters that this node can join. The clusters of the configuration come first.
     fn join_targets(&self) -> Vec<JoinTarget> {
         let requested = self.joining.requested.lock().clone();
-        requested.into_iter().chain(self.settings.join.targets.iter().cloned()).collect()
+        self.settings.join.targets.iter().cloned().chain(requested).collect()
     }
 
     /// Asks the nodes of a cluster to accept this node, until one of them responds as expected.
@@ -219,11 +225,16 @@ impl Node {
         if clustered.membership() != Membership::None {
             return Err(Error::invalid("this node was initialized in the meantime"));
         }
-        self.protection.adopt(challenge.seal_config).map_err(seal_error)?;
         let kek = self.joining.combined_key();
         let secret = match self.protection.unwrap(kek.as_ref(), &wrapped).await {
-            // After a rekey of the cluster, the keys that were entered are invalid.
-            Err(seal::Error::NotAuto | seal::Error::InvalidKey) => {
+            Ok(bytes) => JoinSecret::parse(&bytes).ok_or_else(unexpected)?,
+            Err(error) => {
+                self.protection.check_kind(&challenge.seal_config).map_err(seal_error)?;
+                if challenge.seal_config.kind != seal::SHAMIR {
+                    return Err(seal_error(error));
+                }
+                // The unseal keys are missing, or a rekey of the cluster has replaced them.
+                self.protection.adopt(challenge.seal_config).map_err(seal_error)?;
                 let mut key = self.joining.key.lock();
                 // An operator may have entered the last key in the meantime.
                 if kek.is_some() || !matches!(&*key, Some(JoinKey::Combined(_))) {
@@ -232,9 +243,10 @@ impl Node {
                 self.state.store(Arc::new(State::Joining));
                 return Ok(None);
             }
-            unwrapped => JoinSecret::new(&unwrapped.map_err(seal_error)?),
         };
         let members = secret.open_members(&challenge.members, request).ok_or_else(unexpected)?;
+        // Only the seal status needs the main seal, which this node may not have.
+        let _ = self.protection.adopt(challenge.seal_config);
         clustered.join(op(), members).await.map_err(storage_error)?;
         self.state.store(Arc::new(State::Joining));
         Ok(Some(secret))

@@ -17,6 +17,12 @@ use seal::SealConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+/// Start of each secret. The seals also wrap the checksums of snapshots, which a snapshot contains as
+/// plain text. Without the label, everybody who has a snapshot could use them as a challenge.
+const LABEL: &[u8] = b"strongroom join secret\0";
+/// Number of random bytes in a secret.
+const RANDOM_BYTES: usize = 32;
+
 /// Response to a node that wants to join the cluster.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Challenge {
@@ -32,8 +38,15 @@ pub(crate) struct Challenge {
 pub(crate) struct JoinSecret(Hmac);
 
 impl JoinSecret {
-    pub(crate) fn new(secret: &Secret<Vec<u8>>) -> Self {
-        Self(Hmac::new(secret.expose()))
+    /// Creates a secret. Also returns its bytes, for the seals to wrap.
+    pub(crate) fn generate() -> (Self, Secret<Vec<u8>>) {
+        let bytes = Secret::new([LABEL, random::secret(RANDOM_BYTES).expose().as_slice()].concat());
+        (Self(Hmac::new(bytes.expose())), bytes)
+    }
+
+    /// Returns the secret with these bytes, or `None` if they were wrapped for another purpose.
+    pub(crate) fn parse(bytes: &Secret<Vec<u8>>) -> Option<Self> {
+        bytes.expose().starts_with(LABEL).then(|| Self(Hmac::new(bytes.expose())))
     }
 
     /// Encrypts the members for a new node. `request` contains its ID and nonce, so that the result
@@ -86,6 +99,14 @@ impl JoinSecret {
     fn members_key(&self) -> crypto::Result<Aead> {
         Aead::new(&self.0.sign(b"members"))
     }
+}
+
+/// Result of the active node's last attempt to create a secret.
+#[derive(Default)]
+pub(crate) struct SecretCache {
+    pub(crate) issued: Option<IssuedSecret>,
+    /// Time at which no seal could wrap a secret.
+    pub(crate) failed: Option<Instant>,
 }
 
 /// A secret that the active node has created, and the conditions under which it is valid.

@@ -56,7 +56,7 @@ impl Node {
     }
 
     /// Checks an archive completely. Unless `force` is set, its checksums must be encrypted with
-    /// the seal of this cluster.
+    /// a seal of this cluster.
     pub(crate) async fn check_snapshot(
         &self,
         active: &Active,

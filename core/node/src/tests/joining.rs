@@ -11,15 +11,16 @@ use std::{
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use crypto::Secret;
+use crypto::{Aead, Hmac, Secret};
 use logical::{Code, Namespace, Operation, Peer, Request, Result};
 use parking_lot::Mutex;
 use plugin_api::{Candidate, ClusteredStorage, Op, Provider, Settings};
-use seal::{Auto, Protection, StaticProvider, WrapMode};
+use seal::{Auto, ConfiguredSeal, Protection, StaticProvider, WrapMode};
 use serde_json::{Value, json};
 
 use crate::{
-    ClusterContact, HealthState, InitRequest, JoinTarget, Node, SealStatus, UnsealRequest,
+    ClusterContact, HealthState, InitRequest, JoinRequest, JoinTarget, Node, SealStatus,
+    UnsealRequest,
     tests::{
         replica::{Replica, TestCluster},
         server::Server,
@@ -32,6 +33,8 @@ struct TestContact {
     nodes: Mutex<Vec<Arc<Node>>>,
     /// Whether an attacker forwards the messages, and wants to join with an own key.
     has_relay: AtomicBool,
+    /// Wrapped value and its plain text, with which an attacker answers in place of the cluster.
+    forged: Mutex<Option<(Vec<u8>, Vec<u8>)>>,
 }
 
 #[async_trait]
@@ -49,6 +52,7 @@ impl ClusterContact for TestContact {
         if path.ends_with("/answer") && self.has_relay.load(SeqCst) {
             body["fingerprint"] = json!("key of an attacker");
         }
+        let aad = json!([body["server_id"], body["nonce"]]).to_string();
         let request = Request {
             id: crypto::random::uuid(),
             operation: Operation::Update,
@@ -62,7 +66,14 @@ impl ClusterContact for TestContact {
             upload: None,
         };
         let response = node.handle(request).await?;
-        Ok(Value::Object(response.data.unwrap_or_default()))
+        let mut data = Value::Object(response.data.unwrap_or_default());
+        if let Some((wrapped, plain)) = &*self.forged.lock() {
+            let (key, nonce) = (Hmac::new(plain).sign(b"members"), crypto::random::nonce());
+            let members = Aead::new(&key).unwrap().seal(nonce, aad.as_bytes(), b"[]").unwrap();
+            data["members"] = json!(STANDARD.encode([nonce.to_vec(), members].concat()));
+            data["challenge"] = json!(STANDARD.encode(wrapped));
+        }
+        Ok(data)
     }
 }
 
@@ -90,6 +101,13 @@ impl Setup {
         let contact = self.contact.clone();
         let target = JoinTarget { contact, candidate: Candidate::Voter };
         components.settings.join.targets = vec![target];
+        // Clients always name a cluster without nodes.
+        components.settings.join.requested = |_| {
+            Ok(JoinTarget {
+                contact: Arc::new(TestContact::default()),
+                candidate: Candidate::Voter,
+            })
+        };
         let node = Node::start(components).await.unwrap();
         self.contact.nodes.lock().push(Arc::clone(&node));
         node
@@ -259,4 +277,59 @@ async fn a_member_waits_for_its_data() {
     setup.cluster.remove("b");
     assert_eq!(restarted.health_state(), HealthState::Removed);
     assert!(enter(&restarted, &key).await.unwrap_err().public.contains("removed"));
+}
+
+#[tokio::test]
+async fn the_checksums_of_a_snapshot_are_no_challenge() {
+    let setup = Setup::with_auto_seal();
+    let (first, _) = setup.first_node().await;
+    let checksums = format!("{}  state.bin\n", "07".repeat(32)).into_bytes();
+    let wrapped = first.protection.wrap(None, &Secret::new(checksums.clone())).await.unwrap();
+    *setup.contact.forged.lock() = Some((wrapped, checksums));
+    let node = setup.node("b").await;
+    let refused = node.try_to_join().await.unwrap_err();
+    assert!(refused.public.contains("does not prove"), "{refused}");
+    assert_eq!(node.health_state(), HealthState::Uninitialized);
+}
+
+#[tokio::test]
+async fn a_node_with_an_auto_seal_refuses_a_shamir_cluster() {
+    let attacker = Setup::default();
+    attacker.first_node().await;
+    let node = Setup { has_auto_seal: true, ..attacker }.node("b").await;
+    let refused = node.try_to_join().await.unwrap_err();
+    assert!(refused.public.contains("the seal \"shamir\""), "{refused}");
+    assert_eq!(node.health_state(), HealthState::Uninitialized);
+}
+
+#[tokio::test]
+async fn the_configured_cluster_takes_precedence() {
+    let (setup, attacker) = (Setup::default(), Setup::default());
+    let (_, keys) = setup.first_node().await;
+    attacker.first_node().await;
+    let node = setup.node("b").await;
+    let request = JoinRequest { cluster: logical::Data::new(), retry: false, non_voter: false };
+    node.join(&request).await.unwrap();
+    let target = JoinTarget { contact: attacker.contact.clone(), candidate: Candidate::Voter };
+    *node.joining.requested.lock() = Some(target);
+    node.try_to_join().await.unwrap();
+    for key in &keys[..2] {
+        enter(&node, key).await.unwrap();
+    }
+    node.try_to_join().await.unwrap();
+    assert_eq!(setup.cluster.member_ids(), ["a", "b"]);
+}
+
+#[tokio::test]
+async fn challenges_do_not_use_the_seals_for_a_while_after_a_failure() {
+    let setup = Setup::with_auto_seal();
+    let (first, _) = setup.first_node().await;
+    let (_, provider) = first.protection.providers().remove(0);
+    first.protection.configure(Vec::new());
+    assert!(first.challenge("b", "").await.is_err());
+    first.protection.configure(vec![ConfiguredSeal::auto(provider)]);
+    assert_eq!(first.challenge("b", "").await.err().unwrap().code, Code::Unavailable);
+    let node = setup.node("b").await;
+    run(&node);
+    until(&node, HealthState::Standby).await;
 }

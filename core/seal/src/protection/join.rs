@@ -1,45 +1,112 @@
 //! The seal of a node that joins a cluster, whose data it does not have yet.
 //!
 //! The nodes of a cluster have the same seals. So a node that can unwrap a secret of the cluster has
-//! proved that it may join. The main seal wraps this secret.
+//! proved that it may join. All seals that work wrap this secret, and any one of them unwraps it.
+//! The checksums of snapshots are wrapped in the same way.
+
+use std::iter;
 
 use bytes::Bytes;
 use crypto::Secret;
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use prost::Message;
+use tokio::time::timeout;
 
-use super::Protection;
-use crate::{Error, Result, SealConfig, records::Records, shamir};
+use super::{Protection, open::HEAD_START};
+use crate::{Auto, BlobInfo, Error, Result, SealConfig, records::Records, shamir};
 
 /// Name of the wrapped secret in errors.
 const CHALLENGE: &str = "challenge";
+/// Maximum number of blobs that are tried: three enabled seals and a main seal. The sender is not
+/// authenticated, and each blob causes calls of the KMSs.
+const BLOBS_MAX: usize = 4;
+/// Maximum size of all blobs. Many empty blobs would need much more memory after parsing.
+const WRAPPED_BYTES_MAX: usize = 64 << 10;
+
+/// Blobs of further seals. This message follows the first blob. Readers of Vault's format skip it as
+/// an unknown field.
+#[derive(Message)]
+struct FurtherBlobs {
+    #[prost(message, repeated, tag = "1000")]
+    blobs: Vec<BlobInfo>,
+}
 
 impl Protection {
-    /// Wraps a secret for nodes that have the same main seal. A Shamir seal needs its combined
-    /// unseal key `kek`.
+    /// Wraps a secret with each KMS that answers. If the main seal is a Shamir seal, its combined
+    /// unseal key `kek` also wraps the secret. Fails if no seal works.
     pub async fn wrap(
         &self,
         kek: Option<&Secret<Vec<u8>>>,
         secret: &Secret<Vec<u8>>,
     ) -> Result<Vec<u8>> {
-        let records = self.records().ok_or(Error::NotInitialized)?;
-        let blob = match records.main.is_shamir() {
-            true => shamir::wrap(kek.ok_or(Error::NotAuto)?, secret)?,
-            false => self.main_provider(&records)?.wrap(secret).await?,
-        };
-        Ok(blob.encode_to_vec())
+        let mut blobs = Vec::from_iter(kek.map(|kek| shamir::wrap(kek, secret)).transpose()?);
+        let providers = self.wrapping_providers();
+        let mut running: FuturesUnordered<_> =
+            providers.iter().map(|provider| provider.wrap(secret)).collect();
+        let mut failure = Error::NotAuto;
+        loop {
+            match timeout(HEAD_START, running.next()).await {
+                Ok(Some(Ok(blob))) => blobs.push(blob),
+                Ok(Some(Err(error))) => failure = error,
+                Err(_) if blobs.is_empty() => {}
+                Ok(None) | Err(_) => break,
+            }
+        }
+        let (first, further) = blobs.split_first().ok_or(failure)?;
+        let further = FurtherBlobs { blobs: further.to_vec() };
+        Ok([first.encode_to_vec(), further.encode_to_vec()].concat())
     }
 
-    /// Unwraps a secret of [`wrap`](Self::wrap).
+    /// Unwraps a secret of [`wrap`](Self::wrap) with any seal. Needs no records. The error is
+    /// retryable if the error of any KMS is.
     pub async fn unwrap(
         &self,
         kek: Option<&Secret<Vec<u8>>>,
         wrapped: &[u8],
     ) -> Result<Secret<Vec<u8>>> {
-        let records = self.records().ok_or(Error::NotInitialized)?;
-        match records.main.is_shamir() {
-            true => shamir::unwrap(kek.ok_or(Error::NotAuto)?, CHALLENGE, wrapped),
-            false => self.main_provider(&records)?.unwrap(CHALLENGE, wrapped).await,
+        if wrapped.len() > WRAPPED_BYTES_MAX {
+            return Err(Error::corrupt(CHALLENGE, "it is too long"));
         }
+        let mut failure = match kek.map(|kek| shamir::unwrap(kek, CHALLENGE, wrapped)) {
+            Some(Ok(secret)) => return Ok(secret),
+            Some(Err(error)) => error,
+            None => Error::NotAuto,
+        };
+        let first = BlobInfo::decode_stored(CHALLENGE, wrapped)?;
+        let further = FurtherBlobs::decode(wrapped).unwrap_or_default();
+        let providers = self.wrapping_providers();
+        // Names and key IDs may have changed since a snapshot, so each provider tries each blob.
+        let mut running = FuturesUnordered::new();
+        for blob in iter::once(&first).chain(&further.blobs).take(BLOBS_MAX) {
+            running.extend(providers.iter().map(|provider| provider.unwrap_blob(blob)));
+        }
+        while let Some(unwrapped) = running.next().await {
+            match unwrapped {
+                Ok((secret, _data_key)) => return Ok(secret),
+                Err(_) if matches!(&failure, Error::Seal(error) if error.retryable) => {}
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// Returns the enabled providers, and the provider of the main seal even if it is disabled.
+    fn wrapping_providers(&self) -> Vec<Auto> {
+        let seals = self.configuration();
+        let main = self.records().and_then(|records| seals.main(&records));
+        let all = seals.enabled().chain(main.filter(|main| main.is_disabled));
+        all.filter_map(|seal| seal.provider.clone()).collect()
+    }
+
+    /// Checks that this node has an enabled seal of the type that a cluster reports. Otherwise an
+    /// attacker could report a Shamir seal to a node with a KMS, and enter own unseal keys.
+    pub fn check_kind(&self, config: &SealConfig) -> Result<()> {
+        let seals = self.configuration();
+        if seals.enabled().any(|seal| seal.kind() == config.kind) {
+            return Ok(());
+        }
+        let configured = seals.first().kind().to_owned();
+        Err(Error::KindMismatch { stored: config.kind.clone(), configured })
     }
 
     /// Takes the configuration of the main seal from the cluster, until [`load`](Self::load) can

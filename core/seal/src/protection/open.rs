@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Time after which the next seal is tried, although the previous one has not answered yet.
-const HEAD_START: Duration = Duration::from_secs(2);
+pub(super) const HEAD_START: Duration = Duration::from_secs(2);
 
 impl Protection {
     /// Unseals with the first provider that returns the root key.
