@@ -87,9 +87,9 @@ impl Node {
             active.commit(transaction).await?;
         }
         Ok(match maintained.next {
-            NextStep::Repeat => Duration::ZERO,
-            _ if !maintained.failures.is_empty() => RETRY,
-            NextStep::Wait | NextStep::NewRootKey => PERIOD,
+            NextStep::Repeat | NextStep::NewRootKey => Duration::ZERO,
+            NextStep::Wait if !maintained.failures.is_empty() => RETRY,
+            NextStep::Wait => PERIOD,
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Authorization of an operation by the holders of the unseal keys or recovery keys.
 
+use barrier::Transaction;
 use crypto::{Secret, random};
 use plugin_api::Storage;
 
@@ -56,6 +57,7 @@ impl Authorization {
         &mut self,
         protection: &Protection,
         storage: &dyn Storage,
+        transaction: &Transaction,
         nonce: &str,
         key: Secret<Vec<u8>>,
     ) -> Result<bool> {
@@ -67,7 +69,7 @@ impl Authorization {
             Entered::Repeated => return Err(Error::RepeatedKey),
             Entered::Incomplete => Ok(false),
             Entered::Complete(keys) => {
-                protection.verify_quorum(storage, &keys).await.map(|()| true)
+                protection.verify_quorum(storage, transaction, &keys).await.map(|()| true)
             }
         };
         if verified.as_ref().err().is_none_or(Error::is_wrong_key) {

@@ -107,6 +107,11 @@ impl Configuration {
         })
     }
 
+    /// Returns the provider of the main seal, even if it is disabled.
+    pub(crate) fn main_provider(&self, records: &Records) -> Option<&Auto> {
+        self.main(records)?.provider.as_ref()
+    }
+
     fn knows(&self, record: &Record) -> bool {
         self.known.get().is_none_or(|known| known.contains(&record.name()))
     }

@@ -15,10 +15,15 @@ use crate::{
     seal_key, stored,
 };
 
+/// Barrier entry with a copy of the recovery keys' verifier. Everybody who can write to the storage
+/// can replace the verifier in the records, but cannot forge this copy.
+const VERIFIER: &str = "core/recovery-verifier";
+
 type Keys = BTreeMap<SealName, Secret<Vec<u8>>>;
 
 /// Records that are being changed. [`save`](Self::save) adds the differences to a transaction,
 /// whose commit fails if another change was faster.
+#[derive(Clone)]
 pub(crate) struct Draft<'t> {
     transaction: &'t Transaction,
     checks: Vec<Check>,
@@ -27,6 +32,9 @@ pub(crate) struct Draft<'t> {
     pub(crate) records: Records,
     /// Keys of the seals, as far as the server knows them.
     pub(crate) keys: Keys,
+    verifier_before: Option<String>,
+    /// Value of the entry [`VERIFIER`].
+    verifier: Option<String>,
     /// Whether the storage has atomic batches.
     is_atomic: bool,
 }
@@ -50,7 +58,20 @@ impl<'t> Draft<'t> {
         }
         let is_atomic = storage.capabilities().atomic_batch();
         let (before, keys_before) = (records.clone(), keys.clone());
-        Ok(Self { transaction, checks, before, keys_before, records, keys, is_atomic })
+        let verifier = transaction.get(VERIFIER).await?;
+        let verifier = verifier.map(|stored| String::from_utf8_lossy(&stored).into_owned());
+        let verifier_before = verifier.clone();
+        Ok(Self {
+            transaction,
+            checks,
+            before,
+            keys_before,
+            records,
+            keys,
+            verifier_before,
+            verifier,
+            is_atomic,
+        })
     }
 
     /// Encrypts a root key for all seals. Calls the KMS of a seal only if the server does not know
@@ -139,9 +160,48 @@ impl<'t> Draft<'t> {
             (None, None) => return Err(Error::NoRecoverySeal),
         };
         let config = config.with_verifier(key);
+        self.verifier.clone_from(&config.verifier);
         self.records.recovery =
             Some(Recovery { config, key: Some(wrapped.encode_to_vec().into()) });
         Ok(())
+    }
+
+    /// Reports whether the barrier contains the verifier of these recovery keys.
+    fn is_confirmed(&self, config: &SealConfig) -> bool {
+        self.verifier.is_some() && self.verifier == config.verifier
+    }
+
+    /// Verifies a combined recovery key. If the barrier does not confirm the verifier, the key is
+    /// compared with the stored one, which the main seal has encrypted.
+    pub(crate) async fn verify_recovery_key(
+        &self,
+        key: &Secret<Vec<u8>>,
+        seals: &Configuration,
+    ) -> Result<()> {
+        let config = &self.records.recovery.as_ref().ok_or(Error::NoRecoveryKey)?.config;
+        let is_correct = match self.is_confirmed(config) {
+            true => config.verify(key) == Some(true),
+            false => {
+                self.recovery_key(seals.main_provider(&self.records)).await?.as_ref() == Some(key)
+            }
+        };
+        if is_correct { Ok(()) } else { Err(Error::RecoveryMismatch) }
+    }
+
+    /// Stores the verifier in the barrier if it is missing there. It is computed from the encrypted
+    /// recovery key, because the verifier in the records may be forged.
+    pub(crate) async fn confirm_verifier(&mut self, seals: &Configuration) {
+        let recovery = self.records.recovery.as_ref();
+        let Some(recovery) = recovery.filter(|it| !self.is_confirmed(&it.config)) else { return };
+        if recovery.key.is_none() {
+            tracing::warn!(
+                "the recovery keys cannot be verified and are removed; create new ones with \
+                 operator rekey -init -target=recovery"
+            );
+            self.records.recovery = None;
+        } else if let Ok(Some(key)) = self.recovery_key(seals.main_provider(&self.records)).await {
+            self.verifier = recovery.config.clone().with_verifier(&key).verifier;
+        }
     }
 
     /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more.
@@ -159,7 +219,7 @@ impl<'t> Draft<'t> {
         match provider.unwrap_blob(&blob).await {
             Ok((key, _data_key)) => Ok(Some(key)),
             // The verifier is enough to use the recovery keys.
-            Err(_) if recovery.config.verifier.is_some() => Ok(None),
+            Err(_) if self.is_confirmed(&recovery.config) => Ok(None),
             Err(Error::Seal(error)) if !error.retryable => Ok(None),
             Err(error) => Err(error),
         }
@@ -168,8 +228,7 @@ impl<'t> Draft<'t> {
     /// Makes another seal the main seal, and removes the previous one. Unseal keys of a Shamir seal
     /// become recovery keys of an auto-unseal.
     pub(crate) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
-        let provider = seals.main(&self.records).and_then(|seal| seal.provider.as_ref()).cloned();
-        let recovery_key = self.recovery_key(provider.as_ref()).await?;
+        let recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
         let successor = self.records.others.remove(index);
         let successor = Record { becomes_main: false, ..successor };
         let old = mem::replace(&mut self.records.main, successor);
@@ -184,10 +243,10 @@ impl<'t> Draft<'t> {
             None => return Ok(()),
         };
         let config = SealConfig { name: None, ..config };
-        let provider = seals.main(&self.records).and_then(|seal| seal.provider.as_ref());
+        let provider = seals.main_provider(&self.records);
         match key {
             Some(key) => self.set_recovery_key(config, &key, provider).await?,
-            None if config.verifier.is_some() => {
+            None if self.is_confirmed(&config) => {
                 self.records.recovery = Some(Recovery { config, key: None });
             }
             // Nobody can verify the recovery keys any more, so operators must create new ones.
@@ -199,6 +258,11 @@ impl<'t> Draft<'t> {
     /// Adds the changes to the transaction, and a new root key if there is one.
     pub(crate) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
         let Self { transaction, checks, before, keys_before, records, keys, .. } = self;
+        match self.verifier.filter(|_| records.recovery.is_some()) {
+            verifier if verifier == self.verifier_before => {}
+            Some(verifier) => transaction.put(VERIFIER, verifier),
+            None => transaction.delete(VERIFIER),
+        }
         let copies = |records: &Records, keys: &Keys| -> BTreeMap<_, _> {
             let copy = |record: &Record| {
                 Some((seal_key::path(records, record), keys.get(&record.name())?.clone()))
@@ -223,13 +287,16 @@ impl<'t> Draft<'t> {
                 None => changed.push((check, Write::Delete(key.to_owned()))),
             }
         }
+        // A commit without writes checks nothing, so unchanged records may be outdated by then.
+        if !changed.is_empty() {
+            transaction.on_commit(protection.installer(before, records));
+        }
         match root_key {
             Some(root_key) => transaction.change_root_key(root_key, changed),
             None => changed.into_iter().for_each(|(check, write)| {
                 transaction.write_plain(check, write);
             }),
         }
-        transaction.on_commit(protection.installer(before, records));
         Ok(())
     }
 }

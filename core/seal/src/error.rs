@@ -105,6 +105,9 @@ pub enum Error {
     /// Without this seal, nothing could open the store.
     #[error("no other seal can replace the seal \"{0}\": first add one to the configuration")]
     OnlySeal(SealName),
+    /// A seal is kept, because the seals that would remain do not work. Contains their error.
+    #[error("the seal is not removed yet, because no remaining seal can unseal the server: {0}")]
+    StillNeeded(Box<Self>),
     /// Operators must enter the keys of the previous seal.
     #[error(
         "the seal \"{0}\" is new: to migrate to it, enter the keys of the previous seal with \

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use barrier::Transaction;
 use crypto::{RootKey, Secret};
 use parking_lot::Mutex;
 use plugin_api::{Storage, Write};
@@ -16,6 +17,7 @@ use crate::{
     Auto, ConfiguredSeal, Entered, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress,
     Result, SHAMIR, SealConfig, SealName, Split, SplitRequest, UnsealOutcome, Unsealed,
     configured::Configuration,
+    draft::Draft,
     records::{RECOVERY_KEY, ROOT_KEY, Record, Records, Recovery},
     shamir, split, stored,
 };
@@ -296,21 +298,28 @@ impl Protection {
 
     /// Verifies a complete set of keys that authorizes an operation without a token: unseal keys of
     /// a Shamir seal, or recovery keys.
+    ///
+    /// The records alone prove nothing, because everybody who can write to the storage can replace
+    /// them. So the keys must also match the barrier of the transaction.
     pub async fn verify_quorum(
         &self,
         storage: &dyn Storage,
+        transaction: &Transaction,
         keys: &[Secret<Vec<u8>>],
     ) -> Result<()> {
-        let records = Records::require(storage).await?;
-        if records.main.is_shamir() {
-            shamir::unwrap(&shamir::combine(keys)?, ROOT_KEY, &records.main.root_key)?;
-        } else {
-            self.verify_recovery_key(&records, keys).await?;
+        let draft = Draft::read(storage, transaction).await?;
+        let main = &draft.records.main;
+        if !main.is_shamir() {
+            let key = split::combine(keys).map_err(|_| Error::RecoveryMismatch)?;
+            return draft.verify_recovery_key(&key, &self.configuration()).await;
         }
-        Ok(())
+        let secret = shamir::unwrap(&shamir::combine(keys)?, ROOT_KEY, &main.root_key)?;
+        let is_correct = stored::decode(ROOT_KEY, &secret)? == transaction.root_key()?;
+        if is_correct { Ok(()) } else { Err(Error::InvalidKey) }
     }
 
-    /// Returns the combined recovery key if it is correct.
+    /// Returns the combined recovery key if it matches the records. This is enough to unseal, which
+    /// also needs the KMS, but not to authorize an operation.
     async fn verify_recovery_key(
         &self,
         records: &Records,
@@ -332,8 +341,7 @@ impl Protection {
 
     /// Returns the provider of the main seal.
     fn main_provider(&self, records: &Records) -> Result<Auto> {
-        let seals = self.configuration();
-        let provider = seals.main(records).and_then(|seal| seal.provider.as_ref()).cloned();
+        let provider = self.configuration().main_provider(records).cloned();
         provider.ok_or_else(|| Error::NotConfigured(records.main.name()))
     }
 }

@@ -5,6 +5,7 @@
 
 use std::time::{Duration, Instant};
 
+use barrier::Transaction;
 use crypto::{Secret, random};
 use plugin_api::Storage;
 
@@ -66,6 +67,7 @@ enum Stage {
 struct Verification {
     nonce: String,
     new_key: Secret<Vec<u8>>,
+    shares: Vec<Secret<Vec<u8>>>,
     quorum: Quorum,
 }
 
@@ -200,6 +202,7 @@ impl Rekey {
         &mut self,
         protection: &Protection,
         storage: &dyn Storage,
+        transaction: &Transaction,
         nonce: &str,
         key: Secret<Vec<u8>>,
     ) -> Result<Option<NewKeys>> {
@@ -216,7 +219,9 @@ impl Rekey {
                 return Ok(Some(NewKeys { shares: finished.shares.clone(), change: None }));
             }
         }
-        match self.authorization.enter_key(protection, storage, nonce, key.clone()).await? {
+        let entered =
+            self.authorization.enter_key(protection, storage, transaction, nonce, key.clone());
+        match entered.await? {
             true => self.create(key).map(Some),
             false => Ok(None),
         }
@@ -248,6 +253,14 @@ impl Rekey {
         self.change(new_key).map(Some)
     }
 
+    /// Returns the new shares that wait for their verification, as their holders have received them.
+    pub fn pending_shares(&self) -> &[Secret<Vec<u8>>] {
+        match &self.stage {
+            Stage::Verification(verification) => &verification.shares,
+            Stage::Authorization | Stage::Finished(_) => &[],
+        }
+    }
+
     /// Discards the new keys that were entered, and changes the ID of the verification.
     pub fn restart_verification(&mut self) {
         if let Stage::Verification(verification) = &mut self.stage {
@@ -264,7 +277,12 @@ impl Rekey {
                 let shares = split.issue(&new_key)?;
                 if self.requires_verification {
                     let quorum = Quorum::new(split.threshold);
-                    let verification = Verification { nonce: random::uuid(), new_key, quorum };
+                    let verification = Verification {
+                        nonce: random::uuid(),
+                        new_key,
+                        shares: shares.clone(),
+                        quorum,
+                    };
                     self.stage = Stage::Verification(verification);
                     return Ok(NewKeys { shares, change: None });
                 }

@@ -5,6 +5,7 @@
 //! The last key creates the new keys, which take effect with the commit of the request, or after
 //! their holders have entered them as a proof.
 
+use crypto::Secret;
 use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
 use seal::{
     KeyChange, NewKeys, Protection, Rekey, RekeyRequest, RekeyStatus, RekeyTarget, SplitRequest,
@@ -75,7 +76,9 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
             .help("Enters a new key, to prove that its holder has received it.")
             .on(Operation::Read, |sys, call, _| Box::pin(verification(sys, call)))
             .on(Operation::Update, |sys, call, fields| Box::pin(verify_key(sys, call, fields)))
-            .on(Operation::Delete, |sys, call, _| Box::pin(restart_verification(sys, call)))
+            .on(Operation::Delete, |sys, call, fields| {
+                Box::pin(restart_verification(sys, call, fields))
+            })
     });
     let root_key = Path::new("rotate/root")
         .auth(PathAuth::Sudo)
@@ -117,14 +120,26 @@ impl<'s> RekeyEndpoint<'s> {
     /// Returns the response with new keys. The commit of the request puts them into effect, unless
     /// they must be verified first.
     async fn issue(&self, call: &Call<'_>, status: &RekeyStatus, new: NewKeys) -> Result<Response> {
-        let is_repeated = new.change.is_none() && status.verification_nonce.is_empty();
-        if status.backup && !is_repeated {
-            backup::store(call.view, self.target, status, &new.shares)?;
-        }
         if let Some(change) = new.change {
-            commit(call, &self.seal, change).await?;
+            self.commit(call, status, &new.shares, change).await?;
         }
         Ok(format::new_keys(self.api, status, &new.shares))
+    }
+
+    /// Adds new keys and their backup to the commit of a request. Until then, the backup must
+    /// contain the present keys, because the rekey can still be cancelled.
+    async fn commit(
+        &self,
+        call: &Call<'_>,
+        status: &RekeyStatus,
+        shares: &[Secret<Vec<u8>>],
+        change: KeyChange,
+    ) -> Result<()> {
+        if status.backup {
+            backup::store(call.view, self.target, status, shares)?;
+        }
+        let storage = self.seal.storage.as_ref();
+        self.protection().change_keys(storage, transaction(call)?, change).await.map_err(seal_error)
     }
 }
 
@@ -133,12 +148,6 @@ fn target(path: &str) -> RekeyTarget {
         true => RekeyTarget::Recovery,
         false => RekeyTarget::Root,
     }
-}
-
-/// Adds new keys of the seal to the commit of a request.
-async fn commit(call: &Call<'_>, seal: &SealAccess, change: KeyChange) -> Result<()> {
-    let changed = seal.protection.change_keys(seal.storage.as_ref(), transaction(call)?, change);
-    changed.await.map_err(seal_error)
 }
 
 async fn status(sys: &Services, call: Call<'_>) -> Result<Response> {
@@ -204,7 +213,9 @@ async fn update(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respon
             RekeyTarget::Recovery => "no recovery rekey in progress",
         }));
     };
-    let response = match rekey.enter_key(protection, storage, fields.str("nonce"), key).await {
+    let entered =
+        rekey.enter_key(protection, storage, transaction(&call)?, fields.str("nonce"), key).await;
+    let response = match entered {
         Ok(None) => endpoint.status(Some(&*rekey)),
         Ok(Some(new)) => endpoint.issue(&call, &rekey.status(), new).await?,
         Err(error) => {
@@ -232,7 +243,7 @@ async fn verify_key(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Re
     let response = match rekey.verify_key(nonce, key) {
         Ok(None) => format::verification(endpoint.api, rekey),
         Ok(Some(change)) => {
-            commit(&call, &endpoint.seal, change).await?;
+            endpoint.commit(&call, &rekey.status(), rekey.pending_shares(), change).await?;
             attempt.next = None;
             endpoint.api.respond([(true, json!({ "nonce": nonce, "complete": true }))])
         }
@@ -245,12 +256,14 @@ async fn verify_key(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Re
     Ok(response)
 }
 
-/// Discards the new keys that were entered. They can be entered again, so this needs no nonce.
-async fn restart_verification(sys: &Services, call: Call<'_>) -> Result<Response> {
+/// Discards the new keys that were entered. The nonce is optional, because clients of Vault send
+/// none, and the keys can be entered again.
+async fn restart_verification(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
     let endpoint = RekeyEndpoint::of(sys, call.path)?;
     let mut attempt = AttemptChange::begin(endpoint.slot).await;
     let running = attempt.next.as_mut().filter(|rekey| rekey.is_running(endpoint.protection()));
     let rekey = running.ok_or_else(no_rekey)?;
+    endpoint.api.check_cancel(fields.str("nonce"), &rekey.status().verification_nonce, false)?;
     rekey.restart_verification();
     let response = format::verification(endpoint.api, rekey);
     attempt.on_commit(call.view);

@@ -14,6 +14,7 @@ use crate::{
     SealAccess, Services,
     attempts::{Api, AttemptChange, KEY_FIELDS, TokenAttempt, entered_key},
     errors::seal_error,
+    rotate::transaction,
     token_cipher::{self, TokenCipher},
 };
 
@@ -138,7 +139,9 @@ async fn update(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respon
         return Err(Error::invalid("no root generation in progress"));
     };
     let authorization = &mut attempt.authorization;
-    let entered = authorization.enter_key(&protection, storage.as_ref(), nonce, key).await;
+    let entered = authorization
+        .enter_key(&protection, storage.as_ref(), transaction(&call)?, nonce, key)
+        .await;
     let is_complete = match entered {
         Ok(is_complete) => is_complete,
         Err(error) => {

@@ -80,6 +80,34 @@ async fn a_cluster_migrates_to_another_seal() {
     assert_eq!(third.health_state(), HealthState::Standby);
 }
 
+/// A migration has three commits: it adds the new seal, removes the old one, and replaces the root
+/// key. The active node stops after one of them, without learning its result.
+#[tokio::test]
+async fn another_node_resumes_an_interrupted_migration() {
+    for entry in ["core/seal-keys/static", "core/retired-root-key", "core/root-key"] {
+        let service = InmemLock::new();
+        let lock = || Some(Lock::new(Arc::new(service.clone()), Duration::from_secs(10)));
+        let first = Server::start().await;
+        let old_root_key = first.active().begin().root_key().unwrap();
+        first.node.seal().await.unwrap();
+        let second = node(&first, static_seal().await, lock()).await;
+        let third = first.with_node(node(&first, static_seal().await, lock()).await);
+        first.storage.block_return_at(entry);
+        second.unseal(key(&first, true, None)).await.unwrap();
+        first.storage.call_blocked().await;
+        third.node.auto_unseal().await;
+        second.seal().await.unwrap();
+
+        until(entry, || third.node.health_state() == HealthState::Active).await;
+        until(entry, || !third.active().barrier.verify_root_key(&old_root_key).unwrap()).await;
+        assert_eq!(third.node.seal_status().kind, "static");
+        assert_eq!(third.node.protection.seals().len(), 1);
+        third.write("sys/mounts/kv", json!({"type": "kv"})).await;
+        // The unseal key is a recovery key now.
+        third.unseal_again().await.unwrap();
+    }
+}
+
 #[tokio::test]
 async fn only_clients_with_sudo_manage_seals() {
     let server = Server::start().await;

@@ -46,8 +46,8 @@ pub(super) struct FlakyStorage {
     batch_max: AtomicUsize,
     /// The next call with a key that has this ending blocks.
     blocked_key: Mutex<Option<String>>,
-    /// The next batch is applied, but its call blocks before it returns.
-    blocks_return: AtomicBool,
+    /// The next batch with a key that has this ending is applied, but its call then blocks.
+    blocked_return: Mutex<Option<String>>,
     arrived: Notify,
     released: Notify,
 }
@@ -319,7 +319,12 @@ impl FlakyStorage {
 
     /// Applies the next batch, but blocks its call until [`unblock`](Self::unblock).
     pub(super) fn block_next_return(&self) {
-        self.blocks_return.store(true, Ordering::SeqCst);
+        self.block_return_at("");
+    }
+
+    /// Applies the next batch that writes a key with this ending, but blocks its call.
+    pub(super) fn block_return_at(&self, ending: &str) {
+        *self.blocked_return.lock() = Some(ending.to_owned());
     }
 
     /// Waits until a call is blocked.
@@ -421,7 +426,9 @@ impl Storage for FlakyStorage {
             self.inner.delete(op, &key).await?;
         }
         let versions = self.inner.apply(op, checks, writes).await?;
-        if self.blocks_return.swap(false, Ordering::SeqCst) {
+        let is_written =
+            |end: &mut String| writes.iter().any(|it| it.key().ends_with(end.as_str()));
+        if self.blocked_return.lock().take_if(is_written).is_some() {
             self.block().await;
         }
         if !self.times_out.swap(false, Ordering::SeqCst) {

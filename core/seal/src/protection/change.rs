@@ -54,7 +54,7 @@ impl Protection {
                 draft.keys.insert(name, key);
             }
             KeyChange::RecoveryKeys { key, config } => {
-                let provider = seals.main(&draft.records).and_then(|seal| seal.provider.as_ref());
+                let provider = seals.main_provider(&draft.records);
                 draft.set_recovery_key(config, &key, provider).await?;
                 return draft.save(self, None);
             }
@@ -117,7 +117,8 @@ impl Protection {
             return draft.save(self, None);
         }
         draft.records.others.retain(|record| record.name() != *name);
-        // The removed unseal keys and a backup could still return the present root key.
+        // With a new root key, the removed record no longer unseals. A complete backup still reveals
+        // the keyring and the keys of the other seals: see "Seals" in `config/README.md`.
         let root_key = RootKey::generate();
         draft.set_root_key(&root_key, &seals).await?;
         draft.save(self, Some(root_key))

@@ -1,19 +1,25 @@
 //! Updates the records of the seals to the configuration.
 
 use barrier::Transaction;
-use crypto::{RootKey, Secret};
+use crypto::{Hmac, RootKey, Secret};
 use plugin_api::Storage;
 use prost::Message;
 
 use super::Protection;
 use crate::{
-    Auto, ConfiguredSeal, Error, Result, SealConfig, SealName, Split, configured::Configuration,
-    draft::Draft, records::Record,
+    Auto, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
+    configured::Configuration,
+    draft::Draft,
+    records::{ROOT_KEY, Record, Records},
 };
+
+/// Barrier entry that identifies a root key which a removed seal has protected. The removal writes
+/// it, so the root key is replaced even after a crash.
+const RETIRED_ROOT_KEY: &str = "core/retired-root-key";
 
 /// Result of [`Protection::maintain`].
 pub struct Maintained {
-    /// Seals whose provider has returned an error. Their records are unchanged.
+    /// Seals that could not be updated or removed. Their records are unchanged.
     pub failures: Vec<(SealName, Error)>,
     /// What to do after the commit.
     pub next: NextStep,
@@ -26,7 +32,8 @@ pub enum NextStep {
     Wait,
     /// Call [`Protection::maintain`] again. A new seal exists, and can now replace another one.
     Repeat,
-    /// Replace the root key, because a removed seal has protected it.
+    /// Replace the root key, because a removed seal has protected it. Then call
+    /// [`Protection::maintain`] again.
     NewRootKey,
 }
 
@@ -34,7 +41,7 @@ impl Protection {
     /// Updates the records of all seals, and adds the changes to a transaction:
     ///
     /// 1. Each enabled provider gets a record. If its KMS has a new key, the record is renewed.
-    /// 2. Providers that the configuration no longer has are removed.
+    /// 2. Providers that the configuration no longer has are removed, if a remaining seal works.
     ///
     /// Operators migrate to another seal by entering the keys of the main seal. `entered` is their
     /// combined key. The new seal then replaces the main seal.
@@ -51,6 +58,7 @@ impl Protection {
         let root_key = transaction.root_key()?;
         let mut draft = Draft::read(storage, transaction).await?;
         draft.repair(&root_key)?;
+        draft.confirm_verifier(&seals).await;
         let mut failures = Vec::new();
         for seal in seals.enabled() {
             let Some(provider) = seal.provider.as_ref() else { continue };
@@ -59,21 +67,61 @@ impl Protection {
             }
         }
         if let Some(key) = entered {
-            draft.begin_migration(&seals, key, &root_key)?;
+            draft.begin_migration(&seals, key, &root_key).await?;
         }
-        let next = if draft.records.others.len() > draft.before.others.len() {
-            NextStep::Repeat
-        } else {
-            draft.remove_obsolete(&seals).await?;
-            let is_removed = |record: &Record| draft.records.find(&record.name()).is_err();
-            match draft.before.all().any(is_removed) {
-                true => NextStep::NewRootKey,
-                false => NextStep::Wait,
+        let has_new_seal = draft.records.others.len() > draft.before.others.len();
+        if !has_new_seal {
+            let mut reduced = draft.clone();
+            reduced.remove_obsolete(&seals).await?;
+            if let Some(seal) = removed_seal(&draft.records, &reduced.records)
+                && let Err(error) = self.check_opens(&reduced.records, &root_key).await
+            {
+                failures.push((seal, Error::StillNeeded(Box::new(error))));
+            } else {
+                draft = reduced;
             }
+        }
+        let has_removal = removed_seal(&draft.before, &draft.records).is_some();
+        let next = match update_retirement(transaction, &root_key, has_removal).await? {
+            _ if has_new_seal => NextStep::Repeat,
+            true => NextStep::NewRootKey,
+            false => NextStep::Wait,
         };
         draft.save(self, None)?;
         Ok(Maintained { failures, next })
     }
+
+    /// Checks that a KMS returns the root key from these records, unless the main seal is a Shamir
+    /// seal. The copies of the seals' keys prove nothing, because a sealed server cannot read them.
+    async fn check_opens(&self, records: &Records, root_key: &RootKey) -> Result<()> {
+        if records.main.is_shamir() || self.open(records).await?.root_key == *root_key {
+            return Ok(());
+        }
+        Err(Error::corrupt(ROOT_KEY, "a seal returns another root key"))
+    }
+}
+
+/// Returns the name of a seal that only the earlier records contain.
+fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
+    before.all().map(Record::name).find(|name| after.find(name).is_err())
+}
+
+/// Updates the entry [`RETIRED_ROOT_KEY`]. Returns whether the root key must be replaced.
+async fn update_retirement(
+    transaction: &Transaction,
+    root_key: &RootKey,
+    has_removal: bool,
+) -> Result<bool> {
+    let tag = Hmac::new(root_key.expose()).sign_hex(RETIRED_ROOT_KEY.as_bytes());
+    if has_removal {
+        transaction.put(RETIRED_ROOT_KEY, tag);
+        return Ok(true);
+    }
+    let Some(retired) = transaction.get(RETIRED_ROOT_KEY).await? else { return Ok(false) };
+    if retired != tag {
+        transaction.delete(RETIRED_ROOT_KEY);
+    }
+    Ok(retired == tag)
 }
 
 impl Draft<'_> {
@@ -100,7 +148,8 @@ impl Draft<'_> {
         self.records.others.iter_mut().find(|record| record.name() == first.name)
     }
 
-    /// Creates the record of a seal, or renews it if its KMS has another key.
+    /// Creates the record of a seal, or renews it if its KMS has another key. An unhealthy KMS is
+    /// asked to wrap, so that the error names the cause.
     async fn renew(
         &mut self,
         seals: &Configuration,
@@ -118,7 +167,9 @@ impl Draft<'_> {
             let has_name = record.name() == seal.name;
             let has_verifier =
                 self.records.recovery.as_ref().is_none_or(|it| it.config.verifier.is_some());
-            if record.blob()?.key_id() == provider.status().await?.key_id
+            let status = provider.status().await?;
+            if status.healthy
+                && record.blob()?.key_id() == status.key_id
                 && (has_key || !needs_envelope)
                 && (has_verifier || !is_main)
                 && has_name
@@ -154,7 +205,7 @@ impl Draft<'_> {
 
     /// Marks the preferred seal as the next main seal. If it is a Shamir seal, the recovery keys
     /// become its unseal keys.
-    fn begin_migration(
+    async fn begin_migration(
         &mut self,
         seals: &Configuration,
         entered: &Secret<Vec<u8>>,
@@ -170,6 +221,8 @@ impl Draft<'_> {
                 verifier: None,
                 ..recovery.config.clone()
             };
+            // The sealed server could compare this key only with the unencrypted verifier.
+            self.verify_recovery_key(entered, seals).await?;
             self.add_shamir(config, entered.clone(), root_key)?;
         }
         if let Some(record) = self.successor(seals) {

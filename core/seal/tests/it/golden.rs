@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::{
     reader::Golden,
-    support::{KEY_A, KEY_B, auto, enter_keys, key, op, provider, store},
+    support::{KEY_A, KEY_B, auto, barrier, enter_keys, key, op, provider, store},
 };
 
 const SHAMIR_ROOT: &str = "ef212b6aad6acb5b063e3f24ba1077348cce3879fd173477d33940600c629fae";
@@ -34,7 +34,8 @@ async fn shamir_store_of_openbao_is_unsealed() {
         let unsealed = enter_keys(&protection, &storage, &shares).await.unwrap();
         assert_eq!(hex::encode(unsealed.root_key.expose()), SHAMIR_ROOT);
         assert_eq!(unsealed.seal_key.unwrap(), key(SHAMIR_KEK));
-        protection.verify_quorum(&storage, &shares).await.unwrap();
+        let transaction = barrier(&unsealed.root_key).await.begin();
+        protection.verify_quorum(&storage, &transaction, &shares).await.unwrap();
     }
 }
 
@@ -54,8 +55,9 @@ async fn static_store_of_openbao_is_unsealed() {
     let shares = keys(&golden.facts["init_response"]["recovery_keys"]);
     let unsealed = enter_keys(&protection, &storage, &shares[1..]).await.unwrap();
     assert_eq!(hex::encode(unsealed.root_key.expose()), STATIC_ROOT);
-    protection.verify_quorum(&storage, &shares[..2]).await.unwrap();
-    let wrong = protection.verify_quorum(&storage, &[key(KEY_A), key(KEY_B)]).await;
+    let transaction = barrier(&unsealed.root_key).await.begin();
+    protection.verify_quorum(&storage, &transaction, &shares[..2]).await.unwrap();
+    let wrong = protection.verify_quorum(&storage, &transaction, &[key(KEY_A), key(KEY_B)]).await;
     assert_eq!(wrong, Err(Error::RecoveryMismatch));
     let other = auto(&[("golden-1", KEY_B)], WrapMode::Direct).await;
     other.load(&storage).await.unwrap();

@@ -13,16 +13,34 @@ pub(crate) struct Kms {
     key: Aead,
     version: AtomicUsize,
     is_down: AtomicBool,
+    is_disabled: AtomicBool,
+    unwraps: AtomicUsize,
 }
 
 impl Kms {
     pub(crate) fn new() -> Arc<Self> {
         let key = Aead::new(random::secret(32).expose()).unwrap();
-        Arc::new(Self { key, version: AtomicUsize::new(1), is_down: AtomicBool::default() })
+        Arc::new(Self {
+            key,
+            version: AtomicUsize::new(1),
+            is_down: AtomicBool::default(),
+            is_disabled: AtomicBool::default(),
+            unwraps: AtomicUsize::default(),
+        })
     }
 
     pub(crate) fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, SeqCst);
+    }
+
+    /// Disables the key. The KMS still reports its status, but unwraps nothing.
+    pub(crate) fn set_disabled(&self, is_disabled: bool) {
+        self.is_disabled.store(is_disabled, SeqCst);
+    }
+
+    /// Returns the number of requests to unwrap since the last call.
+    pub(crate) fn take_unwraps(&self) -> usize {
+        self.unwraps.swap(0, SeqCst)
     }
 
     pub(crate) fn rotate(&self) {
@@ -40,7 +58,8 @@ impl Kms {
 #[async_trait]
 impl Seal for Kms {
     async fn status(&self, _: Op) -> Result<SealStatus> {
-        Ok(SealStatus { healthy: true, key_id: self.check()?, detail: String::new() })
+        let healthy = !self.is_disabled.load(SeqCst);
+        Ok(SealStatus { healthy, key_id: self.check()?, detail: String::new() })
     }
 
     async fn wrap(&self, _: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
@@ -51,7 +70,11 @@ impl Seal for Kms {
     }
 
     async fn unwrap(&self, _: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
+        self.unwraps.fetch_add(1, SeqCst);
         self.check()?;
+        if self.is_disabled.load(SeqCst) {
+            return Err(Error::new(ErrorKind::PermissionDenied, "the key is disabled"));
+        }
         let (&nonce, ciphertext) = blob.ciphertext.split_first_chunk().unwrap();
         let opened = self.key.open_secret(nonce, aad, ciphertext);
         opened.map_err(|_| Error::new(ErrorKind::PermissionDenied, "another key has wrapped this"))

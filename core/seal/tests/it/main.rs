@@ -11,6 +11,8 @@ mod reader;
 mod flaky;
 
 #[cfg(test)]
+mod forgery;
+#[cfg(test)]
 mod golden;
 #[cfg(test)]
 mod join;
@@ -25,6 +27,8 @@ mod opened;
 mod pgp;
 #[cfg(test)]
 mod protection;
+#[cfg(test)]
+mod races;
 #[cfg(test)]
 mod rekey;
 #[cfg(test)]

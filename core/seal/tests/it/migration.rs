@@ -106,7 +106,7 @@ async fn migrate(kind: Kind, old: &Seals, new: &Seals) {
         assert_eq!(opened.names(), [new.configured().name.as_str()], "{context}");
         let (opened, _) = restart(&opened.storage, only(new), &keys[..2]).await.unwrap();
         let storage: &dyn Storage = opened.storage.as_ref();
-        opened.protection.verify_quorum(storage, &keys[1..]).await.unwrap();
+        opened.verify(&keys[1..]).await.unwrap();
         let old = only(old);
         let is_loaded = old.load(storage).await.is_ok();
         assert!(!is_loaded || old.auto_unseal(storage).await.is_err(), "{context}");

@@ -6,11 +6,14 @@ use barrier::Barrier;
 use crypto::{RootKey, Secret};
 use plugin_api::{Seal, Storage};
 use seal::{
-    Auto, ConfiguredSeal, InitParams, Initialized, KeyChange, Maintained, NextStep, Protection,
-    SealName, Unsealed, WrapMode, store_seal_key,
+    Auto, ConfiguredSeal, InitParams, Initialized, KeyChange, Maintained, NewKeys, NextStep,
+    Protection, Rekey, RekeyRequest, RekeyTarget, SealName, Unsealed, WrapMode, store_seal_key,
 };
 
-use crate::flaky::{FlakyStorage, Kind, now};
+use crate::{
+    flaky::{FlakyStorage, Kind, now},
+    support::split,
+};
 
 pub(crate) struct Opened {
     pub(crate) storage: Arc<FlakyStorage>,
@@ -42,6 +45,8 @@ impl Opened {
         unsealed: Unsealed,
     ) -> barrier::Result<Self> {
         let barrier = Barrier::open(storage.clone(), &unsealed.root_key).await?;
+        // The barrier may have completed an interrupted commit.
+        let _ = protection.load(storage.as_ref()).await;
         let opened = Self { storage, protection, barrier };
         opened.store_seal_key(unsealed.seal_key).await?;
         Ok(opened)
@@ -69,6 +74,43 @@ impl Opened {
 
     pub(crate) fn root_key(&self) -> RootKey {
         self.barrier.begin().root_key().unwrap()
+    }
+
+    /// Verifies a complete set of unseal keys or recovery keys.
+    pub(crate) async fn verify(&self, keys: &[Secret<Vec<u8>>]) -> seal::Result<()> {
+        self.protection.verify_quorum(self.storage(), &self.barrier.begin(), keys).await
+    }
+
+    /// Enters a present key for a rekey.
+    pub(crate) async fn enter(
+        &self,
+        rekey: &mut Rekey,
+        nonce: &str,
+        key: &Secret<Vec<u8>>,
+    ) -> seal::Result<Option<NewKeys>> {
+        let transaction = self.barrier.begin();
+        rekey.enter_key(&self.protection, self.storage(), &transaction, nonce, key.clone()).await
+    }
+
+    /// Replaces these keys by three new ones, of which two are needed. Retries after a conflict.
+    pub(crate) async fn rekey(
+        &self,
+        target: RekeyTarget,
+        keys: &[Secret<Vec<u8>>],
+    ) -> Vec<Secret<Vec<u8>>> {
+        let request = RekeyRequest { split: split(3, 2), ..RekeyRequest::default() };
+        loop {
+            let mut rekey = Rekey::begin(&self.protection, target, &request).unwrap();
+            let (nonce, mut new) = (rekey.status().nonce, None);
+            for key in keys {
+                new = self.enter(&mut rekey, &nonce, key).await.unwrap();
+            }
+            let new = new.unwrap();
+            match self.change(new.change.unwrap()).await {
+                Ok(()) => return new.shares,
+                Err(error) => assert_eq!(error, barrier::Error::Conflict.into()),
+            }
+        }
     }
 
     /// Commits new keys.

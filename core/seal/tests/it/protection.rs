@@ -6,7 +6,7 @@ use seal::{Error, InitParams, Protection, SplitRequest, UnsealOutcome, WrapMode}
 use storage::Inmem;
 
 use crate::support::{
-    KEY_A, KEY_B, auto, enter_keys, initialize, key, op, recovery, secret, split, write,
+    KEY_A, KEY_B, auto, barrier, enter_keys, initialize, key, op, recovery, secret, split, write,
 };
 
 #[tokio::test]
@@ -39,6 +39,7 @@ async fn wrong_shares_do_not_unseal() {
     let made = initialize(&protection, &storage, &secret(5, 3)).await.unwrap();
     let [a, b, c, ..] = made.unseal_keys.as_slice() else { panic!("five shares") };
     let wrong = Secret::new([[8; 32].as_slice(), &[77]].concat());
+    let barrier = barrier(&made.root_key).await;
     let same_x = Secret::new([[8; 32].as_slice(), &a.expose()[32..]].concat());
     let short = Secret::new(vec![1; 16]);
     for wrong in [wrong, same_x, short] {
@@ -46,7 +47,7 @@ async fn wrong_shares_do_not_unseal() {
         let refused = enter_keys(&protection, &storage, &shares).await.err();
         assert_eq!(refused, Some(Error::InvalidKey));
         assert_eq!(protection.progress(), seal::QuorumProgress::default());
-        let refused = protection.verify_quorum(&storage, &shares).await;
+        let refused = protection.verify_quorum(&storage, &barrier.begin(), &shares).await;
         assert_eq!(refused, Err(Error::InvalidKey));
     }
     for length in [0, 3, 15] {
@@ -117,7 +118,8 @@ async fn auto_unseal_works_without_recovery_keys() {
     assert_eq!(protection.auto_unseal(&storage).await.unwrap().root_key, made.root_key);
     let given = protection.enter_key(&storage, None, key(KEY_A)).await;
     assert_eq!(given.err(), Some(Error::NoRecoveryKey));
-    let verified = protection.verify_quorum(&storage, &[key(KEY_A)]).await;
+    let transaction = barrier(&made.root_key).await.begin();
+    let verified = protection.verify_quorum(&storage, &transaction, &[key(KEY_A)]).await;
     assert_eq!(verified, Err(Error::NoRecoveryKey));
 }
 

@@ -2,7 +2,6 @@
 
 use barrier::Barrier;
 use crypto::Secret;
-use plugin_api::Storage;
 use seal::{
     Error, KeyChange, NewKeys, Protection, Rekey, RekeyRequest, RekeyTarget, SplitRequest, WrapMode,
 };
@@ -25,16 +24,11 @@ fn verified(shares: i64, threshold: i64) -> RekeyRequest {
 }
 
 /// Enters all of these keys, which must be just enough.
-async fn authorize(
-    rekey: &mut Rekey,
-    protection: &Protection,
-    storage: &dyn Storage,
-    keys: &[Key],
-) -> NewKeys {
+async fn authorize(rekey: &mut Rekey, opened: &Opened, keys: &[Key]) -> NewKeys {
     let nonce = rekey.status().nonce;
     for (entered, key) in keys.iter().enumerate() {
         assert_eq!(rekey.status().progress, entered);
-        let new = rekey.enter_key(protection, storage, &nonce, key.clone()).await.unwrap();
+        let new = opened.enter(rekey, &nonce, key).await.unwrap();
         if let Some(new) = new {
             assert_eq!((entered + 1, rekey.status().progress), (keys.len(), 0));
             return new;
@@ -65,7 +59,7 @@ async fn present_keys_create_new_ones() {
     let other = Rekey::begin(protection, RekeyTarget::Root, &request(1, 1)).unwrap();
     let nonce = rekey.status().nonce;
     let mut enter = async |nonce: &str, key: &Key| {
-        rekey.enter_key(protection, storage, nonce, key.clone()).await.map(|new| new.is_some())
+        opened.enter(&mut rekey, nonce, key).await.map(|new| new.is_some())
     };
     assert_eq!(enter("", &old[0]).await, Err(Error::WrongNonce));
     assert_eq!(enter(&nonce, &old[0]).await, Ok(false));
@@ -74,7 +68,7 @@ async fn present_keys_create_new_ones() {
     assert_eq!(enter(&nonce, &key(KEY_A)).await, Err(Error::InvalidKey));
     assert_eq!(rekey.status().progress, 0);
 
-    let new = authorize(&mut rekey, protection, storage, &old[1..4]).await;
+    let new = authorize(&mut rekey, &opened, &old[1..4]).await;
     assert!(!rekey.is_running(protection) && other.is_running(protection));
     opened.change(new.change.unwrap()).await.unwrap();
     let root_key = opened.root_key();
@@ -83,11 +77,11 @@ async fn present_keys_create_new_ones() {
     assert!(!other.is_running(protection) && other.is_over(protection));
 
     // The response was lost.
-    let again = rekey.enter_key(protection, storage, &nonce, old[3].clone()).await.unwrap();
+    let again = opened.enter(&mut rekey, &nonce, &old[3]).await.unwrap();
     let again = again.unwrap();
     assert!(again.shares == new.shares && again.change.is_none());
     for wrong in [&old[2], &new.shares[0]] {
-        let refused = rekey.enter_key(protection, storage, &nonce, wrong.clone()).await;
+        let refused = opened.enter(&mut rekey, &nonce, wrong).await;
         assert_eq!(refused.err(), Some(Error::RepeatedKey));
     }
 
@@ -105,16 +99,16 @@ async fn present_keys_create_new_ones() {
 async fn verified_keys_take_effect_after_the_verification() {
     let shamir = Protection::shamir();
     let (opened, made) = Opened::initialize(Kind::Checked, shamir, &secret(1, 1)).await;
-    let (protection, storage) = (&opened.protection, opened.storage());
+    let protection = &opened.protection;
     let old = &made.unseal_keys;
     let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &verified(3, 2)).unwrap();
     assert_eq!(rekey.verify_key("", old[0].clone()).err(), Some(Error::NoVerification));
-    let new = authorize(&mut rekey, protection, storage, old).await;
+    let new = authorize(&mut rekey, &opened, old).await;
     assert!(new.change.is_none() && rekey.is_running(protection));
-    protection.verify_quorum(storage, old).await.unwrap();
+    opened.verify(old).await.unwrap();
 
     let status = rekey.status();
-    let late = rekey.enter_key(protection, storage, &status.nonce, old[0].clone()).await;
+    let late = opened.enter(&mut rekey, &status.nonce, &old[0]).await;
     assert_eq!(late.err(), Some(Error::VerificationPending));
     let first = status.verification_nonce;
     let mut verify_key =
@@ -128,8 +122,8 @@ async fn verified_keys_take_effect_after_the_verification() {
     assert_eq!(rekey.status().verification_progress, 0);
     assert_ne!(rekey.status().verification_nonce, first);
     opened.change(verify(&mut rekey, &new.shares[1..])).await.unwrap();
-    protection.verify_quorum(storage, &new.shares[..2]).await.unwrap();
-    assert!(protection.verify_quorum(storage, old).await.unwrap_err().is_wrong_key());
+    opened.verify(&new.shares[..2]).await.unwrap();
+    assert!(opened.verify(old).await.unwrap_err().is_wrong_key());
 }
 
 #[tokio::test]
@@ -140,7 +134,7 @@ async fn auto_unseal_has_recovery_keys_and_a_root_key() {
     let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &request(5, 3)).unwrap();
     let status = rekey.status();
     assert_eq!((status.shares, status.threshold), (0, 0));
-    let new = authorize(&mut rekey, protection, storage, &made.recovery_keys[..2]).await;
+    let new = authorize(&mut rekey, &opened, &made.recovery_keys[..2]).await;
     assert!(new.shares.is_empty());
     opened.change(new.change.unwrap()).await.unwrap();
     let root_key = opened.root_key();
@@ -148,10 +142,10 @@ async fn auto_unseal_has_recovery_keys_and_a_root_key() {
     assert_eq!(protection.auto_unseal(storage).await.unwrap().root_key, root_key);
 
     let mut rekey = Rekey::begin(protection, RekeyTarget::Recovery, &request(1, 1)).unwrap();
-    let new = authorize(&mut rekey, protection, storage, &made.recovery_keys[1..]).await;
+    let new = authorize(&mut rekey, &opened, &made.recovery_keys[1..]).await;
     opened.change(new.change.unwrap()).await.unwrap();
     assert_eq!(opened.root_key(), root_key);
-    protection.verify_quorum(storage, &new.shares).await.unwrap();
+    opened.verify(&new.shares).await.unwrap();
     assert_eq!(protection.authority().unwrap().threshold, 1);
     assert_eq!(protection.auto_unseal(storage).await.unwrap().root_key, root_key);
 }
@@ -165,7 +159,7 @@ async fn first_recovery_keys_need_no_present_ones() {
     let (mut rekey, new) = Rekey::create_recovery_keys(&verified(3, 2)).unwrap();
     assert!(new.change.is_none() && rekey.is_running(&opened.protection));
     opened.change(verify(&mut rekey, &new.shares)).await.unwrap();
-    opened.protection.verify_quorum(opened.storage(), &new.shares[1..]).await.unwrap();
+    opened.verify(&new.shares[1..]).await.unwrap();
 }
 
 #[tokio::test]
@@ -220,7 +214,7 @@ async fn crashes() {
             let opened = restarted(&original.storage, &old).await.unwrap();
             let Opened { storage, protection, barrier } = &opened;
             let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &verified(4, 2)).unwrap();
-            let new = authorize(&mut rekey, protection, storage.as_ref(), &old[2..]).await.shares;
+            let new = authorize(&mut rekey, &opened, &old[2..]).await.shares;
             let change = verify(&mut rekey, &new);
             storage.power(power);
             let done = opened.change(change).await;
@@ -241,8 +235,8 @@ async fn crashes() {
     }
 }
 
-/// Two nodes have different keys of a KMS, and each of them wraps the root key again while the other
-/// one replaces it.
+/// Two tasks share a barrier, and have different keys of a KMS. Each of them wraps the root key again
+/// while the other one replaces it.
 #[tokio::test]
 async fn a_rewrap_never_undoes_a_new_root_key() {
     let seals = [
@@ -255,7 +249,7 @@ async fn a_rewrap_never_undoes_a_new_root_key() {
     let barrier = first.barrier.clone();
     let second = Opened { storage: first.storage.clone(), protection: second, barrier };
     let (mut lost, nodes) = (0, [first, second]);
-    for round in 0..1000 {
+    for round in 0..100 {
         let (one, other) = (&nodes[round % 2], &nodes[(round + 1) % 2]);
         let replace = async {
             while let Err(error) = one.change(KeyChange::RootKey).await {

@@ -5,9 +5,7 @@ use std::sync::Arc;
 use barrier::Barrier;
 use crypto::Secret;
 use plugin_api::{ErrorKind, Storage};
-use seal::{
-    ConfiguredSeal, Error, KeyChange, Protection, Rekey, RekeyRequest, RekeyTarget, SealName,
-};
+use seal::{ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget, SealName};
 
 use crate::{
     flaky::{KINDS, Kind, Power},
@@ -71,9 +69,7 @@ async fn either_seal_unseals() {
             let restarted = opened.restart(protection(&[("a", &a), ("b", &b)])).await.unwrap();
             assert_eq!(restarted.root_key(), opened.root_key());
             // The recovery keys can be verified while the KMS of the main seal is down.
-            let verified =
-                restarted.protection.verify_quorum(restarted.storage(), &recovery_keys[1..]).await;
-            verified.unwrap();
+            restarted.verify(&recovery_keys[1..]).await.unwrap();
             up.set_down(true);
             let failed = opened.restart(protection(&[("a", &a), ("b", &b)])).await.err().unwrap();
             assert!(matches!(failed, Error::Seal(error) if error.kind == ErrorKind::Unavailable));
@@ -87,19 +83,16 @@ async fn either_seal_unseals() {
 #[tokio::test]
 async fn a_seal_that_was_away_has_the_new_root_key() {
     for kind in KINDS {
-        let (opened, [a, b], recovery_keys) = two_seals(kind).await;
+        let (opened, [a, b], mut recovery_keys) = two_seals(kind).await;
         for away in [&a, &b] {
             away.set_down(true);
             let before = opened.root_key();
             opened.change(KeyChange::RootKey).await.unwrap();
             assert_ne!(opened.root_key(), before);
             // New recovery keys need no KMS either.
-            let begun = Rekey::begin(
-                &opened.protection,
-                RekeyTarget::Recovery,
-                &RekeyRequest { split: split(3, 2), ..RekeyRequest::default() },
-            );
-            assert!(begun.unwrap().is_running(&opened.protection));
+            let new = opened.rekey(RekeyTarget::Recovery, &recovery_keys[1..]).await;
+            assert_eq!(opened.verify(&recovery_keys[1..]).await, Err(Error::RecoveryMismatch));
+            recovery_keys = new;
             let failed = opened.settle(None).await.unwrap();
             assert_eq!(failed.len(), 1);
             away.set_down(false);
@@ -107,9 +100,7 @@ async fn a_seal_that_was_away_has_the_new_root_key() {
         for only in [("a", &a), ("b", &b)] {
             let restarted = opened.restart(protection(&[only])).await.unwrap();
             assert_eq!(restarted.root_key(), opened.root_key());
-            let verified =
-                restarted.protection.verify_quorum(restarted.storage(), &recovery_keys[..2]).await;
-            verified.unwrap();
+            restarted.verify(&recovery_keys[..2]).await.unwrap();
         }
     }
 }
@@ -146,9 +137,7 @@ async fn the_configuration_adds_and_removes_seals() {
         assert!(opened.restart(protection(&[("a", &a)])).await.is_err());
         for only in [("b", &b), ("c", &c)] {
             let restarted = opened.restart(protection(&[only])).await.unwrap();
-            let verified =
-                restarted.protection.verify_quorum(restarted.storage(), &recovery_keys[1..]).await;
-            verified.unwrap();
+            restarted.verify(&recovery_keys[1..]).await.unwrap();
         }
     }
 }
@@ -187,7 +176,7 @@ async fn an_emergency_seal_replaces_a_lost_kms() {
         assert_eq!(opened.names(), ["new", "emergency"]);
         let opened = opened.restart(protection(&[("new", &new)])).await.unwrap();
         let storage = opened.storage();
-        opened.protection.verify_quorum(storage, &made.recovery_keys[1..]).await.unwrap();
+        opened.verify(&made.recovery_keys[1..]).await.unwrap();
         // The emergency seal knows the new root key, too.
         restart_with_keys(&opened, protection(&[("new", &new)]), &keys[..2]).await;
 
@@ -264,14 +253,75 @@ async fn new_unseal_keys_change_no_other_seal() {
     opened.protection.configure(seals());
     opened.settle(None).await.unwrap();
     assert_eq!(opened.names(), ["shamir", "kms"]);
-    let request = RekeyRequest { split: split(3, 2), ..RekeyRequest::default() };
-    let mut rekey = Rekey::begin(&opened.protection, RekeyTarget::Root, &request).unwrap();
-    let (nonce, key) = (rekey.status().nonce, made.unseal_keys[0].clone());
-    let new = rekey.enter_key(&opened.protection, opened.storage(), &nonce, key).await;
-    let new = new.unwrap().unwrap();
-    opened.change(new.change.unwrap()).await.unwrap();
+    let new = opened.rekey(RekeyTarget::Root, &made.unseal_keys).await;
     let restarted = opened.restart(Protection::new(seals())).await.unwrap();
     let storage: &dyn Storage = restarted.storage();
-    let unsealed = enter_keys(&restarted.protection, storage, &new.shares[1..]).await.unwrap();
+    let unsealed = enter_keys(&restarted.protection, storage, &new[1..]).await.unwrap();
     Barrier::open(restarted.storage.copy(), &unsealed.root_key).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_seal_with_the_lowest_priority_number_is_asked_first() {
+    let (opened, [a, b], _) = two_seals(Kind::Checked).await;
+    let unwraps = || [a.take_unwraps(), b.take_unwraps()];
+    unwraps();
+    for (priority, want) in [(1, [1, 0]), (3, [0, 1])] {
+        let seals = vec![
+            ConfiguredSeal { priority, ..configured("a", &a) },
+            ConfiguredSeal { priority: 2, ..configured("b", &b) },
+        ];
+        opened.restart(Protection::new(seals)).await.unwrap();
+        assert_eq!(unwraps(), want);
+    }
+}
+
+#[tokio::test]
+async fn the_last_working_seal_is_kept() {
+    for (index, remaining, removed) in [(0, "a", "b"), (1, "b", "a")] {
+        let (opened, all, _) = two_seals(Kind::Checked).await;
+        let kms = &all[index];
+        kms.set_disabled(true);
+        opened.protection.configure(vec![configured(remaining, kms)]);
+        assert_eq!(opened.settle(None).await.unwrap(), [name(remaining), name(removed)]);
+        // The stanza names a KMS that works, but has another key.
+        opened.protection.configure(vec![configured(remaining, &Kms::new())]);
+        assert_eq!(opened.settle(None).await.unwrap(), [name(removed)]);
+        assert_eq!(opened.names(), ["a", "b"]);
+        kms.set_disabled(false);
+        opened.protection.configure(vec![configured(remaining, kms)]);
+        assert!(opened.settle(None).await.unwrap().is_empty());
+        assert_eq!(opened.names(), [remaining]);
+    }
+}
+
+#[tokio::test]
+async fn a_removal_replaces_the_root_key_after_a_crash() {
+    for kind in KINDS {
+        let (opened, [a, _], _) = two_seals(kind).await;
+        opened.protection.configure(vec![configured("a", &a)]);
+        assert_eq!(opened.maintain(None).await.unwrap().next, NextStep::NewRootKey);
+        let restarted = opened.restart(protection(&[("a", &a)])).await.unwrap();
+        restarted.settle(None).await.unwrap();
+        assert_ne!(restarted.root_key(), opened.root_key());
+        assert!(restarted.storage.raw("core/retired-root-key").is_none());
+    }
+}
+
+/// Nodes that join, and snapshots, depend on these secrets.
+#[tokio::test]
+async fn any_seal_wraps_and_unwraps_secrets() {
+    let (opened, [a, b], _) = two_seals(Kind::Checked).await;
+    let (secret, joining) = (Secret::new(vec![7; 32]), protection(&[("a", &a), ("b", &b)]));
+    let earlier = opened.protection.wrap(None, &secret).await.unwrap();
+    for (down, up) in [(&a, &b), (&b, &a)] {
+        down.set_down(true);
+        up.set_down(false);
+        for wrapped in [&earlier, &opened.protection.wrap(None, &secret).await.unwrap()] {
+            assert_eq!(joining.unwrap(None, wrapped).await.unwrap(), secret);
+        }
+    }
+    a.set_down(true);
+    assert!(opened.protection.wrap(None, &secret).await.is_err());
+    let failed = opened.protection.unwrap(None, &earlier).await;
+    assert!(matches!(failed, Err(Error::Seal(error)) if error.retryable));
 }

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use barrier::Barrier;
 use bytes::Bytes;
-use crypto::Secret;
+use crypto::{RootKey, Secret};
 use plugin_api::{Op, Provider, Seal, Settings, Storage, Write};
 use seal::{
     Auto, InitParams, Initialized, Protection, SplitRequest, StaticProvider, UnsealOutcome,
@@ -32,6 +33,11 @@ pub(crate) async fn store(entries: &BTreeMap<String, Vec<u8>>) -> Inmem {
 
 pub(crate) async fn write(storage: &Inmem, records: &[Write]) {
     storage.apply(op(), &[], records).await.unwrap();
+}
+
+/// Returns an empty barrier with this root key.
+pub(crate) async fn barrier(root_key: &RootKey) -> Barrier {
+    Barrier::initialize(Arc::new(Inmem::new()), root_key, crate::flaky::now()).await.unwrap()
 }
 
 /// Initializes a seal and writes its records.

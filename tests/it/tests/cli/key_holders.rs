@@ -114,14 +114,24 @@ async fn new_keys_and_the_root_token_are_encrypted_for_their_holders() {
         "operator init -key-shares=1 -key-threshold=1 -pgp-keys=holder.gpg \
          -root-token-pgp-key=holder.gpg",
     );
-    let decrypt = |name: &str| {
+    let decrypt = |message: &str| {
         let path = home.join("message");
-        std::fs::write(&path, BASE64_STANDARD.decode(value(&made, name)).unwrap()).unwrap();
+        std::fs::write(&path, BASE64_STANDARD.decode(message).unwrap()).unwrap();
         String::from_utf8(gpg(home, &["--decrypt", path.to_str().unwrap()])).unwrap()
     };
-    nobody.output(&format!("operator unseal {}", decrypt("Unseal Key 1: ")));
-    let root = Terminal::new(&server.url(), &decrypt("Initial Root Token: "));
+    let key = decrypt(&value(&made, "Unseal Key 1: "));
+    nobody.output(&format!("operator unseal {key}"));
+    let root = Terminal::new(&server.url(), &decrypt(&value(&made, "Initial Root Token: ")));
     assert!(root.output("token lookup").contains("[root]"));
+
+    // The backup changes only when the new keys take effect.
+    let begun = root.output("operator rekey -init -verify -backup -n=1 -t=1 -pgp-keys=holder.gpg");
+    let new = root.output(&format!("operator rekey -nonce={} {key}", value(&begun, "Nonce ")));
+    let key = new.lines().find_map(|line| line.split_once("; value: ")).unwrap().1;
+    root.check(&[fails(2, "operator rekey -backup-retrieve", &["no backed-up keys found"])]);
+    let nonce = value(&root.output("operator rekey -verify -status"), "Nonce ");
+    root.output(&format!("operator rekey -verify -nonce={nonce} {}", decrypt(key)));
+    assert!(root.output("operator rekey -backup-retrieve").contains(key));
     // GnuPG has started an agent for the folder.
     Command::new("gpgconf").arg("--homedir").arg(home).args(["--kill", "all"]).status().unwrap();
 }
