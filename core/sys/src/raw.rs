@@ -19,9 +19,20 @@ const FIELDS: &[Field] = &[
     Field::new("limit", FieldType::Int, "Maximum number of names in a list."),
 ];
 
-/// Entries that the endpoint refuses. A wrong value in one of them can make the store unusable.
-const PROTECTED: &[&str] =
-    &["core/activation", "core/keyring", "core/root-key", "core/hsm/", "core/seal-config"];
+/// Prefixes of the entries that the endpoint refuses. These entries contain keys, or a wrong value
+/// can make the store unusable.
+const PROTECTED: &[&str] = &[
+    "core/activation",
+    "core/keyring",
+    "core/root-key",
+    "core/hsm/",
+    "core/seal-config",
+    "core/seals",
+    "core/seal-keys/",
+    "core/shamir-kek",
+    "core/recovery-",
+    "core/retired-root-key",
+];
 
 pub(crate) fn paths() -> Vec<Path<Services>> {
     vec![

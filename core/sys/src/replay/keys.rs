@@ -84,6 +84,7 @@ async fn verified_keys_replace_the_unseal_keys() {
     let rekey = || async { send(&server, READ, "sys/rekey/init", json!({})).await.1 };
     assert_eq!(rekey().await["started"], true);
     let path = "sys/rekey/verify";
+    assert_eq!(send(&server, DELETE, path, json!({"nonce": "x"})).await.0, 400);
     let verification = &created["verification_nonce"];
     for (index, complete) in [(2, false), (0, true)] {
         let sent = json!({"key": created["keys_base64"][index], "nonce": verification});
@@ -181,13 +182,24 @@ async fn copies_of_encrypted_keys_can_be_read_and_deleted() {
             ["sys/rekey/recovery-key-backup", "sys/rotate/recovery/backup"],
         ),
     ] {
-        let value = json!({ "value": stored.to_string() });
-        check(&server, WRITE, &format!("sys/raw/{entry}"), value, (204, Value::Null)).await;
+        server.barrier.put(entry, stored.to_string()).await.unwrap();
         for path in paths {
             check(&server, READ, path, json!({}), (200, shown.clone())).await;
         }
         check(&server, DELETE, paths[0], json!({}), (204, Value::Null)).await;
         let nothing = (400, json!(["no backed-up keys found"]));
         check(&server, READ, paths[1], json!({}), nothing).await;
+    }
+}
+
+#[tokio::test]
+async fn raw_access_to_the_entries_of_seals_is_refused() {
+    let server = Server::start(&[]).await;
+    for name in ["seals", "seal-keys/a", "shamir-kek", "recovery-config", "recovery-verifier"] {
+        let path = format!("sys/raw/core/{name}");
+        for operation in [READ, WRITE, DELETE] {
+            let refused = (400, json!([format!("cannot access \"core/{name}\"")]));
+            check(&server, operation, &path, json!({}), refused).await;
+        }
     }
 }

@@ -33,7 +33,7 @@ const AUTH: &[&str] =
 
 /// A test server on an in-memory storage.
 pub(super) struct Server {
-    barrier: Barrier,
+    pub barrier: Barrier,
     mounts: Arc<MountTable>,
     access: Access,
     /// Values of the placeholders in recorded requests, such as `$ROOT`.
