@@ -8,6 +8,9 @@ use plugin_host::{Catalog, ProviderKind};
 
 use crate::error::Error;
 
+#[cfg(test)]
+mod tests;
+
 /// Providers that are part of the server only if it is built with the cargo feature of this name.
 const OPTIONAL: [(ProviderKind, &str); 8] = [
     (ProviderKind::Storage, "etcd"),
@@ -67,7 +70,12 @@ pub(crate) fn provider_name(label: &str) -> &str {
 
 /// Returns the error for a stanza whose provider cannot be opened, with advice for the operator.
 pub(crate) fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
-    let hint = match error {
+    Error::at(&stanza.location, format!("{error}{}", remedy(error)))
+}
+
+/// Returns the end of an error message, which says what the operator can do.
+fn remedy(error: &plugin_host::Error) -> String {
+    match error {
         plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {
             format!("; to add it, build the server with: cargo build --release --features {label}")
         }
@@ -76,6 +84,5 @@ pub(crate) fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
             "; set ha_enabled = true in this stanza, or name another provider".to_owned()
         }
         _ => String::new(),
-    };
-    Error::at(&stanza.location, format!("{error}{hint}"))
+    }
 }

@@ -1,0 +1,17 @@
+//! Tests of the errors for providers that cannot be opened.
+
+use plugin_host::{Error, ProviderKind};
+
+use super::remedy;
+
+#[test]
+fn a_missing_provider_names_its_cargo_feature() {
+    let missing = |kind, label: &str| {
+        remedy(&Error::NotFound { kind, label: label.to_owned(), known: Vec::new() })
+    };
+    for label in ["awskms", "azurekeyvault", "pkcs11"] {
+        let text = missing(ProviderKind::Seal, label);
+        assert!(text.ends_with(&format!("cargo build --release --features {label}")), "{text}");
+        assert!(!missing(ProviderKind::Storage, label).contains("--features"));
+    }
+}
