@@ -63,8 +63,9 @@ pub(super) const DELETE: Command = Command {
     name: "operator seals delete",
     summary: "Remove a Shamir seal",
     usage: "[options] NAME",
-    about: "Removes a Shamir seal. Its unseal keys become useless. If it is the main seal, they \
-            become recovery keys, and the server needs another seal in its configuration.",
+    about: "Removes a Shamir seal. Its unseal keys no longer unseal the server, but they still \
+            decrypt earlier backups. If it is the main seal, they become recovery keys, and the \
+            server needs another seal in its configuration.",
     examples: &[("Remove a seal:", "strongroom operator seals delete emergency")],
     flags: &[],
     globals: Globals::Http,
