@@ -1,6 +1,8 @@
 //! Entries that the active node stores for the standbys: its addresses, and the secret with which
 //! the nodes recognize each other. Also keeps the list of standbys.
 
+use std::time::Duration;
+
 use futures_util::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use logical::{Code, Error, Result};
@@ -8,6 +10,7 @@ use mount::view::translate;
 use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
 use sys::HaNode;
+use tokio::time::timeout;
 
 use crate::{
     Node,
@@ -25,6 +28,9 @@ const CLUSTER_SECRET: &str = "core/cluster/local/secret";
 const SECRET_BYTES: usize = 32;
 /// Time after the last heartbeat of a standby for which it stays in the list of nodes.
 const PEER_TIME: SignedDuration = SignedDuration::from_secs(30);
+/// Time after which a standby whose storage does not respond reports that it knows no active node.
+/// A Raft leader that has lost its majority answers no reads.
+const LOOKUP_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize, Serialize)]
 struct Record {
@@ -65,8 +71,12 @@ impl Node {
                 return Err(Error::new(Code::Sealed, "Vault is sealed"));
             };
             let is_active = state.active().is_some();
+            let lookup = self.leader_record(unsealed);
+            let record = match is_active {
+                true => lookup.await?,
+                false => timeout(LOOKUP_MAX, lookup).await.unwrap_or(Ok(None))?,
+            };
             // After a node has stepped down, the record is still its own until another node is active.
-            let record = self.leader_record(unsealed).await?;
             Ok(match record.filter(|record| is_active == (record.node == self.id)) {
                 Some(Record { api_addr, cluster_addr, since, .. }) if is_active => {
                     Leader::ThisNode { since, api_addr, cluster_addr }

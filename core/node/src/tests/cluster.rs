@@ -222,3 +222,12 @@ async fn a_failed_request_that_has_used_its_token_is_answered_after_the_lease() 
     let counted = TestRequest { token: &token, ..wrap };
     server.check(counted, Err(Code::InvalidRequest)).await;
 }
+
+#[tokio::test]
+async fn a_standby_whose_storage_hangs_reports_no_active_node() {
+    let Cluster { second, .. } = &Cluster::start(false).await;
+    second.storage.block_at("core/leader");
+    let leader = tokio::time::timeout(Duration::from_secs(8), second.node.leader()).await;
+    let Leader::Other { api_addr, .. } = leader.unwrap().unwrap() else { panic!() };
+    assert_eq!(api_addr, "");
+}
