@@ -125,6 +125,7 @@ async fn new_keys_and_the_root_token_are_encrypted_for_their_holders() {
     assert!(root.output("token lookup").contains("[root]"));
 
     // The backup changes only when the new keys take effect.
+    std::fs::copy(home.join("holder.gpg"), root.home.path().join("holder.gpg")).unwrap();
     let begun = root.output("operator rekey -init -verify -backup -n=1 -t=1 -pgp-keys=holder.gpg");
     let new = root.output(&format!("operator rekey -nonce={} {key}", value(&begun, "Nonce ")));
     let key = new.lines().find_map(|line| line.split_once("; value: ")).unwrap().1;
