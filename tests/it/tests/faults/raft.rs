@@ -80,11 +80,11 @@ async fn a_damaged_log_stops_the_server_with_the_remedy() {
     files.sort();
     let file = fs::File::options().read(true).write(true).open(&files[0]).unwrap();
     let mut byte = [0];
-    file.read_exact_at(&mut byte, 30).unwrap();
-    file.write_all_at(&[byte[0] ^ 1], 30).unwrap();
+    file.read_exact_at(&mut byte, 10).unwrap();
+    file.write_all_at(&[byte[0] ^ 1], 10).unwrap();
     let problem = format!("the Raft log {} is damaged at byte 0", files[0].display());
     is_not_started(&mut server, &[&problem, "restore a snapshot"]).await;
-    file.write_all_at(&byte, 30).unwrap();
+    file.write_all_at(&byte, 10).unwrap();
     assert!(server.starts().await);
 }
 
