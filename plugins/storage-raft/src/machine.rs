@@ -24,8 +24,8 @@ mod tests;
 /// Maximum number of log entries that are applied at once. Their results are sent afterwards.
 const ENTRIES_MAX: usize = 256;
 /// Size of the changes after which a checkpoint begins, in bytes. While it runs, the changes can
-/// reach twice this size.
-const UNSAVED_BYTES_MAX: usize = 12 << 20;
+/// reach twice this size. Larger checkpoints write fewer pages per change, but need more memory.
+const UNSAVED_BYTES_MAX: usize = 20 << 20;
 
 /// The state machine of a node.
 pub(crate) struct StateMachine {

@@ -15,6 +15,7 @@ use std::{
     fs::{self, File},
     path::Path,
     sync::Arc,
+    thread,
 };
 
 use bytes::Bytes;
@@ -65,7 +66,10 @@ pub(crate) const RECEIVED: Table = TableDefinition::new("received");
 pub(crate) const RECEIVED_STAGED: Table = TableDefinition::new("received-staged");
 
 /// Size of the page cache, in bytes. The cache of the operating system has the other pages.
-const CACHE_BYTES: usize = 16 << 20;
+const CACHE_BYTES: usize = 8 << 20;
+/// Number of changes after which a checkpoint lets other threads run. Without this, a request on a
+/// busy processor waits several times for the whole time slice of the checkpoint.
+const CHANGES_PER_YIELD: usize = 32;
 
 /// The state of a node. Cloning it is cheap.
 #[derive(Clone)]
@@ -190,7 +194,10 @@ impl State {
         let (changes, position) = self.0.unsaved.write().save();
         self.write(|write| {
             let mut table = write.open_table(ENTRIES)?;
-            for (key, change) in &*changes {
+            for (number, (key, change)) in changes.iter().enumerate() {
+                if number.is_multiple_of(CHANGES_PER_YIELD) {
+                    thread::yield_now();
+                }
                 match change {
                     Some((version, value)) => {
                         let stored = record::encode(key, *version, value);
