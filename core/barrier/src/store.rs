@@ -43,7 +43,7 @@ pub struct Store {
 /// Entries by key; `None` for a deleted key.
 pub(crate) type Pending = BTreeMap<String, Option<Entry>>;
 
-/// How commits are made atomic.
+/// Method that makes commits atomic.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mode {
     /// The storage takes batches with checks.

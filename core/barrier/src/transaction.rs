@@ -249,7 +249,7 @@ impl Transaction {
             return Ok(());
         }
         detached(async move {
-            let State { reads, writes, plain_checks, plain_writes, keys, root_key_hash, callbacks } = state;
+            let State { reads, writes, plain_checks, plain_writes, callbacks, .. } = state;
             let claim = claim.as_ref().map(Claim::check);
             let mut batch = Batch { claim, ..Batch::default() };
             if !claim_only {
@@ -260,10 +260,10 @@ impl Transaction {
             }
             batch.checks.extend(plain_checks);
             batch.writes.extend(plain_writes);
-match (keys, root_key_hash) {
-(None, None) => drop(barrier.commit(batch).await?),
-(change, hash) => barrier.commit_keys(change, hash, batch).await?,
-}
+            match (state.keys, state.root_key_hash) {
+                (None, None) => drop(barrier.commit(batch).await?),
+                (change, hash) => barrier.commit_keys(change, hash, batch).await?,
+            }
             callbacks.into_iter().for_each(|callback| callback());
             Ok(())
         })

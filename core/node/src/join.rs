@@ -1,4 +1,4 @@
-//! How a node without data joins the cluster of a clustered storage.
+//! Lets a node without data join the cluster of a clustered storage.
 //!
 //! 1. The node asks a node of the cluster for a challenge: a secret that the seal has wrapped, and
 //!    the members of the cluster.

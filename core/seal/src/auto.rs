@@ -13,7 +13,7 @@ use crate::{
     stored::{self, op},
 };
 
-/// How new secrets are wrapped. Stored secrets contain the method that they were wrapped with.
+/// Method for wrapping new secrets. Stored secrets contain the method that they were wrapped with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WrapMode {
     /// The provider wraps the secret itself. A secret that is too long for it gets an envelope.

@@ -21,7 +21,7 @@ const RETIRED_ROOT_KEY: &str = "core/retired-root-key";
 pub struct Maintained {
     /// Seals that could not be updated or removed. Their records are unchanged.
     pub failures: Vec<(SealName, Error)>,
-    /// What to do after the commit.
+    /// Step that the caller must take after the commit.
     pub next: NextStep,
 }
 

@@ -4,7 +4,7 @@ use std::{io, path::PathBuf, sync::Arc};
 
 use thiserror::Error;
 
-/// How an operator repairs a node whose log has lost data.
+/// Advice for the operator of a node whose log has lost data.
 const REMEDY: &str = "remove this node from the cluster, delete its folder and let it join again, \
                       or restore a snapshot";
 

@@ -1,4 +1,4 @@
-//! How far a node has applied the log.
+//! The position up to which a node has applied the log.
 
 use prost::Message;
 use redb::{ReadableTable, TableDefinition, WriteTransaction};
@@ -13,7 +13,7 @@ use crate::{
 pub(super) const POSITION: TableDefinition<'static, (), &'static [u8]> =
     TableDefinition::new("position");
 
-/// How far the log is applied, with everything that belongs to the state except the entries.
+/// The last applied log entry, and all other state of a node except its keys and values.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Position {
     /// ID of the last log entry whose changes the state contains.
