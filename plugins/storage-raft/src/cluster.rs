@@ -58,7 +58,7 @@ impl ClusteredStorage for RaftCluster {
     }
 
     async fn add(&self, op: Op, node: NodeIdentity, candidate: Candidate) -> Result<()> {
-        let id = NodeId(node.fingerprint.clone());
+        let id = NodeId::new(node.fingerprint.clone());
         if let Some((present, _)) = self.0.member_with_name(&node.id) {
             if present != id {
                 let problem = format!(
@@ -87,7 +87,7 @@ impl ClusteredStorage for RaftCluster {
                 node: NodeIdentity {
                     id: info.name.clone(),
                     address: info.address.clone(),
-                    fingerprint: id.0.clone(),
+                    fingerprint: id.to_string(),
                 },
                 // After a restart, openraft still names this node if it was the leader.
                 leader: match is_self {

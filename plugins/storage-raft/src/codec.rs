@@ -219,15 +219,15 @@ pub(crate) struct Vote {
 impl From<types::Vote> for Vote {
     fn from(vote: types::Vote) -> Self {
         let types::Vote { leader_id, committed } = vote;
-        Self { term: leader_id.term, node: leader_id.voted_for.0, committed }
+        Self { term: leader_id.term, node: leader_id.voted_for.to_string(), committed }
     }
 }
 
 impl From<Vote> for types::Vote {
     fn from(Vote { term, node, committed }: Vote) -> Self {
         match committed {
-            true => Self::new_committed(term, NodeId(node)),
-            false => Self::new(term, NodeId(node)),
+            true => Self::new_committed(term, NodeId::new(node)),
+            false => Self::new(term, NodeId::new(node)),
         }
     }
 }
@@ -300,9 +300,9 @@ pub(crate) struct Member {
 impl From<types::Membership> for Membership {
     fn from(membership: types::Membership) -> Self {
         let voters = membership.get_joint_config().iter();
-        let ids = |group: &BTreeSet<NodeId>| group.iter().map(|id| id.0.clone()).collect();
+        let ids = |group: &BTreeSet<NodeId>| group.iter().map(|id| id.to_string()).collect();
         let member = |(id, info): (&NodeId, &NodeInfo)| Member {
-            id: id.0.clone(),
+            id: id.to_string(),
             address: info.address.clone(),
             name: info.name.clone(),
             is_non_voter: info.is_non_voter,
@@ -317,12 +317,14 @@ impl From<types::Membership> for Membership {
 impl From<Membership> for types::Membership {
     /// An invalid membership, which only a bug can write, becomes an empty one.
     fn from(Membership { voters, members }: Membership) -> Self {
-        let voters: Vec<BTreeSet<_>> =
-            voters.into_iter().map(|group| group.ids.into_iter().map(NodeId).collect()).collect();
+        let voters: Vec<BTreeSet<_>> = voters
+            .into_iter()
+            .map(|group| group.ids.into_iter().map(NodeId::new).collect())
+            .collect();
         let nodes: BTreeMap<_, _> = members
             .into_iter()
             .map(|Member { id, address, name, is_non_voter }| {
-                (NodeId(id), NodeInfo { name, address, is_non_voter })
+                (NodeId::new(id), NodeInfo { name, address, is_non_voter })
             })
             .collect();
         Self::new(voters, nodes).unwrap_or_default()

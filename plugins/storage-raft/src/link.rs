@@ -58,7 +58,7 @@ impl Link {
             let (peer, address) = (self.peer.clone(), self.address.clone());
             self.state = LinkState::Opening(tokio::spawn(async move {
                 let op = Op::within(CONNECT_MAX);
-                transport.connect(op, &address, &peer.0).await
+                transport.connect(op, &address, &peer.to_string()).await
             }));
         }
         if let LinkState::Opening(opening) = &mut self.state {

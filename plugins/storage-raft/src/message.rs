@@ -235,7 +235,7 @@ impl From<TransferLeaderRequest<TypeConfig>> for Transfer {
     fn from(request: TransferLeaderRequest<TypeConfig>) -> Self {
         Self {
             from: request.from_leader().clone().into(),
-            to: request.to_node_id().0.clone(),
+            to: request.to_node_id().to_string(),
             last: request.last_log_id().copied().map(LogId::from),
         }
     }
@@ -243,7 +243,7 @@ impl From<TransferLeaderRequest<TypeConfig>> for Transfer {
 
 impl From<Transfer> for TransferLeaderRequest<TypeConfig> {
     fn from(transfer: Transfer) -> Self {
-        let to = crate::types::NodeId(transfer.to);
+        let to = crate::types::NodeId::new(transfer.to);
         Self::new(transfer.from.into(), to, transfer.last.map(Into::into))
     }
 }

@@ -94,7 +94,7 @@ impl Node {
         let fingerprint = transport.start(&key, acceptor.clone())?;
         let default = fingerprint.get(..16).unwrap_or(&fingerprint);
         let name = folder.node_id(settings.node_id.as_deref(), default)?;
-        let id = NodeId(fingerprint);
+        let id = NodeId::new(fingerprint);
 
         let directory = Arc::new(Members::default());
         let network = Network { transport: transport.clone(), members: directory.clone() };
@@ -164,7 +164,7 @@ impl Node {
         NodeIdentity {
             id: self.name.clone(),
             address: self.transport.address().to_owned(),
-            fingerprint: self.id.0.clone(),
+            fingerprint: self.id.to_string(),
         }
     }
 
@@ -186,7 +186,7 @@ impl Node {
         metrics
             .membership_config
             .get_node(id)
-            .map_or_else(|| id.0.clone(), |info| info.name.clone())
+            .map_or_else(|| id.to_string(), |info| info.name.clone())
     }
 
     pub(crate) fn is_member(&self, id: &NodeId) -> bool {
@@ -312,7 +312,6 @@ fn config(settings: &RaftSettings) -> Result<Config> {
         // The node triggers checkpoints by the size of its log.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.trailing_logs,
-        purge_batch_size: 1000,
         replication_lag_threshold: u64::MAX,
         enable_pre_vote: Some(true),
         // `upkeep` allows elections as soon as this node may vote.

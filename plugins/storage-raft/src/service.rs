@@ -19,7 +19,7 @@ impl Node {
     /// Serves a connection until one side closes it.
     pub(crate) async fn serve(&self, connection: Connection) {
         let Connection { peer, mut sender, receiver } = connection;
-        let peer = NodeId(peer);
+        let peer = NodeId::new(peer);
         let served = match self.is_known(&peer) {
             true => self.serve_peer(&peer, sender, receiver).await,
             false => sender.send(Reply::encode(ReplyBody::Refused(self.refusal(&peer)))).await,
@@ -31,7 +31,8 @@ impl Node {
 
     /// Reports whether a node is a member, or belongs to the cluster that this node is joining.
     fn is_known(&self, peer: &NodeId) -> bool {
-        let is_sponsor = || self.sponsors.lock().iter().any(|node| node.fingerprint == peer.0);
+        let is_sponsor =
+            || self.sponsors.lock().iter().any(|node| node.fingerprint == peer.fingerprint());
         self.belongs_to_cluster(peer) || (!self.is_member(&self.id) && is_sponsor())
     }
 

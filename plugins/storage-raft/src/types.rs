@@ -1,6 +1,6 @@
 //! The types with which this crate uses openraft.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use openraft::{
     type_config::alias::WatchReceiverOf,
@@ -34,7 +34,20 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, NodeId, NodeIn
 /// So a node that has lost its data is another node for Raft, although it has the same name. With the
 /// same ID it would find itself in the old lists of members, and could elect itself.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub(crate) struct NodeId(pub(crate) String);
+pub(crate) struct NodeId(
+    /// openraft clones IDs many times for each log entry, so the clones share the text.
+    Arc<str>,
+);
+
+impl NodeId {
+    pub(crate) fn new(fingerprint: impl Into<Arc<str>>) -> Self {
+        Self(fingerprint.into())
+    }
+
+    pub(crate) fn fingerprint(&self) -> &str {
+        &self.0
+    }
+}
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -46,7 +59,7 @@ impl fmt::Display for NodeId {
 #[cfg(test)]
 impl From<u64> for NodeId {
     fn from(number: u64) -> Self {
-        Self(number.to_string())
+        Self::new(number.to_string())
     }
 }
 

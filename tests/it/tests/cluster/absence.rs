@@ -17,7 +17,7 @@ const STORAGE: &str = " trailing_logs = 10\n";
 /// Number of clients, each of which writes a secret of its own.
 const CLIENTS: usize = 16;
 /// Number of writes of each client, and the size of a value. A node makes a checkpoint after 64 MiB
-/// of log entries, and then deletes them if there are more than 1000.
+/// of log entries, and then deletes them.
 const WRITES: usize = 100;
 const VALUE_BYTES: usize = 50 << 10;
 

@@ -15,7 +15,7 @@ use crate::{
 async fn a_closed_log_can_be_opened_again() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path().join("raft/log");
-    let vote = Vote::new_committed(3, NodeId("node-1".to_owned()));
+    let vote = Vote::new_committed(3, NodeId::new("node-1".to_owned()));
     let entry = |index| {
         let command = Some(Bytes::from(vec![7; 100_000]));
         codec::Entry { term: 3, index, command, membership: None }.into()
