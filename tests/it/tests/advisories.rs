@@ -2,6 +2,7 @@
 //! real server. `advisories/README.md` lists the advisories and names the test of each.
 
 mod audit;
+mod cluster;
 mod limits;
 mod policies;
 mod surface;

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 const TABLE: &str = include_str!("README.md");
-const SOURCES: [&str; 4] = [
+const SOURCES: [&str; 5] = [
     include_str!("audit.rs"),
+    include_str!("cluster.rs"),
     include_str!("limits.rs"),
     include_str!("policies.rs"),
     include_str!("surface.rs"),
