@@ -10,7 +10,7 @@ pub(crate) struct Golden {
     /// Encrypted entries by key.
     pub(crate) entries: BTreeMap<String, Vec<u8>>,
     /// The unseal keys, tokens and secrets that this store was created with.
-    pub(crate) facts: Value,
+    pub(crate) setup: Value,
     /// Decrypted entries, one object for each.
     pub(crate) plaintext: Vec<Value>,
 }
@@ -25,7 +25,7 @@ impl Golden {
         let plaintext = text("plaintext.jsonl");
         Self {
             entries,
-            facts: serde_json::from_str(&text("facts.json")).unwrap(),
+            setup: serde_json::from_str(&text("facts.json")).unwrap(),
             plaintext: plaintext.lines().map(|line| serde_json::from_str(line).unwrap()).collect(),
         }
     }

@@ -10,11 +10,11 @@ use crate::{Blobs, Leases, MountLookup, Policies, TokenBackend, Tokens, Wrapping
 /// Policies, tokens, leases and response wrapping of one store.
 #[derive(Clone)]
 pub struct Access {
-    /// Policies.
+    /// Stored policies, and the access control lists that are built from them.
     pub policies: Arc<Policies>,
-    /// Tokens.
+    /// Token store, which creates, looks up and revokes tokens.
     pub tokens: Arc<Tokens>,
-    /// Leases.
+    /// Lease store, which registers, renews and revokes leases.
     pub leases: Arc<Leases>,
     /// Response wrapping.
     pub wrapping: Arc<Wrapping>,

@@ -58,7 +58,7 @@ pub struct Lease {
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LeaseSubject {
-    /// A token.
+    /// The lease limits the lifetime of a token.
     Token,
     /// A secret of a backend, with the data that the backend needs to revoke it.
     Secret(Data),

@@ -5,7 +5,7 @@ use logical::{Caller, Error, Operation, Request, Response};
 /// A request and the decisions about it.
 #[derive(Clone, Copy)]
 pub struct AuditedRequest<'a> {
-    /// The request.
+    /// The client's request that is logged.
     pub request: &'a Request,
     /// Operation, in which create and update are distinct.
     pub operation: Operation,

@@ -8,7 +8,7 @@ use crate::{
     globals::Globals,
 };
 
-/// A command.
+/// A command of the `strongroom` program, with its help text, flags and function.
 pub(crate) struct Command {
     /// Words of the name, such as `kv metadata get`.
     pub(crate) name: &'static str,

@@ -98,7 +98,7 @@ pub(crate) const DETAILED: &[Flag] =
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Globals {
     None,
-    /// Connection.
+    /// The command takes the flags for the connection to the server.
     Http,
     /// Connection and output format.
     Format,

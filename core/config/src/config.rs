@@ -84,7 +84,7 @@ pub struct Config {
 /// A configuration and its warnings.
 #[derive(Clone, Debug)]
 pub struct LoadedConfig {
-    /// The configuration.
+    /// Settings of the server.
     pub config: Config,
     /// One message for each key that is unknown or has no effect.
     pub warnings: Vec<String>,

@@ -23,7 +23,7 @@ pub enum LogLevel {
     Info,
     /// Events that may need attention.
     Warn,
-    /// Failures.
+    /// Only failures are logged.
     Error,
     /// Nothing is logged.
     Off,

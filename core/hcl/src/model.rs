@@ -33,9 +33,9 @@ pub enum Value {
     String(String),
     /// A number as it was written.
     Number(String),
-    /// A boolean.
+    /// The value `true` or `false`.
     Bool(bool),
-    /// A list.
+    /// Values in square brackets.
     List(Vec<Self>),
     /// An object or the body of a block.
     Object(Body),

@@ -29,7 +29,7 @@ impl TokenType {
 /// An issued token, as the response shows it.
 #[derive(Clone, Debug)]
 pub struct Auth {
-    /// The token.
+    /// Text of the token, which the client sends with its requests.
     pub client_token: Secret<String>,
     /// Accessor of the token; empty for a batch token.
     pub accessor: String,

@@ -82,7 +82,7 @@ pub trait Backend: Send + Sync {
 /// Parameters of a backend call that is not part of a request.
 #[derive(Clone, Copy)]
 pub struct BackgroundCall<'a> {
-    /// The mount.
+    /// The mount for which the background work runs.
     pub mount: &'a MountInfo,
     /// The backend's part of the storage, in a transaction that is committed if the call succeeds.
     pub view: &'a dyn View,
@@ -97,7 +97,7 @@ pub struct LeaseCall<'a> {
     pub path: &'a str,
     /// Data that the backend stored with the lease.
     pub internal: &'a Data,
-    /// The mount.
+    /// The mount that has issued the lease.
     pub mount: &'a MountInfo,
     /// The backend's part of the storage.
     pub view: &'a dyn View,

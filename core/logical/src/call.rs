@@ -18,7 +18,7 @@ pub struct Call<'a> {
     pub operation: Operation,
     /// Path relative to the mount.
     pub path: &'a str,
-    /// The mount.
+    /// The mount that handles the request.
     pub mount: &'a MountInfo,
     /// Holder of the request's token; `None` if the request has no valid token.
     pub caller: Option<&'a Caller>,

@@ -12,7 +12,7 @@ use crate::{Auth, Response, WrapInfo};
 pub struct Envelope<'a> {
     /// Request ID; empty for a wrapped response.
     pub request_id: &'a str,
-    /// The response.
+    /// Response of the backend, which is sent to the client.
     pub response: &'a Response,
 }
 

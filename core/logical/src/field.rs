@@ -61,13 +61,13 @@ impl Field {
 /// The type of a parameter.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FieldType {
-    /// A string.
+    /// The parameter is a string.
     String,
-    /// An integer.
+    /// The parameter is an integer.
     Int,
     /// A floating-point number.
     Float,
-    /// A Boolean.
+    /// The parameter is `true` or `false`.
     Bool,
     /// A duration: a number of seconds, or a string such as `1h30m`. Converted to seconds.
     Duration,

@@ -45,7 +45,7 @@ pub struct NodeComponents {
     pub cache: Option<Arc<Cache>>,
     /// The HA lock; `None` for a single server.
     pub lock: Option<Lock>,
-    /// The seals.
+    /// The seals that protect the root key.
     pub protection: Protection,
     /// Settings from the configuration file.
     pub settings: NodeSettings,

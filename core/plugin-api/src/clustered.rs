@@ -101,7 +101,7 @@ pub enum Candidate {
 /// A member of the cluster.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Member {
-    /// The node.
+    /// Name, address and key fingerprint of the member.
     pub node: NodeIdentity,
     /// Whether the member is the leader.
     pub leader: bool,

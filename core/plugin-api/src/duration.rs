@@ -21,7 +21,7 @@ pub enum DurationError {
     /// The unit is unknown.
     #[error("time: unknown unit \"{unit}\" in duration \"{text}\"")]
     UnknownUnit {
-        /// The unit.
+        /// The unit of time that the parser does not know.
         unit: String,
         /// The whole text.
         text: String,

@@ -90,7 +90,7 @@ pub trait Storage: Send + Sync {
 /// A stored value with its version.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Entry {
-    /// Value.
+    /// Bytes that are stored under the key.
     pub value: Bytes,
     /// Version of the value.
     pub version: Version,

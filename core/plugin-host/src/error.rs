@@ -45,7 +45,7 @@ pub enum Error {
         name: String,
         /// Path of the file.
         path: PathBuf,
-        /// The reason.
+        /// Reason why the plugin cannot be loaded.
         source: LoadError,
     },
     /// A plugin in use cannot be replaced by its new version.
@@ -55,7 +55,7 @@ pub enum Error {
         kind: ProviderKind,
         /// Name of the plugin.
         name: String,
-        /// The reason.
+        /// Reason why the plugin cannot be reloaded.
         why: String,
     },
     /// A `plugin` stanza is invalid.
@@ -65,7 +65,7 @@ pub enum Error {
         kind: String,
         /// Second label of the stanza.
         name: String,
-        /// The reason.
+        /// Reason why the stanza is invalid.
         why: String,
     },
 }

@@ -18,10 +18,10 @@ pub struct BlobInfo {
     /// Nonce, if it is not at the start of `ciphertext`.
     #[prost(bytes = "vec", tag = "2")]
     pub iv: Vec<u8>,
-    /// Unused.
+    /// Field of Vault's format that this server does not use.
     #[prost(bytes = "vec", tag = "3")]
     pub hmac: Vec<u8>,
-    /// Unused.
+    /// Field of Vault's format that this server does not use.
     #[prost(bool, tag = "4")]
     pub wrapped: bool,
     /// Key that wrapped the secret.
@@ -35,19 +35,19 @@ pub struct BlobKeyInfo {
     /// Number with a meaning that the provider defines.
     #[prost(uint64, tag = "1")]
     pub mechanism: u64,
-    /// Unused.
+    /// Field of Vault's format that this server does not use.
     #[prost(uint64, tag = "2")]
     pub hmac_mechanism: u64,
     /// Version of the key.
     #[prost(string, tag = "3")]
     pub key_id: String,
-    /// Unused.
+    /// Field of Vault's format that this server does not use.
     #[prost(string, tag = "4")]
     pub hmac_key_id: String,
     /// Wrapped data key, if the secret is in an envelope.
     #[prost(bytes = "vec", tag = "5")]
     pub wrapped_key: Vec<u8>,
-    /// Unused.
+    /// Field of Vault's format that this server does not use.
     #[prost(uint64, tag = "6")]
     pub flags: u64,
 }

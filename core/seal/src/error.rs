@@ -24,7 +24,7 @@ pub enum Error {
     Split {
         /// Purpose of the shares.
         purpose: Purpose,
-        /// Reason.
+        /// Reason why the settings for the key shares are invalid.
         fault: SplitError,
     },
     /// An unseal key or recovery key is too short.
@@ -119,7 +119,7 @@ pub enum Error {
     Corrupt {
         /// Storage key of the entry.
         key: String,
-        /// Reason.
+        /// Description of the damage.
         reason: &'static str,
     },
     /// The provider returned an error.
@@ -155,7 +155,7 @@ pub enum Purpose {
     Seal,
     /// Recovery keys of an initialization.
     Recovery,
-    /// A rekey.
+    /// The creation of new keys for the key holders (rekey).
     Rekey,
 }
 

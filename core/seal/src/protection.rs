@@ -40,7 +40,7 @@ pub struct Protection {
 
 /// A seal of the store.
 pub struct SealInfo {
-    /// Name.
+    /// Name of the seal.
     pub name: SealName,
     /// Type and number of unseal keys.
     pub config: SealConfig,

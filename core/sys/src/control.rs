@@ -45,9 +45,9 @@ pub trait Control: Send + Sync {
 /// The seal of a node, with the storage that contains its records.
 #[derive(Clone)]
 pub struct SealAccess {
-    /// The seal.
+    /// The seals that protect the root key.
     pub protection: Arc<Protection>,
-    /// The storage.
+    /// Storage that contains the unencrypted records of the seals.
     pub storage: Arc<dyn Storage>,
 }
 

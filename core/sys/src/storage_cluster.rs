@@ -40,7 +40,7 @@ pub trait StorageCluster: Send + Sync {
 /// A member of a clustered storage, as the leader sees it.
 #[derive(Clone, Debug)]
 pub struct MemberState {
-    /// The member.
+    /// The cluster member, as the storage reports it.
     pub member: Member,
     /// Whether the leader is in contact with the member, and the member has nearly all data.
     pub healthy: bool,

@@ -70,7 +70,7 @@ pub enum FileError {
     CorruptEntry {
         /// Key of the entry.
         key: String,
-        /// Reason.
+        /// Description of the damage.
         why: &'static str,
     },
     /// The journal cannot be decoded.
@@ -78,7 +78,7 @@ pub enum FileError {
     CorruptJournal {
         /// File of the journal.
         path: PathBuf,
-        /// Reason.
+        /// Description of the damage.
         why: &'static str,
     },
     /// An fsync has failed, so data may be missing on the disk.

@@ -25,7 +25,7 @@ impl Tables {
     }
 }
 
-/// A statement.
+/// An SQL statement that the provider sends to PostgreSQL.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Query {
     /// Reads the entry `$2` in the folder `$1`.

@@ -12,7 +12,7 @@ use crate::{Connection, Error, Latencies, Outcome, Result, Target};
 /// Settings of a load.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// Server.
+    /// Server that receives the requests.
     pub target: Target,
     /// Requests, which are sent in turn.
     pub requests: Arc<Vec<Vec<u8>>>,

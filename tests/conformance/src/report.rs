@@ -52,7 +52,7 @@ pub struct Latency {
     pub call: &'static str,
     /// Number of calls.
     pub count: u64,
-    /// Median.
+    /// Median duration of the calls.
     pub p50: Duration,
     /// 99th percentile.
     pub p99: Duration,
@@ -63,7 +63,7 @@ pub struct Latency {
 pub struct Subject {
     /// Name, for example `file`.
     pub name: String,
-    /// Version.
+    /// Version of the tested provider.
     pub version: String,
     /// Form of the provider: `bundled`, `native` or `wasm`.
     pub loader: String,

@@ -35,7 +35,7 @@ pub(crate) struct Parsed {
     pub expiration: Option<Timestamp>,
 }
 
-/// The cache.
+/// Cache of the access control lists that were built from policies.
 #[derive(Debug, Default)]
 pub(crate) struct PolicyCache {
     /// Number of changes of policies.

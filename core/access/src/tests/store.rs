@@ -23,7 +23,7 @@ struct Shared {
     reads: u64,
 }
 
-/// A transaction.
+/// A transaction on the test store.
 pub(crate) struct Transaction {
     store: Store,
     state: Mutex<State>,

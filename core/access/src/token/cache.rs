@@ -31,7 +31,7 @@ const SHARDS: u64 = 32;
 /// Maximum number of identities in a shard. A full shard is emptied.
 pub(crate) const SHARD_ENTRIES_MAX: usize = 1024;
 
-/// The cache.
+/// Cache of token entries.
 pub(crate) struct TokenCache {
     hasher: RandomState,
     shards: Vec<RwLock<Shard>>,

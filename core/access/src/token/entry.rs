@@ -34,7 +34,7 @@ pub struct TokenEntry {
     pub path: String,
     /// Name in audit entries.
     pub display_name: String,
-    /// Metadata.
+    /// Key-value pairs that the creator has attached to the token.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub meta: BTreeMap<String, String>,
     /// Creation time.

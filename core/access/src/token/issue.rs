@@ -31,7 +31,7 @@ pub const SERVICE_TOKEN_LENGTH: usize = SERVICE_PREFIX.len() + NAME_LENGTH;
 /// A new token. Only this value contains the token itself.
 #[derive(Clone, Debug)]
 pub struct Issued {
-    /// The token.
+    /// Text of the new token, which the client receives.
     pub token: Secret<String>,
     /// Token ID; empty for batch tokens.
     pub id: String,

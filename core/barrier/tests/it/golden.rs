@@ -39,11 +39,11 @@ async fn check(name: &str, root_key: &str) {
         encrypted += 1;
     }
     assert_eq!(encrypted, 35 - usize::from(name == "file-static"));
-    let mount = golden.facts["secrets_mounts"]["kv1/"]["uuid"].as_str().unwrap();
+    let mount = golden.setup["secrets_mounts"]["kv1/"]["uuid"].as_str().unwrap();
     for name in ["alpha", "dir/beta", "after-rotate"] {
         let value = barrier.get(&format!("logical/{mount}/{name}")).await.unwrap().unwrap();
         let value: Value = serde_json::from_slice(&value).unwrap();
-        assert_eq!(value, golden.facts["contents"][format!("kv1/{name}")]);
+        assert_eq!(value, golden.setup["contents"][format!("kv1/{name}")]);
     }
     let term = rotate(&barrier, now()).await.unwrap();
     assert_eq!(term.get(), 3);

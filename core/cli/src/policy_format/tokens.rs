@@ -7,7 +7,7 @@ pub(super) enum Token<'a> {
     Open(&'a str),
     /// `}` or `]`.
     Close(&'a str),
-    /// `,`
+    /// A comma.
     Comma,
     /// `=` or `:`.
     Equals(&'a str),

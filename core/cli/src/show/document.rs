@@ -13,7 +13,7 @@ pub(crate) enum Document {
     Leaf(Value),
     /// An object with its members in this order.
     Members(Vec<(String, Self)>),
-    /// An array.
+    /// A JSON array.
     List(Vec<Self>),
 }
 

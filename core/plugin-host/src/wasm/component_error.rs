@@ -72,7 +72,7 @@ pub enum ComponentError {
     Grant {
         /// The kind and name of the grant.
         grant: String,
-        /// The reason.
+        /// Reason why the grant cannot be used.
         why: String,
     },
     /// An import or export has other types than our interfaces.

@@ -28,7 +28,7 @@ async fn shamir_store_of_openbao_is_unsealed() {
     assert!(protection.load(&storage).await.unwrap());
     let config = protection.config().unwrap();
     assert_eq!((config.kind.as_str(), config.shares, config.threshold), ("shamir", 5, 3));
-    let shares = keys(&golden.facts["keys_hex"]);
+    let shares = keys(&golden.setup["keys_hex"]);
     for (a, b, c) in [(0, 1, 2), (4, 2, 0), (3, 4, 1)] {
         let shares = [a, b, c].map(|at: usize| shares[at].clone());
         let unsealed = enter_keys(&protection, &storage, &shares).await.unwrap();
@@ -43,7 +43,7 @@ async fn shamir_store_of_openbao_is_unsealed() {
 async fn static_store_of_openbao_is_unsealed() {
     let golden = Golden::read("file-static");
     let storage = store(&golden.entries).await;
-    let static_key = golden.facts["static_key_hex"].as_str().unwrap();
+    let static_key = golden.setup["static_key_hex"].as_str().unwrap();
     let protection = auto(&[("golden-1", static_key)], WrapMode::Direct).await;
     assert!(protection.load(&storage).await.unwrap());
     let config = protection.config().unwrap();
@@ -52,7 +52,7 @@ async fn static_store_of_openbao_is_unsealed() {
     assert_eq!((config.shares, config.threshold), (3, 2));
     let unsealed = protection.auto_unseal(&storage).await.unwrap();
     assert_eq!(hex::encode(unsealed.root_key.expose()), STATIC_ROOT);
-    let shares = keys(&golden.facts["init_response"]["recovery_keys"]);
+    let shares = keys(&golden.setup["init_response"]["recovery_keys"]);
     let unsealed = enter_keys(&protection, &storage, &shares[1..]).await.unwrap();
     assert_eq!(hex::encode(unsealed.root_key.expose()), STATIC_ROOT);
     let transaction = barrier(&unsealed.root_key).await.begin();

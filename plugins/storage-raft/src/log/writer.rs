@@ -19,7 +19,7 @@ const ALLOCATION_PAUSE: Duration = Duration::from_millis(4);
 /// Work that must not delay the next group.
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
-/// Writes the groups of the queue to the segments.
+/// Writes the queued groups of log records to the files of the log.
 pub(super) struct Writer {
     shared: Arc<Shared>,
     /// The next segment, which a job allocates.

@@ -53,7 +53,8 @@ async fn held(cx: &Context<'_>) -> Verdict {
     cx.release(&cx.lock, "one").await
 }
 
-/// Measures the shortest of several times, because the machine may be busy.
+/// Checks how soon a released lock goes to a waiting owner. The fastest of several rounds counts,
+/// because the machine may be busy.
 async fn handover(cx: &Context<'_>) -> Verdict {
     let mut shortest = Duration::MAX;
     for _ in 0..3 {

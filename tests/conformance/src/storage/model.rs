@@ -24,7 +24,7 @@ const AFTERS: [&str; 7] = ["", "a", "a/", "_a", "b", "a/b", "zz"];
 /// Maximum number of attempts to reduce a failed run.
 const ATTEMPTS_MAX: usize = 300;
 
-/// A call.
+/// A call of the storage whose result is compared with the model.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
     Get(&'static str),

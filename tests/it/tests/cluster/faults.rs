@@ -11,7 +11,7 @@ const DISCONNECTED: Duration = Duration::from_millis(500);
 /// Time for which a standby is isolated. It exceeds all timeouts of an election.
 const ISOLATED: Duration = Duration::from_millis(1500);
 
-/// A fault.
+/// A fault that a test causes in a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Fault {
     /// The active node gives up its role.
