@@ -7,6 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use rustix::fs::{FallocateFlags, fallocate};
+
 #[cfg(test)]
 pub(crate) mod simulated;
 
@@ -44,6 +46,10 @@ pub(crate) trait File: Send + Sync + 'static {
 
     /// Writes all bytes. The file grows if necessary.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
+
+    /// Reserves disk space for a file of this length, if that is possible. The length of the file
+    /// does not change.
+    fn reserve(&self, _length: u64) {}
 
     /// Makes all writes durable.
     fn sync(&self) -> io::Result<()>;
@@ -112,6 +118,11 @@ impl File for fs::File {
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         self.write_all_at(bytes, offset)
+    }
+
+    fn reserve(&self, length: u64) {
+        // Not every file system can do this. If the disk is full, the writes report it.
+        fallocate(self, FallocateFlags::KEEP_SIZE, 0, length).ok();
     }
 
     fn sync(&self) -> io::Result<()> {

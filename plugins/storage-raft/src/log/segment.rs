@@ -67,6 +67,9 @@ impl Segment {
         let path = disk.path(&name);
         let allocate = || -> io::Result<_> {
             let file = disk.create(&name)?;
+            // Other programs must not take the space during the pauses. A start on a full disk
+            // deletes the unused segment, and needs its space to open the database.
+            file.reserve(size as u64);
             let zeros = vec![0; size.min(ZEROS_PER_WRITE)];
             for offset in (0..size).step_by(zeros.len()) {
                 if offset > 0 && offset.is_multiple_of(ZEROS_PER_SYNC) {
