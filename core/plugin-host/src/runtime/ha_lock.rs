@@ -57,7 +57,7 @@ impl HaLock for ReloadableHaLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let current = self.current()?;
-        let timer = self.acquire.start();
+        let timer = self.acquire.start_waiting();
         timer.end(current.acquire(op, key, owner, ttl).await)
     }
 

@@ -45,7 +45,8 @@ pub(super) struct OperationMetrics {
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,
-    ended: bool,
+    /// Whether dropping the timer records a failure.
+    expects_result: bool,
 }
 
 /// The last error of a provider.
@@ -137,7 +138,12 @@ impl ProviderMetrics {
 impl OperationMetrics {
     /// Starts to measure a call.
     pub(super) fn start(&self) -> CallTimer<'_> {
-        CallTimer { operation: self, start: Instant::now(), ended: false }
+        CallTimer { operation: self, start: Instant::now(), expects_result: true }
+    }
+
+    /// Starts to measure a call that waits for an event. It is no failure if the caller cancels it.
+    pub(super) fn start_waiting(&self) -> CallTimer<'_> {
+        CallTimer { operation: self, start: Instant::now(), expects_result: false }
     }
 
     fn record(&self, latency: Duration, error: Option<&Error>) {
@@ -172,7 +178,7 @@ impl OperationMetrics {
 impl CallTimer<'_> {
     /// Records the result of the call and returns it.
     pub(super) fn end<T>(mut self, result: Result<T>) -> Result<T> {
-        self.ended = true;
+        self.expects_result = false;
         self.operation.record(self.start.elapsed(), result.as_ref().err());
         result
     }
@@ -180,7 +186,7 @@ impl CallTimer<'_> {
 
 impl Drop for CallTimer<'_> {
     fn drop(&mut self) {
-        if !self.ended {
+        if self.expects_result {
             let error = Error::new(ErrorKind::Timeout, "the caller stopped waiting for the result");
             let error = self.operation.failures.unfinished(error);
             self.operation.record(self.start.elapsed(), Some(&error));
@@ -213,6 +219,16 @@ mod tests {
         let counts: Vec<_> = text.lines().filter(|line| line.contains("_count")).collect();
         assert_eq!(counts, ["vault_file_get_count 2"]);
         assert!(text.contains("vault_file_get_errors{code=\"Unavailable\"} 1"), "{text}");
+    }
+
+    #[test]
+    fn a_cancelled_wait_is_no_failure() {
+        let provider = ProviderMetrics::new(ProviderKind::Storage, "tested");
+        let operation = provider.operation("lock-acquire", Access::Writes);
+        drop(operation.start_waiting());
+        assert!(provider.last_error().is_none());
+        drop(operation.start());
+        assert!(provider.last_error().is_some());
     }
 
     #[test]
