@@ -27,7 +27,7 @@ use crate::{
     JoinRequest, Node,
     errors::seal_error,
     proof::{Challenge, JoinSecret},
-    settings::JoinTarget,
+    settings::{ClusterContact, JoinTarget, LOAD_BALANCER_TRIES},
     state::{JoinKey, State},
     storage_calls::{op, storage_error},
 };
@@ -200,7 +200,7 @@ impl Node {
             "non_voter": *candidate == Candidate::NonVoter,
             "answer": secret.answer(&this, *candidate),
         });
-        contact.send(node, ANSWER, Some(answer)).await?;
+        send_answer(contact.as_ref(), node, answer).await?;
         tracing::info!(node, "the cluster has accepted this node and sends its data");
         Ok(Joined::Accepted)
     }
@@ -251,4 +251,16 @@ impl Node {
         self.state.store(Arc::new(State::Joining));
         Ok(Some(secret))
     }
+}
+
+/// Sends the answer to a challenge. A load balancer may pass it to a node that has not joined yet,
+/// so it is repeated until it reaches a member of the cluster.
+async fn send_answer(contact: &dyn ClusterContact, node: &str, answer: Value) -> Result<()> {
+    for _ in 1..LOAD_BALANCER_TRIES {
+        match contact.send(node, ANSWER, Some(answer.clone())).await {
+            Err(error) if error.code == Code::Sealed => {}
+            result => return result.map(drop),
+        }
+    }
+    contact.send(node, ANSWER, Some(answer)).await.map(drop)
 }

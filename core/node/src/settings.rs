@@ -65,9 +65,13 @@ pub trait ClusterContact: Send + Sync {
     async fn nodes(&self) -> Result<Vec<String>>;
 
     /// Sends a request without a token to a node: a write if there is a body, otherwise a read.
-    /// Returns the data of the response.
+    /// Returns the data of the response. Each request uses a new connection. The error has the code
+    /// `Sealed` if the node serves no requests at present.
     async fn send(&self, node: &str, path: &str, body: Option<Value>) -> Result<Value>;
 }
+
+/// Number of requests after which a load balancer has probably chosen each of its nodes.
+pub(crate) const LOAD_BALANCER_TRIES: usize = 10;
 
 /// A cluster that this node can join.
 #[derive(Clone)]

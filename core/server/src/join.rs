@@ -120,5 +120,7 @@ fn failed(node: &str, error: &client::Error) -> Error {
         (Some(_), errors) => errors.join(", "),
         (None, _) => error.to_string(),
     };
-    Error::new(Code::Upstream, format!("{node}: {reason}"))
+    let is_unavailable = error.status().is_some_and(|status| status == 503);
+    let code = if is_unavailable { Code::Sealed } else { Code::Upstream };
+    Error::new(code, format!("{node}: {reason}"))
 }

@@ -30,6 +30,15 @@ async fn nodes_join_a_cluster_through_a_load_balancer() {
     check(Cluster::start_raft_with(&settings).await).await;
 }
 
+/// Operators use such a health probe to initialize the cluster through the load balancer.
+#[tokio::test]
+async fn nodes_join_through_a_load_balancer_that_also_leads_to_nodes_without_data() {
+    let mut settings = RaftSettings::new(NODES);
+    let balancer = LoadBalancer::start(settings.addresses.iter().map(String::as_str));
+    settings.join = vec![balancer.active_node.clone()];
+    Cluster::start_raft_with(&settings).await;
+}
+
 #[tokio::test]
 async fn nodes_join_a_cluster_by_a_host_name() {
     let settings = RaftSettings::new(NODES);

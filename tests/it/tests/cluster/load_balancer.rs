@@ -38,7 +38,8 @@ pub(crate) struct LoadBalancer {
     _folder: TempDir,
     /// Address that leads to any unsealed node.
     pub(crate) any_node: String,
-    active_node: String,
+    /// Address that leads to the active node, and to nodes that are sealed or have no data.
+    pub(crate) active_node: String,
 }
 
 impl LoadBalancer {
