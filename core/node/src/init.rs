@@ -24,7 +24,6 @@ use crate::{
     active::Active,
     cleanup::Cleanup,
     errors::{barrier_error, lock_error, seal_error},
-    settings::LOAD_BALANCER_TRIES,
     state::{SealedBy, State, Unsealed},
     status::{InitRequest, InitResult, InitStatus},
     storage_calls::{STORAGE_TIMEOUT, op, storage_error},
@@ -104,9 +103,7 @@ impl Node {
 
     async fn check_nodes(&self, contact: &dyn ClusterContact) -> Result<()> {
         let Ok(Ok(nodes)) = timeout(STATUS_TIMEOUT, contact.nodes()).await else { return Ok(()) };
-        // A single address may be a load balancer, which also leads to nodes without data.
-        let is_single = nodes.len() == 1 && self.settings.join.targets.len() == 1;
-        let tries = if is_single { LOAD_BALANCER_TRIES } else { nodes.len() };
+        let tries = self.settings.join.tries().max(nodes.len());
         let checks = nodes.iter().cycle().take(tries).map(|node| self.check_node(contact, node));
         join_all(checks).await.into_iter().collect()
     }

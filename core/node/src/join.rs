@@ -27,7 +27,7 @@ use crate::{
     JoinRequest, Node,
     errors::seal_error,
     proof::{Challenge, JoinSecret},
-    settings::{ClusterContact, JoinTarget, LOAD_BALANCER_TRIES},
+    settings::{ClusterContact, JoinTarget},
     state::{JoinKey, State},
     storage_calls::{op, storage_error},
 };
@@ -185,7 +185,7 @@ impl Node {
         let this = self.clustered()?.this_node();
         let nonce = crypto::random::uuid();
         let request = json!({ "server_id": this.id, "nonce": nonce });
-        let challenge = contact.send(node, CHALLENGE, Some(request)).await?;
+        let challenge = self.send_to_member(contact.as_ref(), node, CHALLENGE, request).await?;
         let is_known = self.joining.needs_keys();
         let Some(secret) = self.solve(node, challenge, [&this.id, &nonce]).await? else {
             if !is_known {
@@ -200,7 +200,7 @@ impl Node {
             "non_voter": *candidate == Candidate::NonVoter,
             "answer": secret.answer(&this, *candidate),
         });
-        send_answer(contact.as_ref(), node, answer).await?;
+        self.send_to_member(contact.as_ref(), node, ANSWER, answer).await?;
         tracing::info!(node, "the cluster has accepted this node and sends its data");
         Ok(Joined::Accepted)
     }
@@ -251,16 +251,22 @@ impl Node {
         self.state.store(Arc::new(State::Joining));
         Ok(Some(secret))
     }
-}
 
-/// Sends the answer to a challenge. A load balancer may pass it to a node that has not joined yet,
-/// so it is repeated until it reaches a member of the cluster.
-async fn send_answer(contact: &dyn ClusterContact, node: &str, answer: Value) -> Result<()> {
-    for _ in 1..LOAD_BALANCER_TRIES {
-        match contact.send(node, ANSWER, Some(answer.clone())).await {
-            Err(error) if error.code == Code::Sealed => {}
-            result => return result.map(drop),
+    /// Sends a request to an address, and repeats it if a load balancer may have passed it to a
+    /// node that has not joined yet.
+    async fn send_to_member(
+        &self,
+        contact: &dyn ClusterContact,
+        node: &str,
+        path: &str,
+        body: Value,
+    ) -> Result<Value> {
+        for _ in 1..self.settings.join.tries() {
+            match contact.send(node, path, Some(body.clone())).await {
+                Err(error) if error.code == Code::Sealed => {}
+                result => return result,
+            }
         }
+        contact.send(node, path, Some(body)).await
     }
-    contact.send(node, ANSWER, Some(answer)).await.map(drop)
 }

@@ -71,7 +71,7 @@ pub trait ClusterContact: Send + Sync {
 }
 
 /// Number of requests after which a load balancer has probably chosen each of its nodes.
-pub(crate) const LOAD_BALANCER_TRIES: usize = 10;
+const LOAD_BALANCER_TRIES: usize = 10;
 
 /// A cluster that this node can join.
 #[derive(Clone)]
@@ -92,6 +92,14 @@ pub struct JoinSettings {
 }
 
 /// Settings without a cluster to join.
+impl JoinSettings {
+    /// Returns the number of requests that an address may need to reach a member of the cluster. A
+    /// single target may be a load balancer, which also leads to nodes without data.
+    pub(crate) fn tries(&self) -> usize {
+        if self.targets.len() > 1 { 1 } else { LOAD_BALANCER_TRIES }
+    }
+}
+
 impl Default for JoinSettings {
     fn default() -> Self {
         Self { targets: Vec::new(), requested: |_| Err(Error::unsupported_path()) }
