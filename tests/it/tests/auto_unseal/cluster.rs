@@ -1,10 +1,14 @@
 //! Tests of clusters whose nodes unseal themselves with a KMS.
 
-use std::{fs, time::Instant};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use client::Client;
 use futures_util::future::join_all;
 use tempfile::TempDir;
+use tokio::time::sleep;
 
 use super::{kms::Kms, recovery};
 use crate::{
@@ -13,6 +17,9 @@ use crate::{
 };
 
 const NODES: usize = 3;
+/// Duration of an outage. Meanwhile, the sealed nodes elect a leader for their storage, so that the
+/// printed time does not include the election.
+const OUTAGE: Duration = Duration::from_secs(2);
 
 #[tokio::test]
 async fn nodes_unseal_themselves_with_azure_key_vault() {
@@ -43,6 +50,7 @@ async fn check(kms: &Kms) {
     for node in &nodes {
         node.logged("auto unseal failed, retrying until it succeeds").await;
     }
+    sleep(OUTAGE).await;
     kms.link.pass();
     let start = Instant::now();
     unsealed(&nodes).await;
