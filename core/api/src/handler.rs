@@ -1,20 +1,22 @@
 //! Interface between the HTTP layer and the request pipeline, so that tests can replace the
 //! pipeline.
 
-use async_trait::async_trait;
+use std::pin::Pin;
+
 use logical::{Request, Response, Result};
 use node::Node;
 
+/// A request that is being handled.
+pub(crate) type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Response>> + Send + 'a>>;
+
 /// Handles client requests. [`Node`] is the only implementation outside tests.
-#[async_trait]
 pub(crate) trait RequestHandler: Send + Sync {
     /// Handles a request and returns its response.
-    async fn handle(&self, request: Request) -> Result<Response>;
+    fn handle(&self, request: Request) -> ResponseFuture<'_>;
 }
 
-#[async_trait]
 impl RequestHandler for Node {
-    async fn handle(&self, request: Request) -> Result<Response> {
-        Self::handle(self, request).await
+    fn handle(&self, request: Request) -> ResponseFuture<'_> {
+        Self::handle(self, request)
     }
 }

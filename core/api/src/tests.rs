@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use config::{Address, Bind};
 use logical::{Code, Error, Operation, Request, Response};
 use node::{HealthState, Node};
@@ -20,7 +19,8 @@ use tokio::{
 
 use crate::{
     BuildInfo, ClusterPort, Connections, Listener, ListenerSettings, MemoryBudget, MetricsSettings,
-    Server, SharedState, handler::RequestHandler,
+    Server, SharedState,
+    handler::{RequestHandler, ResponseFuture},
 };
 
 mod exchanges;
@@ -88,9 +88,14 @@ async fn take(semaphore: &Semaphore) {
     tokio::time::timeout(TEST_TIMEOUT, semaphore.acquire()).await.unwrap().unwrap().forget();
 }
 
-#[async_trait]
 impl RequestHandler for Echo {
-    async fn handle(&self, request: Request) -> Result<Response, Error> {
+    fn handle(&self, request: Request) -> ResponseFuture<'_> {
+        Box::pin(self.echo(request))
+    }
+}
+
+impl Echo {
+    async fn echo(&self, request: Request) -> Result<Response, Error> {
         match request.path.as_str() {
             "denied" => return Err(Error::no_token()),
             "missing" => return Ok(Response::none()),

@@ -15,12 +15,13 @@ use tokio::runtime::Handle;
 
 use crate::{Error, Result};
 
-/// Runs `work` to its end, even if the returned future is dropped.
-pub(crate) async fn detached<T: Send + 'static>(
+/// Runs `work` to its end, even if the returned future is dropped. This is no async function,
+/// because the future of every caller would then contain `work`.
+pub(crate) fn detached<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
-) -> Result<T> {
+) -> impl Future<Output = Result<T>> {
     let mut commit = RunningCommit(Some(Box::pin(work)));
-    poll_fn(|context| commit.poll(context)).await
+    poll_fn(move |context| commit.poll(context))
 }
 
 type CommitFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;

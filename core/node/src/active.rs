@@ -141,7 +141,7 @@ impl Active {
         self.intents.add_on_commit(&transaction, awaited);
         match &self.claim {
             Some(_) => self.gate.commit(transaction.commit()).await,
-            None => self.claim_writable_storage().await,
+            None => Box::pin(self.claim_writable_storage()).await,
         }
     }
 
@@ -166,7 +166,7 @@ impl Active {
         let is_active = match (self.leader_lease.state(), &self.claim) {
             (LeaderLeaseState::Valid, _) => true,
             (LeaderLeaseState::NotGuaranteed, Some(claim)) => {
-                self.barrier.has_claim(claim).await.map_err(translate)?
+                Box::pin(self.barrier.has_claim(claim)).await.map_err(translate)?
             }
             (LeaderLeaseState::NotGuaranteed, None) | (LeaderLeaseState::Ended, _) => false,
         };

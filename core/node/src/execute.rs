@@ -26,8 +26,13 @@ pub(crate) async fn execute(
     active.metrics.routed(*operation, target.mount.path(), start);
     let mut response = handled?;
     listing::filter(active, authorized, view, &mut response).await?;
-    let response = register(active, authorized, view, response).await?;
-    wrap(active, authorized, view, response).await
+    if response.lease.is_some() || response.login.is_some() {
+        response = Box::pin(register(active, authorized, view, response)).await?;
+    }
+    match identified.routed.request.wrap {
+        Some(_) => Box::pin(wrap(active, authorized, view, response)).await,
+        None => Ok(response),
+    }
 }
 
 /// Creates the lease of a secret, or the token of a login.

@@ -73,7 +73,7 @@ pub(crate) async fn commit(
         return Ok(());
     }
     let open = OpenIntent { at: Instant::now(), key, failures: 0 };
-    run(active, &open).await.map_err(|error| unfinished(&error))
+    Box::pin(run(active, &open)).await.map_err(|error| unfinished(&error))
 }
 
 /// Returns the error of a request that is committed, but whose awaited intent has failed. Neither

@@ -183,7 +183,9 @@ impl Node {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,
                 Some(NodeAction::StepDown) => self.step_down(),
-                Some(NodeAction::Restore(archive)) => self.restore(Arc::clone(archive)).await?,
+                Some(NodeAction::Restore(archive)) => {
+                    Box::pin(self.restore(Arc::clone(archive))).await?
+                }
             }
             Ok(response)
         })

@@ -4,6 +4,9 @@
 //! Each attempt runs in one transaction. If another request changes data that the attempt has read,
 //! the commit fails with a conflict, and the pipeline retries from the start. Each audited request
 //! gets exactly one request entry and one response entry, however many attempts it takes.
+//!
+//! Steps that few requests need are boxed. A future is as large as its largest step, and the future
+//! of each request is copied and wiped.
 
 use std::{ops::Range, pin::pin, time::Instant};
 
@@ -100,7 +103,7 @@ async fn attempt<'r>(
 ) -> Result<Response> {
     let routed = route(active, request);
     let invalid = match routed.takes_wrapping_token() {
-        true => check_wrapping_token(active, request).await?,
+        true => Box::pin(check_wrapping_token(active, request)).await?,
         false => None,
     };
     let start = Instant::now();
@@ -119,17 +122,19 @@ async fn attempt<'r>(
     };
     active.metrics.checked_token(start);
     let decided = write_request_entry(active, audited, decided).await?;
-    let result = match decided {
+    let mut result = match decided {
         Decided::Allowed(authorized) => execute(active, authorized, &view).await,
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
-    let result = detect_stale_read(&transaction, result).await;
+    if let Err(error) = result {
+        result = Err(Box::pin(detect_stale_read(&transaction, error)).await);
+    }
     if result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }
     let result = if result.is_ok() || matches!(decided, Decided::Refused(_)) {
         if used == Use::Last {
-            end_token(active, decided, &view).await?;
+            Box::pin(end_token(active, decided, &view)).await?;
         }
         let awaited = decided.awaited_intent(&result);
         let has_writes = transaction.has_writes();
@@ -140,7 +145,7 @@ async fn attempt<'r>(
         // The writes of a failed handler are discarded. Only the use of the token is counted.
         drop(transaction);
         if used != Use::Unlimited {
-            count_failed_use(active, decided).await?;
+            Box::pin(count_failed_use(active, decided)).await?;
             // Another node must not count the same use again.
             *committed = true;
         }
@@ -154,14 +159,15 @@ async fn attempt<'r>(
 
 /// Turns an internal error of a handler into a conflict if data that it read has changed in the
 /// meantime. The handler may have read inconsistent entries.
-async fn detect_stale_read(
-    transaction: &Transaction,
-    result: Result<Response>,
-) -> Result<Response> {
-    let Err(error) = result else { return result };
-    let outdated = error.code == Code::Internal
-        && transaction.is_outdated().await.map_err(mount::translate)?;
-    Err(if outdated { mount::conflict() } else { error })
+async fn detect_stale_read(transaction: &Transaction, error: Error) -> Error {
+    if error.code != Code::Internal {
+        return error;
+    }
+    match transaction.is_outdated().await {
+        Ok(true) => mount::conflict(),
+        Ok(false) => error,
+        Err(failure) => mount::translate(failure),
+    }
 }
 
 /// Returns an error if the given wrapping token is invalid. Clients get this error whether or not

@@ -31,7 +31,7 @@ impl Node {
         if let Some(active) = state.active()
             && let Some(reason) = active.gate.invalidation()
         {
-            self.replace_invalid(active, reason).await?;
+            Box::pin(self.replace_invalid(active, reason)).await?;
             return Ok(self.state.load_full());
         }
         Ok(state)

@@ -276,3 +276,11 @@ async fn audit_entries_name_the_owner_of_a_new_token() {
     let line: Value = serde_json::from_str(text.lines().last().unwrap()).unwrap();
     assert_eq!(line["response"]["auth"]["display_name"], "token-bob");
 }
+
+/// The server copies and wipes this future for each request. A rare step must be boxed.
+#[tokio::test]
+async fn the_future_of_a_request_is_small() {
+    let server = Server::start().await;
+    let bytes = size_of_val(&*server.send(TestRequest::new(READ, "kv/a")));
+    assert!(bytes <= 8 << 10, "the future has {bytes} bytes");
+}

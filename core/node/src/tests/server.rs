@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use audit::DeclaredDevice;
 use bytes::Bytes;
 use crypto::Secret;
+use futures_util::future::BoxFuture;
 use logical::{
     Clock, Code, Data, Namespace, Operation, Peer, Raw, Request, Response, Result, Wrap,
 };
@@ -203,7 +204,7 @@ impl Server {
         }
     }
 
-    pub(super) async fn send(&self, request: TestRequest<'_>) -> Result<Response> {
+    pub(super) fn send(&self, request: TestRequest<'_>) -> BoxFuture<'_, Result<Response>> {
         let token = if request.token.is_empty() { &self.root } else { request.token };
         let request = Request {
             id: crypto::random::uuid(),
@@ -217,7 +218,7 @@ impl Server {
             peer: Peer::default(),
             upload: None,
         };
-        self.node.handle(request).await
+        self.node.handle(request)
     }
 
     /// Sends a request and checks the response: the value at a JSON pointer in `data`, or the error
