@@ -92,11 +92,11 @@ pub enum Error {
     #[error("unknown role {0}")]
     UnknownRole(String),
     /// A limit of tokens is exceeded.
-    #[error("a token has at most {max} {what}")]
+    #[error("cannot create the token: a token has at most {max} {what}")]
     TooMany {
         /// Name of the limited items, in the plural, for example `policies`.
         what: &'static str,
-        /// Maximum number.
+        /// Maximum number of the items per token.
         max: usize,
     },
     /// The lease to look up does not exist.
@@ -142,7 +142,7 @@ pub enum Error {
     #[error("check-and-set parameter set to -1 on existing entry")]
     CasExists,
     /// A stored record cannot be decoded.
-    #[error("the record at {key} cannot be read")]
+    #[error("the record at {key} cannot be read, because its content in the storage is invalid")]
     Corrupt {
         /// Storage key of the record.
         key: String,

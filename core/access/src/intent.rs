@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::json;
 
-/// Folder of the intents.
+/// Storage folder of the intents, the records of unfinished revocations.
 pub const REVOKE_INTENTS: &str = "sys/revoke/";
 
 /// First character of the name of a [`PrefixIntent`]: forced, and not forced. The names of other
@@ -70,7 +70,7 @@ pub(crate) struct PrefixIntent {
 }
 
 impl Intent {
-    /// Writes the intent. Replaces an earlier one for the same token or prefix.
+    /// Stores this unfinished revocation. Replaces an earlier one for the same token or prefix.
     pub(crate) fn put(&self, view: &dyn View) -> Result<()> {
         json::put(view, &self.key(), self)
     }

@@ -41,7 +41,7 @@ pub struct Lease {
     /// Initial lifetime, and the default of renewals.
     #[serde(with = "seconds")]
     pub ttl: Duration,
-    /// Maximum lifetime with renewals; zero for the one of the mount.
+    /// Maximum lifetime with renewals; zero for the maximum of the mount.
     #[serde(with = "seconds")]
     pub max_ttl: Duration,
     /// Expiry time of the batch token that requested the lease. Renewals cannot exceed it.

@@ -31,9 +31,10 @@ pub struct Policies {
 /// Whether policies that are read may be added to the cache.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cacheable {
-    /// Yes. The transaction has accessed only the caller's token so far.
+    /// Policies may be cached. The transaction has accessed only the caller's token so far.
     Yes,
-    /// No. The transaction may have read a policy before another request changed it.
+    /// Policies must not be cached. The transaction may have read a policy before another request
+    /// changed it.
     No,
 }
 

@@ -45,7 +45,7 @@ const CHILDREN: &str = "sys/token/parent/";
 
 /// All tokens of a server.
 pub struct Tokens {
-    /// Derives token IDs.
+    /// HMAC key that derives the ID of a token from its text.
     hmac: Hmac,
     /// Salt of the accessor hashes.
     salt: String,
@@ -202,7 +202,7 @@ impl Tokens {
         }
     }
 
-    /// Replaces an entry.
+    /// Replaces the stored entry of a token.
     fn replace(&self, view: &dyn View, id: &str, entry: &TokenEntry) -> Result<()> {
         json::put(view, &id_key(id), entry)?;
         self.forget(view, id);

@@ -12,7 +12,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Effective lifetimes of a mount.
+/// Effective default and maximum TTL of a mount.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TtlLimits {
     /// Lifetime if the request sets none.
@@ -28,9 +28,9 @@ pub(crate) struct TtlRequest {
     pub ttl: Duration,
     /// Period of a periodic token, which can be renewed without an end.
     pub period: Duration,
-    /// Maximum in addition to the one of the mount.
+    /// Maximum lifetime, which applies in addition to the maximum of the mount.
     pub max: Duration,
-    /// Maximum that also limits periodic tokens.
+    /// Maximum lifetime that also limits periodic tokens.
     pub explicit_max: Duration,
 }
 

@@ -44,7 +44,7 @@ pub(crate) struct Activity {
     headers_begun: AtomicBool,
     /// The last write blocked, because the client does not read.
     stalled: AtomicBool,
-    /// Incremented with each change of the fields above.
+    /// Incremented with each change of the connection's activity.
     changes: AtomicU64,
 }
 

@@ -73,7 +73,7 @@ where
 /// Buffer for the received part of a body.
 #[derive(Default)]
 struct BodyBuffer {
-    /// First piece. Most bodies have only one, which is then not copied.
+    /// First chunk of the body. Most bodies have only one, which is then not copied.
     first: Bytes,
     rest: Vec<u8>,
     /// Number of bytes that were added to the memory share of the request.

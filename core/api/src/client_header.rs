@@ -8,7 +8,7 @@ use logical::Peer;
 /// `192.0.2.1:50000 0a:bc`, or `-` without a certificate.
 pub(crate) const CLIENT: HeaderName = HeaderName::from_static("x-strongroom-client");
 
-/// Sets the header, and replaces one that the client has sent.
+/// Sets the header that names the original client, and replaces one that the client has sent.
 pub(crate) fn set(headers: &mut HeaderMap, client: &Peer) {
     let serial = client.certificate_serial.as_deref().unwrap_or("-");
     headers.remove(&CLIENT);
@@ -17,7 +17,7 @@ pub(crate) fn set(headers: &mut HeaderMap, client: &Peer) {
     }
 }
 
-/// Removes the header and returns the client.
+/// Removes the header that names the original client, and returns that client.
 pub(crate) fn take(headers: &mut HeaderMap) -> Option<Peer> {
     let value = headers.remove(&CLIENT)?;
     let (address, serial) = value.to_str().ok()?.split_once(' ')?;

@@ -148,7 +148,10 @@ async fn unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
             match node.cluster_secret().await {
                 Ok(Some(secret)) => return (period, secret),
                 Ok(None) => {}
-                Err(error) => tracing::debug!(%error, "cannot read the secret of the cluster port"),
+                Err(error) => tracing::debug!(
+                    %error,
+                    "cannot read the secret that authenticates other nodes, retrying"
+                ),
             }
         }
         sleep(SEAL_PERIOD).await;

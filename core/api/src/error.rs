@@ -70,7 +70,7 @@ pub enum Error {
         setting: &'static str,
         /// Path of the file.
         path: PathBuf,
-        /// Expected content.
+        /// Type of the PEM section that the file must contain.
         wanted: &'static str,
     },
     /// A file contains an invalid certificate or key.

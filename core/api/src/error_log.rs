@@ -18,6 +18,11 @@ pub(crate) fn log(error: &Error, request_id: &str) {
     if status(error.code).is_client_error() && error.code != Code::Unconfirmed {
         tracing::debug!(request_id, code = ?error.code, error = %source, "request rejected");
     } else {
-        tracing::error!(request_id, code = ?error.code, error = %source, "request failed");
+        tracing::error!(
+            request_id,
+            code = ?error.code,
+            error = %source,
+            "request failed because of a server error"
+        );
     }
 }

@@ -46,7 +46,7 @@ pub(crate) enum Target {
     /// redirected.
     Unreachable {
         active: ActiveNode,
-        /// The reason, and the setting to check.
+        /// Reason why the connection fails, and the setting to check.
         error: String,
     },
 }
@@ -120,8 +120,8 @@ impl Forwarder {
         }
     }
 
-    /// Publishes the result of the task. Logs when requests can no longer be forwarded, and when
-    /// they can be forwarded again.
+    /// Publishes the result of a search for the active node. Logs when requests can no longer be
+    /// forwarded, and when they can be forwarded again.
     fn publish(&self, target: Target) {
         let before = self.target.send_replace(target.clone());
         let was_unreachable = matches!(before, Target::Unreachable { .. });

@@ -48,7 +48,7 @@ impl MemoryBudget {
         Self { max, reserved: Mutex::default(), full_log: LogLimiter::default() }
     }
 
-    /// Returns an empty share for a request of this client.
+    /// Returns an empty memory reservation for a request of this client.
     pub(crate) fn share(self: &Arc<Self>, client: IpAddr) -> Share {
         Share { budget: Some((Arc::clone(self), network(client))), used: 0, reserved: 0 }
     }

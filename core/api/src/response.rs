@@ -31,7 +31,7 @@ pub(crate) struct HttpResponse {
     pub(crate) status: StatusCode,
     pub(crate) content_type: Option<HeaderValue>,
     pub(crate) body: Bytes,
-    /// Replaces `body` if it is too large for the memory.
+    /// Streamed body, which replaces `body` if the content is too large for the memory.
     pub(crate) large_body: Option<LargeBody>,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
     /// Close the connection after this response, for example because the request was not read

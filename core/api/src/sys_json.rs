@@ -54,7 +54,7 @@ pub(crate) fn seal_status(status: &SealStatus, build: &BuildInfo) -> Bytes {
         recovery_seal_type: Option<&'static str>,
         version: &'a str,
         commit_date: &'a str,
-        /// Not sent by OpenBao, but read by older clients.
+        /// Time of the build. Not sent by OpenBao, but read by older clients.
         build_date: &'a str,
         migration: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -118,7 +118,7 @@ pub(crate) fn seal_backend_status(seals: &[SealBackend]) -> Bytes {
     })
 }
 
-/// Returns the active node, and the last writes of a clustered storage.
+/// Returns the active node, and the indexes of the last writes of a clustered storage.
 pub(crate) fn leader(leader: &Leader, progress: Option<Progress>) -> Bytes {
     #[derive(Default, Serialize)]
     struct Body<'a> {

@@ -54,13 +54,13 @@ impl ConfinedPath {
         let metadata = file.metadata()?;
         let refuse = |why| Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
         if !metadata.is_file() {
-            return refuse("it is not a regular file");
+            return refuse("the audit file is not a regular file");
         }
         if metadata.permissions().mode() & EXECUTABLE != 0 {
-            return refuse("it is executable");
+            return refuse("the audit file is executable");
         }
         if metadata.nlink() != 1 {
-            return refuse("it has several names");
+            return refuse("the audit file has several names (hard links)");
         }
         Ok(file)
     }

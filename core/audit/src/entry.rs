@@ -115,7 +115,7 @@ impl EntryFormat {
         out
     }
 
-    /// Formats the fields of `request` that follow those of the mount.
+    /// Formats the last fields of `request` in an audit entry, after the fields about the mount.
     fn tail(
         &self,
         info: &AuditedRequest<'_>,

@@ -32,7 +32,7 @@ pub struct FileDevice {
     sink: tokio::sync::Mutex<Sink>,
 }
 
-/// Entries that are not written yet.
+/// Audit entries that are not written yet.
 #[derive(Default)]
 struct Waiting {
     entries: Vec<u8>,
@@ -46,7 +46,7 @@ struct Sink {
     spare: Vec<u8>,
     /// Number of the last entry that was written or has failed.
     done: u64,
-    /// Numbers of failed entries whose requests do not know it yet.
+    /// Sequence numbers of audit entries whose write failed, until their requests learn of it.
     failed: HashSet<u64>,
     /// Whether the last write failed and may have left an incomplete line.
     torn: bool,
@@ -149,9 +149,7 @@ impl Device for FileDevice {
             return Ok(());
         }
         match sink.failed.remove(&mine) {
-            true => {
-                Err(io::Error::other("writing the audit entry together with others has failed"))
-            }
+            true => Err(io::Error::other("cannot write the batch that contains this audit entry")),
             false => Ok(()),
         }
     }

@@ -6,7 +6,7 @@ use logical::{Error, Result, View};
 
 use crate::{Broker, entry::Headers, trail::State};
 
-/// Storage key of the list.
+/// Storage key of the list of audited headers.
 const KEY: &str = "core/audited-headers";
 
 /// Maximum number of headers in audit entries.

@@ -2,7 +2,7 @@
 
 use logical::{Caller, Error, Operation, Request, Response};
 
-/// A request and the decisions about it.
+/// A request with its caller, mount and authorization result, as input for audit entries.
 #[derive(Clone, Copy)]
 pub struct AuditedRequest<'a> {
     /// The client's request that is logged.
@@ -28,7 +28,7 @@ pub struct AuditedMount<'a> {
     pub accessor: &'a str,
     /// Version of the engine.
     pub running_version: &'a str,
-    /// `secret` or `auth`.
+    /// Class of the mount: `secret` or `auth`.
     pub class: &'a str,
     /// Whether the mount belongs to the server itself. Numbers in its data are settings, not
     /// secrets.

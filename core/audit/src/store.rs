@@ -16,7 +16,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of devices.
+/// Maximum number of audit devices.
 pub const DEVICES_MAX: usize = 64;
 
 /// Maximum length of a device name, in bytes.

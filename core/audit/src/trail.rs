@@ -110,7 +110,8 @@ impl Broker {
 /// Audit trail of one request, from the request entry to the response entry.
 #[must_use = "a trail must be closed, whatever the result of the request"]
 pub struct Trail {
-    /// `None` if the trail is closed, or if there are no devices.
+    /// State that the response entry needs. `None` if the trail is closed, or if there are no
+    /// devices.
     open: Option<Open>,
 }
 
@@ -162,7 +163,11 @@ impl Trail {
 impl Drop for Trail {
     fn drop(&mut self) {
         if let Some(open) = &self.open {
-            tracing::error!(request = open.id, "a request ended without an audit response entry");
+            tracing::error!(
+                request = open.id,
+                "a request ended without an audit response entry, so the audit log does not show \
+                 its result"
+            );
         }
     }
 }
@@ -183,7 +188,13 @@ impl OpenDevice {
             Ok(()) => true,
             Err(error) => {
                 let device = self.record.path.as_str();
-                tracing::error!(device, request, %error, "an audit device did not accept an entry");
+                tracing::error!(
+                    device,
+                    request,
+                    %error,
+                    "an audit device did not accept an entry; the request fails unless another \
+                     device accepts the entry"
+                );
                 false
             }
         }

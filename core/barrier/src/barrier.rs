@@ -28,7 +28,7 @@ pub struct Barrier {
 
 pub(crate) struct Inner {
     pub(crate) store: Store,
-    /// `None` after the barrier was sealed.
+    /// The encryption keys. `None` after the barrier was sealed.
     pub(crate) keyring: ArcSwapOption<Keyring>,
     /// New keyring whose commit is under way. It is stored here so that sealing can wipe it.
     pub(crate) next: ArcSwapOption<Keyring>,

@@ -35,7 +35,8 @@ impl Barrier {
         Ok(keyring.info().term)
     }
 
-    /// Begins a change. If an earlier change of the root key has failed, it is undone first.
+    /// Begins a change of the keyring. If an earlier change of the root key has failed, it is
+    /// undone first.
     pub(crate) async fn change(&self) -> Result<Change<'_>> {
         let mut state = self.inner.change.lock().await;
         self.keyring()?;
@@ -146,7 +147,7 @@ impl Change<'_> {
         self.state.stored.value.clone()
     }
 
-    /// Ends a failed change. The next change begins with the writes in `undo`.
+    /// Ends a failed change of the keyring. The next change begins with the writes in `undo`.
     pub(crate) fn abort(mut self, undo: Vec<Write>) {
         self.state.undo = undo;
     }

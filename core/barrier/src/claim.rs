@@ -15,10 +15,12 @@ use crate::{
     detached::detached,
 };
 
-/// Maximum number of attempts to replace a claim, if the storage does not confirm the writes.
+/// Maximum number of attempts to replace the claim (the fencing token), if the storage does not
+/// confirm the writes.
 const ATTEMPTS_MAX: usize = 3;
 
-/// The claim of an activation. It is valid until another activation replaces it.
+/// The fencing token of the active node: a stored random value that each commit checks. It is valid
+/// until a node that becomes active replaces it.
 #[derive(Clone, Debug)]
 pub struct Claim {
     key: String,
@@ -27,33 +29,33 @@ pub struct Claim {
     owner: [u8; 16],
 }
 
-/// The stored claim that a node has found and may replace.
+/// The stored claim (fencing token) that a node has found and may replace.
 #[derive(Clone, Debug)]
 pub struct FoundClaim(Check);
 
 impl Claim {
-    /// Returns the check that this claim is still stored.
+    /// Returns the commit precondition that this claim (fencing token) is still stored.
     pub(crate) fn check(&self) -> Check {
         Check::VersionIs(self.key.clone(), self.version)
     }
 }
 
 impl Barrier {
-    /// Reads the stored claim.
+    /// Reads the stored claim, the fencing token of the node that was active last.
     pub async fn find_claim(&self, key: &str) -> Result<FoundClaim> {
         check(key)?;
         let entry = self.inner.store.get(key).await?;
         Ok(FoundClaim(unchanged(key.to_owned(), entry.as_ref())))
     }
 
-    /// Replaces the claim that was found. Fails with [`Error::Conflict`] if another node has
-    /// replaced it in the meantime.
+    /// Replaces the stored claim (fencing token) with a new one of this node. Fails with
+    /// [`Error::Conflict`] if another node has replaced it in the meantime.
     pub async fn claim(&self, found: FoundClaim) -> Result<Claim> {
         self.write_claim(found.0, crypto::random::bytes()).await
     }
 
-    /// Replaces a claim of this node with a new one, so that late commits under the old claim fail.
-    /// Fails with [`Error::Deposed`] if another node has replaced the claim.
+    /// Replaces a claim (fencing token) of this node with a new one, so that late commits under the
+    /// old claim fail. Fails with [`Error::Deposed`] if another node has replaced the claim.
     pub async fn replace_claim(&self, old: &Claim) -> Result<Claim> {
         let mut expected = old.check();
         for _ in 0..ATTEMPTS_MAX {
@@ -73,7 +75,7 @@ impl Barrier {
         Err(Error::Deposed)
     }
 
-    /// Reports whether a claim is still stored.
+    /// Reports whether a claim (fencing token) is still stored, so no other node has taken over.
     pub async fn has_claim(&self, claim: &Claim) -> Result<bool> {
         self.inner.store.holds(&claim.check()).await
     }

@@ -20,7 +20,7 @@ use crate::{
 /// The checks and writes of one commit.
 #[derive(Default)]
 pub(crate) struct Batch {
-    /// Check that the claim of the activation is still stored.
+    /// Precondition that the claim (fencing token) of this node is still stored.
     pub(crate) claim: Option<Check>,
     pub(crate) checks: Vec<Check>,
     pub(crate) writes: Vec<Write>,
@@ -30,7 +30,7 @@ pub(crate) struct Batch {
 /// record.
 pub(crate) struct Prepared {
     checks: Vec<Check>,
-    /// Whether the first check is the claim of the activation.
+    /// Whether the first check verifies the claim (fencing token) of this node.
     has_claim: bool,
     writes: Vec<Write>,
     record: Option<EncryptedRecord>,

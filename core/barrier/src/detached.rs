@@ -34,7 +34,10 @@ impl<T: Send> RunningCommit<T> {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
         let Some(mut future) = self.0.take() else { return Poll::Pending };
         let Ok(step) = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) else {
-            let error = plugin_api::Error::new(ErrorKind::Panicked, "the commit was cut off");
+            let error = plugin_api::Error::new(
+                ErrorKind::Panicked,
+                "a panic interrupted the commit, so its outcome is unknown",
+            );
             return Poll::Ready(Err(Error::Storage(error.maybe_applied())));
         };
         self.0 = step.is_pending().then_some(future);

@@ -10,20 +10,20 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 #[non_exhaustive]
 pub enum Error {
     /// Another commit changed a key that this transaction has read. Run the handler again.
-    #[error("another request has changed an entry that this request has read")]
+    #[error("another request has changed an entry that this request has read; retry the request")]
     Conflict,
-    /// Another activation has claimed the store. Nothing was written, and every further commit will
-    /// fail.
-    #[error("this node is no longer the active one")]
+    /// A node has become active since this claim (fencing token) was stored. Nothing was written,
+    /// and every further commit will fail.
+    #[error("this node is no longer the active one, so nothing was written")]
     Deposed,
     /// The barrier is sealed.
-    #[error("the barrier is sealed")]
+    #[error("the barrier is sealed: data cannot be read or written until the server is unsealed")]
     Sealed,
     /// The store has no keyring.
-    #[error("the barrier is not initialized")]
+    #[error("the barrier is not initialized: the storage has no encryption keys yet")]
     NotInitialized,
     /// The store already has a keyring.
-    #[error("the barrier is already initialized")]
+    #[error("the barrier is already initialized: the storage already has encryption keys")]
     AlreadyInitialized,
     /// The root key does not decrypt the keyring. Either of them may be wrong.
     #[error(
@@ -41,24 +41,24 @@ pub enum Error {
     },
     /// The keyring has no key for the term of an entry. A standby gets this error until it has
     /// taken over a rotation.
-    #[error("the entry {key:?} is of term {term}, which is not in the keyring")]
+    #[error("cannot decrypt the entry {key:?}: the keyring has no encryption key number {term}")]
     UnknownTerm {
         /// Key of the entry.
         key: String,
-        /// Term in the header of the entry.
+        /// Number of the encryption key, from the header of the entry.
         term: u32,
     },
     /// A blob was changed, or made by another barrier or for another purpose.
-    #[error("the blob cannot be decrypted")]
+    #[error("cannot decrypt the data: it was altered, or encrypted with another key or purpose")]
     Blob,
-    /// The barrier keeps this key for itself.
-    #[error("the key {0:?} belongs to the barrier")]
+    /// The storage key is reserved for the barrier's own entries.
+    #[error("cannot access the storage key {0:?}: it is reserved for the encryption layer")]
     Reserved(String),
     /// A rotation setting is out of range. The text is the one of Vault.
     #[error("{0}")]
     RotationConfig(String),
-    /// The keyring has reached the highest possible term.
-    #[error("the terms of the keyring are used up")]
+    /// The keyring has reached the highest possible term (key number).
+    #[error("cannot rotate the encryption key: the keyring has reached the highest key number")]
     TermsExhausted,
     /// A call of the storage failed.
     #[error("storage: {0}")]
@@ -88,13 +88,13 @@ impl From<plugin_api::Error> for Error {
 #[non_exhaustive]
 pub enum Corruption {
     /// The entry is shorter than a header and a tag.
-    #[error("it has only {0} bytes")]
+    #[error("the encrypted value is too short: it has only {0} bytes")]
     Short(usize),
     /// The version byte is unknown.
-    #[error("its version {0} is unknown")]
+    #[error("the encrypted value has the unknown format version {0}")]
     Version(u8),
-    /// The term is zero or unexpected.
-    #[error("its term {0} is invalid")]
+    /// The term (key number) in the entry's header is zero or unexpected.
+    #[error("the encrypted value names the invalid key number {0}")]
     Term(u32),
     /// The entry was changed, moved from another storage key, or encrypted with another key.
     #[error("message authentication failed")]

@@ -24,7 +24,7 @@ mod form;
 #[cfg(test)]
 mod tests;
 
-/// Folder of the records.
+/// Storage folder of the journal records.
 pub(crate) const FOLDER: &str = "core/journal/";
 
 /// An encrypted record that is not written yet.
@@ -94,7 +94,11 @@ impl Journal<'_> {
         let uncertain = writes.iter().map(pending_version).collect();
         *unfinished = Unfinished::Unapplied(record, writes);
         Ok(self.settle(unfinished).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "a journal record is not applied yet; the next commit retries");
+            tracing::warn!(
+                %error,
+                "cannot copy committed writes from the journal to their storage entries; no data \
+                 is lost, and the next commit retries"
+            );
             uncertain
         }))
     }

@@ -47,7 +47,7 @@ pub(crate) struct Keyring {
     rotation: RotationConfig,
 }
 
-/// The key of one term.
+/// One encryption key of the keyring, with its term (key number).
 struct TermKey {
     term: Term,
     value: Secret<Vec<u8>>,
@@ -109,7 +109,7 @@ impl Keyring {
     /// Decrypts a root key that another node has stored.
     pub(crate) fn open_root_key(&self, stored: &[u8]) -> Result<RootKey> {
         let record = self.open_record(ROOT_KEY, stored)?;
-        let length = Corruption::Content("the root key has another length");
+        let length = Corruption::Content("the root key has an invalid length");
         entry::at(ROOT_KEY, RootKey::new(record.value).map_err(|_| length))
     }
 
@@ -253,7 +253,7 @@ impl Keyring {
             Self::from_keys(root_key.clone(), keys, record.rotation.into())
                 .ok_or(Corruption::Content("the keyring is empty"))
         } else {
-            Err(Corruption::Content("the keyring holds a term twice"))
+            Err(Corruption::Content("two keys in the keyring have the same number"))
         }
     }
 

@@ -149,5 +149,8 @@ async fn has_keys(below: &dyn Lister, changes: &Changes, folder: String) -> Resu
 }
 
 fn empty_page() -> plugin_api::Error {
-    plugin_api::Error::new(ErrorKind::Internal, "a page of a listing is empty and not the last")
+    plugin_api::Error::new(
+        ErrorKind::Internal,
+        "the storage returned an empty page of keys, but reported that more keys follow",
+    )
 }

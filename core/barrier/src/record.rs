@@ -41,7 +41,7 @@ pub(crate) struct KeyRecord {
 pub(crate) struct RotationRecord {
     pub(crate) disabled: bool,
     pub(crate) max_operations: i64,
-    /// In nanoseconds.
+    /// Age at which the encryption key is rotated, in nanoseconds.
     pub(crate) interval: i64,
 }
 

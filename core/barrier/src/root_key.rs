@@ -103,7 +103,11 @@ async fn stepwise(mut keys: Change<'_>, next: Keyring, records: Vec<Write>) -> R
     keys.replaced(Arc::new(next), Entry { value: stored, version });
     for step in [root_key, gone] {
         if let Err(error) = barrier.step(&step).await {
-            tracing::warn!(%error, "the root key was changed; the next unseal updates the remaining entries");
+            tracing::warn!(
+                %error,
+                "the root key was changed, but a related storage entry cannot be updated; the next \
+                 unseal updates it"
+            );
             break;
         }
     }

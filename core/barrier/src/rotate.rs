@@ -40,7 +40,7 @@ impl Barrier {
         self.with_keyring(|keyring| Ok(keyring.rotation()))
     }
 
-    /// Returns why the key is to be rotated now, if it is.
+    /// Returns the reason why the active key must be rotated now, or `None` if no rotation is due.
     pub fn rotation_due(&self, now: Timestamp) -> Result<Option<RotationReason>> {
         self.with_keyring(|keyring| Ok(keyring.rotation().due(&keyring.info(), now)))
     }

@@ -11,9 +11,9 @@ mod tests;
 
 /// Maximum number of encryptions with one key: 90 % of 2³², the limit for random nonces.
 pub(crate) const OPERATIONS_MAX: u64 = 3_865_470_566;
-/// Smallest limit that can be configured.
+/// Smallest limit of encryptions per key that can be configured.
 pub(crate) const OPERATIONS_MIN: u64 = 1_000_000;
-/// Shortest interval that can be configured.
+/// Shortest interval between key rotations that can be configured.
 pub(crate) const INTERVAL_MIN: Duration = Duration::from_hours(24);
 
 /// Maximum age of a key without a number of encryptions. Old Vault releases did not count them.
@@ -33,18 +33,18 @@ pub struct RotationConfig {
 /// Changes of a [`RotationConfig`]. `None` keeps the present setting.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RotationChange {
-    /// See [`RotationConfig::enabled`].
+    /// Whether the server rotates the encryption key automatically.
     pub enabled: Option<bool>,
-    /// See [`RotationConfig::max_operations`].
+    /// Number of encryptions after which the key is rotated.
     pub max_operations: Option<u64>,
-    /// See [`RotationConfig::interval`].
+    /// Age at which the encryption key is rotated; zero for no limit.
     pub interval: Option<Duration>,
 }
 
 /// Metadata of the active key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct KeyInfo {
-    /// Term of the key.
+    /// Number of the key in the keyring. It grows by 1 with each rotation.
     pub term: Term,
     /// Time at which the key was created.
     pub install_time: Timestamp,
@@ -66,10 +66,10 @@ pub enum RotationReason {
 /// Number of encryptions that is stored with the keyring.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum SavedCount {
-    /// The present number, plus the encryptions since the number was last stored. This is an
-    /// estimate of how many a crash would lose before the number is stored again.
+    /// The present number of encryptions, plus the encryptions since the number was last stored.
+    /// This is an estimate of how many a crash would lose before the number is stored again.
     Estimate,
-    /// The present number. The barrier encrypts nothing after this.
+    /// The present number of encryptions. The barrier encrypts nothing after this.
     Exact,
 }
 

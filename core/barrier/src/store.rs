@@ -62,7 +62,7 @@ pub(crate) enum Unfinished {
     None,
     /// The commit was reported as failed, but its record may have been written. It must be deleted.
     Uncertain(JournalRecord),
-    /// The record is written. Its writes must be applied, then it must be deleted.
+    /// The journal record is written. Its writes must be applied, then it must be deleted.
     Unapplied(JournalRecord, Vec<Write>),
 }
 

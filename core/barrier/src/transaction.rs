@@ -33,7 +33,7 @@ pub type Callback = Box<dyn FnOnce() + Send>;
 pub struct Transaction {
     barrier: Barrier,
     claim: Option<Claim>,
-    /// The commit checks only the claim, and not the values that were read.
+    /// The commit checks only the claim (fencing token), and not the values that were read.
     claim_only: bool,
     state: Mutex<State>,
 }
@@ -75,15 +75,15 @@ impl Barrier {
 // === impl Transaction ===
 
 impl Transaction {
-    /// Makes the commit check this claim. It fails with [`Error::Deposed`](crate::Error::Deposed)
-    /// if another activation has replaced the claim.
+    /// Makes the commit check this claim (fencing token). It fails with
+    /// [`Error::Deposed`](crate::Error::Deposed) if another activation has replaced the claim.
     #[must_use]
     pub fn with_claim(self, claim: Option<Claim>) -> Self {
         Self { claim, ..self }
     }
 
-    /// Makes the commit check only the claim, and not the values that were read. So the transaction
-    /// may read more keys than the storage checks in one batch.
+    /// Makes the commit check only the claim (fencing token), and not the values that were read. So
+    /// the transaction may read more keys than the storage checks in one batch.
     ///
     /// An activation uses this before it serves requests, when nothing else writes under its claim.
     /// Without a claim this has no effect.

@@ -35,13 +35,13 @@ pub(crate) struct Command {
 pub(crate) enum Arguments {
     Exactly(usize),
     AtLeast(usize),
-    /// Minimum and maximum, both inclusive.
+    /// Minimum and maximum number of arguments, both inclusive.
     Between(usize, usize),
 }
 
 /// Description of the commands whose names begin with the same words.
 pub(crate) struct Group {
-    /// The common words.
+    /// Words with which all commands of the group begin, such as `kv metadata`.
     pub(crate) name: &'static str,
     /// Description in one line.
     pub(crate) summary: &'static str,

@@ -100,11 +100,11 @@ pub(crate) enum Globals {
     None,
     /// The command takes the flags for the connection to the server.
     Http,
-    /// Connection and output format.
+    /// The command takes the flags for the connection and the output format.
     Format,
-    /// Connection, output format and single field.
+    /// The command takes the flags for the connection and the output format, and `-field`.
     Field,
-    /// Connection, output format and columns.
+    /// The command takes the flags for the connection and the output format, and `-detailed`.
     Listing,
 }
 

@@ -95,7 +95,7 @@ impl Session {
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
     }
 
-    /// Sends or prints a request like `request`. It transfers a file.
+    /// Sends or prints a request that uploads or downloads a file. Handles errors like `request`.
     pub(crate) fn transfer(
         &self,
         context: &str,

@@ -25,7 +25,7 @@ pub enum ConnectError {
     Silent {
         /// Address of the node.
         address: String,
-        /// Time that the node had.
+        /// Time limit that the other node has exceeded.
         timeout: Duration,
     },
     /// The port answers without TLS.
@@ -107,7 +107,7 @@ pub enum AcceptError {
          completed its handshake; find out which hosts connect to this port, and block them"
     )]
     TooManyClients {
-        /// Number of the clients.
+        /// Number of clients that have not completed their handshake.
         clients: usize,
     },
     /// Too many nodes of the clustered storage are connected.
@@ -129,7 +129,7 @@ pub enum AcceptError {
     Silent {
         /// Address of the client.
         address: SocketAddr,
-        /// Time that the client had.
+        /// Time limit for the handshake, which the client has exceeded.
         timeout: Duration,
     },
     /// The client is not a node.

@@ -68,9 +68,9 @@ async fn within<T>(
 /// Keys of this node for connections that it accepts. A key is `None` while this node takes no such
 /// connections.
 pub(crate) struct ServerKeys {
-    /// For nodes that forward requests.
+    /// Secret that authenticates the nodes that forward requests.
     pub(crate) secret: Option<ClusterSecret>,
-    /// For the nodes of a clustered storage.
+    /// Key for connections between the nodes of a clustered storage.
     pub(crate) peer: Option<NodeKey>,
 }
 
@@ -138,7 +138,7 @@ async fn begin(
     Ok(tls)
 }
 
-/// TLS accepts a peer that does not name any protocol.
+/// Checks the negotiated protocol (ALPN), because TLS also accepts a peer that names none.
 fn check_protocol(session: &CommonState, key: &NodeKey) -> Result<(), Failure> {
     let is_same = session.alpn_protocol() == Some(key.protocol);
     if is_same { Ok(()) } else { Err(Failure::OtherProtocol) }

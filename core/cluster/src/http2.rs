@@ -66,7 +66,7 @@ where
     connection.await
 }
 
-/// Returns the settings of the client side.
+/// Returns the HTTP/2 settings for connections that this node opens.
 pub(crate) fn client() -> client::conn::http2::Builder<TokioExecutor> {
     let mut builder = client::conn::http2::Builder::new(TokioExecutor::new());
     builder

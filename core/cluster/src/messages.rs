@@ -102,7 +102,8 @@ impl Receiver {
         }
     }
 
-    /// Returns `None` if the other node has closed the connection between two messages.
+    /// Handles the end of the connection. Returns `None` if the other node has closed the
+    /// connection between two messages.
     fn closed(&self) -> Result<Option<Bytes>> {
         if self.partial.is_empty() {
             return Ok(None);

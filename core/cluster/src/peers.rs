@@ -59,8 +59,8 @@ impl Transport for PeerTransport {
         NodeKey::generate().map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
     }
 
-    /// A second call replaces key and service, because the server opens a storage again after an
-    /// error that may pass.
+    /// Sets the key of this node and the service for incoming connections. A second call replaces
+    /// key and service, because the server opens a storage again after an error that may pass.
     fn start(&self, key: &Secret<Vec<u8>>, service: Arc<dyn PeerService>) -> Result<Fingerprint> {
         let key = NodeKey::new(key, PEER_PROTOCOL)
             .map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
@@ -71,7 +71,10 @@ impl Transport for PeerTransport {
 
     async fn connect(&self, op: Op, address: &str, peer: &Fingerprint) -> Result<Connection> {
         let Some(PeerNode { key, .. }) = self.node() else {
-            return Err(Error::new(ErrorKind::Internal, "the transport was not started"));
+            return Err(Error::new(
+                ErrorKind::Internal,
+                "cannot connect to other nodes before the storage has started",
+            ));
         };
         let connected = connect_to_peer(address, &key, op.remaining()).await;
         let (stream, found) = connected.map_err(unreachable)?;

@@ -42,7 +42,7 @@ pub enum JoinAddress {
     Host {
         /// Host name.
         name: String,
-        /// `https` or `http`.
+        /// URL scheme of each node: `https` or `http`.
         scheme: String,
         /// Port of the API of each node.
         port: u16,
@@ -54,7 +54,7 @@ pub enum JoinAddress {
 pub enum Pem {
     /// Path of a file.
     File(PathBuf),
-    /// The text itself.
+    /// PEM text that the configuration contains directly.
     Text(String),
 }
 
@@ -84,7 +84,7 @@ impl RetryJoin {
     }
 }
 
-/// Reads the keys. Returns `None` for another storage.
+/// Reads the settings for joining a Raft cluster. Returns `None` for another storage.
 pub(crate) fn read(storage: &mut Section<'_>, env: Environment<'_>) -> Result<Option<RaftJoin>> {
     if storage.label(0) != "raft" {
         return Ok(None);

@@ -14,7 +14,7 @@ use crate::{
 pub struct SealStanza {
     /// Label and settings of the provider.
     pub stanza: Stanza,
-    /// Name. The default is the label.
+    /// Name of the seal. The default is the label of its stanza.
     pub name: String,
     /// Priority. Seals with lower numbers are tried first.
     pub priority: u64,
@@ -35,10 +35,10 @@ pub struct HealthChecks {
     pub timeout: Duration,
 }
 
-/// Keys without effect.
+/// Settings of the `seal` stanza that are accepted, but have no effect.
 const WITHOUT_EFFECT: &[&str] = &["purpose"];
 
-/// Returns the intervals of Vault.
+/// Returns Vault's default intervals for the health checks of a seal.
 impl Default for HealthChecks {
     fn default() -> Self {
         Self {

@@ -8,7 +8,8 @@ use crate::{
     stanza::Stanza,
 };
 
-/// The two stanzas, and the node's own settings, which Vault also accepts inside them.
+/// The stanzas `storage` and `ha_storage`, and the node's own settings, which Vault also accepts
+/// inside them.
 pub(crate) struct Storages {
     pub(crate) storage: Stanza,
     pub(crate) ha_storage: Option<Stanza>,
@@ -18,7 +19,7 @@ pub(crate) struct Storages {
     pub(crate) disable_clustering: Option<bool>,
 }
 
-/// Reads both stanzas. `files` lists the names of the files for an error.
+/// Reads the stanzas `storage` and `ha_storage`. `files` lists the names of the files for an error.
 pub(crate) fn read(root: &mut Section<'_>, files: &str, env: Environment<'_>) -> Result<Storages> {
     let storage = either(root, "storage", "backend")?;
     let mut section = storage.ok_or_else(|| Error::NoStorage(files.to_owned()))?;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use crate::{error::Result, section::Section};
 
-/// Keys without effect. The server offers its metrics for scraping and sends them nowhere.
+/// Settings of the `telemetry` stanza that have no effect. The server offers its metrics for
+/// scraping and sends them nowhere.
 const WITHOUT_EFFECT: &[&str] = &[
     "add_lease_metrics_namespace_labels",
     "add_mount_point_rollback_metrics",

@@ -17,7 +17,7 @@ pub enum Error {
     #[error("the plaintext is too long to encrypt")]
     TooLong,
     /// The number of shares or the threshold is invalid.
-    #[error("cannot split into {shares} shares with a threshold of {threshold}")]
+    #[error("cannot split a key into {shares} shares with a threshold of {threshold}")]
     SplitShape {
         /// Requested number of shares.
         shares: usize,
@@ -25,28 +25,28 @@ pub enum Error {
         threshold: usize,
     },
     /// The secret to split is empty.
-    #[error("an empty secret cannot be split")]
+    #[error("an empty secret cannot be split into key shares")]
     EmptySecret,
     /// Fewer than two shares were given.
-    #[error("less than two shares cannot be combined")]
+    #[error("at least two key shares are needed to restore a key")]
     TooFewShares,
     /// More than 255 shares were given.
-    #[error("more than 255 shares cannot be combined")]
+    #[error("at most 255 key shares can be combined into a key")]
     TooManyShares,
     /// A share is shorter than two bytes.
-    #[error("a share has at least two bytes")]
+    #[error("a key share is too short: it must have at least two bytes")]
     ShareTooShort,
     /// The shares have different lengths.
-    #[error("the shares have different lengths")]
+    #[error("the key shares have different lengths; check that each one was copied completely")]
     ShareLengths,
     /// Two shares have the same x coordinate.
-    #[error("a share was given twice")]
+    #[error("a key share was given twice; enter different shares")]
     DuplicateShare,
     /// The x coordinate of a share is zero, which is reserved for the secret.
-    #[error("a share has no valid x coordinate")]
+    #[error("a key share is invalid: its last byte is zero; check that it was copied correctly")]
     ZeroShare,
     /// The stored signing key is invalid, or signing failed.
-    #[error("the signing key cannot be used")]
+    #[error("the key that signs JSON web tokens is invalid, or signing failed")]
     SigningKey,
     /// The PGP key is invalid, or cannot encrypt.
     #[error("error parsing given PGP key: {0}")]

@@ -14,13 +14,13 @@ pub enum Error {
         column: usize,
     },
     /// Another entry refers to an entry that does not exist.
-    #[error("the entry \"{key}\" is missing")]
+    #[error("the entry \"{key}\" is missing in the storage, although another entry refers to it")]
     Missing {
         /// Key within the mount.
         key: String,
     },
     /// The value cannot be serialized.
-    #[error("the entry \"{key}\" cannot be encoded")]
+    #[error("the entry \"{key}\" cannot be encoded as JSON, so it was not stored")]
     Unencodable {
         /// Key within the mount.
         key: String,

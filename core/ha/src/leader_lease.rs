@@ -20,7 +20,7 @@ const CLOCK: ClockId = ClockId::Monotonic;
 
 /// Deadline of a lease that has ended. The clock never returns 0.
 const ENDED: u64 = 0;
-/// Deadline of a lease whose lock guarantees no time.
+/// Deadline value for an HA lock that cannot guarantee to exclude other nodes for any time.
 const NOT_GUARANTEED: u64 = 1;
 /// Deadline of a lease that never expires.
 const UNLIMITED: u64 = u64::MAX;
@@ -37,12 +37,12 @@ pub struct LeaderLease {
 /// Whether a node may answer from memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LeaderLeaseState {
-    /// The node may answer.
+    /// The node holds the HA lock, and may answer requests from memory.
     Valid,
     /// The lock does not guarantee that no other node is active. The node may answer only if its
     /// claim is still stored.
     NotGuaranteed,
-    /// The node must not answer.
+    /// The node must not answer requests from memory, because another node may be active.
     Ended,
 }
 

@@ -113,7 +113,11 @@ impl Lock {
             match self.provider.release(Op::within(RELEASE_TIMEOUT), KEY, &owner).await {
                 Err(error) if error.retryable => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%error, "cannot release the HA lock; it expires by itself");
+                    tracing::warn!(
+                        %error,
+                        "cannot release the HA lock; no other node can become active until it \
+                         expires"
+                    );
                 }
                 Ok(()) => {}
             }
@@ -205,7 +209,11 @@ impl HeldLock {
         }
         self.lock.unreleased.lock().push(self.owner.clone());
         if let Err(error) = self.lock.release_previous().await {
-            tracing::warn!(%error, "cannot release the HA lock; retrying before the next one");
+            tracing::warn!(
+                %error,
+                "cannot release the HA lock, which can delay the failover; retrying before this \
+                 node acquires the lock again"
+            );
         }
     }
 }

@@ -63,7 +63,7 @@ pub trait Backend: Send + Sync {
     /// [`has_internal_intents`](Self::has_internal_intents) returns true.
     async fn resume(&self, work: &[u8], call: BackgroundCall<'_>) -> Result<()> {
         let _ = (work, call);
-        Err(Error::internal("this type of backend has no intents"))
+        Err(Error::internal("this type of backend does not support background work"))
     }
 
     /// Reports whether the intents of this backend change only its own part of the storage. The

@@ -9,7 +9,7 @@ use crate::{MountClass, MountRecord, Scope};
 /// Function that opens the backend of a mount.
 pub type OpenBackend = Box<dyn Fn(&MountRecord) -> Result<Arc<dyn Backend>> + Send + Sync>;
 
-/// A type of backend.
+/// A type of secrets engine or auth method, such as `kv`.
 pub struct BackendType {
     /// Name of the type, such as `kv`.
     pub name: &'static str,
@@ -66,7 +66,7 @@ impl BackendType {
     }
 }
 
-/// Another name of a type.
+/// Another name of a backend type, such as `kv-v2` for `kv`.
 pub struct Alias {
     /// The other name, such as `kv-v2`.
     pub name: &'static str,
@@ -86,12 +86,12 @@ impl BackendCatalog {
         Self { kinds }
     }
 
-    /// Returns all types.
+    /// Returns all backend types.
     pub fn kinds(&self) -> &[BackendType] {
         &self.kinds
     }
 
-    /// Returns the type with this name. Aliases do not count.
+    /// Returns the backend type with this name. Aliases do not count.
     pub fn find(&self, class: MountClass, name: &str) -> Option<&BackendType> {
         self.kinds.iter().find(|kind| kind.class == class && kind.name == name)
     }
@@ -112,7 +112,7 @@ impl BackendCatalog {
     }
 }
 
-/// Returns the error for an unknown type.
+/// Returns the error for an unknown backend type.
 pub(crate) fn unknown(name: &str) -> Error {
     Error::invalid(format!("plugin not found in the catalog: {name}"))
 }

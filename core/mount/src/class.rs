@@ -26,7 +26,7 @@ impl MountClass {
         }
     }
 
-    /// Returns the folder of the records.
+    /// Returns the storage folder of the mount records of this class.
     pub const fn records(self) -> &'static str {
         match self {
             Self::Secret => "core/mounts/",
@@ -54,8 +54,8 @@ impl MountClass {
 /// Part of the store that a backend can access.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Scope {
-    /// The data of its mount.
+    /// The backend can access only the data of its own mount.
     Mount,
-    /// The whole barrier. Only `sys/` and `auth/token/` have this.
+    /// The backend can access all stored data. Only `sys/` and `auth/token/` have this scope.
     Barrier,
 }

@@ -27,15 +27,15 @@ pub struct EnableRequest {
     pub kind: String,
     /// Description by the operator.
     pub description: String,
-    /// Settings that all types have.
+    /// Settings that all types of mounts have, such as lease times.
     pub config: MountConfig,
-    /// Options of the type.
+    /// Options that are specific to the backend type, such as `version` for `kv`.
     pub options: BTreeMap<String, String>,
-    /// See [`MountRecord::local`].
+    /// Whether the mount is excluded from replication. Stored, but without effect.
     pub local: bool,
-    /// See [`MountRecord::seal_wrap`].
+    /// Whether the seal encrypts the values too. Stored, but without effect.
     pub seal_wrap: bool,
-    /// See [`MountRecord::external_entropy_access`].
+    /// Whether the backend uses random numbers of the seal. Stored, but without effect.
     pub external_entropy_access: bool,
 }
 

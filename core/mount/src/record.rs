@@ -77,12 +77,12 @@ impl MountRecord {
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(default)]
 pub struct MountConfig {
-    /// Default lease time in seconds; 0 for the system's. A negative value counts as 0, but is
-    /// returned as it was set.
+    /// Default lease time in seconds; 0 for the server's default. A negative value counts as 0, but
+    /// is returned as it was set.
     pub default_lease_ttl: i64,
-    /// Maximum lease time in seconds; 0 for the system's.
+    /// Maximum lease time in seconds; 0 for the server's maximum.
     pub max_lease_ttl: i64,
-    /// Stored and returned, but without effect.
+    /// Whether caching is disabled for the mount. Stored and returned, but without effect.
     pub force_no_cache: bool,
     /// Fields of requests that audit entries contain in clear text.
     pub audit_non_hmac_request_keys: Vec<String>,
@@ -144,11 +144,11 @@ impl IssuedTokens {
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(default)]
 pub struct Lockout {
-    /// Number of failed logins; 0 for the system's.
+    /// Number of failed logins after which a user is locked out; 0 for the server's default.
     pub threshold: u64,
-    /// Duration of the lockout in seconds; 0 for the system's.
+    /// Duration of the lockout in seconds; 0 for the server's default.
     pub duration: i64,
-    /// Time in seconds after which the number of failures is reset; 0 for the system's.
+    /// Time in seconds after which the number of failures is reset; 0 for the server's default.
     pub counter_reset: i64,
     /// Disables the lockout.
     pub disable: bool,

@@ -18,13 +18,13 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Creates a snapshot. `generation` is the one of the stored table.
+    /// Creates a snapshot of the mount table. `generation` counts the changes of the stored table.
     pub(crate) fn new(mut mounts: Vec<Arc<Mount>>, generation: u64) -> Self {
         mounts.sort_by(|a, b| a.path().cmp(b.path()));
         Self { mounts, generation }
     }
 
-    /// Returns the generation of the stored table.
+    /// Returns how often the stored mount table was changed before this snapshot.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }

@@ -114,7 +114,8 @@ impl MountTable {
         })
     }
 
-    /// Begins a change. Returns the present snapshot, or a conflict if the stored table is newer.
+    /// Begins a change of the mount table. Returns the present snapshot, or a conflict if the
+    /// stored table is newer.
     pub(crate) async fn begin(&self, view: &dyn View) -> Result<Arc<Routes>> {
         let stored = read_generation(view).await?;
         let routes = self.routes.load_full();
@@ -125,7 +126,8 @@ impl MountTable {
         Err(crate::view::conflict())
     }
 
-    /// Ends a change. `next` becomes the present snapshot after the transaction was committed.
+    /// Ends a change of the mount table. `next` becomes the present snapshot after the transaction
+    /// was committed.
     pub(crate) fn commit(&self, view: &dyn View, next: Routes) -> Result<()> {
         view.put(GENERATION, Bytes::from(next.generation().to_string()))?;
         self.swap(view, next);

@@ -19,9 +19,9 @@ const LOCKOUT_KINDS: &[&str] = &["approle", "ldap", "userpass"];
 /// describes the settings.
 #[derive(Clone, Debug, Default)]
 pub struct TuneRequest {
-    /// In seconds.
+    /// Default lease time, in seconds.
     pub default_lease_ttl: Option<i64>,
-    /// In seconds.
+    /// Maximum lease time, in seconds.
     pub max_lease_ttl: Option<i64>,
     /// Description by the operator.
     pub description: Option<String>,
@@ -29,13 +29,13 @@ pub struct TuneRequest {
     pub audit_non_hmac_request_keys: Option<Vec<String>>,
     /// Fields of responses that audit entries contain in clear text.
     pub audit_non_hmac_response_keys: Option<Vec<String>>,
-    /// `unauth`, `hidden` or empty.
+    /// Whether clients without a token see the mount: `unauth`, `hidden` or empty.
     pub listing_visibility: Option<String>,
     /// Request headers that the backend receives.
     pub passthrough_request_headers: Option<Vec<String>>,
     /// Response headers that the backend may set.
     pub allowed_response_headers: Option<Vec<String>>,
-    /// Name of an [`IssuedTokens`].
+    /// Type of the tokens that logins create, as the name of an [`IssuedTokens`] variant.
     pub token_type: Option<String>,
     /// Options to set. An empty value removes an option.
     pub options: Option<BTreeMap<String, String>>,
@@ -48,11 +48,11 @@ pub struct TuneRequest {
 /// Changes of [`Lockout`].
 #[derive(Clone, Debug, Default)]
 pub struct LockoutChanges {
-    /// Number of failed logins.
+    /// Number of failed logins after which a user is locked out.
     pub threshold: Option<u64>,
-    /// In seconds.
+    /// Duration of the lockout, in seconds.
     pub duration: Option<i64>,
-    /// In seconds.
+    /// Time after which failed logins are no longer counted, in seconds.
     pub counter_reset: Option<i64>,
     /// Disables the lockout.
     pub disable: Option<bool>,
@@ -95,7 +95,7 @@ impl MountTable {
     }
 }
 
-/// Warning of Vault, including the wrong version numbers.
+/// Vault's warning about the upgrade of a KV mount, including the wrong version numbers.
 const UPGRADING: &str = "Upgrading mount from version 0 to version 0. This mount will be \
                          unavailable for a brief period and will resume service shortly.";
 

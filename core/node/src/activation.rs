@@ -82,13 +82,17 @@ impl Node {
         Workers(vec![
             start(active, "reading leases", read_leases),
             start(active, "revoking expired leases", expire_leases),
-            start(active, "reading open intents", intents::carry_out),
+            start(active, "reading unfinished background work", intents::carry_out),
             start(active, "periodic maintenance of mounts", periodic::run),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with_node(node, seals::run)),
             start(active, "autopilot", with_node(node, autopilot::run)),
             start(active, "automatic snapshots", with_node(node, snapshot_schedules::run)),
-            start(active, "replacing an invalid activation", with_node(node, reopen::run)),
+            start(
+                active,
+                "reloading the server state from the storage",
+                with_node(node, reopen::run),
+            ),
         ])
     }
 
@@ -119,7 +123,10 @@ impl Node {
     /// of another cluster, because a snapshot was restored, this node seals itself and then fails.
     pub(crate) async fn refresh_keys(&self, unsealed: &Unsealed) -> Result<()> {
         if let Err(error) = self.protection.load(self.storage.as_ref()).await {
-            tracing::warn!(%error, "cannot read the configuration of the seal");
+            tracing::warn!(
+                %error,
+                "cannot read the configuration of the seal; keeping the previous one"
+            );
         }
         let Err(error) = unsealed.barrier.refresh().await else { return Ok(()) };
         let has_other_keys = matches!(
@@ -143,7 +150,7 @@ impl Node {
     }
 }
 
-/// Returns the step of a worker that needs the node.
+/// Adapts a function that needs the node, so that a background worker can call it repeatedly.
 fn with_node<F>(
     node: &Weak<Node>,
     step: fn(Arc<Active>, Weak<Node>) -> F,

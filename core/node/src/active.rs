@@ -29,28 +29,29 @@ use crate::{
 /// Storage key of the cluster name and ID.
 const CLUSTER: &str = "core/cluster/local/info";
 
-/// Storage key of the activation claim. Each activation writes a new value, and each of its commits
-/// checks that this value is still there.
+/// Storage key of the claim, a fencing token. A node writes a new value when it becomes active, and
+/// each of its commits checks that this value is still there.
 pub(crate) const ACTIVATION: &str = "core/activation";
 
 /// Maximum number of attempts when commits keep failing with conflicts.
 pub(crate) const ATTEMPTS_MAX: u32 = 24;
 
-/// The mount table, tokens, leases, policies and audit devices of one activation. A new activation
-/// reads them from the storage again.
+/// The mount table, tokens, leases, policies and audit devices of one activation, that is, one
+/// period in which this node is active. A new activation reads them from the storage again.
 pub(crate) struct Active {
     pub(crate) cluster: Cluster,
     pub(crate) clock: Clock,
     pub(crate) barrier: Barrier,
-    /// The time for which this activation may answer requests from memory.
+    /// The time for which this node may answer requests from memory.
     pub(crate) leader_lease: Arc<LeaderLease>,
-    /// `None` if the storage accepted no writes when the activation began.
+    /// Fencing token that each commit checks. `None` if the storage accepted no writes when this
+    /// node became active.
     pub(crate) claim: Option<Claim>,
     pub(crate) mounts: Arc<MountTable>,
     pub(crate) access: Access,
     pub(crate) audit: Arc<Broker>,
     pub(crate) intents: Arc<Queue>,
-    /// Every commit of the activation passes through this gate.
+    /// Runs every commit, and detects when the state in memory may differ from the storage.
     pub(crate) gate: Gate,
     pub(crate) contention: Contention,
     /// Secret for nodes that want to join the cluster. Empty until a node asks for it.
@@ -156,7 +157,7 @@ impl Active {
         self.gate.commit(claim).await?;
         let why =
             "the storage accepts writes again, and the server reloads its state; retry the request";
-        Err(Error::unavailable(why, "the activation has no claim"))
+        Err(Error::unavailable(why, "the storage was read-only when this node became active"))
     }
 
     /// Returns the result of a request that has committed nothing, or an error if another node may
@@ -196,7 +197,8 @@ pub(crate) async fn back_off(tried: u32) {
     tokio::time::sleep(Duration::from_micros(most * u64::from(jitter) / 255)).await;
 }
 
-/// Claims the storage for a new activation. `previous` is the claim of this node that it replaces.
+/// Stores a new claim (fencing token), so that earlier active nodes can no longer write. `previous`
+/// is the claim of this node that it replaces.
 ///
 /// Returns `None` if the storage rejects writes, for example because the disk is full. A single
 /// server can then still serve reads.

@@ -19,10 +19,10 @@ use crate::{
     storage_calls::{STORAGE_TIMEOUT, member_error, op, storage_error},
 };
 
-/// Age at which a new secret replaces the previous one. Within this time, all challenges contain
-/// the same secret. So requests without a token cause no load on the KMS.
+/// Age at which a new secret for joining nodes replaces the previous one. Within this time, all
+/// challenges contain the same secret. So requests without a token cause no load on the KMS.
 const RENEWAL: Duration = Duration::from_secs(60);
-/// Time for which a new node can answer with a secret.
+/// Time for which a joining node can answer the challenge that contains a secret.
 const LIFETIME: Duration = Duration::from_secs(120);
 /// Time after a failure of the seals in which challenges are refused without a call of a KMS.
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
@@ -44,7 +44,10 @@ impl Node {
             Some(issued) => issued,
             None if cache.failed.is_some_and(|at| at.elapsed() < FAILURE_PAUSE) => {
                 let why = "no seal of the cluster works at present; retry the request";
-                return Err(Error::unavailable(why, "the last secret could not be wrapped"));
+                return Err(Error::unavailable(
+                    why,
+                    "no seal could encrypt the challenge for a joining node",
+                ));
             }
             None => {
                 let issued = self.issue_secret(active, seal_config).await;
@@ -91,7 +94,8 @@ impl Node {
     }
 }
 
-/// Waits for a limited time, so that requests do not accumulate while a KMS does not respond.
+/// Locks the cached secret for joining nodes. Waits for a limited time, so that requests do not
+/// accumulate while a KMS does not respond.
 async fn lock_secret(active: &Active) -> Result<MutexGuard<'_, SecretCache>> {
     timeout(STORAGE_TIMEOUT, active.join_secret.lock())
         .await

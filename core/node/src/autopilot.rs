@@ -36,7 +36,8 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Time between two checks. A check reads one entry and sends nothing to other nodes.
+/// Time between two checks of the cluster members. A check reads one entry and sends nothing to
+/// other nodes.
 const PERIOD: Duration = Duration::from_secs(2);
 
 /// Waits until the next check, and makes all necessary changes of the members.
@@ -54,7 +55,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         let next = next_change(&members, &config, active.clock.now(), previous.committed);
         let Some((id, change)) = next else { return Ok(StepResult::Repeat) };
         node.change_member(id, change).await?;
-        tracing::info!(member = id, ?change, "autopilot has changed a member of the storage");
+        tracing::info!(member = id, ?change, "autopilot has promoted or removed a cluster member");
     }
 }
 

@@ -11,8 +11,8 @@ use plugin_api::{Error, ErrorKind, Result, Storage, Write};
 use crate::storage_calls::op;
 
 const KEYRING: &str = "core/keyring";
-/// Storage key of the marker. Its value is a random ID and the list of keys that existed before the
-/// initialization.
+/// Storage key of the marker of an unfinished initialization. Its value is a random ID and the list
+/// of keys that existed before the initialization.
 const MARKER: &str = "core/init-unfinished";
 
 /// The information that identifies the entries of one initialization.

@@ -1,4 +1,4 @@
-//! Gives a request its turn if it keeps losing against other requests to the same path.
+//! Gives a request priority if its commit keeps conflicting with other requests to the same path.
 //!
 //! Requests run at the same time, and the one whose commit conflicts runs again. If many clients
 //! write the same secret, one of them could lose every time. So such a request gets the lock of its
@@ -26,18 +26,20 @@ const HOLD_MAX: Duration = Duration::from_secs(1);
 /// queue would conflict again if they all left it.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Locks of the paths where a request is losing or has lost. A lock is dropped after its last use.
+/// Locks of the paths where a request has had repeated commit conflicts. A lock is dropped after
+/// its last use.
 #[derive(Default)]
 pub(crate) struct Contention(Mutex<HashMap<String, Weak<RwLock<()>>>>);
 
 impl Contention {
-    /// Waits until no request has a path for itself. Does nothing on a path without a lock.
+    /// Waits until no request holds the exclusive lock of a path. Does nothing on a path without a
+    /// lock.
     pub(crate) async fn share(&self, path: &str) -> Option<OwnedRwLockReadGuard<()>> {
         let lock = self.0.lock().get(path).and_then(Weak::upgrade)?;
         timeout(WAIT_MAX, lock.read_owned()).await.ok()
     }
 
-    /// Waits until a request has a path for itself. Requests that have begun before may still run.
+    /// Acquires the exclusive lock of a path. Requests that have begun before may still run.
     pub(crate) async fn take(&self, path: &str) -> Option<OwnedRwLockWriteGuard<()>> {
         let lock = {
             let mut locks = self.0.lock();

@@ -18,7 +18,7 @@ pub(crate) struct Gate {
     changed: Notify,
 }
 
-/// The reason why an activation must stop serving requests.
+/// The reason why the active node must stop serving requests from its state in memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Invalidation {
     /// The storage may be newer than the in-memory state.
@@ -30,7 +30,7 @@ pub(crate) enum Invalidation {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum GateState {
     Open,
-    /// A new activation replaces this one, so no further commit may begin.
+    /// The node is reloading its state from the storage, so no further commit may begin.
     Retired,
 }
 
@@ -53,7 +53,7 @@ impl Gate {
         if *state == GateState::Retired {
             let why =
                 "the server is reading its state again after a storage failure; retry the request";
-            return Err(Error::unavailable(why, "the activation is retired"));
+            return Err(Error::unavailable(why, "the server state in memory is being replaced"));
         }
         let committed = commit.await;
         match &committed {
@@ -73,13 +73,13 @@ impl Gate {
         })
     }
 
-    /// Marks the activation as unreliable. Only the first reason is kept.
+    /// Marks the node's state in memory as unreliable. Only the first reason is kept.
     pub(crate) fn invalidate(&self, reason: Invalidation) {
         self.invalidation.get_or_init(|| reason);
         self.changed.notify_waiters();
     }
 
-    /// Returns the reason why the activation must stop serving requests, if there is one.
+    /// Returns the reason why the node's state in memory is unreliable, if there is one.
     pub(crate) fn invalidation(&self) -> Option<Invalidation> {
         self.invalidation.get().copied()
     }

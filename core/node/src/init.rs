@@ -29,7 +29,7 @@ use crate::{
     storage_calls::{STORAGE_TIMEOUT, op, storage_error},
 };
 
-/// Time limit of the question whether another node is initialized.
+/// Time limit of the request that asks whether another node is initialized.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Node {
@@ -65,7 +65,8 @@ impl Node {
                     if let Err(error) = cleanup.run(storage).await {
                         tracing::error!(
                             %error,
-                            "cannot remove the data of a failed initialization; the next one retries"
+                            "cannot remove the data of a failed initialization; the next \
+                             initialization tries again"
                         );
                         *pending_cleanup = Some(cleanup);
                     }

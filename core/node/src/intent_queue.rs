@@ -1,4 +1,4 @@
-//! The queue of open intents.
+//! The queue of intents: stored background work that is not done yet.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,7 +15,7 @@ use tokio::{
 /// Storage folders of the intents of backends, of unfinished revocations and of removed mounts.
 pub(crate) const FOLDERS: [&str; 3] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS];
 
-/// Maximum duration of an attempt to carry out an intent.
+/// Maximum duration of an attempt to carry out an intent (stored background work).
 pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
 /// Pause after the first failure. The pause doubles with each further failure of the same intent.
@@ -23,7 +23,7 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// Time for which a call of the previous activation to another system may still take effect. The
+/// Time for which a call of the previous active node to another system may still take effect. The
 /// unit tests do not wait for a minute.
 const LATE_CALL_TIME: Duration = if cfg!(test) { Duration::from_secs(3) } else { ATTEMPT_TIME };
 
@@ -32,22 +32,23 @@ pub(crate) struct OpenIntent {
     /// Time of the next attempt.
     pub(crate) at: Instant,
     pub(crate) key: String,
-    /// Number of failed attempts since the activation.
+    /// Number of failed attempts since this node became active.
     pub(crate) failures: u32,
 }
 
-/// The open intents of an activation, ordered by the time of their next attempt.
+/// The unfinished intents (stored background work), ordered by the time of their next attempt.
 pub(crate) struct Queue {
     open: Mutex<BTreeSet<OpenIntent>>,
     changed: Notify,
-    /// Keys of the intents that a task carries out at present.
+    /// Keys of the intents (stored background work) that a task carries out at present.
     running: Mutex<BTreeSet<String>>,
     ended: Notify,
-    /// Time at which inherited intents are carried out again.
+    /// Time at which the background work that the previous active node has left is repeated.
     second_round: Instant,
 }
 
-/// The right to carry out an intent. No other task carries it out until this value is dropped.
+/// Lock on an intent (stored background work). No other task carries it out until this value is
+/// dropped.
 pub(crate) struct IntentGuard<'q> {
     queue: &'q Queue,
     key: String,
@@ -56,7 +57,7 @@ pub(crate) struct IntentGuard<'q> {
 // === impl Queue ===
 
 impl Queue {
-    /// Creates the queue of an activation that begins now.
+    /// Creates the queue of background work for a node that becomes active now.
     pub(crate) fn new() -> Self {
         Self {
             open: Mutex::default(),
@@ -86,7 +87,8 @@ impl Queue {
         self.add(keys, "");
     }
 
-    /// Reports whether an intent is due again in the second round, so that it must stay stored.
+    /// Reports whether an intent of the previous active node must run a second time, and so must
+    /// stay stored.
     pub(crate) fn is_due_again(&self, key: &str) -> bool {
         self.open.lock().contains(&self.in_second_round(key))
     }
@@ -105,7 +107,7 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Removes and returns an intent that is due.
+    /// Removes and returns an intent (stored background work) that is due.
     pub(crate) fn next(&self) -> Option<OpenIntent> {
         let mut open = self.open.lock();
         open.first().filter(|first| first.at <= Instant::now())?;
@@ -121,7 +123,7 @@ impl Queue {
         pause
     }
 
-    /// Waits until an intent is due, or until the queue has changed.
+    /// Waits until background work is due, or until the queue has changed.
     pub(crate) async fn wait(&self) {
         let next = self.open.lock().first().map(|first| first.at);
         match next {

@@ -23,7 +23,7 @@ use crate::{
     workers::StepResult,
 };
 
-/// Maximum number of intents that are carried out at the same time.
+/// Maximum number of intents (stored background work) that are carried out at the same time.
 const RUNNING_MAX: usize = 16;
 
 /// Carries out the intents in the storage and all new ones. Runs until the activation ends.
@@ -44,7 +44,7 @@ pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     }
 }
 
-/// Returns the keys of all intents in the storage.
+/// Returns the keys of all intents (unfinished background work) in the storage.
 async fn find(view: &dyn View) -> Result<Vec<String>> {
     let mut keys = Vec::new();
     for folder in FOLDERS {
@@ -91,7 +91,7 @@ fn unfinished(error: &Error) -> Error {
     Error::unconfirmed(public, error_with_cause(error))
 }
 
-/// Carries out an intent as soon as no other task does so.
+/// Carries out an intent (stored background work) as soon as no other task does so.
 async fn run(active: &Active, open: &OpenIntent) -> Result<()> {
     let work = async {
         let _guard = active.intents.lock(&open.key).await;

@@ -175,7 +175,7 @@ impl Node {
             }
         }
         if failures.is_empty() {
-            failures.push("the search for nodes has no result".to_owned());
+            failures.push("found no node to join; check the address of the cluster".to_owned());
         }
         Err(Error::new(Code::Upstream, failures.join("; ")))
     }

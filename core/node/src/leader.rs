@@ -24,7 +24,7 @@ use crate::{
 const LEADER: &str = "core/leader";
 /// Storage key of the secret with which nodes recognize each other.
 const CLUSTER_SECRET: &str = "core/cluster/local/secret";
-/// Length of this secret, in bytes.
+/// Length of the secret with which nodes recognize each other, in bytes.
 const SECRET_BYTES: usize = 32;
 /// Time after the last heartbeat of a standby for which it stays in the list of nodes.
 const PEER_TIME: SignedDuration = SignedDuration::from_secs(30);

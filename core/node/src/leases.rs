@@ -56,7 +56,11 @@ async fn expire_lease(active: &Active, id: &LeaseId, now: Timestamp) -> Result<(
     match Work::Failed(id, &refused).run(active, now).await {
         Err(error) if !is_store_failure(&error) => {
             let error = error_with_cause(&error);
-            tracing::error!(lease = %id, error, "cannot update a lease, retrying in 10 min");
+            tracing::error!(
+                lease = %id,
+                error,
+                "cannot record the failed revocation of a lease, retrying in 10 min"
+            );
             active.access.leases.retry_at(id, now.saturating_add(DAMAGED_PAUSE).unwrap_or(now));
             Ok(())
         }

@@ -92,7 +92,7 @@ pub(crate) fn gauges(leases: usize, mounts: &MountTable) {
     }
 }
 
-/// Resets the gauges of an activation that ends.
+/// Resets the gauges when this node stops being active.
 pub(crate) fn ended() {
     gauge!("vault.core.active").set(0.0);
     gauge!("vault.core.unsealed").set(0.0);

@@ -83,19 +83,20 @@ impl JoinSecret {
         Some(members.into_iter().map(identity).collect())
     }
 
-    /// Returns the answer of a new node, in base64.
+    /// Returns a joining node's proof that it knows the secret, in base64.
     pub(crate) fn answer(&self, node: &NodeIdentity, candidate: Candidate) -> String {
         STANDARD.encode(self.0.sign(&signed_text(node, candidate)))
     }
 
-    /// Reports whether this is the answer of the node.
+    /// Reports whether the answer of a joining node proves that it knows the secret.
     pub(crate) fn accepts(&self, node: &NodeIdentity, candidate: Candidate, answer: &str) -> bool {
         STANDARD
             .decode(answer)
             .is_ok_and(|answer| self.0.verify(&signed_text(node, candidate), &answer))
     }
 
-    /// Derives the key for the members. No answer has this text, because answers are JSON lists.
+    /// Derives the key that encrypts the list of members. No answer to a challenge reveals this
+    /// key, because answers sign only JSON lists.
     fn members_key(&self) -> crypto::Result<Aead> {
         Aead::new(&self.0.sign(b"members"))
     }
@@ -116,7 +117,7 @@ pub(crate) struct IssuedSecret {
     /// The seal that has wrapped the secret. A rekey replaces it.
     pub(crate) seal_config: SealConfig,
     pub(crate) created: Instant,
-    /// IDs of all nodes that were members since then.
+    /// IDs of all nodes that have been cluster members since the secret was created.
     pub(crate) members: BTreeSet<String>,
 }
 

@@ -15,7 +15,7 @@ use crate::{
     workers::StepResult,
 };
 
-/// Replaces the activation as soon as it becomes unreliable, even if no request arrives.
+/// Reloads the node's state in memory as soon as it is unreliable, even if no request arrives.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let reason = active.gate.invalidated().await;
     if let Some(node) = node.upgrade() {
@@ -25,7 +25,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 }
 
 impl Node {
-    /// Returns the state of the node. An unreliable activation is replaced first.
+    /// Returns the state of the node. Reloads it from the storage first if it is unreliable.
     pub(crate) async fn valid_state(&self) -> Result<Arc<State>> {
         let state = self.state.load_full();
         if let Some(active) = state.active()

@@ -27,7 +27,7 @@ const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
 /// Pause after a failed check.
 const RETRY: Duration = Duration::from_secs(60);
 
-/// Updates the records if necessary, and waits until the next check is due.
+/// Updates the stored records of the seals if necessary, and waits until the next check is due.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let Some(node) = node.upgrade() else { return Ok(StepResult::Done) };
     let pause = match node.maintain_seals(&active).await {

@@ -87,11 +87,10 @@ pub struct JoinTarget {
 pub struct JoinSettings {
     /// Clusters from the configuration. The node tries all of them until one accepts it.
     pub targets: Vec<JoinTarget>,
-    /// Returns the cluster that a client describes.
+    /// Callback that returns a client for the cluster that a join request names.
     pub requested: fn(&JoinRequest) -> Result<JoinTarget>,
 }
 
-/// Settings without a cluster to join.
 impl JoinSettings {
     /// Returns the number of requests that an address may need to reach a member of the cluster. A
     /// single target may be a load balancer, which also leads to nodes without data.
@@ -100,6 +99,7 @@ impl JoinSettings {
     }
 }
 
+/// Settings without a cluster to join.
 impl Default for JoinSettings {
     fn default() -> Self {
         Self { targets: Vec::new(), requested: |_| Err(Error::unsupported_path()) }

@@ -61,7 +61,7 @@ impl StorageCluster for NodeControl {
 }
 
 impl Node {
-    /// Returns the last writes of a clustered storage.
+    /// Returns the indexes of the last committed and the last applied write of a clustered storage.
     pub fn storage_progress(&self) -> Option<Progress> {
         self.storage.clustered().map(|clustered| clustered.progress())
     }

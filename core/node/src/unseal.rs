@@ -181,7 +181,8 @@ impl Node {
                     tokio::time::timeout(COUNTER_TIMEOUT, active.commit(transaction)).await;
                 if !matches!(stored, Ok(Ok(()))) {
                     tracing::warn!(
-                        "cannot store the encryption counter; the next unseal estimates it"
+                        "cannot store how often the encryption key was used; automatic key \
+                         rotation uses an estimate after the next unseal"
                     );
                 }
             }

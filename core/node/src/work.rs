@@ -24,7 +24,7 @@ pub(crate) enum Work<'w> {
     Expire(&'w LeaseId),
     /// Record that the revocation of a lease has failed.
     Failed(&'w LeaseId, &'w Error),
-    /// Carry out an intent.
+    /// Carry out an intent: background work that a request has stored.
     Resume(&'w OpenIntent),
     /// Run the periodic maintenance of a mount.
     Periodic(&'w Mount),

@@ -15,7 +15,7 @@ use std::{
 pub const ABI_MAJOR: u16 = 0;
 /// The minor version of the ABI.
 pub const ABI_MINOR: u16 = 4;
-/// Both versions, as written in a manifest.
+/// The major and minor version of the ABI, as written in a manifest.
 pub const ABI: &str = "0.4";
 /// The symbol that a library of this major version exports.
 pub const ENTRY: &str = "sr_plugin_entry_v0";

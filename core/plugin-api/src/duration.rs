@@ -23,7 +23,7 @@ pub enum DurationError {
     UnknownUnit {
         /// The unit of time that the parser does not know.
         unit: String,
-        /// The whole text.
+        /// The whole text that was given as a duration.
         text: String,
     },
     /// The duration is negative where only positive ones make sense.

@@ -1,4 +1,4 @@
-//! The error type of all contracts.
+//! The error type of storage, HA lock and seal providers.
 
 use std::fmt;
 

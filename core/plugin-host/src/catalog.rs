@@ -28,7 +28,8 @@ impl Catalog {
             let same =
                 |(it, _): &&(PluginSpec, Loaded)| it.kind == spec.kind && it.name == spec.name;
             if self.loaded.iter().chain(&loaded).find(same).is_some() {
-                let why = "there are two stanzas of this name; give each its own".to_owned();
+                let why =
+                    "there are two stanzas of this name; give each plugin its own name".to_owned();
                 let (kind, name) = (spec.kind.to_string(), spec.name.clone());
                 return Err(Error::Stanza { kind, name, why });
             }

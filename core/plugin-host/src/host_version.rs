@@ -7,11 +7,11 @@ use plugin_api::abi::{SrHost, struct_size};
 /// of the C header). Components have no host table.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum HostVersion {
-    /// The table of this server.
+    /// The function table that plugins get from this server.
     Ours,
-    /// The table of an older server, which lacks the last fields.
+    /// The function table of an older server, which lacks the last fields.
     Older,
-    /// The table of a newer server, which has more fields.
+    /// The function table of a newer server, which has more fields.
     Newer,
 }
 

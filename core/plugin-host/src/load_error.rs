@@ -7,20 +7,20 @@ use std::io;
 #[non_exhaustive]
 pub enum LoadError {
     /// The file does not exist.
-    #[error("the file does not exist; correct \"path\" or \"plugin_directory\"")]
+    #[error("the plugin file does not exist; correct \"path\" or \"plugin_directory\"")]
     Missing,
     /// The file exists but cannot be read.
     #[error("the file cannot be read: {0}; give the server's user read permission")]
     Unreadable(io::Error),
     /// The path leads to a folder, a device or a pipe.
-    #[error("this is not a regular file; correct \"path\"")]
+    #[error("the plugin is not a regular file; correct \"path\" in its stanza")]
     NotAFile,
     /// The file exceeds [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
     #[error("the file has {found} bytes, the limit is {limit}; remove its debug information")]
     TooLarge {
         /// Size of the file in bytes.
         found: u64,
-        /// The limit in bytes.
+        /// Maximum size of a plugin's file, in bytes.
         limit: u64,
     },
     /// The stanza has no digest.
@@ -43,7 +43,7 @@ pub enum LoadError {
         found: String,
     },
     /// The file has an unknown format.
-    #[error("this is neither a library (ELF) nor a WASM component; name the built plugin")]
+    #[error("the file is neither a library (ELF) nor a WASM component; name the built plugin")]
     UnknownForm,
     /// This server was built without the loader for the file's format.
     #[error("this server was built without support for {0} plugins; use a build that has it")]
@@ -68,7 +68,9 @@ pub enum LoadError {
         wanted: String,
     },
     /// The file is an ELF program or object file.
-    #[error("this is a program or an object file, not a shared library; link it with -shared")]
+    #[error(
+        "the plugin is a program or an object file, not a shared library; link it with -shared"
+    )]
     NotALibrary,
     /// The library has no manifest.
     #[error("the library has no manifest ({0}); build it with export! in Rust or SR_MANIFEST in C")]

@@ -53,7 +53,7 @@ impl Report {
                 tracing::warn!(
                     plugin,
                     failed,
-                    "the plugin failed conformance tests, see its report"
+                    "the plugin failed conformance tests, but is loaded anyway; see its report"
                 );
             }
             Ok(_) => (),
@@ -98,7 +98,9 @@ fn read(path: &Path, digest: &str) -> Result<Document, String> {
     let report: Document =
         serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
     if report.subject.sha256 != digest {
-        return Err(failed("the report is about another file; test this one".to_owned()));
+        return Err(failed(
+            "the report is about another file; test the installed plugin again".to_owned(),
+        ));
     }
     Ok(report)
 }

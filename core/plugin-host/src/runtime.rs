@@ -46,7 +46,7 @@ pub struct Runtime {
     reloading: tokio::sync::Mutex<()>,
 }
 
-/// The contracts that a storage provider implements.
+/// An open storage, with the HA lock of the same provider if it has one.
 pub struct OpenedStorage {
     /// Storage of the provider.
     pub storage: Arc<dyn Storage>,
@@ -70,9 +70,9 @@ enum Contract {
 }
 
 struct ProviderState {
-    /// Settings that the current generation was opened with.
+    /// Settings that the current version of the plugin was opened with.
     settings: Settings,
-    /// Number of the current generation. The first one is 1.
+    /// Number of the plugin version in use. It starts at 1 and grows with each replacement.
     generation: u64,
     opened_at: Timestamp,
     /// Why the last reload failed, if it did.

@@ -24,7 +24,7 @@ pub(crate) struct Factory {
     options: TestOptions,
     log: Log,
     opened: tokio::sync::Mutex<Option<Opened>>,
-    /// Whether a second handle reads the data of the first.
+    /// Whether a second instance of the provider reads the data that the first has written.
     shared: bool,
 }
 
@@ -120,7 +120,9 @@ impl Factory {
 }
 
 fn some<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
-    part.ok_or_else(|| Error::new(ErrorKind::Internal, format!("it opened without a {what}")))
+    part.ok_or_else(|| {
+        Error::new(ErrorKind::Internal, format!("the provider opened without a {what}"))
+    })
 }
 
 impl Environment for Factory {
@@ -260,7 +262,7 @@ impl seal::Factory for Factory {
     }
 }
 
-/// Implements `Network` for one of the three contracts.
+/// Implements `Network` for a storage, an HA lock or a seal.
 macro_rules! network {
     ($contract:ident, $part:ident, $what:literal) => {
         #[async_trait]

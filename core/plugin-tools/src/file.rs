@@ -161,5 +161,6 @@ fn parsed(bytes: &[u8]) -> Result<(Form, Option<Vec<u8>>), String> {
         let (component, section) = Component::read(bytes)?;
         return Ok((Form::Component(component), section));
     }
-    Err("this is neither a library (ELF) nor a WASM component; name the built plugin".to_owned())
+    Err("the file is neither a library (ELF) nor a WASM component; name the built plugin"
+        .to_owned())
 }

@@ -14,7 +14,7 @@ pub struct ListedProvider {
     pub kind: String,
     /// Name, which is the label of the stanza that uses the provider.
     pub name: String,
-    /// `bundled`, `native` or `wasm`; empty if the file cannot be read.
+    /// Loader of the provider: `bundled`, `native` or `wasm`; empty if the file cannot be read.
     pub loader: String,
     /// File of a plugin.
     pub path: String,

@@ -3,9 +3,9 @@
 /// Special characters that the values of templates may contain.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TemplateOptions {
-    /// Allows `*`, and segments that are `+`.
+    /// Whether the value of a template may contain `*`, and segments that are `+`.
     pub wildcards: bool,
-    /// Allows `/`.
+    /// Whether the value of a template may contain `/`.
     pub slashes: bool,
 }
 

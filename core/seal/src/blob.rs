@@ -32,7 +32,7 @@ pub struct BlobInfo {
 /// Key that wrapped a secret.
 #[derive(Clone, Eq, Hash, Message, PartialEq)]
 pub struct BlobKeyInfo {
-    /// Number with a meaning that the provider defines.
+    /// Number with which the provider identifies the encryption method.
     #[prost(uint64, tag = "1")]
     pub mechanism: u64,
     /// Field of Vault's format that this server does not use.
@@ -62,7 +62,8 @@ impl BlobInfo {
         }
     }
 
-    /// Notes the numbers of the unseal keys in the blob of a Shamir seal. Vault ignores them.
+    /// Records the threshold and the number of the unseal keys in the blob of a Shamir seal. Vault
+    /// ignores them.
     pub(crate) fn with_split(mut self, threshold: usize, shares: usize) -> Self {
         let key_id = format!("{threshold} of {shares}");
         self.key_info = Some(BlobKeyInfo { key_id, ..BlobKeyInfo::default() });

@@ -18,7 +18,7 @@ const VERIFIER: &[u8] = b"strongroom recovery key";
 /// Configuration of a seal, or of the recovery key of an auto-unseal.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SealConfig {
-    /// `shamir` or the type of the provider.
+    /// Type of the seal: `shamir`, or the type of the provider.
     #[serde(rename = "type", default = "shamir")]
     pub kind: String,
     /// Number of key shares. 1 for auto-unseal.
@@ -104,7 +104,7 @@ impl SealConfig {
     }
 }
 
-/// Old stores contain no type, because `shamir` was the only one.
+/// Returns the default seal type. Old stores contain no type, because `shamir` was the only one.
 fn shamir() -> String {
     SHAMIR.to_owned()
 }

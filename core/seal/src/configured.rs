@@ -13,7 +13,7 @@ mod tests;
 /// A seal in the configuration.
 #[derive(Clone)]
 pub struct ConfiguredSeal {
-    /// Name. By default, it is the type.
+    /// Name of the seal. The default is its type.
     pub name: SealName,
     /// Priority. Seals with lower numbers are tried first.
     pub priority: u64,
@@ -25,7 +25,7 @@ pub struct ConfiguredSeal {
 
 /// All seals in the configuration.
 pub(crate) struct Configuration {
-    /// The preferred seal comes first, and disabled ones come last.
+    /// The configured seals. The preferred seal comes first, and disabled ones come last.
     seals: Vec<ConfiguredSeal>,
     /// Seals that the store had when the configuration was read. Only these can be renamed or
     /// removed by the configuration: later ones come from a node with a newer configuration.
@@ -73,7 +73,7 @@ impl Configuration {
         Self { seals, known: OnceLock::new() }
     }
 
-    /// Notes the stored seals when the configuration is new.
+    /// Remembers which seals the storage contains when a new configuration is first used.
     pub(crate) fn note_records(&self, records: &Records) {
         self.known.get_or_init(|| records.all().map(Record::name).collect());
     }

@@ -43,9 +43,9 @@ pub enum Error {
          disabled = true in it if another seal is to replace it"
     )]
     KindMismatch {
-        /// The type in the store.
+        /// Type of the seal with which the storage was initialized.
         stored: String,
-        /// The type in the configuration.
+        /// Type of the seal in the configuration.
         configured: String,
     },
     /// The unseal keys do not decrypt the stored root key.
@@ -82,7 +82,7 @@ pub enum Error {
     #[error("rekey verification failed; incorrect key shares supplied")]
     NotNewKeys,
     /// The operation needs auto-unseal, but this is a Shamir seal.
-    #[error("a Shamir seal cannot unseal itself")]
+    #[error("a Shamir seal cannot unseal itself; enter the unseal keys")]
     NotAuto,
     /// The name of a seal is invalid.
     #[error("the seal name {0:?} must have 1 to 64 letters, digits, '-' and '_'")]

@@ -27,8 +27,8 @@ mod tests;
 /// requests per second are far below the limits of every KMS, and a short pause lets the server
 /// unseal itself as soon as the KMS answers.
 const POLL_PERIOD: Duration = Duration::from_millis(100);
-/// Time limit of such a status call. A new connection is faster than an old one that waits for lost
-/// packets.
+/// Time limit of a status call to a provider that was unreachable. A new connection is faster than
+/// an old one that waits for lost packets.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time between the end of an outage and the next check.
@@ -133,8 +133,8 @@ impl MonitoredSeal {
         gauge!("vault.seal.unreachable.time", "seal" => name.clone()).set(time);
     }
 
-    /// Waits for this time. Returns sooner if the last call got no answer, and the provider answers
-    /// now.
+    /// Waits before the next attempt to unseal. Returns sooner if the last call got no answer, and
+    /// the provider answers now.
     pub(crate) async fn wait_for_answer(&self, at_most: Duration) {
         if !self.is_unreachable.load(Ordering::Relaxed) {
             return sleep(at_most).await;

@@ -17,12 +17,12 @@ pub struct Quorum {
     nonce: String,
 }
 
-/// Progress of a collection.
+/// Progress in collecting the key shares that an operation needs.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct QuorumProgress {
     /// Number of different shares.
     pub given: usize,
-    /// Names this attempt; empty before the first share.
+    /// ID of this attempt; empty before the first share.
     pub nonce: String,
 }
 
@@ -60,7 +60,7 @@ impl Quorum {
         Ok(Entered::Complete(mem::take(&mut self.shares)))
     }
 
-    /// Returns the progress.
+    /// Returns the number of key shares that were entered, and the ID of the attempt.
     pub fn progress(&self) -> QuorumProgress {
         QuorumProgress { given: self.shares.len(), nonce: self.nonce.clone() }
     }

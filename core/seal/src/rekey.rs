@@ -32,8 +32,8 @@ pub enum RekeyTarget {
 /// Parameters of a rekey.
 #[derive(Clone, Debug, Default)]
 pub struct RekeyRequest {
-    /// Numbers of new keys. Ignored if the root key of an auto-unseal is replaced, because there
-    /// are no unseal keys.
+    /// Number and threshold of the new keys. Ignored if the root key of an auto-unseal is replaced,
+    /// because there are no unseal keys.
     pub split: SplitRequest,
     /// Whether the server keeps a copy of the encrypted new keys.
     pub backup: bool,
@@ -46,7 +46,7 @@ pub struct RekeyRequest {
 pub struct Rekey {
     target: RekeyTarget,
     authorization: Authorization,
-    /// `None` if no shares are created.
+    /// Number and threshold of the new key shares. `None` if no shares are created.
     split: Option<Split>,
     backup: bool,
     requires_verification: bool,
@@ -55,9 +55,9 @@ pub struct Rekey {
 
 #[derive(Clone)]
 enum Stage {
-    /// The holders of the present keys enter them.
+    /// The rekey waits until the key holders have entered their current keys.
     Authorization,
-    /// The holders of the new keys enter them.
+    /// The rekey waits until the key holders have entered their new keys.
     Verification(Verification),
     /// The new keys are in effect.
     Finished(Finished),

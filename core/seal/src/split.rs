@@ -13,7 +13,7 @@ pub const KEY_BYTES_MIN: usize = 16;
 /// a share.
 pub const KEY_BYTES_MAX: usize = 33;
 
-/// Numbers of a request, not validated. Missing numbers are 0.
+/// Requested number and threshold of key shares, not validated. Missing numbers are 0.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct SplitRequest {
     /// Number of shares.
@@ -24,7 +24,7 @@ pub struct SplitRequest {
     pub pgp_keys: Vec<String>,
 }
 
-/// Valid numbers of shares.
+/// Validated number and threshold of key shares.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Split {
     /// Number of shares, from 1 to 255.
@@ -38,7 +38,7 @@ pub struct Split {
 // === impl SplitRequest ===
 
 impl SplitRequest {
-    /// Validates the numbers and parses the PGP keys.
+    /// Validates the number and threshold of the key shares, and parses the PGP keys.
     pub fn check(&self, purpose: Purpose) -> Result<Split> {
         let refuse = |fault| Error::Split { purpose, fault };
         if self.shares < 1 {
@@ -72,7 +72,7 @@ impl SplitRequest {
 // === impl Split ===
 
 impl Split {
-    /// Returns the split of an auto-unseal: one share.
+    /// Returns the key share settings of an auto-unseal: one share.
     pub(crate) fn one() -> Self {
         Self { shares: 1, threshold: 1, pgp_keys: Vec::new() }
     }

@@ -102,8 +102,8 @@ impl Provider for StaticProvider {
 // === impl StaticKey ===
 
 impl StaticKey {
-    /// Returns the keys that may have wrapped a secret. If a key has the ID `key_id`, only this key
-    /// may have.
+    /// Returns the keys that may have wrapped a secret. If a key has the ID `key_id`, returns only
+    /// that key.
     fn candidates(&self, key_id: &str) -> Vec<&NamedKey> {
         let all = || [Some(&self.current), self.previous.as_ref()].into_iter().flatten();
         let named: Vec<_> = all().filter(|key| key.id == key_id).collect();

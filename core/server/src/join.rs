@@ -13,8 +13,8 @@ use tokio::net::lookup_host;
 /// Time limit of a request to another node.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Members of a request that have the same meaning as the key in a `retry_join` block. A request
-/// cannot name files of this server.
+/// JSON fields of a join request that have the same meaning as the key in a `retry_join` block. A
+/// request cannot name files of this server.
 const REQUEST_KEYS: [&str; 6] = [
     "leader_api_addr",
     "auto_join",
@@ -23,7 +23,8 @@ const REQUEST_KEYS: [&str; 6] = [
     "leader_client_cert",
     "leader_client_key",
 ];
-/// Members that clients always send, although they have a meaning only with `auto_join`.
+/// JSON fields of a join request that clients always send, although they have a meaning only with
+/// `auto_join`.
 const SEARCH_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 
 /// Returns how this server joins a cluster.

@@ -170,7 +170,7 @@ async fn stop(servers: Vec<Server>, node: &Node, storage: &dyn Storage) {
     }
     seal(node.seal(), STOP_TIMEOUT).await;
     if let Err(error) = storage.close().await {
-        tracing::error!(%error, "cannot close the storage");
+        tracing::error!(%error, "cannot close the storage; the server stops anyway");
     }
 }
 
@@ -179,6 +179,9 @@ async fn stop(servers: Vec<Server>, node: &Node, storage: &dyn Storage) {
 async fn seal(sealing: impl Future<Output = logical::Result<()>>, timeout: Duration) {
     // The only error is that the node is already sealed, or not initialized.
     if tokio::time::timeout(timeout, sealing).await.is_err() {
-        tracing::warn!("sealing took longer than {timeout:?} because the storage does not respond");
+        tracing::warn!(
+            "sealing took longer than {timeout:?} because the storage does not respond; the server \
+             stops anyway"
+        );
     }
 }

@@ -15,7 +15,7 @@ pub struct ServerOptions {
     pub log_format: Option<LogFormat>,
     /// Whether log lines in the standard format are coloured.
     pub log_colours: bool,
-    /// Set for a development server.
+    /// Options of a development server; `None` for any other server.
     pub dev: Option<DevOptions>,
 }
 

@@ -89,7 +89,11 @@ impl<'p> PidFile<'p> {
 impl Drop for PidFile<'_> {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(self.path) {
-            tracing::warn!(%error, path = %self.path.display(), "cannot remove the pid_file");
+            tracing::warn!(
+                %error,
+                path = %self.path.display(),
+                "cannot remove the pid_file; delete it manually"
+            );
         }
     }
 }

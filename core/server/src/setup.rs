@@ -110,7 +110,8 @@ where
             tracing::warn!(
                 provider = stanza.label,
                 %error,
-                "cannot reach the service of a provider; the server waits for it"
+                "cannot reach the service behind a storage, HA lock or seal; the server waits for \
+                 it"
             );
             is_logged = true;
         }
@@ -147,8 +148,8 @@ async fn open_lock(
     Err(Error::at(&config.storage.location, problem))
 }
 
-/// Returns the settings of the layers. If the nodes store the data themselves, a cache miss costs
-/// only microseconds, so a smaller cache is enough.
+/// Returns the settings of the storage layers, such as the cache. If the nodes store the data
+/// themselves, a cache miss costs only microseconds, so a smaller cache is enough.
 fn layers(config: &Config, is_local: bool) -> Options {
     let cache = (!config.disable_cache).then(|| {
         let entries = usize::try_from(config.cache_size).unwrap_or(usize::MAX);

@@ -16,7 +16,7 @@ use crate::{CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry
 
 /// Maximum size of an entry.
 const ENTRY_BYTES_MAX: u64 = 32 << 20;
-/// Maximum size of the members other than `state.bin`.
+/// Maximum size of the files in the archive other than `state.bin`.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 /// Maximum ratio of the sizes after and before decompression. Encrypted data hardly shrinks, so a
 /// larger ratio means that the archive is an attack on the disk of the server.
@@ -116,7 +116,7 @@ impl<R: Read> Read for Hashing<R> {
     }
 }
 
-/// Reads the header of a member, which must have this name. Returns its size.
+/// Reads the header of a file in the archive, which must have this name. Returns its size.
 fn member(input: &mut impl Read, name: &str) -> Result<u64> {
     match tar::next_file(input)? {
         Some((found, size)) if found == name => Ok(size),
@@ -129,7 +129,7 @@ fn small_member(input: &mut impl Read, name: &str) -> Result<Vec<u8>> {
     content(input, size)
 }
 
-/// Reads the content of a small member.
+/// Reads the content of a small file in the archive.
 fn content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     if size > SMALL_BYTES_MAX {
         return Err(Error::invalid("it contains a file that is too large"));

@@ -59,8 +59,8 @@ struct Counters {
     delete: Counter,
 }
 
-/// Writes that are under way. If this is dropped before [`settle`](Self::settle), their outcome is
-/// unknown.
+/// Writes that are under way. If this guard is dropped before [`settle`](Self::settle), their
+/// outcome is unknown.
 struct Writing<'a> {
     cache: &'a Cache,
     keys: Vec<Written<'a>>,

@@ -21,7 +21,7 @@ mod group;
 #[cfg(test)]
 mod tests;
 
-/// Default of [`Shared::patience`].
+/// Default time after which queued batches no longer wait for a slow storage call.
 const PATIENCE: Duration = Duration::from_millis(50);
 
 /// A storage that writes concurrent batches together.
@@ -38,7 +38,7 @@ struct Shared {
 }
 
 struct Queue {
-    /// Number of calls for which new batches wait.
+    /// Number of running storage calls. New batches wait until these have ended.
     in_flight: usize,
     waiting: Vec<Batch>,
     /// Maximum number of batches in the next group.
@@ -112,7 +112,8 @@ impl Storage for GroupCommit {
 
 /// Returns the error of a batch whose group has ended without a result.
 fn cut_off() -> Error {
-    Error::new(ErrorKind::Cancelled, "the write was cut off").maybe_applied()
+    Error::new(ErrorKind::Cancelled, "the write was interrupted, so its outcome is unknown")
+        .maybe_applied()
 }
 
 // === impl Shared ===

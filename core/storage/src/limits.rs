@@ -101,14 +101,15 @@ impl Storage for Limits {
         self.run(op, Effect::Writes, self.inner.apply(op, checks, writes)).await
     }
 
-    /// Needs no permit, because a long poll would block other calls.
+    /// Polls for changes outside the concurrency limit, because a long poll would block other
+    /// calls.
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         let call = self.inner.changes(op, cursor, wait);
         let answer = timeout_at(Instant::from_std(op.deadline), call).await;
         answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))
     }
 
-    /// Needs no permit, because a busy storage is not unhealthy.
+    /// Checks the health outside the concurrency limit, because a busy storage is not unhealthy.
     async fn health(&self, op: Op) -> Result<()> {
         let answer = timeout_at(Instant::from_std(op.deadline), self.inner.health(op)).await;
         answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))

@@ -28,7 +28,7 @@ mod tests;
 const RETRIES_MAX: u32 = 8;
 /// Pause before the first retry. Each further pause is twice as long.
 const PAUSE_FIRST: Duration = Duration::from_millis(20);
-/// Longest pause.
+/// Longest pause between two attempts of a storage call.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// A storage with retries.
@@ -105,12 +105,12 @@ impl Storage for Retry {
         }
     }
 
-    /// Not repeated, because the caller polls again anyway.
+    /// Polls for changes without retries, because the caller polls again anyway.
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         self.inner.changes(op, cursor, wait).await
     }
 
-    /// Not repeated, because the caller needs the present state.
+    /// Checks the health without retries, because the caller needs the present state.
     async fn health(&self, op: Op) -> Result<()> {
         self.inner.health(op).await
     }

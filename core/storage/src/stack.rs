@@ -6,7 +6,7 @@ use plugin_api::Storage;
 
 use crate::{Cache, CacheOptions, GroupCommit, Limits, PARALLEL_MAX, Retry};
 
-/// Settings of the layers.
+/// Settings of the cache and the concurrency limit in front of a storage.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Settings of the cache; `None` for `disable_cache = true`.
@@ -15,7 +15,7 @@ pub struct Options {
     pub parallel: usize,
 }
 
-/// A storage with its layers.
+/// A storage, wrapped in the layers for caching, limits, group commit and retries.
 pub struct Stack {
     top: Arc<dyn Storage>,
     cache: Option<Arc<Cache>>,

@@ -21,19 +21,20 @@ pub(crate) const KEY_FIELDS: &[Field] = &[
     Field::new("nonce", FieldType::String, "ID of the operation."),
 ];
 
-/// The operation of one kind that is in progress, if there is one.
+/// The rekey or root token generation that is in progress, if there is one.
 pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;
 
-/// The endpoints through which clients control an operation, by what these endpoints require.
+/// The two families of endpoints for rekeys and root token generation: with and without a token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Api {
-    /// Only unseal keys or recovery keys. The responses of these older endpoints have no envelope.
+    /// Endpoints that need only unseal keys or recovery keys. The responses of these older
+    /// endpoints have no envelope.
     Keys,
-    /// A token, and unseal keys or recovery keys.
+    /// Endpoints that need a token, and unseal keys or recovery keys.
     Token,
 }
 
-/// The generation of a root token.
+/// A root token generation that is in progress.
 #[derive(Clone)]
 pub(crate) struct TokenAttempt {
     pub(crate) authorization: Authorization,
@@ -54,10 +55,11 @@ struct AttemptSet {
     root_token: Slot<TokenAttempt>,
 }
 
-/// A change of an operation by a request. Other requests wait until this value is dropped.
+/// A request's change to a rekey or root token generation. Other requests wait until this value is
+/// dropped.
 pub(crate) struct AttemptChange<T> {
     slot: OwnedMutexGuard<Option<T>>,
-    /// The operation after the change.
+    /// State of the rekey or root token generation after the change.
     pub(crate) next: Option<T>,
 }
 
@@ -130,7 +132,7 @@ impl Attempts {
 }
 
 impl<T: Clone + Send + 'static> AttemptChange<T> {
-    /// Begins a change. Waits until other requests have changed the operation.
+    /// Begins to change a rekey or root token generation. Waits for changes of other requests.
     pub(crate) async fn begin(slot: &Slot<T>) -> Self {
         let slot = Arc::clone(slot).lock_owned().await;
         let next = (*slot).clone();

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::{MemberState, Services};
 
-/// Storage key of the settings. Key and format are OpenBao's.
+/// Storage key of the autopilot settings. Key and format are OpenBao's.
 const KEY: &str = "core/raft/autopilot/configuration";
 const MIN_QUORUM: u64 = 3;
 const DEAD_MIN: Duration = Duration::from_secs(60);

@@ -62,8 +62,8 @@ fn api(path: &str) -> Api {
     if path.starts_with("generate-root-token/") { Api::Token } else { Api::Keys }
 }
 
-/// Describes an attempt, or that there is none. `otp` is the one-time password that the server has
-/// just generated, or empty.
+/// Describes a root token generation in progress, or that there is none. `otp` is the one-time
+/// password that the server has just generated, or empty.
 fn show(api: Api, attempt: Option<&TokenAttempt>, protection: &Protection, otp: &str) -> Response {
     let authorization = attempt.map(|attempt| &attempt.authorization);
     let required = protection.authority().map_or(0, |authority| authority.threshold);

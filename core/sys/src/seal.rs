@@ -25,7 +25,8 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
     ]
 }
 
-/// Asks the node to do this after the commit. A node that is no longer active could not commit.
+/// Asks the node to seal itself or step down after the commit. A node that is no longer active
+/// could not commit.
 fn then(action: NodeAction) -> Response {
     Response { then: Some(action), ..Response::none() }
 }

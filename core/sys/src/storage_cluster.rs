@@ -13,7 +13,7 @@ use crate::SnapshotSchedule;
 /// Operations of a clustered storage.
 #[async_trait]
 pub trait StorageCluster: Send + Sync {
-    /// Returns the term of the leader, and the last writes.
+    /// Returns the term of the leader, and the indexes of the last committed and applied writes.
     fn progress(&self) -> Progress;
 
     /// Returns the members of the cluster with their health.

@@ -35,7 +35,7 @@ pub(crate) enum Credentials {
     WebIdentity { token_file: String, role: Role },
 }
 
-/// Role of AWS.
+/// An AWS IAM role that the seal assumes.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Role {
     pub(crate) arn: String,

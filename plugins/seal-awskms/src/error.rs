@@ -44,7 +44,8 @@ where
     }
 }
 
-/// Returns the kind of a refusal. The HTTP status matters only if KMS gives no known code.
+/// Returns the error kind for an error response of KMS. The HTTP status matters only if KMS gives
+/// no known code.
 fn kind(reason: &ErrorMetadata, status: u16) -> ErrorKind {
     match reason.code().unwrap_or_default() {
         "AccessDeniedException"
@@ -78,7 +79,7 @@ fn root_cause(error: &(dyn StdError + 'static)) -> String {
     }
 }
 
-/// Returns the code and the message of a refusal.
+/// Returns the code and the message of an error response of AWS.
 fn summary(reason: &ErrorMetadata) -> Option<String> {
     let message = reason.message().map(first_line).filter(|message| !message.is_empty());
     match (reason.code(), message) {

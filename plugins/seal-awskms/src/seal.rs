@@ -12,8 +12,9 @@ use crate::{client::connect, config::Config, error::convert};
 
 /// Maximum size of a secret that KMS encrypts, in bytes.
 const PLAINTEXT_BYTES_MAX: usize = 4096;
-/// Vault's number for a secret that a data key encrypts, and KMS the data key. Vault's number 0
-/// means that KMS encrypts the secret itself. KMS needs the same call to decrypt both.
+/// Vault's number for envelope encryption: a data key encrypts the secret, and KMS encrypts the
+/// data key. Vault's number 0 means that KMS encrypts the secret itself. KMS needs the same call to
+/// decrypt both.
 const ENVELOPE: u64 = 1;
 
 /// An open seal.

@@ -102,7 +102,8 @@ impl ClientAssertion for CertificateAssertion {
         let text = format!("{}.{}", self.header, base64::encode_url_safe(claims.to_string()));
         let signer = self.key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]);
         let signature = signer.and_then(|signer| signer.sign(text.as_bytes()).ok());
-        let signature = signature.ok_or_else(|| fault("the assertion cannot be signed"))?;
+        let signature =
+            signature.ok_or_else(|| fault("cannot sign the login request for Azure"))?;
         Ok(format!("{text}.{}", base64::encode_url_safe(signature)))
     }
 }

@@ -82,7 +82,7 @@ pub(crate) struct Network {
     pub(crate) identity_endpoint: Option<String>,
 }
 
-/// The settings and the environment.
+/// The settings of the stanza and the environment variables, from which the configuration is read.
 struct Source<'a> {
     settings: Settings,
     environment: &'a dyn Fn(&str) -> Option<String>,

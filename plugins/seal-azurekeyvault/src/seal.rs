@@ -68,7 +68,10 @@ impl AzureSeal {
     fn renew_credential(&self) {
         match connect(&self.config, &self.http) {
             Ok(client) => *self.client.write() = Arc::new(client),
-            Err(error) => tracing::warn!("seal \"azurekeyvault\": {error}"),
+            Err(error) => tracing::warn!(
+                "seal \"azurekeyvault\": cannot reload the credential, keeping the previous one: \
+                 {error}"
+            ),
         }
     }
 }

@@ -21,13 +21,13 @@ pub(crate) struct KeyName {
 }
 
 impl KeyName {
-    /// Returns `None` if `hex` is not hexadecimal.
+    /// Creates the name of a key from its label and ID. Returns `None` if `hex` is not hexadecimal.
     pub(crate) fn new(label: &str, hex: &str) -> Option<Self> {
         let id = hex::decode(hex).ok()?;
         Some(Self { label: label.to_owned(), hex: hex.to_owned(), id })
     }
 
-    /// Parses the name in a blob.
+    /// Parses the key name that is stored with an encrypted secret.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (label, hex) = text.rsplit_once(':')?;
         Self::new(label, hex).filter(|name| !name.label.is_empty() || !name.id.is_empty())

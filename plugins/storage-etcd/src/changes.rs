@@ -19,8 +19,8 @@ use crate::{
 /// transactions at once, with their values.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Maximum number of missed revisions. etcd sends about 10,000 in a second, so a node that has
-/// missed more reads its entries again sooner.
+/// Maximum number of missed revisions. etcd sends about 10,000 in a second, so beyond this limit it
+/// is faster to read the entries again.
 const MISSED_MAX: i64 = 10_000;
 
 /// Reads the changes of all entries.

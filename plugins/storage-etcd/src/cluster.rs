@@ -55,7 +55,7 @@ struct Member {
     url: String,
     /// Client that has connected to the member.
     client: Mutex<Option<Arc<Client>>>,
-    /// Held by the task that connects.
+    /// Lock that lets only one task at a time connect to the member.
     connecting: tokio::sync::Mutex<()>,
 }
 
@@ -98,9 +98,14 @@ impl Cluster {
                     return Ok(());
                 }
                 Ok(Err(Failure { error, next: Next::Nowhere })) => return Err(error),
-                Ok(Err(Failure { error, .. })) => tracing::warn!("storage \"etcd\": {error}"),
+                Ok(Err(Failure { error, .. })) => {
+                    tracing::warn!("storage \"etcd\": cannot use a member at startup: {error}")
+                }
                 Err(_elapsed) => {
-                    tracing::warn!("storage \"etcd\": {} does not respond", member.url);
+                    tracing::warn!(
+                        "storage \"etcd\": {} does not respond; check that this member runs",
+                        member.url
+                    );
                 }
             }
         }
@@ -153,7 +158,7 @@ impl Cluster {
         Err(last.unwrap_or_else(|| Error::new(ErrorKind::Unavailable, "etcd has no members")))
     }
 
-    /// Sends a request to one member. Leaves time for as many `others`.
+    /// Sends a request to one member. Leaves time to try `others` further members.
     async fn attempt<T, F>(
         &self,
         op: Op,

@@ -17,11 +17,11 @@ pub(crate) struct Failure {
 /// Members of etcd on which a failed request can be retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
-    /// Nowhere, because each member would refuse the request.
+    /// The request is not retried, because each member would refuse the request.
     Nowhere,
-    /// To another member, because this one cannot serve requests at present.
+    /// The request is retried on another member, because this one cannot serve requests at present.
     OtherMember,
-    /// To another member, or to the same one over a new connection.
+    /// The request is retried on another member, or on the same one over a new connection.
     NewConnection,
 }
 

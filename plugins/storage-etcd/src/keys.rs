@@ -4,7 +4,7 @@
 //! `/vault/core/keyring`, as in Vault. The lock `core/lock` has the etcd key `/vault//core/lock`.
 //! No entry has an empty segment, so locks never collide with entries.
 
-/// Converts keys of the contract to etcd keys and back.
+/// Converts storage keys of the server to etcd keys and back.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Keys {
     /// Prefix of all etcd keys. It begins and ends with `/`.

@@ -27,7 +27,7 @@ struct Range<'a> {
     folder: &'a str,
     from: Vec<u8>,
     to: Vec<u8>,
-    /// Number of equal first bytes. 0 means the whole folder.
+    /// Length in bytes of the prefix that all names in the range share. 0 means the whole folder.
     depth: usize,
 }
 
@@ -123,7 +123,7 @@ impl<'a> Range<'a> {
         true
     }
 
-    /// Returns the first possible key behind the part that begins with `from`.
+    /// Returns the first possible key behind the key range that begins with `from`.
     fn end_of_part(&self) -> Vec<u8> {
         let mut end = self.from.clone();
         end.truncate(self.folder.len() + self.depth);

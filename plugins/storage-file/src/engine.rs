@@ -55,7 +55,8 @@ const PAGE_MAX: usize = 100_000;
 /// An open store.
 pub(crate) struct Engine {
     folder: Folder,
-    /// Readers hold the read lock. Placing files needs the write lock.
+    /// State of the store. Readers hold the read lock. Moving committed files into place needs the
+    /// write lock.
     health: RwLock<Health>,
     /// Locked while a group of batches is committed.
     writer: Mutex<Writer>,

@@ -18,7 +18,8 @@ const CONNECTIONS_MAX: u32 = 2;
 
 /// An open HA lock.
 pub(crate) struct PostgresqlLock {
-    /// Connections of its own, so that a busy storage does not delay a renewal.
+    /// Database connections that only the HA lock uses, so that a busy storage does not delay a
+    /// renewal.
     pool: Arc<Pool>,
 }
 

@@ -8,16 +8,16 @@ pub(crate) const CHANGED_KEYS_MAX: usize = 10_000;
 /// The names of the tables.
 #[derive(Clone)]
 pub(crate) struct Tables {
-    /// Keys and values.
+    /// Name of the table with the keys and values.
     pub(crate) entries: String,
-    /// Keys that each transaction has changed.
+    /// Name of the table with the keys that each transaction has changed.
     pub(crate) changes: String,
-    /// HA locks.
+    /// Name of the table with the HA locks.
     pub(crate) locks: String,
 }
 
 impl Tables {
-    /// Returns the names. The settings contain `entries` and `locks`.
+    /// Returns the names of all tables. The settings contain `entries` and `locks`.
     pub(crate) fn new(entries: &str, locks: &str) -> Self {
         let quoted = |name: &str| format!("\"{name}\"");
         let changes = quoted(&format!("{entries}_changes"));
@@ -195,7 +195,8 @@ fn trim_changes(changes: &str) -> String {
     )
 }
 
-/// Writes nothing while another owner holds the lock, so that waiting nodes cause no load.
+/// Returns the statement that acquires the HA lock. It writes nothing while another owner holds the
+/// lock, so that waiting nodes cause no load.
 fn acquire(locks: &str) -> String {
     format!(
         "INSERT INTO {locks} (ha_key, ha_identity, ha_value, valid_until)

@@ -59,7 +59,7 @@ pub struct PostgresqlProvider;
 /// An open PostgreSQL storage.
 struct PostgresqlStorage {
     pool: Arc<Pool>,
-    /// Random ID of this instance, with which all versions begin that it writes.
+    /// Random ID of this instance. Each version that the instance writes begins with this ID.
     id: Vec<u8>,
     /// Number of batches that this instance has applied.
     batches: AtomicU64,

@@ -59,7 +59,7 @@ impl Members {
         self.is_removed.load(Ordering::Relaxed)
     }
 
-    /// Evaluates the reason why another node does not serve this one.
+    /// Checks whether another node has refused this node because it was removed from the cluster.
     pub(crate) fn check(&self, refused: &Refused) {
         let Some(theirs) = refused.members_at.map(LogId::from) else { return };
         let Some(metrics) = self.metrics.get() else { return };

@@ -101,7 +101,7 @@ pub(crate) struct Reply {
 
 #[derive(Clone, PartialEq, Oneof)]
 pub(crate) enum ReplyBody {
-    /// The log of the node is equal up to this entry.
+    /// The log of the node matches the leader's log up to this entry.
     #[prost(message, tag = "1")]
     Matches(Matches),
     /// The log of the node has another entry at this position. The connection ends.

@@ -38,17 +38,18 @@ pub(crate) struct RaftSettings {
     pub(crate) bug: Option<crate::bugs::Bug>,
 }
 
-/// The times of an election. All nodes of a cluster should use the same.
+/// Timeouts of Raft elections and heartbeats. All nodes of a cluster should use the same values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timing {
     pub(crate) heartbeat: Duration,
     pub(crate) election_min: Duration,
-    /// Also the time for which a leader's lease lasts after a heartbeat.
+    /// Maximum election timeout. It is also the time for which a leader's lease lasts after a
+    /// heartbeat.
     pub(crate) election_max: Duration,
 }
 
 impl Timing {
-    /// Returns the usual times multiplied by `factor`, for slow networks and disks.
+    /// Returns the default timeouts multiplied by `factor`, for slow networks and disks.
     pub(crate) fn slower(factor: u32) -> Self {
         let millis = |millis| Duration::from_millis(millis) * factor;
         Self { heartbeat: millis(100), election_min: millis(300), election_max: millis(600) }

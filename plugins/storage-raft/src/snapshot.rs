@@ -63,7 +63,7 @@ struct SnapshotMessage {
     /// Position in the log. Only the first message has it.
     #[prost(message, optional, tag = "1")]
     position: Option<Position>,
-    /// Whether the records are staged entries.
+    /// Whether the records belong to a snapshot that an operator is still restoring.
     #[prost(bool, tag = "2")]
     staged: bool,
     #[prost(message, repeated, tag = "3")]

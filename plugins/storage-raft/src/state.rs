@@ -56,7 +56,7 @@ mod view;
 /// A table of entries: from keys to versions and values.
 pub(crate) type Table = TableDefinition<'static, &'static str, &'static [u8]>;
 
-/// The visible entries.
+/// Table of the entries that reads return.
 pub(crate) const ENTRIES: Table = TableDefinition::new("entries");
 /// The entries of an operator's snapshot, until all of them have arrived.
 pub(crate) const STAGED: Table = TableDefinition::new("staged");

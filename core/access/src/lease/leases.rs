@@ -37,7 +37,7 @@ pub struct Registration<'a> {
     pub path: &'a str,
     /// Data prefix of the mount.
     pub mount: &'a str,
-    /// Lifetimes of the mount.
+    /// Default and maximum TTL of the mount.
     pub limits: TtlLimits,
     /// Lease terms of the backend.
     pub terms: LeaseTerms,
@@ -59,7 +59,7 @@ pub struct Registered {
 /// Result of [`Leases::renew`].
 #[derive(Clone, Debug)]
 pub struct Renewed {
-    /// Lifetime from now on.
+    /// Lifetime of the lease, counted from the renewal.
     pub ttl: Duration,
     /// Whether the lease can be renewed again.
     pub renewable: bool,

@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// Folder of the records. The rest of a key is the lease ID.
+/// Folder of the lease records. The rest of a key is the lease ID.
 pub(crate) const LEASES: &str = "sys/expire/id/";
 
 /// Folder of the index by token. `<token>/<hash>` has the ID of a lease of the token. `<token>` is

@@ -81,7 +81,7 @@ impl Timers {
         self.state.lock().due.first().map(|(time, _)| *time)
     }
 
-    /// Waits until a lease may expire earlier than the previous first one.
+    /// Waits until a lease may expire earlier than the lease that was due next.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
     }

@@ -51,7 +51,7 @@ struct State {
 }
 
 impl Compiled {
-    /// Reports whether no policy has changed or expired since the list was compiled.
+    /// Reports whether no policy has changed or expired since the access control list was compiled.
     pub(crate) fn is_good(&self, generation: u64, now: Timestamp) -> bool {
         self.generation == generation && self.expires.is_none_or(|end| end > now)
     }
@@ -65,7 +65,8 @@ impl Parsed {
 }
 
 impl PolicyCache {
-    /// Returns the generation. Callers need it before they read a policy that they want to cache.
+    /// Returns the number of policy changes so far. Callers need it before they read a policy that
+    /// they want to cache.
     pub(crate) fn generation(&self) -> u64 {
         self.generation.load(Ordering::Acquire)
     }

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 /// Stored policy.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct PolicyRecord {
-    /// Name in lower case.
+    /// Name of the policy, in lower case.
     pub name: String,
-    /// Text in HCL or JSON.
+    /// Text of the policy, in HCL or JSON.
     pub text: String,
     /// Version, which grows with each change; 0 for `root`.
     pub version: i64,

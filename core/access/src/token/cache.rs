@@ -75,8 +75,8 @@ impl TokenCache {
         (current && identity.is_of(token)).then(|| Arc::clone(identity))
     }
 
-    /// Returns the generation. Callers of [`insert`](Self::insert) need it before they read the
-    /// token record.
+    /// Returns the number of token changes so far. Callers of [`insert`](Self::insert) need it
+    /// before they read the token record.
     pub(crate) fn generation(&self) -> u64 {
         self.index.lock().generation
     }

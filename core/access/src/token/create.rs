@@ -84,7 +84,7 @@ pub(crate) struct Parent<'a> {
     pub orphan: bool,
     /// Path of the request.
     pub path: &'a str,
-    /// Lifetimes of the token store.
+    /// Default and maximum TTL of the token store.
     pub limits: TtlLimits,
     /// Time of the request.
     pub now: Timestamp,
@@ -100,7 +100,7 @@ pub(crate) struct NewToken {
 }
 
 impl CreateRequest {
-    /// Reads the parameters.
+    /// Reads the parameters of a request that creates a token.
     pub(crate) fn parse(fields: &Fields) -> Result<Self> {
         let id = Some(fields.str("id")).filter(|id| !id.is_empty());
         let kind = match fields.str("type") {

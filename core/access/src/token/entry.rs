@@ -28,11 +28,11 @@ pub struct TokenEntry {
     /// Token ID of the parent; empty for orphan tokens.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub parent: String,
-    /// Sorted policies.
+    /// Names of the token's policies, sorted.
     pub policies: Vec<String>,
     /// Path of the request that created the token.
     pub path: String,
-    /// Name in audit entries.
+    /// Name of the token holder in audit entries.
     pub display_name: String,
     /// Key-value pairs that the creator has attached to the token.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -48,7 +48,7 @@ pub struct TokenEntry {
     /// Initial lifetime, and the default of renewals; zero for no expiry.
     #[serde(default, with = "seconds", skip_serializing_if = "Duration::is_zero")]
     pub ttl: Duration,
-    /// Maximum lifetime of a login with renewals; zero for the one of the mount.
+    /// Maximum lifetime of a login with renewals; zero for the maximum of the mount.
     #[serde(default, with = "seconds", skip_serializing_if = "Duration::is_zero")]
     pub max_ttl: Duration,
     /// Maximum lifetime that also limits periodic tokens; zero for none.

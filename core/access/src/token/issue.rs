@@ -44,7 +44,7 @@ pub struct Issued {
 pub struct LoginContext<'a> {
     /// Path of the request.
     pub path: &'a str,
-    /// Lifetimes of the auth method.
+    /// Default and maximum TTL of the auth method.
     pub limits: TtlLimits,
     /// Time of the request.
     pub now: Timestamp,

@@ -39,11 +39,11 @@ struct Handlers {
 /// The way in which a request identifies its target token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Target {
-    /// By the parameter `token`.
+    /// The parameter `token` contains the target token.
     Token,
-    /// Not at all: the request is about the caller's own token.
+    /// The request is about the caller's own token.
     Own,
-    /// By the parameter `accessor`.
+    /// The parameter `accessor` identifies the target token.
     Accessor,
 }
 

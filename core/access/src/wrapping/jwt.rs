@@ -79,7 +79,7 @@ impl Jwts {
         Ok(Self { key })
     }
 
-    /// Creates the JWT of a wrapping token. `address` is the one of the server.
+    /// Creates the JWT of a wrapping token. `address` is the address of the server.
     pub(crate) fn around(&self, info: &WrapInfo, address: &str) -> Result<Secret<String>> {
         let iat = info.creation_time.as_second();
         let claims = Claims {

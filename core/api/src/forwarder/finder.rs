@@ -15,7 +15,7 @@ const HEARTBEAT: Duration = Duration::from_secs(2);
 /// Minimum pause between two searches for the active node. It limits the load during a failover.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// State of the task between two searches.
+/// State of the task that searches for the active node, kept between two searches.
 #[derive(Default)]
 struct Finder {
     link: Option<Arc<Link>>,
@@ -75,7 +75,7 @@ impl Finder {
         }
     }
 
-    /// Returns the current link if it leads to this active node, or else creates a new one.
+    /// Returns the current connection if it leads to this active node, or else creates a new one.
     async fn link_to(&mut self, node: &Node, active: ActiveNode) -> Option<Arc<Link>> {
         if let Some(link) = self.link.as_ref().filter(|link| link.active == active) {
             return Some(Arc::clone(link));

@@ -46,15 +46,15 @@ pub(crate) fn complete(body: Bytes) -> RequestBody {
 }
 
 impl Link {
-    /// Creates a link, which connects with its first request. Returns `None` if this node is
-    /// sealed.
+    /// Creates a link to the active node, which connects with its first request. Returns `None` if
+    /// this node is sealed.
     pub(crate) async fn new(node: &Node, active: ActiveNode) -> Result<Option<Self>> {
         let address = active.cluster_addr.trim_start_matches("https://").to_owned();
         let secret = node.cluster_secret().await?;
         Ok(secret.map(|secret| Self { active, channel: Channel::new(address, secret) }))
     }
 
-    /// Sends a request of a client.
+    /// Forwards the request of a client to the active node.
     pub(crate) async fn send(&self, request: Request<RequestBody>) -> Sent {
         let reads = decode::Method::of(request.method()).is_some_and(decode::Method::reads);
         let response = match self.channel.send(request).await {

@@ -10,7 +10,7 @@ use crate::{
     json::{self, ObjectWriter},
 };
 
-/// Typical length of the field.
+/// Typical length of the field `auth` of an audit entry, in bytes.
 const CAPACITY: usize = 512;
 
 impl EntryFormat {

@@ -30,13 +30,13 @@ struct Sent<'t> {
     text: &'t str,
     /// Values that occur in the error text.
     repeated: Vec<String>,
-    /// All values in lower case, up to [`SENT_BYTES_MAX`].
+    /// All values that the client sent, in lower case, up to [`SENT_BYTES_MAX`].
     all: Vec<String>,
     bytes: usize,
 }
 
 impl EntryFormat {
-    /// Returns the text of an error for an entry.
+    /// Returns the text of an error for an audit entry.
     pub(super) fn error<'e>(&self, info: &AuditedRequest<'_>, error: &'e Error) -> Cow<'e, str> {
         let text = error.public.as_ref();
         if self.raw || text.is_empty() {

@@ -8,7 +8,7 @@ use crate::json::{self, ObjectWriter};
 
 /// Format of a device's entries.
 pub(crate) struct EntryFormat {
-    /// Key for hashing.
+    /// HMAC key that hashes the secrets in audit entries.
     pub hmac: Hmac,
     /// Whether secrets are in plain text.
     pub raw: bool,

@@ -93,7 +93,7 @@ fn is_token(segment: &str) -> bool {
 }
 
 impl EntryFormat {
-    /// Returns the path for an entry.
+    /// Returns the request path for an audit entry, with tokens and accessors hashed.
     pub(super) fn path<'p>(&self, path: &'p str) -> Cow<'p, str> {
         let mut out = String::new();
         let mut rest = path;

@@ -92,8 +92,8 @@ async fn audit_files_stay_in_the_allowed_folder() {
         ("audit/store/core/keyring", "of the storage"),
         ("audit/link/a", "sanity check failed"),
         ("audit/file", "sanity check failed"),
-        ("audit/tool", "it is executable"),
-        ("audit/key", "it has several names"),
+        ("audit/tool", "the audit file is executable"),
+        ("audit/key", "the audit file has several names (hard links)"),
     ] {
         let error = machine.enable(&broker, machine.path(path).to_str().unwrap(), &[]).await;
         assert!(error.contains(why), "{path}: {error}");

@@ -9,7 +9,7 @@ use plugin_api::Write;
 
 use crate::Corruption;
 
-/// Length of the head in bytes.
+/// Length of the header of a journal record, in bytes.
 pub(super) const HEAD_BYTES: usize = 4;
 
 const DELETE: u8 = 0;

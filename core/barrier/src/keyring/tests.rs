@@ -125,10 +125,10 @@ fn refused() {
     check(&ring("!", &[key(1, 1, KEY)]), "not a keyring");
     check(&ring("AAAA", &[key(1, 1, KEY)]), "another root key");
     check(&ring(KEY, &[]), "is empty");
-    check(&ring(KEY, &[key(0, 1, KEY)]), "term 0");
+    check(&ring(KEY, &[key(0, 1, KEY)]), "key number 0");
     check(&ring(KEY, &[key(1, 2, KEY)]), "unknown version");
     check(&ring(KEY, &[key(1, 1, "AAAA")]), "impossible length");
-    check(&ring(KEY, &[key(2, 1, KEY), key(2, 1, KEY)]), "a term twice");
+    check(&ring(KEY, &[key(2, 1, KEY), key(2, 1, KEY)]), "have the same number");
     let good = ring(KEY, &[key(3, 1, KEY), key(1, 1, KEY), key(2, 1, KEY)]);
     let opened = Keyring::open(&root(), KEYRING, &stored(&good)).unwrap();
     assert_eq!(opened.info().term.get(), 3);

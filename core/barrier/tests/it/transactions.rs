@@ -303,8 +303,8 @@ async fn a_corrupt_entry_is_named() {
     check(b"{}".to_vec(), "only 2 bytes").await;
     check(Vec::new(), "only 0 bytes").await;
     check(vec![0; 40], "version 0").await;
-    check([vec![0, 0, 0, 0, 2], vec![0; 40]].concat(), "term 0").await;
-    check([vec![0, 0, 0, 9, 2], vec![0; 40]].concat(), "term 9, which is not").await;
+    check([vec![0, 0, 0, 0, 2], vec![0; 40]].concat(), "key number 0").await;
+    check([vec![0, 0, 0, 9, 2], vec![0; 40]].concat(), "no encryption key number 9").await;
 }
 
 #[tokio::test]

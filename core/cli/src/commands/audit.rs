@@ -65,7 +65,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-/// Order of the printed members.
+/// Order in which the JSON fields of an audit device are printed.
 const ORDER: [&str; 5] = ["type", "description", "options", "local", "path"];
 
 fn list(args: &Args) -> Outcome {

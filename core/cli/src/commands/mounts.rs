@@ -78,7 +78,7 @@ pub(super) const VERSION: &[Flag] = &[Flag::new(
     "The version of the secrets engine: 1 or 2 for kv.",
 )];
 
-/// Order of the members of a mount.
+/// Order in which the JSON fields of a mount are printed.
 const INFO: [&str; 14] = [
     "uuid",
     "type",
@@ -95,7 +95,7 @@ const INFO: [&str; 14] = [
     "deprecation_status",
     "user_lockout_config",
 ];
-/// Order of the members of the configuration of a mount.
+/// Order in which the JSON fields of a mount's configuration are printed.
 const CONFIG: [&str; 10] = [
     "default_lease_ttl",
     "max_lease_ttl",

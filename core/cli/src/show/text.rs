@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use crate::durations;
 
-/// Formats a value.
+/// Formats a JSON value as plain text, in the style of Go.
 pub(crate) fn of(value: &Value) -> String {
     match value {
         Value::Null => "<nil>".to_owned(),

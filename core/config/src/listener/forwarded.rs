@@ -17,7 +17,7 @@ pub struct ForwardedFor {
     pub reject_not_authorized: bool,
 }
 
-/// Reads the keys. Returns `None` if no proxy is trusted.
+/// Reads the `x_forwarded_for_*` settings. Returns `None` if no proxy is trusted.
 pub(super) fn read(section: &mut Section<'_>) -> Result<Option<ForwardedFor>> {
     const ADDRESSES: &str = "x_forwarded_for_authorized_addrs";
     let mut authorized = Vec::new();

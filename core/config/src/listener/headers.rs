@@ -52,7 +52,7 @@ impl StatusPattern {
     }
 }
 
-/// Reads the block. The result has the order of the file.
+/// Reads the block `custom_response_headers`. The result has the order of the file.
 pub(super) fn read(section: &mut Section<'_>) -> Result<Vec<ResponseHeaders>> {
     let Some(inner) = section.section("custom_response_headers", 0)? else {
         return Ok(Vec::new());

@@ -20,13 +20,13 @@ pub struct RequestLimits {
 /// Timeouts of a connection. `None` means no timeout.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HttpTimeouts {
-    /// For receiving the request line and the headers.
+    /// Timeout for receiving the request line and the headers.
     pub read_header: Option<Duration>,
-    /// For receiving the whole request.
+    /// Timeout for receiving the whole request.
     pub read: Option<Duration>,
-    /// For the client to accept the next part of a response.
+    /// Timeout for the client to accept the next part of a response.
     pub write: Option<Duration>,
-    /// Between two requests on the same connection.
+    /// Maximum idle time between two requests on the same connection.
     pub idle: Option<Duration>,
 }
 

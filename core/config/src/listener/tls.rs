@@ -12,9 +12,9 @@ use crate::{
 pub struct TlsSettings {
     /// Files with the certificate and its private key.
     pub certificate: CertificateFiles,
-    /// Oldest accepted version.
+    /// Oldest accepted TLS version.
     pub min_version: TlsVersion,
-    /// Newest accepted version.
+    /// Newest accepted TLS version.
     pub max_version: TlsVersion,
     /// Names of the cipher suites for TLS 1.2. If empty, a secure default.
     pub cipher_suites: Vec<String>,
@@ -91,7 +91,7 @@ pub enum ClientCertificates {
 const RELOAD_MIN: Duration = Duration::from_secs(5);
 const RELOAD: Duration = Duration::from_secs(30);
 
-/// Reads the keys. Returns `None` if TLS is disabled.
+/// Reads the `tls_*` settings. Returns `None` if TLS is disabled.
 pub(super) fn read(section: &mut Section<'_>) -> Result<Option<TlsSettings>> {
     let disabled = section.flag("tls_disable")?.unwrap_or(false);
     let certificate = certificate(section);

@@ -26,6 +26,8 @@ pub(super) unsafe fn read<T: Copy>(from: *const T) -> Option<T> {
     }
 }
 
+/// Borrows a slice of the C ABI as a Rust slice.
+///
 /// # Safety
 ///
 /// `bytes` is a valid slice during `'a`.
@@ -34,6 +36,8 @@ pub(super) unsafe fn slice<'a>(bytes: SrBytes) -> &'a [u8] {
     unsafe { items(bytes.ptr, bytes.len) }
 }
 
+/// Converts a slice of the C ABI to text. Fails if it is not UTF-8.
+///
 /// # Safety
 ///
 /// As for [`slice`].
@@ -43,6 +47,8 @@ pub(super) unsafe fn text<'a>(bytes: SrBytes) -> Result<&'a str> {
         .map_err(|_| Error::new(ErrorKind::InvalidArgument, "an argument is not UTF-8"))
 }
 
+/// Borrows a C array as a Rust slice.
+///
 /// # Safety
 ///
 /// `first` points to `n` elements that are valid during `'a`, or `n` is 0.
@@ -54,6 +60,8 @@ unsafe fn items<'a, T>(first: *const T, n: usize) -> &'a [T] {
     unsafe { std::slice::from_raw_parts(first, n) }
 }
 
+/// Copies the settings of a provider from the C ABI.
+///
 /// # Safety
 ///
 /// `settings` points to `n` valid settings, or `n` is 0.
@@ -68,6 +76,8 @@ pub(super) unsafe fn settings_of(
     unsafe { items(settings, n) }.iter().map(pair).collect()
 }
 
+/// Copies the checks and writes of a batch from the C ABI.
+///
 /// # Safety
 ///
 /// `batch` is a valid batch.
@@ -104,6 +114,8 @@ pub(super) unsafe fn batch_of(batch: *const SrBatch) -> Result<(Vec<Check>, Vec<
     }
 }
 
+/// Copies an encrypted secret from the C ABI.
+///
 /// # Safety
 ///
 /// `blob` is a valid blob.

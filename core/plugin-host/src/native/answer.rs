@@ -155,6 +155,8 @@ unsafe fn error_of(call: &NativeCall, answer: &SrAnswer) -> Error {
     error
 }
 
+/// Reads the result struct from the answer of a plugin.
+///
 /// # Safety
 ///
 /// `out` of the answer is null or points to a valid `T`.

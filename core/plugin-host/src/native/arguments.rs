@@ -14,7 +14,7 @@ use crate::native::{call::NativeCall, instance::OpenInstance, tables::Handle};
 pub(super) struct Arguments {
     pub(super) call: NativeCall,
     pub(super) context: SrCall,
-    /// Null when a plugin is opened.
+    /// Handle of the plugin instance. Null in the call that opens the instance.
     pub(super) handle: Handle,
     /// Keeps the instance open. `None` when an instance is opened or closed.
     pub(super) instance: Option<OpenInstance>,

@@ -31,7 +31,7 @@ pub(super) fn message(bytes: &[u8]) -> String {
         .to_owned()
 }
 
-/// Returns a text that is not a key.
+/// Validates a text in a plugin's answer, such as a cursor or a key ID.
 pub(super) fn text(what: &str, bytes: &[u8]) -> Result<String> {
     ensure(bytes.len() <= TEXT_BYTES_MAX, &format!("a {what} is too long"))?;
     let text = String::from_utf8(bytes.to_vec());
@@ -98,7 +98,7 @@ pub(super) fn page(page: &Page, prefix: &str, after: &str, limit: usize) -> Resu
         limit == 0 || found <= limit,
         &format!("a listing has {found} names, and {limit} were asked for"),
     )?;
-    ensure(!page.more || found > 0, "a listing has more, and no names")?;
+    ensure(!page.more || found > 0, "a listing has no names, but reports that more follow")?;
     let mut last = after;
     for name in &page.keys {
         ensure(name.as_str() > last, "a listing is not in byte order")?;

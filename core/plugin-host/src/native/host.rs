@@ -19,14 +19,15 @@ use crate::{
     telemetry::{LABELS_MAX, LINE_BYTES_MAX, MetricUpdate},
 };
 
-/// A host table, followed by the space that the table of a newer server would have.
+/// The table of server functions that a plugin may call, followed by the space that the table of a
+/// newer server would have.
 #[repr(C)]
 struct HostTable {
     host: SrHost,
     _newer: [u8; HostVersion::MORE],
 }
 
-/// Creates the host table of a library. It is never freed.
+/// Creates the table of server functions for a library. It is never freed.
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
     let table = SrHost {
@@ -52,6 +53,8 @@ fn guarded<T: Default>(body: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(body)).unwrap_or_default()
 }
 
+/// Returns the loaded library that a plugin's context pointer refers to.
+///
 /// # Safety
 ///
 /// `ctx` is the `ctx` of a host table.

@@ -25,8 +25,8 @@ const RUNNING_CALLS_MAX: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(super) struct Instance {
     library: &'static Library,
-    /// `None` once the instance is closed. Each call holds a read lock until it has been completed
-    /// and its function has returned.
+    /// The open instance, or `None` once it is closed. Each call holds a read lock until it has
+    /// been completed and its function has returned.
     state: Arc<RwLock<Option<Open>>>,
 }
 

@@ -62,9 +62,9 @@ pub(super) struct Library {
     calls: Mutex<PendingCalls>,
     /// The number of open instances.
     pub(super) open: AtomicUsize,
-    /// Set once the entry point has returned.
+    /// Function tables of the plugin. Set once its entry point has returned.
     pub(super) tables: OnceLock<Tables>,
-    /// The reason, once the plugin is disabled.
+    /// Reason why the plugin is disabled. Not set while it is enabled.
     disabled: OnceLock<&'static str>,
 }
 

@@ -23,7 +23,7 @@ use crate::{
 /// The longest slice in an answer, in bytes.
 const SLICE_BYTES_MAX: usize = 64 << 20;
 
-/// The functions of a plugin that both sides know.
+/// The functions of a plugin that both the plugin and this server know.
 pub(super) struct Tables {
     plugin: SrPlugin,
     pub(super) storage: Option<SrStorage>,
@@ -197,6 +197,8 @@ pub(super) unsafe fn read<T: Copy>(from: *const T) -> Option<T> {
     }
 }
 
+/// Borrows bytes that a plugin has returned.
+///
 /// # Safety
 ///
 /// `bytes` is a slice of the plugin that is valid during `'a`.

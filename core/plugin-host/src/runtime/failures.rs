@@ -10,7 +10,7 @@ use plugin_api::Error;
 
 use crate::ProviderKind;
 
-/// The minimum time between two lines about the same operation.
+/// The minimum time between two log lines about the same operation.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// The longest error message in a line, in characters.
 const MESSAGE_CHARS_MAX: usize = 500;
@@ -31,7 +31,7 @@ pub(super) struct FailureLog {
 #[derive(Default)]
 struct State {
     last_line: Option<Instant>,
-    /// Failures since the last line.
+    /// Number of failures since the last log line.
     skipped: u64,
 }
 

@@ -35,7 +35,7 @@ pub(super) struct OperationMetrics {
     provider: Arc<ProviderMetrics>,
     /// Latencies in nanoseconds.
     latencies: Mutex<Histogram<u64>>,
-    /// The exported metric.
+    /// Exported metric with the latencies in milliseconds.
     milliseconds: metrics::Histogram,
     errors: AtomicU64,
     failures: FailureLog,

@@ -62,7 +62,7 @@ pub enum Change {
     Loaded,
     /// The new version has replaced the old one.
     Replaced {
-        /// Number of the new generation. The first one is 1.
+        /// Number of the new plugin version. It starts at 1 and grows with each replacement.
         generation: u64,
     },
 }
@@ -400,7 +400,12 @@ impl Probe {
 
     async fn remove(&self, storage: &dyn Storage) {
         if let Err(error) = storage.delete(Op::within(CHECK_TIME_MAX), PROBE_KEY).await {
-            tracing::warn!(%error, key = PROBE_KEY, "cannot delete a test entry; it does no harm");
+            tracing::warn!(
+                %error,
+                key = PROBE_KEY,
+                "cannot delete the storage entry that tested a reloaded plugin; no action is \
+                 needed"
+            );
         }
     }
 }
@@ -415,6 +420,10 @@ fn unhealthy(why: &str) -> String {
 
 async fn close(storage: &dyn Storage) {
     if let Err(error) = storage.close().await {
-        tracing::warn!(%error, "cannot close a replaced version of a plugin; it may keep resources");
+        tracing::warn!(
+            %error,
+            "cannot close a replaced version of a plugin; its files and connections may stay open \
+             until the server restarts"
+        );
     }
 }

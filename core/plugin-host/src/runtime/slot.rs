@@ -9,24 +9,24 @@ use tokio::sync::{Notify, oneshot};
 
 /// Holds the current generation of an open plugin. `T` is the contract, such as `dyn Storage`.
 pub(super) struct Slot<T: ?Sized> {
-    /// `None` while the old generation is closed and the new one is not open yet.
+    /// The plugin in use. `None` while its old version is closed and the new one is not open yet.
     current: ArcSwapOption<Generation<T>>,
     filled: Notify,
     /// Completes when the last reference to the current generation is dropped.
     released: Mutex<oneshot::Receiver<()>>,
 }
 
-/// One generation of a plugin. Each running call holds a reference.
+/// One loaded version of a plugin. Each running call holds a reference.
 pub(super) struct Generation<T: ?Sized> {
     pub(super) plugin: Arc<T>,
     /// Dropped with the generation, which completes [`Slot::released`].
     _alive: oneshot::Sender<()>,
 }
 
-/// A generation that has been replaced and gets no more calls.
+/// A version of a plugin that has been replaced and gets no more calls.
 pub(super) struct Replaced<T: ?Sized> {
     pub(super) plugin: Arc<T>,
-    /// Whether all of its calls have ended.
+    /// Whether all calls of the replaced plugin have ended.
     pub(super) is_idle: bool,
 }
 
@@ -42,7 +42,8 @@ impl<T: ?Sized> Slot<T> {
         }
     }
 
-    /// Returns the generation for a new call. Waits if the slot is empty, until the call's deadline.
+    /// Returns the current version of the plugin for a new call. Waits if the slot is empty, until
+    /// the call's deadline.
     pub(super) async fn current(&self, op: Op) -> Result<Arc<Generation<T>>> {
         if let Some(generation) = self.current.load_full() {
             return Ok(generation);

@@ -21,11 +21,12 @@ pub(super) struct ReloadableStorage {
     pub(super) slot: Slot<dyn Storage>,
     /// The HA lock of the same plugin, if its stanza enabled it when the server started.
     ha_lock: Option<Arc<ReloadableHaLock>>,
-    /// A reload requires that the capabilities stay the same.
+    /// Capabilities of the storage. A reloaded plugin must have the same ones.
     capabilities: Capabilities,
-    /// A bundled provider is never replaced, so `clustered` can return a reference to it.
+    /// The storage, if it is linked into the server. It is never replaced, so `clustered` can
+    /// return a reference to it.
     bundled: Option<Arc<dyn Storage>>,
-    /// The probe entry that the last generation left, while no generation is open.
+    /// Test entry that the old version of the plugin has written, while no version is open.
     pub(super) probe: Mutex<Option<Entry>>,
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
@@ -64,7 +65,7 @@ impl ReloadableStorage {
 }
 
 impl ReloadableStorage {
-    /// Uses the HA lock of a new generation.
+    /// Uses the HA lock of a new version of the plugin.
     pub(super) fn replace_ha_lock(&self, lock: Option<Arc<dyn HaLock>>) {
         if let Some(current) = &self.ha_lock {
             current.replace(lock);

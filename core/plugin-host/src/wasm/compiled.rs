@@ -38,7 +38,7 @@ pub(crate) struct Entry {
 // === impl Entry ===
 
 impl Entry {
-    /// Opens the entry of a component, or makes an empty one. An error says why there can be none.
+    /// Opens the cache entry for the compiled code of a component, or creates an empty one.
     pub(crate) fn open(root: &Path, engine: &Engine, component: &[u8]) -> Result<Self, String> {
         let root = private(root)?;
         let mut settings = DefaultHasher::new();
@@ -60,7 +60,7 @@ impl Entry {
         Ok(Self { folder, digest, cache })
     }
 
-    /// The cache that the engine of this component is to use.
+    /// Returns the wasmtime cache for the compiled code of this component.
     pub(crate) fn cache(&self) -> Cache {
         self.cache.clone()
     }
@@ -75,7 +75,7 @@ impl Entry {
     }
 }
 
-/// Returns the files that wasmtime has written into an entry.
+/// Returns the files that wasmtime has written into a cache entry.
 fn files(entry: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for version in fs::read_dir(entry.join("modules"))? {
@@ -95,7 +95,7 @@ fn code_digest(entry: &Path) -> io::Result<Vec<u8>> {
     Ok(digests.collect::<io::Result<Vec<_>>>()?.concat())
 }
 
-/// Deletes the entries that were not used for longest. Nothing else in the folder is touched.
+/// Deletes the least recently used cache entries. Nothing else in the folder is touched.
 fn delete_oldest(root: &Path) -> io::Result<()> {
     let mut entries = Vec::new();
     for file in fs::read_dir(root)? {
@@ -114,7 +114,7 @@ fn delete_oldest(root: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a path is that of an entry: `<64 hexadecimal digits>-<16 more>`.
+/// Reports whether a path names a cache entry: `<64 hexadecimal digits>-<16 more>`.
 fn is_entry(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let is_hex = |text: &str| text.bytes().all(|byte| byte.is_ascii_hexdigit());

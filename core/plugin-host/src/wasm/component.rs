@@ -38,7 +38,7 @@ pub(crate) struct CompiledComponent {
     pub(crate) indices: Indices,
 }
 
-/// The positions of our interfaces among the exports of a component.
+/// The positions of the plugin interfaces among the exports of a component.
 pub(crate) struct Indices {
     pub(crate) provider: provider::GuestIndices,
     pub(crate) storage: Option<storage::GuestIndices>,
@@ -118,7 +118,8 @@ fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError>
     let not_kept = |why: &str| {
         tracing::warn!(
             plugin = spec.name,
-            "its compiled code is not kept for the next start: {why}"
+            "the plugin's compiled code is not kept for the next start, which must compile it \
+             again: {why}"
         );
     };
     let entry = match Entry::open(folder, &plain, bytes) {

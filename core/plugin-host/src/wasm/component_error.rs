@@ -13,10 +13,10 @@ pub enum ComponentError {
     /// The file cannot be parsed or compiled.
     #[error("the component cannot be read ({0}); it may be cut off: copy or build it again")]
     Broken(String),
-    /// The component exports none of our interfaces.
+    /// The component exports none of the plugin interfaces.
     #[error(
-        "the component exports no contract of strongroom:plugin (it exports {found}); build it for \
-         a world of wit/"
+        "the component exports no interface of strongroom:plugin (it exports {found}); build it \
+         for a WIT world in this server's wit/ folder"
     )]
     NoContract {
         /// The names of the exports of the component.
@@ -34,18 +34,18 @@ pub enum ComponentError {
         wanted: String,
         /// The missing export.
         missing: String,
-        /// The world that contains this export.
+        /// The WIT world that contains the missing export.
         world: &'static str,
     },
-    /// The component was built for another version of our interfaces.
+    /// The component was built for another version of the plugin interfaces.
     #[error(
         "the component was built for strongroom:plugin {found}, and this server has {ours}; build \
          it again with the wit/ of this server"
     )]
     Version {
-        /// The version of the component.
+        /// Version of the plugin interfaces that the component was built for.
         found: String,
-        /// The version of this server.
+        /// Version of the plugin interfaces that this server has.
         ours: &'static str,
     },
     /// The component needs a grant that it does not have.
@@ -68,15 +68,18 @@ pub enum ComponentError {
         advice: &'static str,
     },
     /// A grant of the stanza cannot be used.
-    #[error("the grant {grant} cannot be given: {why}")]
+    #[error("in the plugin stanza, the grant {grant} cannot be used: {why}")]
     Grant {
         /// The kind and name of the grant.
         grant: String,
         /// Reason why the grant cannot be used.
         why: String,
     },
-    /// An import or export has other types than our interfaces.
-    #[error("the component does not fit its world: {0}; build it again with this server's wit/")]
+    /// An import or export has other types than the plugin interfaces.
+    #[error(
+        "the component does not match the plugin interfaces: {0}; build it again with this \
+         server's wit/ folder"
+    )]
     Unfit(String),
     /// The WASM engine cannot be started on this machine.
     #[error("the WASM engine cannot be set up: {0}")]

@@ -101,7 +101,7 @@ fn text(what: &str, text: &str) -> Result<()> {
 /// Checks the capabilities that a storage claims, and limits them to what the host supports.
 pub(crate) fn capabilities(caps: types::Capabilities) -> Result<Capabilities> {
     ensure(!caps.clustered, "a storage in a sandbox cannot be clustered")?;
-    ensure(caps.max_batch_ops > 0, "a storage takes no writes")?;
+    ensure(caps.max_batch_ops > 0, "the storage declares a limit of 0 writes per batch")?;
     let max_key_bytes = (caps.max_key_bytes as usize).min(key::KEY_BYTES_MAX);
     let mut answer = Capabilities::basic()
         .with_batches(caps.max_batch_ops as usize, caps.max_batch_bytes as usize)
@@ -159,14 +159,14 @@ pub(crate) fn page(page: storage::Page, prefix: &str, after: &str, limit: usize)
     let most = if limit == 0 { LIST_MAX } else { limit.min(LIST_MAX) };
     let found = page.keys.len();
     ensure(found <= most, &format!("a listing has {found} names, the limit is {most}"))?;
-    ensure(!page.more || found > 0, "a listing has more, and no names")?;
+    ensure(!page.more || found > 0, "a listing has no names, but reports that more follow")?;
     let mut last = after;
     for name in &page.keys {
         ensure(name.as_str() > last, "a listing is not in byte order")?;
         let child = name.strip_suffix('/').unwrap_or(name);
-        ensure(!child.contains('/'), "a listing names what is not an immediate child")?;
+        ensure(!child.contains('/'), "a listing has a name that is not an immediate child")?;
         let whole = format!("{prefix}{child}");
-        ensure(key::check_key(&whole).is_ok(), "a listing has a name that is no key")?;
+        ensure(key::check_key(&whole).is_ok(), "a listing has an invalid name")?;
         last = name;
     }
     Ok(Page { keys: page.keys, more: page.more })
@@ -174,9 +174,12 @@ pub(crate) fn page(page: storage::Page, prefix: &str, after: &str, limit: usize)
 
 pub(crate) fn changes(changes: storage_changes::Changes) -> Result<Changes> {
     text("cursor", &changes.cursor)?;
-    ensure(changes.keys.len() <= CHANGES_MAX, "a poll names too many keys")?;
+    ensure(changes.keys.len() <= CHANGES_MAX, "a list of changes has too many keys")?;
     let keys = changes.keys.iter();
-    ensure(keys.clone().all(|it| key::check_key(it).is_ok()), "a poll names what is no key")?;
+    ensure(
+        keys.clone().all(|it| key::check_key(it).is_ok()),
+        "a list of changes has an invalid key",
+    )?;
     Ok(Changes { cursor: changes.cursor, keys: changes.keys, overflow: changes.overflow })
 }
 

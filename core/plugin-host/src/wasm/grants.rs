@@ -102,7 +102,7 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
             grant: "grant \"http\" \"service\" { origins = [\"https://service.example.com\"] }",
         });
     }
-    not_provided("build it without")
+    not_provided("build it without this import")
 }
 
 impl Grants {

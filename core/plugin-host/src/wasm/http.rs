@@ -155,7 +155,7 @@ impl HttpGrants {
         answer.body(body).map_err(|_impossible| Error::HttpProtocolError)
     }
 
-    /// Reads a collect body, if the plugin's memory limit allows it.
+    /// Reads a complete HTTP body, if the plugin's memory limit allows it.
     async fn collect<B: BodyExt<Data = Bytes> + Unpin>(
         &self,
         mut body: B,
@@ -332,7 +332,7 @@ impl WasiHttpHooks for HttpHooks {
         })
     }
 
-    /// The host buffers what the guest has written of a body.
+    /// Returns the chunk size of request bodies, which the server buffers for the plugin.
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {
         64 << 10
     }

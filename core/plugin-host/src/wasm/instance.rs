@@ -151,7 +151,7 @@ impl Instance {
         }
     }
 
-    /// Lets the provider release what it holds.
+    /// Calls `close` of the provider, so that it releases its files and connections.
     pub(crate) async fn close(mut self) -> Result<(), Error> {
         let close: GuestCall<()> = Box::new(|live, _op| {
             Box::pin(async move {

@@ -19,7 +19,7 @@ pub(crate) const RESOURCES_MAX: usize = 128;
 const TABLE_ELEMENTS_MAX: usize = 1_000_000;
 /// The most core instances, and the most tables, of a component.
 const PARTS_MAX: usize = 1_000;
-/// The most memories of an instance.
+/// Maximum number of WASM linear memories of an instance.
 const MEMORIES_MAX: usize = 64;
 
 /// Counts and limits the memory of one instance.

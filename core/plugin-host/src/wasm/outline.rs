@@ -5,9 +5,9 @@ use wasmparser::{Encoding, Parser, Payload};
 
 use crate::{ProviderKind, wasm::component_error::ComponentError};
 
-/// The WIT package of our interfaces.
+/// The WIT package of the plugin interfaces.
 const PACKAGE: &str = "strongroom:plugin/";
-/// The version of our interfaces.
+/// The version of the plugin interfaces.
 const VERSION: &str = "0.2.0";
 /// The most imports, and the most exports, of a component.
 const NAMES_MAX: usize = 1_000;
@@ -118,7 +118,7 @@ fn needed(kind: ProviderKind) -> (&'static str, &'static str) {
     }
 }
 
-/// Splits the name of one of our interfaces into name and version.
+/// Splits the name of a plugin interface into name and version.
 fn contract(name: &str) -> Option<(&str, &str)> {
     let name = name.strip_prefix(PACKAGE)?;
     Some(name.split_once('@').unwrap_or((name, "")))

@@ -68,7 +68,7 @@ struct Shared {
     folders: Mutex<Option<FolderLocks>>,
 }
 
-/// An instance and its use so far.
+/// An instance of the component, with statistics about its use.
 struct PooledInstance {
     instance: Instance,
     calls: u64,
@@ -89,10 +89,11 @@ pub(crate) enum Effect {
     Write,
 }
 
-/// A call that has its permit.
+/// A call that holds a semaphore permit, and so may use an instance of the pool.
 struct PermittedCall {
     shared: Arc<Shared>,
-    /// Released after the instance is idle again, so that the next call finds it.
+    /// Semaphore permit of the call. Released after the instance is idle again, so that the next
+    /// call finds it.
     permit: OwnedSemaphorePermit,
 }
 
@@ -258,7 +259,7 @@ impl PooledInstance {
 // === impl Shared ===
 
 impl Shared {
-    /// Waits for a permit, until the deadline of the call.
+    /// Waits for a permit to use an instance, until the deadline of the call.
     async fn permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
         match Arc::clone(&self.permits).try_acquire_owned() {
             Ok(permit) => return Ok(permit),

@@ -79,8 +79,8 @@ struct Lookup {
     targets: Vec<usize>,
     begun: bool,
     denied: Option<IpAddr>,
-    /// Held until the system answers. If the guest gives up first, it is held for [`LOOKUP`],
-    /// because nothing reports the end of the lookup.
+    /// Permit for the DNS lookup. Held until the system answers. If the guest gives up first, it is
+    /// held for [`LOOKUP`], because nothing reports the end of the lookup.
     turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -272,7 +272,8 @@ impl HostResolveAddressStream for NameLookup<'_> {
         stream: Resource<ResolveAddressStream>,
     ) -> SocketResult<Option<IpAddress>> {
         let number = stream.rep();
-        let gone = || SocketError::trap(wasmtime::Error::msg("the lookup is none of the guest's"));
+        let gone =
+            || SocketError::trap(wasmtime::Error::msg("the plugin used an unknown DNS lookup"));
         let lookup = self.tcp_access.lookups.get_mut(&number).ok_or_else(gone)?;
         loop {
             let again = Resource::new_borrow(number);

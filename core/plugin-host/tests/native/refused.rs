@@ -43,9 +43,9 @@ async fn stanzas() {
     refuses(&with(&good, |it| it.sha256 = Some([7; 32])), "but the stanza says 070707");
     let digest = hex::encode(good.sha256.unwrap());
     refuses(&with(&good, |it| it.sha256 = None), &format!("write sha256 = \"{digest}\""));
-    refuses(&with(&good, |it| it.path = "/no/such.so".into()), "the file does not exist; correct");
-    refuses(&with(&good, |it| it.path = "/".into()), "this is not a regular file");
-    refuses(&with(&good, |it| it.path = "/dev/zero".into()), "this is not a regular file");
+    refuses(&with(&good, |it| it.path = "/no/such.so".into()), "file does not exist; correct");
+    refuses(&with(&good, |it| it.path = "/".into()), "is not a regular file");
+    refuses(&with(&good, |it| it.path = "/dev/zero".into()), "is not a regular file");
     refuses(
         &with(&good, |it| it.kind = ProviderKind::Seal),
         "the plugin provides storage, not seal; correct",

@@ -123,7 +123,7 @@ async fn listings() {
     good(&patient).await;
     listed("unordered/", "a listing is not in byte order").await;
     listed("deep/", "not an immediate child").await;
-    listed("relative/", "a name that is no key").await;
+    listed("relative/", "has an invalid name").await;
     let storage = bad().await;
     let error = storage.list(op(), "", "a", 0).await.unwrap_err();
     expect(&error, ErrorKind::Internal, "not in byte order");

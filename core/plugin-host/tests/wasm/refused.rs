@@ -51,7 +51,7 @@ fn files() {
     for length in [8, 9, 1_000, whole.len() / 2, whole.len() - 1] {
         let cut = files.file("cut.wasm", whole.get(..length).unwrap());
         let found = sentence(&of(&cut));
-        let right = found.contains("it may be cut off") || found.contains("exports no contract");
+        let right = found.contains("it may be cut off") || found.contains("exports no interface");
         assert!(right, "{length}: {found}");
     }
     let mut odd = whole.clone();
@@ -62,7 +62,7 @@ fn files() {
     let module = files.file("module.wasm", b"\0asm\x01\0\0\0");
     check(&of(&module), "this is a core WASM module, not a component; build it for the target");
     let empty = files.file("empty.wasm", b"\0asm\x0d\0\x01\0");
-    check(&of(&empty), "exports no contract of strongroom:plugin (it exports nothing)");
+    check(&of(&empty), "exports no interface of strongroom:plugin (it exports nothing)");
 }
 
 #[test]
@@ -113,25 +113,22 @@ fn imports_and_grants() {
     };
     check(
         &granted(http("kms")),
-        "the grant \"http\" \"kms\" cannot be given: \"kms\" needs a scheme",
+        "the grant \"http\" \"kms\" cannot be used: \"kms\" needs a scheme",
     );
     check(&granted(http("http://169.254.169.254")), "link-local or metadata address");
     let nowhere = folder("/data", Path::new("/nonexistent/folder"), true);
     let mut spec = seal();
     spec.grants = vec![http("https://kms.example.com"), nowhere];
-    check(&spec, "the grant \"dir\" \"/data\" cannot be given: /nonexistent/folder: ");
+    check(&spec, "the grant \"dir\" \"/data\" cannot be used: /nonexistent/folder: ");
     spec.grants = vec![
         http("https://kms.example.com"),
         SandboxGrant::Env { variable: "NO_SUCH_VARIABLE_HERE".to_owned() },
     ];
-    check(&spec, "the grant \"env\" \"NO_SUCH_VARIABLE_HERE\" cannot be given");
+    check(&spec, "the grant \"env\" \"NO_SUCH_VARIABLE_HERE\" cannot be used");
     let tcp =
         |address: &str| SandboxGrant::Tcp { name: "db".to_owned(), address: address.to_owned() };
     spec.grants = vec![http("https://kms.example.com"), tcp("localhost")];
-    check(
-        &spec,
-        "the grant \"tcp\" \"db\" cannot be given: \"localhost\" is not a host and a port",
-    );
+    check(&spec, "the grant \"tcp\" \"db\" cannot be used: \"localhost\" is not a host and a port");
     spec.grants = vec![http("https://kms.example.com"), tcp("169.254.169.254:80")];
     check(&spec, "\"169.254.169.254:80\" is a link-local or metadata address, which no plugin may");
 }

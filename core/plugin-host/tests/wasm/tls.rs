@@ -149,7 +149,7 @@ fn files() {
         let client = client.map(|(cert, key)| (authority.file(cert), authority.file(key)));
         let tls = GrantTls { ca_file: ca_file.map(Path::to_owned), client };
         let error = load(&granted("https://kms.example.com", tls)).err().unwrap().to_string();
-        assert!(error.contains("the grant \"http\" \"kms\" cannot be given: "), "{error}");
+        assert!(error.contains("the grant \"http\" \"kms\" cannot be used: "), "{error}");
         assert!(error.contains(words) && !error.contains('\n'), "{words}: {error}");
     };
     check(Some(&authority.file("none")), None, "/none: No such file or directory");

@@ -16,9 +16,9 @@ pub(crate) struct Library {
     pub(crate) exports: Vec<String>,
     /// Symbols that other libraries must define.
     pub(crate) imports: Vec<String>,
-    /// Names of the libraries that it is linked to.
+    /// Names of the libraries that the plugin is linked to.
     pub(crate) needed: Vec<String>,
-    /// Oldest version of the GNU C library that it runs with.
+    /// Oldest version of the GNU C library that the plugin runs with.
     pub(crate) glibc: Option<(u32, u32)>,
 }
 

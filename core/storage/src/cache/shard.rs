@@ -68,7 +68,7 @@ struct State {
 struct Slot {
     hash: u64,
     key: Arc<str>,
-    /// `None` if the key is known to be missing.
+    /// Cached value with its version. `None` if the key is known to be missing.
     entry: Option<Entry>,
     used: AtomicBool,
 }

@@ -34,7 +34,7 @@ pub(super) fn status(api: Api, rekey: Option<&Rekey>, required: usize) -> Respon
     ])
 }
 
-/// Shows new keys.
+/// Returns the response that contains new unseal keys or recovery keys.
 pub(super) fn new_keys(api: Api, status: &RekeyStatus, shares: &[Secret<Vec<u8>>]) -> Response {
     let in_hex = shares.iter().map(|share| hex::encode(share.expose()));
     let in_base64 = shares.iter().map(|share| STANDARD.encode(share.expose()));

@@ -35,7 +35,8 @@ use crate::{
 mod tests;
 
 const MAGIC: &[u8; 8] = b"SRJOURN1";
-/// Each header has its own block, so that a crash while one is written cannot damage the other.
+/// Size of a disk block in bytes. Each header has its own block, so that a crash while one is
+/// written cannot damage the other.
 const BLOCK: usize = 4_096;
 const RECORDS: usize = 2 * BLOCK;
 const DIGEST: usize = 32;
@@ -203,7 +204,7 @@ fn header(generation: u64) -> Vec<u8> {
     header
 }
 
-/// Returns the valid generation, or `None` if both headers are damaged.
+/// Returns the current generation number of the journal, or `None` if both headers are damaged.
 fn generation(content: &[u8]) -> Option<u64> {
     let headers = [content.get(..BLOCK), content.get(BLOCK..RECORDS)];
     headers.into_iter().flatten().filter_map(header_generation).max()

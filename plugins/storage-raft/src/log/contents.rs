@@ -19,7 +19,7 @@ pub(super) struct Contents {
     first: u64,
     /// Term and location of each entry.
     entries: VecDeque<(u64, RecordLocation)>,
-    /// The newest entries.
+    /// The newest log entries, kept in memory.
     cache: VecDeque<Entry>,
     /// Size of the records of the cached entries.
     cache_bytes: usize,

@@ -33,10 +33,10 @@ pub(crate) enum LogError {
     #[error("could not {doing} {}: {source}", path.display())]
     Io { doing: &'static str, path: PathBuf, source: Arc<io::Error> },
     /// The caller has skipped entries.
-    #[error("log entry {index} cannot follow entry {last}")]
+    #[error("cannot append to the Raft log: entry {index} cannot follow entry {last}")]
     Gap { last: u64, index: u64 },
     /// The log was closed.
-    #[error("the Raft log is closed")]
+    #[error("the Raft log is closed and accepts no more writes")]
     Closed,
 }
 

@@ -10,7 +10,7 @@ use crate::log::{
     segment::{Position, RecordLocation, SegmentId},
 };
 
-/// Is called when a change is durable, or when it has failed.
+/// Callback that runs when a change of the log is durable, or when it has failed.
 pub(super) type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Records that are written and synced at once.
@@ -27,10 +27,10 @@ pub(super) struct Group {
     pub(super) first_needed: u32,
 }
 
-/// The groups that are not written yet.
+/// The groups of log records that are not written yet.
 pub(super) struct Queue {
     complete: VecDeque<Group>,
-    /// The group to which changes are added.
+    /// The group of log records to which new changes are added.
     open: Group,
     sizes: Sizes,
 }
@@ -97,7 +97,7 @@ impl Queue {
         self.open.first_needed = segment;
     }
 
-    /// Returns the next group for the writer.
+    /// Returns the next group of log records for the writer thread.
     pub(super) fn next(&mut self, state: &State) -> Option<Group> {
         if self.complete.is_empty() && self.open.is_changed {
             self.complete_open(state);
@@ -105,7 +105,7 @@ impl Queue {
         self.complete.pop_front()
     }
 
-    /// Removes all groups and returns their callbacks.
+    /// Removes all unwritten groups of log records and returns their callbacks.
     pub(super) fn cancel(&mut self) -> Vec<Callback> {
         self.open.is_changed = false;
         let complete = mem::take(&mut self.complete).into_iter().flat_map(|group| group.callbacks);

@@ -32,16 +32,16 @@ struct Recovery {
     first: SegmentId,
     contents: Contents,
     segments: BTreeMap<u32, Arc<Segment>>,
-    /// Number of the next group.
+    /// Number of the next group of log records.
     group: u64,
-    /// The last complete group, if there is one.
+    /// The last complete group of log records, if there is one.
     last: Option<LastGroup>,
 }
 
-/// The last complete group.
+/// The last group of log records that was written completely.
 struct LastGroup {
     segment: Arc<Segment>,
-    /// The whole segment.
+    /// Content of the whole log file that contains the group.
     bytes: Bytes,
     start: usize,
     end: usize,
@@ -101,7 +101,7 @@ impl Recovery {
         Self { first, contents, segments, group: 1, last: None }
     }
 
-    /// Applies the groups of a segment. Returns whether there are complete ones.
+    /// Applies the groups of records in a log file. Returns whether there are complete ones.
     fn read(&mut self, disk: &dyn Disk, id: SegmentId) -> Result<bool, LogError> {
         let segment = Arc::new(Segment::open(disk, id)?);
         let bytes = segment.read_all()?;
@@ -143,7 +143,8 @@ impl Recovery {
         }
     }
 
-    /// Applies the group at an offset and returns its end. Returns `None` if it is not complete.
+    /// Applies the group of log records at an offset and returns its end. Returns `None` if it is
+    /// not complete.
     fn apply_group(
         &mut self,
         segment: &Segment,

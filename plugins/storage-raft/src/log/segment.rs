@@ -22,7 +22,7 @@ const ZEROS_PER_WRITE: usize = 16 << 10;
 pub(super) struct SegmentId {
     /// Position in the log. The first segment has the number 1.
     pub(super) number: u32,
-    /// Random number of the log.
+    /// Random number that distinguishes the files of this log from those of other logs.
     pub(super) seed: u64,
 }
 
@@ -39,7 +39,7 @@ impl SegmentId {
     }
 }
 
-/// An open segment.
+/// An open segment: one file of the Raft log.
 pub(super) struct Segment {
     pub(super) id: SegmentId,
     pub(super) path: PathBuf,

@@ -136,7 +136,7 @@ impl Shared {
         self.changed.notify_one();
     }
 
-    /// Waits for the next group. Returns `None` when the writer must stop.
+    /// Waits for the next group of log records. Returns `None` when the writer must stop.
     pub(super) fn next_group(&self) -> Option<Group> {
         let mut log = self.log.lock();
         loop {
@@ -150,7 +150,10 @@ impl Shared {
 
     /// Stops the log after an error of the writer, and reports the error to all callers that wait.
     pub(super) fn fail(&self, error: &LogError, callbacks: Vec<Callback>) {
-        tracing::error!("storage \"raft\": the log has stopped: {error}");
+        tracing::error!(
+            "storage \"raft\": cannot write the Raft log, so this node accepts no writes until it \
+             is restarted: {error}"
+        );
         let waiting = self.with(|log| {
             log.status = Status::Failed(error.clone());
             log.queue.cancel()

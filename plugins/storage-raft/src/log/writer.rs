@@ -1,4 +1,4 @@
-//! The thread that writes the groups.
+//! The thread that writes groups of records to the files of the Raft log.
 
 use std::{
     sync::{Arc, mpsc},
@@ -16,7 +16,7 @@ use crate::log::{
 /// Time for which the allocation of the next segment leaves the disk to the writer after each sync.
 const ALLOCATION_PAUSE: Duration = Duration::from_millis(4);
 
-/// Work that must not delay the next group.
+/// Background work, such as creating a log file, that must not delay the next write.
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
 /// Writes the queued groups of log records to the files of the log.
@@ -52,7 +52,7 @@ impl Writer {
         });
     }
 
-    /// Writes a group and calls its callbacks. `start` runs a job.
+    /// Writes a group of log records and calls its callbacks. `start` runs a job.
     pub(super) fn process(&mut self, group: Group, start: &dyn Fn(Job)) {
         if sabotaged!(EarlyDeletion) {
             self.remove_before(group.first_needed, start);
@@ -110,7 +110,10 @@ impl Writer {
         start(Box::new(move || {
             let segment = Segment::allocate(&*shared.disk, next, shared.sizes.segment, pause);
             if let Err(error) = &segment {
-                tracing::warn!("storage \"raft\": cannot prepare the next log file: {error}");
+                tracing::warn!(
+                    "storage \"raft\": cannot prepare the next log file, so writes may fail when \
+                     the current one is full; check the disk: {error}"
+                );
             }
             sender.send(segment).ok();
         }));
@@ -128,7 +131,10 @@ impl Writer {
             for segment in obsolete.into_values() {
                 if let Err(error) = shared.disk.remove(&segment.id.file_name()) {
                     let path = segment.path.display();
-                    tracing::warn!("storage \"raft\": could not delete {path}: {error}");
+                    tracing::warn!(
+                        "storage \"raft\": cannot delete the obsolete log file {path}, which still \
+                         uses disk space: {error}"
+                    );
                 }
             }
         }));

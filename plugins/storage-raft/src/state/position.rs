@@ -32,8 +32,9 @@ pub(crate) struct Position {
 impl Position {
     pub(super) fn load(table: &impl ReadableTable<(), &'static [u8]>) -> Result<Self, StateError> {
         match table.get(())? {
-            Some(stored) => Self::decode(stored.value())
-                .map_err(|error| StateError::Damaged(format!("the position is invalid: {error}"))),
+            Some(stored) => Self::decode(stored.value()).map_err(|error| {
+                StateError::Damaged(format!("the stored log position is invalid: {error}"))
+            }),
             None => Ok(Self::default()),
         }
     }

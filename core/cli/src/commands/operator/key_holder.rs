@@ -19,10 +19,10 @@ pub(super) const NONCE: Flag = Flag::new(
      cancel.",
 );
 
-/// Members of the data of a response.
+/// The JSON fields in the data of a response.
 pub(super) type Members = Map<String, Value>;
 
-/// Reports whether a member is true.
+/// Reports whether a JSON field of a response is true.
 pub(super) fn is(data: &Members, name: &str) -> bool {
     data.get(name) == Some(&Value::Bool(true))
 }

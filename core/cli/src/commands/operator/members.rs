@@ -47,7 +47,7 @@ pub(super) const CONNECTIVITY: Command = Command {
     run: connectivity,
 };
 
-/// Order of the members in the JSON output.
+/// Order of the fields of a node in the JSON output.
 const ORDER: [&str; 7] = [
     "hostname",
     "api_address",

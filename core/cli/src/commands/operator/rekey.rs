@@ -87,7 +87,7 @@ pub(super) const REKEY: Command = Command {
     run: rekey,
 };
 
-/// The name of the same command in OpenBao.
+/// The command `operator rotate-keys`, which is OpenBao's name for `operator rekey`.
 pub(super) const ROTATE_KEYS: Command = Command {
     name: "operator rotate-keys",
     summary: "Create new unseal keys or recovery keys, like \"operator rekey\"",
@@ -125,7 +125,7 @@ fn rekey(args: &Args) -> Outcome {
     enter_key(args, &session, folder)
 }
 
-/// Returns the folder of the endpoints. The endpoints for clients with a token are other ones.
+/// Returns the path prefix of the rekey endpoints, which depends on whether the client has a token.
 fn folder(args: &Args, session: &Session) -> Outcome<&'static str> {
     let has_token = session.client().settings().token.is_some();
     match (args.flags.text("target").unwrap_or("barrier"), has_token) {

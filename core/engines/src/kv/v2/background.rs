@@ -24,7 +24,7 @@ const REMOVED_MAX: usize = 64;
 /// Maximum number of secrets that one transaction converts. Each needs two checks and two writes.
 const REWRITTEN_MAX: usize = 50;
 
-/// Payload of an intent.
+/// Stored description of background work of a KV mount.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Intent {
@@ -52,7 +52,7 @@ pub(super) fn remove(view: &dyn View, path: &str, mut versions: Vec<u64>) -> Res
     Intent::Remove { path: path.to_owned(), versions: rest }.put(view, &crypto::random::uuid())
 }
 
-/// Writes the intent to convert the secrets of version 1, if there are any.
+/// Schedules background work that converts the secrets of KV version 1, if there are any.
 pub(super) async fn upgrade(store: &Store, view: &dyn View) -> Result<()> {
     match store.is_upgraded(view).await? {
         true => Ok(()),
@@ -60,7 +60,7 @@ pub(super) async fn upgrade(store: &Store, view: &dyn View) -> Result<()> {
     }
 }
 
-/// Carries out the next step of an intent.
+/// Carries out the next step of stored background work (an intent).
 pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Result<()> {
     match entry::decode("core/intents", work)? {
         Intent::Remove { path, mut versions } => {
@@ -90,7 +90,7 @@ async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
     Ok(())
 }
 
-/// Returns the paths of some secrets that are not converted.
+/// Returns the paths of some secrets that are not converted to KV version 2 yet.
 async fn next(view: &dyn View) -> Result<Vec<String>> {
     let mut walk = BreadthFirstWalk::new();
     while walk.len() < REWRITTEN_MAX

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use logical::{Code, Data, Error, FieldType, Result};
 use serde_json::Value;
 
-/// Maximum number of pairs.
+/// Maximum number of key-value pairs in the custom metadata of a secret.
 pub const CUSTOM_METADATA_KEYS_MAX: usize = 64;
 /// Maximum length of a key, in bytes.
 pub const CUSTOM_METADATA_KEY_BYTES_MAX: usize = 128;
 /// Maximum length of a value, in bytes.
 pub const CUSTOM_METADATA_VALUE_BYTES_MAX: usize = 512;
 
-/// Converts and checks the pairs of a request.
+/// Converts and checks the custom metadata of a request.
 pub(super) fn parse(given: &Data) -> Result<BTreeMap<String, String>> {
     let converted = FieldType::Pairs
         .convert(&Value::Object(given.clone()))

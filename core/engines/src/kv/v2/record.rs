@@ -51,10 +51,10 @@ pub(super) struct Record<D> {
 /// Format of the entry that a record was read from.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 enum Origin {
-    /// Version 2, or a new record.
+    /// The record has the format of KV version 2, or is new.
     #[default]
     Version2,
-    /// Version 1, from before the upgrade of the mount.
+    /// The entry has the format of KV version 1, from before the upgrade of the mount.
     Version1,
 }
 

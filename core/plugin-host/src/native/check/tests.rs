@@ -66,7 +66,7 @@ fn pages() {
     check_page(&[], false, ("", "", 0), "");
     check_page(&["a", "a/", "b"], true, ("p/", "", 3), "");
     check_page(&["a", "b"], true, ("", "", 1), "and 1 were asked for");
-    check_page(&[], true, ("", "", 0), "more, and no names");
+    check_page(&[], true, ("", "", 0), "but reports that more follow");
     check_page(&["b", "a"], false, ("", "", 0), "not in byte order");
     check_page(&["a", "a"], false, ("", "", 0), "not in byte order");
     check_page(&["a"], false, ("", "a", 0), "not in byte order");

@@ -25,15 +25,15 @@ fn pages() {
     check(&["a"], "", "a", 0, "not in byte order");
     check(&[""], "", "", 0, "not in byte order");
     check(&["a/b"], "", "", 0, "not an immediate child");
-    check(&["/"], "", "", 0, "no key");
-    check(&[".."], "x/", "", 0, "no key");
-    check(&["a\0"], "", "", 0, "no key");
+    check(&["/"], "", "", 0, "an invalid name");
+    check(&[".."], "x/", "", 0, "an invalid name");
+    check(&["a\0"], "", "", 0, "an invalid name");
 }
 
 #[test]
 fn a_page_that_goes_nowhere() {
     let got = page(storage::Page { keys: Vec::new(), more: true }, "", "", 0);
-    assert!(got.unwrap_err().message.ends_with("has more, and no names"));
+    assert!(got.unwrap_err().message.ends_with("but reports that more follow"));
 }
 
 #[test]

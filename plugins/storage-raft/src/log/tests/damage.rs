@@ -237,5 +237,5 @@ fn entries_must_be_consecutive() {
     log.write(snapshot.append(2, &mut random)).unwrap();
     snapshot.apply_part(&Change::Purge(LogId { term: 1, index: 7 }));
     let error = log.write(snapshot.append(1, &mut random)).unwrap_err();
-    assert_eq!(error.to_string(), "log entry 8 cannot follow entry 1");
+    assert_eq!(error.to_string(), "cannot append to the Raft log: entry 8 cannot follow entry 1");
 }

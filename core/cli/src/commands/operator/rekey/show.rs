@@ -11,7 +11,7 @@ use crate::{
 /// Order of the members in the JSON output.
 const ORDER: [&str; 5] = ["nonce", "started", "t", "n", "progress"];
 
-/// Prints the progress.
+/// Prints the progress of a rekey.
 pub(super) fn status(args: &Args, state: &Members) {
     let of = |name| text::of_member(state, name);
     // While new keys are entered, their threshold is the required number.
