@@ -10,7 +10,7 @@ use plugin_api::{
 use tokio::time::timeout;
 
 use crate::{
-    codec::Change,
+    command::Change,
     node::Node,
     types::{NodeId, NodeInfo, Outcome},
 };
@@ -30,7 +30,7 @@ impl ClusteredStorage for RaftCluster {
     fn membership(&self) -> Membership {
         if self.0.directory.is_removed() {
             Membership::Removed
-        } else if self.0.members().get_node(&self.0.id).is_some() {
+        } else if self.0.is_member(&self.0.id) {
             Membership::Member
         } else {
             Membership::None
@@ -144,7 +144,7 @@ impl ClusteredStorage for RaftCluster {
     }
 
     async fn transfer_leadership(&self, _: Op) -> Result<()> {
-        if self.0.holds_lock() {
+        if self.0.lock.is_held() {
             let problem = "this node is active; let it step down instead";
             return Err(Error::new(ErrorKind::Conflict, problem));
         }
@@ -190,7 +190,7 @@ impl ClusteredStorage for RaftCluster {
             Ok(entries) => match step(Change::Import { import, entries }).await? {
                 (_, Outcome::Applied) => Ok(()),
                 (_, Outcome::CheckFailed(_)) => {
-                    let problem = "another import has replaced the entries of this one";
+                    let problem = "another snapshot was being restored at the same time";
                     Err(Error::new(ErrorKind::Conflict, problem))
                 }
             },

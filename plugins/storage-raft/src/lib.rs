@@ -3,22 +3,25 @@
 //!
 //! ```text
 //! storage, lock, cluster      the contracts that the server uses
-//! node                        starts openraft and holds its parts
+//! start, upkeep               the start of a node and its regular work
+//! node                        holds openraft and its parts
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
 //! ```
 //!
-//! Start with `node.rs`. `lease.rs` explains when the leader may answer.
+//! Start with `node.rs`. `Node::leadership` decides when the leader may answer.
 
 #[macro_use]
 mod bugs;
 mod cluster;
 mod codec;
+mod command;
 mod disk;
 mod folder;
 mod lease;
 mod link;
 mod lock;
+mod lock_state;
 mod log;
 mod machine;
 mod members;
@@ -30,6 +33,7 @@ mod recovery;
 mod service;
 mod settings;
 mod snapshot;
+mod start;
 mod state;
 mod storage;
 #[cfg(test)]

@@ -4,7 +4,6 @@
 //! want the lock itself, for example because it is sealed, transfers leadership to such a node.
 
 use std::{
-    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -13,12 +12,10 @@ use std::{
 };
 
 use openraft::async_runtime::WatchReceiver as _;
-use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, HaLock, Op, Result, async_trait};
 use tokio::time::timeout;
 
 use crate::{
-    lease::{Leadership, SuspensionWatch},
     link::Link,
     message::{Ready, RequestBody},
     node::Node,
@@ -31,40 +28,6 @@ const READY_PERIOD: Duration = Duration::from_secs(1);
 const READY_MAX: Duration = Duration::from_secs(3);
 /// Time to transfer the leadership.
 const TRANSFER_MAX: Duration = Duration::from_secs(1);
-
-/// The state of the HA lock on this node.
-#[derive(Default)]
-pub(crate) struct LockState {
-    /// The owners of the locks, by their keys. A server uses only one key.
-    holders: Mutex<Holders>,
-    /// Number of calls that wait for the lock.
-    waiting: AtomicUsize,
-    /// Nodes that can be active, and when they have said so.
-    ready: Mutex<BTreeMap<NodeId, Instant>>,
-    pub(crate) suspensions: SuspensionWatch,
-}
-
-#[derive(Default)]
-struct Holders {
-    by_key: BTreeMap<String, Holder>,
-    /// The last term in which this node has transferred its leadership. From then on, another node
-    /// can become the leader at any time, so this one gives no lock to anybody in this term.
-    transferred: u64,
-}
-
-/// The owner of a lock. It loses the lock when another term begins, or when it does not renew the
-/// lock in time.
-struct Holder {
-    owner: String,
-    term: u64,
-    until: Instant,
-}
-
-impl Holder {
-    fn is_valid(&self, term: u64) -> bool {
-        self.term == term && Instant::now() < self.until
-    }
-}
 
 /// The HA lock of a node.
 pub(crate) struct RaftLock(pub(crate) Arc<Node>);
@@ -137,15 +100,7 @@ impl HaLock for RaftLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let node = &self.0;
-        let held = {
-            let holders = node.lock.holders.lock();
-            holders
-                .by_key
-                .get(key)
-                .filter(|it| it.owner == owner && it.is_valid(it.term))
-                .map(|it| it.term)
-        };
-        let Some(term) = held else { return Ok(None) };
+        let Some(term) = node.lock.term_of(key, owner) else { return Ok(None) };
         match node.leadership() {
             Some(leadership) if leadership.term == term => {
                 Ok(node.lock.take(key, owner, ttl, leadership))
@@ -160,76 +115,19 @@ impl HaLock for RaftLock {
 
     async fn release(&self, _: Op, key: &str, owner: &str) -> Result<()> {
         let node = &self.0;
-        let released = {
-            let holders = &mut node.lock.holders.lock().by_key;
-            let is_owner = holders.get(key).is_some_and(|holder| holder.owner == owner);
-            is_owner.then(|| holders.remove(key)).flatten()
-        };
-        if released.is_some() && node.is_leader() {
+        if node.lock.release(key, owner) && node.is_leader() {
             node.hand_over(None).await;
         }
         Ok(())
     }
 }
 
-impl Holders {
-    fn is_held(&self) -> bool {
-        self.by_key.values().any(|holder| holder.is_valid(holder.term))
-    }
-}
-
-impl LockState {
-    /// Reports whether this node has transferred its leadership of this term.
-    pub(crate) fn is_transferred(&self, term: u64) -> bool {
-        self.holders.lock().transferred >= term
-    }
-
-    /// Makes sure that this node gives no lock to anybody in this term. Returns `false` if somebody
-    /// holds one.
-    fn begin_transfer(&self, term: u64) -> bool {
-        let mut holders = self.holders.lock();
-        let is_free = !holders.is_held();
-        if is_free {
-            holders.transferred = term;
-        }
-        is_free
-    }
-
-    /// Gives a lock to an owner, or extends it. Returns for how long, or `None` if another owner has
-    /// the lock.
-    fn take(
-        &self,
-        key: &str,
-        owner: &str,
-        ttl: Duration,
-        leadership: Leadership,
-    ) -> Option<Duration> {
-        let mut holders = self.holders.lock();
-        let term = leadership.term;
-        let current = holders.by_key.get(key);
-        if holders.transferred >= term
-            || current.is_some_and(|holder| holder.owner != owner && holder.is_valid(term))
-        {
-            return None;
-        }
-        let granted = leadership.remaining.min(ttl);
-        let until = Instant::now() + granted;
-        holders.by_key.insert(key.to_owned(), Holder { owner: owner.to_owned(), term, until });
-        Some(granted)
-    }
-}
-
 impl Node {
-    /// Reports whether this node is active or about to be.
-    pub(crate) fn holds_lock(&self) -> bool {
-        self.lock.holders.lock().is_held()
-    }
-
     /// Records that a node can be active. If this node leads the cluster but cannot be active, it
     /// transfers the leadership.
     pub(crate) async fn record_readiness(&self, id: NodeId) {
         self.lock.ready.lock().insert(id.clone(), Instant::now());
-        let is_wanted = self.holds_lock() || self.lock.waiting.load(Ordering::SeqCst) > 0;
+        let is_wanted = self.lock.is_held() || self.lock.waiting.load(Ordering::SeqCst) > 0;
         if self.is_leader() && !is_wanted {
             self.hand_over(Some(id)).await;
         }

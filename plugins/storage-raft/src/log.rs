@@ -26,8 +26,7 @@ use parking_lot::Mutex;
 
 use crate::{
     disk::{Disk, Folder},
-    recovery::NewMembers,
-    types::LogId,
+    types::{Entry, LogId, Membership, Payload},
 };
 
 mod contents;
@@ -46,7 +45,7 @@ mod writer;
 pub(crate) use crate::log::error::LogError;
 use crate::log::{shared::Shared, writer::Writer};
 
-/// Sizes in bytes. Tests use smaller ones.
+/// Sizes of the files and the cache of the Raft log, in bytes. Tests use smaller ones.
 #[derive(Clone, Copy, Debug)]
 struct Sizes {
     segment: usize,
@@ -74,6 +73,22 @@ struct Handle {
 impl Drop for Handle {
     fn drop(&mut self) {
         self.shared.close();
+    }
+}
+
+/// Members that replace those in all log entries up to `last`.
+struct NewMembers {
+    last: Option<LogId>,
+    members: Membership,
+}
+
+impl NewMembers {
+    fn replace(&self, entry: &mut Entry) {
+        if let Payload::Membership(members) = &mut entry.payload
+            && Some(entry.log_id) <= self.last
+        {
+            members.clone_from(&self.members);
+        }
     }
 }
 
@@ -118,9 +133,9 @@ impl LogStore {
         self.0.shared.with(|log| log.contents.last()).map(Into::into)
     }
 
-    /// Replaces the members in older entries for all readers. The files do not change.
-    pub(crate) fn replace_members(&self, new: NewMembers) {
-        self.0.new_members.get_or_init(|| new);
+    /// Replaces the members in the entries up to `last` for all readers. The files do not change.
+    pub(crate) fn replace_members(&self, last: Option<LogId>, members: Membership) {
+        self.0.new_members.get_or_init(|| NewMembers { last, members });
     }
 
     /// Returns the error that has stopped the writer. The log then refuses all changes, and the

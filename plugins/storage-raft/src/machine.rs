@@ -27,12 +27,15 @@ const ENTRIES_MAX: usize = 256;
 /// reach twice this size. Larger checkpoints write fewer pages per change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
 
+/// openraft with the state machine of this crate.
+pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
+
 /// The state machine of a node.
 pub(crate) struct StateMachine {
     state: State,
     /// Members that replace the stored ones during a recovery.
     members: Option<Membership>,
-    /// The last checkpoint that the size of the changes has caused.
+    /// The last checkpoint that was started because the unsaved changes had grown too large.
     checkpoint: Option<JoinHandle<Result<(), StateError>>>,
 }
 

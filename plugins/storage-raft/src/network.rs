@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use crate::{
     link::{Link, OpenLink},
     members::Members,
-    message::{Refused, ReplyBody, Request, RequestBody},
+    message::{ReplyBody, Request, RequestBody},
     snapshot::{Snapshot, SnapshotData},
     types::{NodeId, NodeInfo, TypeConfig, Vote},
 };
@@ -94,9 +94,9 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
 /// Sends the requests of a stream without waiting for each reply.
 struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
-    /// `None` after an error.
+    /// Connection to the member. `None` after an error.
     open: Option<OpenLink>,
-    /// `None` when all requests are sent.
+    /// Requests that are still to be sent. `None` when all are sent.
     input: Option<S>,
     /// Number of requests without reply.
     sent: usize,
@@ -248,7 +248,10 @@ impl PeerClient {
                 open.send(message).await?;
             }
             let answer = timeout(SNAPSHOT_WAIT, open.receive()).await.map_err(|_| {
-                plugin_api::Error::new(ErrorKind::Timeout, "the snapshot is not installed yet")
+                plugin_api::Error::new(
+                    ErrorKind::Timeout,
+                    "the other node has not installed the snapshot in time",
+                )
             })??;
             self.link.restore(open);
             Ok(answer)
@@ -265,10 +268,9 @@ impl PeerClient {
         let reason = match answer {
             ReplyBody::Refused(refused) => {
                 self.members.check(&refused);
-                let Refused { reason, .. } = refused;
-                reason
+                refused.reason
             }
-            _ => "the answer does not fit the request".to_owned(),
+            _ => "the other node sent a reply of an unexpected type".to_owned(),
         };
         Unreachable::from_string(reason).into()
     }

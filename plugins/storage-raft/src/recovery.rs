@@ -13,41 +13,23 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use openraft::{ChangeMembers, StorageHelper};
-use plugin_api::{Error, ErrorKind, Op, Result};
+use openraft::StorageHelper;
+use plugin_api::{Error, ErrorKind, Result};
 use serde::Deserialize;
 
 use crate::{
     log::LogStore,
     machine::StateMachine,
-    node::Node,
-    state::blocking,
-    types::{Entry, LogId, Membership, NodeId, NodeInfo, Payload},
+    types::{LogId, Membership, NodeId, NodeInfo},
 };
 
 const FILE: &str = "peers.json";
 
 /// A recovery that has begun.
 pub(crate) struct Recovery {
-    file: PathBuf,
+    pub(crate) file: PathBuf,
     /// The last log entry when the node was started. The new members are in a later one.
-    last: Option<LogId>,
-}
-
-/// Members that replace those in all log entries up to `last`.
-pub(crate) struct NewMembers {
-    last: Option<LogId>,
-    members: Membership,
-}
-
-impl NewMembers {
-    pub(crate) fn replace(&self, entry: &mut Entry) {
-        if let Payload::Membership(members) = &mut entry.payload
-            && Some(entry.log_id) <= self.last
-        {
-            members.clone_from(&self.members);
-        }
-    }
+    pub(crate) last: Option<LogId>,
 }
 
 /// A member in the file.
@@ -89,7 +71,7 @@ impl Recovery {
         );
         let last = log.last_log_id();
         machine.replace_members(members.clone());
-        log.replace_members(NewMembers { last, members });
+        log.replace_members(last, members);
         Ok(Some(Self { file, last }))
     }
 }
@@ -143,38 +125,4 @@ fn is_address(text: &str) -> bool {
     parts.is_some_and(|(host, port)| {
         !host.is_empty() && !host.contains('/') && port.parse::<u16>().is_ok_and(|port| port > 0)
     })
-}
-
-impl Node {
-    /// Completes a change of the voters if this node is the leader and the change has stopped half
-    /// way, for example because the last leader has failed. A recovery begins in this state, too.
-    pub(crate) async fn complete_member_change(&self, op: Op) {
-        let is_incomplete = self.members().get_joint_config().len() > 1;
-        // Somebody may be changing the members now.
-        if self.is_leader() && is_incomplete && self.member_change.try_lock().is_ok() {
-            let same_voters = ChangeMembers::AddVoterIds(BTreeSet::new());
-            if let Err(error) = self.change_members(op, same_voters, true).await {
-                tracing::warn!("cannot complete a change of the members, retrying: {error}");
-            }
-        }
-    }
-
-    /// Deletes the file if this node has received the new members.
-    pub(crate) async fn complete_recovery(&self) {
-        let stored = self.state.position().membership_log_id.map(LogId::from);
-        if self.recovery.lock().as_ref().is_none_or(|recovery| stored <= recovery.last) {
-            return;
-        }
-        // Without the file, the node must find the new members after a crash.
-        let state = self.state.clone();
-        if blocking(move || state.checkpoint().map(drop)).await.is_err() {
-            return;
-        }
-        let Some(recovery) = self.recovery.lock().take() else { return };
-        let file = recovery.file.display();
-        match fs::remove_file(&recovery.file) {
-            Ok(()) => tracing::info!("the storage cluster is recovered; {file} was deleted"),
-            Err(error) => tracing::error!("cannot delete {file}, delete it now: {error}"),
-        }
-    }
 }

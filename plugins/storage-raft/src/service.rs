@@ -136,7 +136,7 @@ impl Node {
     }
 
     async fn answer(&self, peer: &NodeId, call: RequestBody) -> Result<ReplyBody> {
-        let failed = |error: &dyn std::fmt::Display| self.failure(&error.to_string());
+        let failed = |error| self.failure(&error);
         if !self.belongs_to_cluster(peer) {
             return Ok(ReplyBody::Refused(self.refusal(peer)));
         }
@@ -145,18 +145,17 @@ impl Node {
                 if Instant::now() < self.votes_from
                     && !sabotaged!(self.settings, VoteAfterRestart) =>
             {
-                let reason = "this node was restarted and does not vote yet".to_owned();
-                ReplyBody::Refused(Refused { reason, members_at: None })
+                refused("this node was restarted and does not vote yet".to_owned())
             }
             RequestBody::Vote(vote) => {
-                ReplyBody::Voted(self.raft.vote(vote.into()).await.map_err(|e| failed(&e))?.into())
+                ReplyBody::Voted(self.raft.vote(vote.into()).await.map_err(failed)?.into())
             }
-            RequestBody::PreVote(vote) => ReplyBody::Voted(
-                self.raft.pre_vote(vote.into()).await.map_err(|e| failed(&e))?.into(),
-            ),
+            RequestBody::PreVote(vote) => {
+                ReplyBody::Voted(self.raft.pre_vote(vote.into()).await.map_err(failed)?.into())
+            }
             RequestBody::Transfer(transfer) => {
                 let handled = self.raft.handle_transfer_leader(transfer.into()).await;
-                match handled.map_err(|e| failed(&e))? {
+                match handled.map_err(|error| self.failure(&error))? {
                     Ok(()) => ReplyBody::Done(Done {}),
                     Err(error) => refused(error.to_string()),
                 }

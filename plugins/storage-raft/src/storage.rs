@@ -2,24 +2,14 @@
 
 use std::sync::Arc;
 
-use openraft::{
-    async_runtime::WatchReceiver as _,
-    errors::{ClientWriteError, RaftError},
-};
+use openraft::async_runtime::WatchReceiver as _;
 use plugin_api::{
     Capabilities, Check, ClusteredStorage, Entry, Error, ErrorKind, Op, Page, Result, Storage,
     Version, Write, async_trait,
     key::{self, KEY_BYTES_MAX},
 };
-use tokio::time::timeout;
 
-use crate::{
-    cluster::RaftCluster,
-    codec::{Change, Command},
-    node::Node,
-    settings::COMMAND_BYTES_MAX,
-    types::{Outcome, TypeConfig},
-};
+use crate::{cluster::RaftCluster, command::Change, node::Node, types::Outcome};
 
 /// Maximum number of writes in a batch, and of checks.
 const BATCH_OPS_MAX: usize = 4096;
@@ -98,69 +88,5 @@ impl Storage for RaftStorage {
 
     fn clustered(&self) -> Option<&dyn ClusteredStorage> {
         Some(&self.cluster)
-    }
-}
-
-impl Node {
-    /// Waits until this node can answer reads.
-    ///
-    /// The leader must have a valid lease. All other nodes answer from their own copy, which may be
-    /// outdated. This is harmless, because only the leader can be the active node, and what a
-    /// sealed node or a standby reads never depends on the latest writes.
-    pub(crate) async fn confirm_state(&self, op: Op) -> Result<()> {
-        let mut metrics = self.metrics.clone();
-        while self.leadership().is_none() && self.is_leader() {
-            match timeout(op.remaining(), metrics.changed()).await {
-                Ok(Ok(())) => {}
-                Ok(Err(_)) => {
-                    return Err(Error::new(ErrorKind::Unavailable, "the storage is closed"));
-                }
-                Err(_) => {
-                    let problem = "the leader does not reach a majority of the members";
-                    return Err(Error::new(ErrorKind::Timeout, problem));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Writes a change to the log, and waits until it is applied. Returns its index and its result.
-    pub(crate) async fn write(&self, op: Op, change: Change) -> Result<(u64, Outcome)> {
-        if self.is_full() && change != Change::Discard {
-            let problem = "the disk of the storage is almost full; free some space";
-            return Err(Error::new(ErrorKind::Full, problem));
-        }
-        let command = Command::encode(change);
-        // The leader could not send a larger command, and would send nothing after it either.
-        if command.size() > COMMAND_BYTES_MAX {
-            let problem = format!("a write of {} bytes is too large", command.size());
-            return Err(Error::new(ErrorKind::TooLarge, problem));
-        }
-        let written = timeout(op.remaining(), self.raft.client_write(command));
-        match written.await {
-            Ok(Ok(response)) => Ok((response.log_id.index, response.data)),
-            Ok(Err(error)) => Err(self.write_error(&error)),
-            Err(_) => {
-                let problem = "a majority of the members has not confirmed the write in time";
-                Err(Error::new(ErrorKind::Timeout, problem).maybe_applied())
-            }
-        }
-    }
-
-    pub(crate) fn write_error(
-        &self,
-        error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>,
-    ) -> Error {
-        match error {
-            RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-                let problem = "this node is not the leader of the storage cluster";
-                Error { retryable: false, ..Error::new(ErrorKind::Unavailable, problem) }
-            }
-            RaftError::APIError(error @ ClientWriteError::LogEntryDiscarded(_)) => {
-                Error::new(ErrorKind::Unavailable, error.to_string()).maybe_applied()
-            }
-            RaftError::APIError(error) => Error::new(ErrorKind::Conflict, error.to_string()),
-            RaftError::Fatal(error) => self.failure(error).maybe_applied(),
-        }
     }
 }

@@ -7,7 +7,7 @@ use openraft::{
     vote::leader_id_std::{CommittedLeaderId, LeaderId},
 };
 
-use crate::{codec::Command, machine::StateMachine};
+use crate::command::Command;
 
 openraft::declare_raft_types!(
     /// Configuration of openraft. A term has at most one leader, so a term and an index identify a
@@ -35,7 +35,8 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, NodeId, NodeIn
 /// same ID it would find itself in the old lists of members, and could elect itself.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct NodeId(
-    /// openraft clones IDs many times for each log entry, so the clones share the text.
+    /// Text of the fingerprint. openraft clones IDs many times for each log entry, so the clones
+    /// share the text.
     Arc<str>,
 );
 
@@ -85,4 +86,3 @@ pub(crate) enum Outcome {
 
 /// The state of openraft, which it updates after each event.
 pub(crate) type Metrics = WatchReceiverOf<TypeConfig, openraft::RaftMetrics<TypeConfig>>;
-pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;

@@ -1,10 +1,10 @@
 //! The regular work of a node: checkpoints, free space, contact with the cluster, and incomplete
 //! changes of the members.
 
-use std::{collections::BTreeSet, sync::Weak, time::Duration};
+use std::{collections::BTreeSet, fs, sync::Weak, time::Duration};
 
 use futures_util::future::join_all;
-use openraft::{Instant as _, async_runtime::WatchReceiver as _};
+use openraft::{ChangeMembers, Instant as _, async_runtime::WatchReceiver as _};
 use plugin_api::Op;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -12,7 +12,8 @@ use crate::{
     link::Link,
     message::{ListMembers, Moved, ReplyBody, RequestBody},
     node::Node,
-    types::{NodeId, NodeInfo},
+    state::blocking,
+    types::{LogId, NodeId, NodeInfo},
 };
 
 const PERIOD: Duration = Duration::from_secs(1);
@@ -22,7 +23,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// multiple of the size at which a checkpoint is made.
 const CHECKPOINTS_MAX: u64 = 8;
 
-/// Does the regular work until the node is dropped. The node takes part in elections after `pause`.
+/// Runs the periodic maintenance until the node is dropped. The node takes part in elections after
+/// `pause`.
 pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
     sleep(pause).await;
     if let Some(node) = node.upgrade() {
@@ -64,6 +66,43 @@ impl Node {
         Ok(())
     }
 
+    /// Completes a change of the voters if this node is the leader and the change has stopped half
+    /// way, for example because the last leader has failed. A recovery begins in this state, too.
+    async fn complete_member_change(&self, op: Op) {
+        let is_incomplete = self.members().get_joint_config().len() > 1;
+        // Somebody may be changing the members now.
+        if self.is_leader() && is_incomplete && self.member_change.try_lock().is_ok() {
+            let same_voters = ChangeMembers::AddVoterIds(BTreeSet::new());
+            if let Err(error) = self.change_members(op, same_voters, true).await {
+                tracing::warn!(
+                    "cannot complete a change of the cluster members, retrying: {error}"
+                );
+            }
+        }
+    }
+
+    /// Deletes the file of a recovery if this node has received the new members.
+    async fn complete_recovery(&self) {
+        let stored = self.state.position().membership_log_id.map(LogId::from);
+        if self.recovery.lock().as_ref().is_none_or(|recovery| stored <= recovery.last) {
+            return;
+        }
+        // Without the file, the node must find the new members after a crash.
+        let state = self.state.clone();
+        if blocking(move || state.checkpoint().map(drop)).await.is_err() {
+            return;
+        }
+        let Some(recovery) = self.recovery.lock().take() else { return };
+        let file = recovery.file.display();
+        match fs::remove_file(&recovery.file) {
+            Ok(()) => tracing::info!("the storage cluster is recovered; {file} was deleted"),
+            Err(error) => tracing::error!(
+                "cannot delete {file} after the recovery of the cluster; delete it now, or the \
+                 next start repeats the recovery: {error}"
+            ),
+        }
+    }
+
     /// Logs which members no longer respond to this leader, and which ones respond again.
     fn log_silent_members(&self, silent: &mut BTreeSet<NodeId>) {
         let metrics = self.metrics.borrow_watched();
@@ -81,7 +120,8 @@ impl Node {
                 tracing::warn!(
                     node = name,
                     address,
-                    "a member of the storage cluster does not respond"
+                    "a member of the storage cluster does not respond; check that it runs and that \
+                     its cluster port is reachable"
                 );
             }
         }

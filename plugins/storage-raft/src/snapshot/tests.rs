@@ -10,7 +10,7 @@ use plugin_api::{MessageReceiver, Write};
 use super::SnapshotData;
 use crate::{
     bugs::Bug,
-    codec::Change,
+    command::Change,
     state::{
         State, StateError,
         tests::{Model, entry, seed},

@@ -10,7 +10,8 @@ use super::{
     replace,
 };
 use crate::{
-    codec::{Change, LogId},
+    codec::LogId,
+    command::Change,
     types::{self, Outcome, Payload},
 };
 

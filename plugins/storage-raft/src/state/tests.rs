@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     bugs::Bug,
-    codec::{Change, Command},
+    command::{Change, Command},
     types::{self, LogId, Outcome, Payload},
 };
 

@@ -75,16 +75,10 @@ fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start,
             .map(|(_, number)| *number)
             .max();
         let allowed = &history[acknowledged.unwrap_or(0)..];
-        let losses = if image.has_unsynced() { &LOSSES[..] } else { &LOSSES[..1] };
-        for loss in losses {
-            *failures += 1;
-            check(&image.after_power_failure(|| random.percent(*loss)), allowed).map_err(
-                |error| {
-                    let done = &operations[count.saturating_sub(9)..count];
-                    format!("{error}\nlost: {loss} %, last operations: {done:#?}")
-                },
-            )?;
-        }
+        check_losses(&image, allowed, random, failures).map_err(|error| {
+            let done = &operations[count.saturating_sub(9)..count];
+            format!("{error}, last operations: {done:#?}")
+        })?;
         if count == restart {
             let was_killed = random.percent(50);
             let image = if was_killed {
@@ -99,6 +93,22 @@ fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start,
         }
     }
     next.ok_or_else(|| "no restart".to_owned())
+}
+
+/// Fails the power with each chance of [`LOSSES`], and checks the log after each failure.
+fn check_losses(
+    image: &Image,
+    allowed: &[Snapshot],
+    random: &mut Random,
+    failures: &mut usize,
+) -> Result<(), String> {
+    let losses = if image.has_unsynced() { &LOSSES[..] } else { &LOSSES[..1] };
+    for loss in losses {
+        *failures += 1;
+        check(&image.after_power_failure(|| random.percent(*loss)), allowed)
+            .map_err(|error| format!("{error}\nlost: {loss} %"))?;
+    }
+    Ok(())
 }
 
 /// Opens the log and compares it with the allowed states.

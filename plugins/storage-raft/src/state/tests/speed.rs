@@ -13,7 +13,7 @@ use openraft::storage::RaftStateMachine;
 use plugin_api::Write;
 
 use super::{State, entry};
-use crate::{codec::Change, machine::StateMachine};
+use crate::{command::Change, machine::StateMachine};
 
 /// Number of entries in the database.
 const ENTRIES: usize = 200_000;

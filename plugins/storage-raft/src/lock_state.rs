@@ -1,0 +1,114 @@
+//! The state of the HA lock on this node: its holders, and the nodes that wait for the lock.
+
+use std::{
+    collections::BTreeMap,
+    sync::atomic::AtomicUsize,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+
+use crate::{
+    lease::{Leadership, SuspensionWatch},
+    types::NodeId,
+};
+
+/// The state of the HA lock on this node.
+#[derive(Default)]
+pub(crate) struct LockState {
+    /// The owners of the locks, by their keys. A server uses only one key.
+    holders: Mutex<Holders>,
+    /// Number of calls that wait for the lock.
+    pub(crate) waiting: AtomicUsize,
+    /// Nodes that can be active, and when they have said so.
+    pub(crate) ready: Mutex<BTreeMap<NodeId, Instant>>,
+    pub(crate) suspensions: SuspensionWatch,
+}
+
+#[derive(Default)]
+struct Holders {
+    by_key: BTreeMap<String, Holder>,
+    /// The last term in which this node has transferred its leadership. From then on, another node
+    /// can become the leader at any time, so this one gives no lock to anybody in this term.
+    transferred: u64,
+}
+
+/// The owner of a lock. It loses the lock when another term begins, or when it does not renew the
+/// lock in time.
+struct Holder {
+    owner: String,
+    term: u64,
+    until: Instant,
+}
+
+impl Holder {
+    fn is_valid(&self, term: u64) -> bool {
+        self.term == term && Instant::now() < self.until
+    }
+}
+
+impl Holders {
+    fn is_held(&self) -> bool {
+        self.by_key.values().any(|holder| holder.is_valid(holder.term))
+    }
+}
+
+impl LockState {
+    /// Reports whether this node is active or about to be.
+    pub(crate) fn is_held(&self) -> bool {
+        self.holders.lock().is_held()
+    }
+
+    /// Returns the term in which an owner got a lock, or `None` if the owner does not hold it.
+    pub(crate) fn term_of(&self, key: &str, owner: &str) -> Option<u64> {
+        let holders = self.holders.lock();
+        let holder = holders.by_key.get(key)?;
+        (holder.owner == owner && holder.is_valid(holder.term)).then_some(holder.term)
+    }
+
+    /// Releases a lock. Returns `false` if the lock does not belong to this owner.
+    pub(crate) fn release(&self, key: &str, owner: &str) -> bool {
+        let holders = &mut self.holders.lock().by_key;
+        let is_owner = holders.get(key).is_some_and(|holder| holder.owner == owner);
+        is_owner && holders.remove(key).is_some()
+    }
+
+    /// Reports whether this node has transferred its leadership of this term.
+    pub(crate) fn is_transferred(&self, term: u64) -> bool {
+        self.holders.lock().transferred >= term
+    }
+
+    /// Makes sure that this node gives no lock to anybody in this term. Returns `false` if somebody
+    /// holds one.
+    pub(crate) fn begin_transfer(&self, term: u64) -> bool {
+        let mut holders = self.holders.lock();
+        let is_free = !holders.is_held();
+        if is_free {
+            holders.transferred = term;
+        }
+        is_free
+    }
+
+    /// Gives a lock to an owner, or extends it. Returns for how long, or `None` if another owner has
+    /// the lock.
+    pub(crate) fn take(
+        &self,
+        key: &str,
+        owner: &str,
+        ttl: Duration,
+        leadership: Leadership,
+    ) -> Option<Duration> {
+        let mut holders = self.holders.lock();
+        let term = leadership.term;
+        let current = holders.by_key.get(key);
+        if holders.transferred >= term
+            || current.is_some_and(|holder| holder.owner != owner && holder.is_valid(term))
+        {
+            return None;
+        }
+        let granted = leadership.remaining.min(ttl);
+        let until = Instant::now() + granted;
+        holders.by_key.insert(key.to_owned(), Holder { owner: owner.to_owned(), term, until });
+        Some(granted)
+    }
+}
