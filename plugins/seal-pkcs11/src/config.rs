@@ -6,7 +6,7 @@ use plugin_api::{Error, ErrorKind, Result, Settings};
 
 use crate::{
     key::KeyName,
-    mechanism::{Mechanism, OaepHash},
+    mechanism::{Mechanism, OaepHash, number},
     token::{Token, TokenFilter},
 };
 
@@ -19,9 +19,9 @@ pub(crate) struct Config {
     /// Path of the HSM's PKCS#11 library.
     pub(crate) library: PathBuf,
     pub(crate) token: Token,
-    /// Key for new blobs.
+    /// Name of the HSM key that encrypts new secrets.
     pub(crate) key: KeyName,
-    /// Mechanism for new blobs. `None` means the one that the key supports.
+    /// PKCS#11 mechanism that encrypts new secrets. `None` means the one that the key supports.
     pub(crate) mechanism: Option<Mechanism>,
     pub(crate) rsa: RsaOptions,
 }
@@ -107,14 +107,6 @@ fn key_name(settings: &mut Settings) -> Result<KeyName> {
     match KeyName::new(&label, id.strip_prefix("0x").unwrap_or(&id)) {
         Some(name) => Ok(name),
         None => invalid("key_id", "must be hexadecimal, with two digits for each byte"),
-    }
-}
-
-/// Parses a decimal number, or a hexadecimal one that begins with `0x`.
-pub(crate) fn number(text: &str) -> Option<u64> {
-    match text.strip_prefix("0x") {
-        Some(digits) => u64::from_str_radix(digits, 16).ok(),
-        None => text.parse().ok(),
     }
 }
 

@@ -13,8 +13,6 @@ use rsa::{
 };
 use sha1::Sha1;
 
-use crate::config::number;
-
 /// Encryption mechanism. Each type of key supports only one of them.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mechanism {
@@ -101,5 +99,13 @@ impl OaepHash {
             Self::Sha384 => Oaep::new::<Sha384>(),
             Self::Sha512 => Oaep::new::<Sha512>(),
         }
+    }
+}
+
+/// Parses a decimal number, or a hexadecimal one that begins with `0x`.
+pub(crate) fn number(text: &str) -> Option<u64> {
+    match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16).ok(),
+        None => text.parse().ok(),
     }
 }

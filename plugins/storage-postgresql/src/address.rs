@@ -11,7 +11,7 @@ use tokio_postgres::config::{SslMode, TargetSessionAttrs};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
-    config::invalid,
+    error::invalid,
     tls::{self, Files, Trust},
 };
 

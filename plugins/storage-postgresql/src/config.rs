@@ -2,9 +2,9 @@
 
 use std::str::FromStr;
 
-use plugin_api::{Error, ErrorKind, Result, Settings};
+use plugin_api::{Result, Settings};
 
-use crate::{address::Address, query::Tables};
+use crate::{address::Address, error::invalid, query::Tables};
 
 /// Default of `max_parallel`. PostgreSQL accepts 100 connections by default.
 const CONNECTIONS_MAX: u32 = 64;
@@ -80,9 +80,4 @@ fn take_table(settings: &mut Settings, name: &str, default: &str) -> Result<Stri
         "the setting \"{name}\" must consist of 1 to {TABLE_NAME_BYTES_MAX} letters, digits and \
          \"_\"; to choose a schema, add search_path=NAME to the parameters of \"connection_url\""
     )))
-}
-
-/// Returns the error of an invalid setting.
-pub(crate) fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::ConfigInvalid, message)
 }

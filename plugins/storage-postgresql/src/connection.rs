@@ -9,8 +9,8 @@ use tokio_postgres::{Client, Row, SimpleQueryMessage, Statement, error::SqlState
 
 use crate::{
     address::Address,
-    config::{Config, invalid},
-    error::convert,
+    config::Config,
+    error::{convert, invalid},
     query::{Query, Tables},
 };
 

@@ -5,6 +5,11 @@ use std::error::Error as _;
 use plugin_api::{Error, ErrorKind};
 use tokio_postgres::error::{Severity, SqlState};
 
+/// Returns the error of an invalid setting.
+pub(crate) fn invalid(message: impl Into<String>) -> Error {
+    Error::new(ErrorKind::ConfigInvalid, message)
+}
+
 /// Reports whether a transaction was rolled back because of concurrent ones. It can be repeated.
 pub(crate) fn is_serialization_failure(error: &tokio_postgres::Error) -> bool {
     let code = error.code();

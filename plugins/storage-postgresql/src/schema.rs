@@ -6,9 +6,9 @@ use plugin_api::{Error, ErrorKind, Result};
 use tokio::time::timeout;
 
 use crate::{
-    config::{Config, invalid},
+    config::Config,
     connection::{Connection, Server},
-    error::convert,
+    error::{convert, invalid},
     query::Tables,
 };
 

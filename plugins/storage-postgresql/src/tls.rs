@@ -16,7 +16,7 @@ use rustls::{
 };
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use crate::config::invalid;
+use crate::error::invalid;
 
 /// The certificates that a client accepts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

@@ -8,7 +8,7 @@ use crate::{
         self, SrAnswer, SrApplied, SrBlob, SrBytes, SrChanges, SrGranted, SrOpened, SrPage,
         SrSealStatus, SrSecret, SrValue, struct_size,
     },
-    native::{call::IncomingCall, instance::Instance},
+    native::{host::Host, instance::Instance},
 };
 
 /// The answer of a successful call without a result.
@@ -21,13 +21,19 @@ const NOTHING: SrAnswer = SrAnswer {
     out: ptr::null(),
 };
 
-/// The result type of a function of the contracts.
+/// A result of a storage, HA lock or seal function that can be sent to the server.
 pub(super) trait CallOutput {
     /// Completes the call with this result.
-    fn send(&self, call: &IncomingCall);
+    fn send(&self, responder: &Responder);
 }
 
-impl IncomingCall {
+/// Sends the result of one call to the server.
+pub(super) struct Responder {
+    pub(super) host: &'static Host,
+    pub(super) op_id: u64,
+}
+
+impl Responder {
     /// Completes the call with the struct that the header names for its function.
     fn succeed<T>(&self, out: &T) {
         self.done(&SrAnswer { out: ptr::from_ref(out).cast(), ..NOTHING });
@@ -47,21 +53,21 @@ impl IncomingCall {
     }
 
     fn done(&self, answer: &SrAnswer) {
-        self.plugin.host.done(self.op_id, answer);
+        self.host.done(self.op_id, answer);
     }
 }
 
 impl CallOutput for () {
-    fn send(&self, call: &IncomingCall) {
-        call.done(&NOTHING);
+    fn send(&self, responder: &Responder) {
+        responder.done(&NOTHING);
     }
 }
 
 impl CallOutput for Option<Entry> {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let missing = Entry { value: Bytes::new(), version: Version::NONE };
         let Entry { value, version } = self.as_ref().unwrap_or(&missing);
-        call.succeed(&SrValue {
+        responder.succeed(&SrValue {
             struct_size: struct_size::<SrValue>(),
             found: self.is_some().into(),
             value: SrBytes::of(value),
@@ -71,9 +77,9 @@ impl CallOutput for Option<Entry> {
 }
 
 impl CallOutput for Page {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let packed = pack(self.keys.iter().map(String::as_bytes));
-        call.succeed(&SrPage {
+        responder.succeed(&SrPage {
             struct_size: struct_size::<SrPage>(),
             count: self.keys.len() as u32,
             more: self.more.into(),
@@ -85,9 +91,9 @@ impl CallOutput for Page {
 
 /// The result of `apply`: the new versions of the written keys.
 impl CallOutput for Vec<Version> {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let packed = pack(self.iter().map(Version::as_bytes));
-        call.succeed(&SrApplied {
+        responder.succeed(&SrApplied {
             struct_size: struct_size::<SrApplied>(),
             count: self.len() as u32,
             packed: SrBytes::of(&packed),
@@ -96,9 +102,9 @@ impl CallOutput for Vec<Version> {
 }
 
 impl CallOutput for Changes {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let packed = pack(self.keys.iter().map(String::as_bytes));
-        call.succeed(&SrChanges {
+        responder.succeed(&SrChanges {
             struct_size: struct_size::<SrChanges>(),
             count: self.keys.len() as u32,
             overflow: self.overflow.into(),
@@ -111,10 +117,10 @@ impl CallOutput for Changes {
 
 /// The result of `acquire` and `renew`: for how long the lock excludes all other owners.
 impl CallOutput for Option<Duration> {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         // Rounded down, because the lock must exclude other owners for the whole time.
         let milliseconds = self.unwrap_or_default().as_millis();
-        call.succeed(&SrGranted {
+        responder.succeed(&SrGranted {
             struct_size: struct_size::<SrGranted>(),
             held: self.is_some().into(),
             exclusive_ms: u64::try_from(milliseconds).unwrap_or(u64::MAX),
@@ -123,8 +129,8 @@ impl CallOutput for Option<Duration> {
 }
 
 impl CallOutput for SealStatus {
-    fn send(&self, call: &IncomingCall) {
-        call.succeed(&SrSealStatus {
+    fn send(&self, responder: &Responder) {
+        responder.succeed(&SrSealStatus {
             struct_size: struct_size::<SrSealStatus>(),
             healthy: self.healthy.into(),
             key_id: SrBytes::of(self.key_id.as_bytes()),
@@ -134,8 +140,8 @@ impl CallOutput for SealStatus {
 }
 
 impl CallOutput for Blob {
-    fn send(&self, call: &IncomingCall) {
-        call.succeed(&SrBlob {
+    fn send(&self, responder: &Responder) {
+        responder.succeed(&SrBlob {
             struct_size: struct_size::<SrBlob>(),
             reserved: 0,
             mechanism: self.mechanism,
@@ -147,27 +153,27 @@ impl CallOutput for Blob {
 }
 
 impl CallOutput for Secret<Vec<u8>> {
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let (struct_size, bytes) = (struct_size::<SrSecret>(), SrBytes::of(self.expose()));
-        call.succeed(&SrSecret { struct_size, reserved: 0, bytes });
+        responder.succeed(&SrSecret { struct_size, reserved: 0, bytes });
     }
 }
 
 impl CallOutput for Arc<Instance> {
     /// Passes one reference to the server as the handle. `close` takes it back.
-    fn send(&self, call: &IncomingCall) {
+    fn send(&self, responder: &Responder) {
         let (opened, capabilities) = (&self.opened, &self.capabilities);
         let flags = |flags: &[(bool, u32)]| {
             flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum()
         };
-        call.succeed(&SrOpened {
+        responder.succeed(&SrOpened {
             struct_size: struct_size::<SrOpened>(),
             interfaces: flags(&[
                 (opened.storage.is_some(), abi::STORAGE),
                 (opened.ha_lock.is_some(), abi::HA_LOCK),
                 (opened.seal.is_some(), abi::SEAL),
             ]),
-            handle: Arc::into_raw(Self::clone(self)).cast_mut().cast(),
+            handle: Self::into_raw(Self::clone(self)).cast_mut().cast(),
             caps: flags(&[
                 (capabilities.checks, abi::CAP_CHECKS),
                 (capabilities.changes, abi::CAP_CHANGES),

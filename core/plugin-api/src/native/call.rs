@@ -11,7 +11,12 @@ use tokio::time::sleep_until;
 use crate::{
     Error, ErrorKind, Op, Result,
     abi::SrCall,
-    native::{PLUGIN, Plugin, answer::CallOutput, arguments::read, instance::Instance},
+    native::{
+        PLUGIN, Plugin,
+        answer::{CallOutput, Responder},
+        arguments::read,
+        instance::Instance,
+    },
 };
 
 /// Time after its deadline at which a call is cancelled, if the server has not done so. This ends
@@ -28,12 +33,14 @@ pub(super) enum Effect {
 /// A call that must be completed.
 pub(super) struct IncomingCall {
     pub(super) plugin: &'static Plugin,
-    pub(super) op_id: u64,
+    op_id: u64,
     op: Op,
     effect: Effect,
 }
 
 impl IncomingCall {
+    /// Reads the server's description of a call.
+    ///
     /// # Safety
     ///
     /// `call` is null or the server's description of a call.
@@ -63,9 +70,10 @@ impl IncomingCall {
 
     /// Sends the result to the server. Must be called exactly once.
     pub(super) fn complete<T: CallOutput>(&self, result: &Result<T>) {
+        let responder = Responder { host: &self.plugin.host, op_id: self.op_id };
         match result {
-            Ok(value) => value.send(self),
-            Err(error) => self.fail(error),
+            Ok(value) => value.send(&responder),
+            Err(error) => responder.fail(error),
         }
     }
 }

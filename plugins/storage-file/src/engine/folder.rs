@@ -9,7 +9,7 @@
 //! ```
 
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions, TryLockError},
+    fs::{self, File, OpenOptions, TryLockError},
     io::{self, Write as _},
     path::{Path, PathBuf},
     time::Duration,
@@ -21,7 +21,7 @@ use crate::{
     FileError,
     engine::{
         layout::{self, INTERNAL, ROOT_BYTES_MAX},
-        tree,
+        tree::{self, make_folders},
     },
 };
 
@@ -153,15 +153,6 @@ impl Folder {
         }
         make_folders(&path).map_err(|error| FileError::io("make the folder", &path, error))
     }
-}
-
-/// Creates a folder and its parents. Only the server's user can access them.
-pub(crate) fn make_folders(path: &Path) -> io::Result<()> {
-    let mut builder = DirBuilder::new();
-    builder.recursive(true);
-    #[cfg(unix)]
-    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(path)
 }
 
 /// Returns the options for a new file that only the server's user can access.

@@ -27,7 +27,7 @@ pub(crate) struct Staged {
 struct Put {
     /// Staged path, or `None` if the file is in a staged folder.
     new: Option<PathBuf>,
-    /// Final path.
+    /// Path to which the staged file is moved after the commit.
     path: PathBuf,
 }
 
@@ -126,7 +126,7 @@ impl NewFolders {
         }
         self.paths.insert(top.to_owned(), new_top);
         if let Some(parent) = new.parent() {
-            folder::make_folders(parent)
+            tree::make_folders(parent)
                 .map_err(|error| FileError::io("make the folder", parent, error))?;
         }
         Ok(Some(new))

@@ -12,7 +12,7 @@ use plugin_api::Page;
 use crate::{
     FileError,
     engine::{
-        entry, folder,
+        entry,
         layout::{self, Name},
     },
 };
@@ -55,13 +55,22 @@ pub(crate) fn list(
     Ok(Page { keys: page.into_iter().collect(), more })
 }
 
+/// Creates a folder and its parents. Only the server's user can access them.
+pub(crate) fn make_folders(path: &Path) -> io::Result<()> {
+    let mut builder = fs::DirBuilder::new();
+    builder.recursive(true);
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.create(path)
+}
+
 /// Moves a staged file or folder to its final path. Replaces an existing file.
 pub(crate) fn place(new: &Path, path: &Path) -> Result<(), FileError> {
     let mut result = fs::rename(new, path);
     if let (Err(error), Some(parent)) = (&result, path.parent())
         && is_missing(error)
     {
-        result = folder::make_folders(parent).and_then(|()| fs::rename(new, path));
+        result = make_folders(parent).and_then(|()| fs::rename(new, path));
     }
     result.map_err(|error| FileError::io("write", path, error))
 }
