@@ -8,7 +8,7 @@ use plugin_api::{ErrorKind, Seal, SealStatus};
 
 use crate::{
     BlobInfo, Error, HealthChecks, Result,
-    envelope::{open_with_key, seal_with_key},
+    envelope::{open_envelope, seal_envelope},
     monitor::MonitoredSeal,
     stored::{self, op},
 };
@@ -30,7 +30,7 @@ pub struct Auto {
     wrapping: WrapMode,
 }
 
-/// A value with the data key of its envelope, if it is in one.
+/// A value, with the data key that encrypts it if envelope encryption is used.
 pub(crate) type WithDataKey<T> = (T, Option<Secret<Vec<u8>>>);
 
 impl Auto {
@@ -108,7 +108,7 @@ impl Auto {
         let unwrapped = match blob.wrapped_key() {
             None => seal.unwrap(op(), &blob.to_blob(), &[]).await.map(|secret| (secret, None)),
             Some(_) => {
-                let opened = open_with_key(seal, op(), blob, &[]).await;
+                let opened = open_envelope(seal, op(), blob, &[]).await;
                 opened.map(|(secret, data_key)| (secret, Some(data_key)))
             }
         };
@@ -141,7 +141,7 @@ impl Auto {
                 wrapped => return Ok((BlobInfo::direct(wrapped.map_err(Error::Seal)?), None)),
             }
         }
-        let sealed = seal_with_key(seal, op(), secret, &[]).await;
+        let sealed = seal_envelope(seal, op(), secret, &[]).await;
         sealed.map(|(blob, data_key)| (blob, Some(data_key))).map_err(Error::Seal)
     }
 }

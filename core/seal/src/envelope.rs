@@ -10,28 +10,8 @@ use crate::{BlobInfo, BlobKeyInfo};
 
 const DATA_KEY_BYTES: usize = 32;
 
-/// Encrypts a secret with a new data key, which the provider wraps.
+/// Encrypts a secret with a new data key, which the provider wraps. Also returns the data key.
 pub async fn seal_envelope(
-    seal: &dyn Seal,
-    op: Op,
-    plaintext: &Secret<Vec<u8>>,
-    aad: &[u8],
-) -> Result<BlobInfo> {
-    seal_with_key(seal, op, plaintext, aad).await.map(|(blob, _data_key)| blob)
-}
-
-/// Decrypts an envelope of [`seal_envelope`] or of Vault.
-pub async fn open_envelope(
-    seal: &dyn Seal,
-    op: Op,
-    blob: &BlobInfo,
-    aad: &[u8],
-) -> Result<Secret<Vec<u8>>> {
-    open_with_key(seal, op, blob, aad).await.map(|(plaintext, _data_key)| plaintext)
-}
-
-/// Returns an envelope with its data key.
-pub(crate) async fn seal_with_key(
     seal: &dyn Seal,
     op: Op,
     plaintext: &Secret<Vec<u8>>,
@@ -55,8 +35,8 @@ pub(crate) async fn seal_with_key(
     Ok((blob, data_key))
 }
 
-/// Returns the secret of an envelope, and its data key.
-pub(crate) async fn open_with_key(
+/// Decrypts an envelope of [`seal_envelope`] or of Vault. Returns the secret and the data key.
+pub async fn open_envelope(
     seal: &dyn Seal,
     op: Op,
     blob: &BlobInfo,

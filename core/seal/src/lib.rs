@@ -11,7 +11,6 @@ mod auto;
 mod blob;
 mod config;
 mod configured;
-mod draft;
 mod envelope;
 mod error;
 mod init;

@@ -9,6 +9,7 @@ use plugin_api::{Storage, Write};
 use prost::Message;
 use tokio::sync::Notify;
 
+use self::draft::Draft;
 pub use self::{
     change::KeyChange,
     maintain::{Maintained, NextStep},
@@ -17,12 +18,12 @@ use crate::{
     Auto, ConfiguredSeal, Entered, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress,
     Result, SHAMIR, SealConfig, SealName, Split, SplitRequest, UnsealOutcome, Unsealed,
     configured::Configuration,
-    draft::Draft,
     records::{RECOVERY_KEY, ROOT_KEY, Record, Records, Recovery},
     shamir, split, stored,
 };
 
 mod change;
+mod draft;
 mod join;
 mod maintain;
 mod open;
@@ -44,7 +45,7 @@ pub struct SealInfo {
     pub name: SealName,
     /// Type and number of unseal keys.
     pub config: SealConfig,
-    /// Whether its unseal keys or recovery keys authorize operations.
+    /// Whether the unseal keys or recovery keys of this seal authorize operations.
     pub is_main: bool,
     /// Whether the configuration of this node contains the seal.
     pub is_configured: bool,
@@ -52,7 +53,7 @@ pub struct SealInfo {
 
 struct State {
     seals: Arc<Configuration>,
-    /// Stored records. `None` before initialization.
+    /// Stored records of the seals. `None` before initialization.
     records: Option<Arc<Records>>,
     attempt: Attempt,
 }
@@ -66,20 +67,20 @@ struct Attempt {
 }
 
 impl Protection {
-    /// Creates the protection by the seals in the configuration. Without an enabled seal, this is a
-    /// Shamir seal.
+    /// Creates the set of seals from the configuration. Without an enabled seal, this is a Shamir
+    /// seal.
     pub fn new(seals: Vec<ConfiguredSeal>) -> Self {
         let seals = Arc::new(Configuration::new(seals));
         let state = State { seals, records: None, attempt: Attempt::default() };
         Self { state: Arc::new(Mutex::new(state)), changed: Arc::default() }
     }
 
-    /// Creates the protection by a Shamir seal.
+    /// Creates a set of seals that contains only a Shamir seal.
     pub fn shamir() -> Self {
         Self::new(Vec::new())
     }
 
-    /// Creates the protection by one seal for auto-unseal.
+    /// Creates a set of seals that contains one seal for auto-unseal.
     pub fn auto(provider: Auto) -> Self {
         Self::new(vec![ConfiguredSeal::auto(provider)])
     }
@@ -107,7 +108,7 @@ impl Protection {
         Ok(true)
     }
 
-    /// Caches records, if there is a way to open the store with them.
+    /// Caches the stored records of the seals, if one of these seals can unseal the server.
     fn install(&self, records: Records) -> Result<()> {
         let mut state = self.state.lock();
         let can_open = records

@@ -6,10 +6,9 @@ use barrier::{Callback, Transaction};
 use crypto::{RootKey, Secret};
 use plugin_api::Storage;
 
-use super::Protection;
+use super::{Protection, draft::Draft};
 use crate::{
     Error, Purpose, Result, SHAMIR, SealConfig, SealName, SplitRequest,
-    draft::Draft,
     records::{Record, Records},
     shamir,
 };
@@ -131,15 +130,21 @@ impl Protection {
     }
 
     /// Returns a callback that caches new records after their commit, and logs the difference.
-    pub(crate) fn installer(&self, before: Records, records: Records) -> Callback {
+    pub(super) fn installer(&self, before: Records, records: Records) -> Callback {
         let (state, changed) = (Arc::clone(&self.state), Arc::clone(&self.changed));
         Box::new(move || {
             let lacks = |records: &Records, seal: &Record| records.find(&seal.name()).is_err();
             for record in records.all().filter(|record| lacks(&before, record)) {
-                tracing::info!(seal = %record.name(), "this seal can unseal the server now");
+                tracing::info!(
+                    seal = %record.name(),
+                    "a seal was added and can unseal the server now"
+                );
             }
             for record in before.all().filter(|record| lacks(&records, record)) {
-                tracing::info!(seal = %record.name(), "this seal was removed");
+                tracing::info!(
+                    seal = %record.name(),
+                    "a seal was removed and no longer unseals the server"
+                );
             }
             if records.others.iter().any(|record| record.becomes_main) {
                 changed.notify_one();

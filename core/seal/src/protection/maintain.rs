@@ -5,11 +5,10 @@ use crypto::{Hmac, RootKey, Secret};
 use plugin_api::Storage;
 use prost::Message;
 
-use super::Protection;
+use super::{Protection, draft::Draft};
 use crate::{
     Auto, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
     configured::Configuration,
-    draft::Draft,
     records::{ROOT_KEY, Record, Records},
 };
 
@@ -28,7 +27,7 @@ pub struct Maintained {
 /// Step that follows a commit of [`Protection::maintain`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NextStep {
-    /// Nothing, until the configuration or a key of a KMS changes.
+    /// Nothing is left to do until the configuration or a key of a KMS changes.
     Wait,
     /// Call [`Protection::maintain`] again. A new seal exists, and can now replace another one.
     Repeat,

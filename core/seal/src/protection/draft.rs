@@ -8,8 +8,9 @@ use crypto::{RootKey, Secret};
 use plugin_api::{Check, Storage, Write};
 use prost::Message;
 
+use super::Protection;
 use crate::{
-    Auto, BlobInfo, Error, Protection, Result, SealConfig, SealName,
+    Auto, BlobInfo, Error, Result, SealConfig, SealName,
     configured::Configuration,
     records::{RECOVERY_KEY, Record, Records, Recovery},
     seal_key, stored,
@@ -21,17 +22,17 @@ const VERIFIER: &str = "core/recovery-verifier";
 
 type Keys = BTreeMap<SealName, Secret<Vec<u8>>>;
 
-/// Records that are being changed. [`save`](Self::save) adds the differences to a transaction,
-/// whose commit fails if another change was faster.
+/// Records of the seals that are being changed. [`save`](Self::save) adds the differences to a
+/// transaction, whose commit fails if another change was faster.
 #[derive(Clone)]
-pub(crate) struct Draft<'t> {
+pub(super) struct Draft<'t> {
     transaction: &'t Transaction,
     checks: Vec<Check>,
-    pub(crate) before: Records,
+    pub(super) before: Records,
     keys_before: Keys,
-    pub(crate) records: Records,
+    pub(super) records: Records,
     /// Keys of the seals, as far as the server knows them.
-    pub(crate) keys: Keys,
+    pub(super) keys: Keys,
     verifier_before: Option<String>,
     /// Value of the entry [`VERIFIER`].
     verifier: Option<String>,
@@ -41,7 +42,7 @@ pub(crate) struct Draft<'t> {
 
 impl<'t> Draft<'t> {
     /// Reads the records, and the copies of the seals' keys.
-    pub(crate) async fn read(
+    pub(super) async fn read(
         storage: &dyn Storage,
         transaction: &'t Transaction,
     ) -> Result<Draft<'t>> {
@@ -76,7 +77,7 @@ impl<'t> Draft<'t> {
 
     /// Encrypts a root key for all seals. Calls the KMS of a seal only if the server does not know
     /// the key of this seal.
-    pub(crate) async fn set_root_key(
+    pub(super) async fn set_root_key(
         &mut self,
         root_key: &RootKey,
         seals: &Configuration,
@@ -103,7 +104,7 @@ impl<'t> Draft<'t> {
 
     /// Encrypts the present root key again for the seals that have another one. A crash can cause
     /// this on a storage without atomic batches.
-    pub(crate) fn repair(&mut self, root_key: &RootKey) -> Result<()> {
+    pub(super) fn repair(&mut self, root_key: &RootKey) -> Result<()> {
         let secret = stored::encode(root_key);
         let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
         for record in all {
@@ -118,7 +119,7 @@ impl<'t> Draft<'t> {
     }
 
     /// Adds a Shamir seal with this combined unseal key.
-    pub(crate) fn add_shamir(
+    pub(super) fn add_shamir(
         &mut self,
         config: SealConfig,
         key: Secret<Vec<u8>>,
@@ -147,7 +148,7 @@ impl<'t> Draft<'t> {
     }
 
     /// Replaces the recovery keys by new ones with this combined key.
-    pub(crate) async fn set_recovery_key(
+    pub(super) async fn set_recovery_key(
         &mut self,
         config: SealConfig,
         key: &Secret<Vec<u8>>,
@@ -173,7 +174,7 @@ impl<'t> Draft<'t> {
 
     /// Verifies a combined recovery key. If the barrier does not confirm the verifier, the key is
     /// compared with the stored one, which the main seal has encrypted.
-    pub(crate) async fn verify_recovery_key(
+    pub(super) async fn verify_recovery_key(
         &self,
         key: &Secret<Vec<u8>>,
         seals: &Configuration,
@@ -190,7 +191,7 @@ impl<'t> Draft<'t> {
 
     /// Stores the verifier in the barrier if it is missing there. It is computed from the encrypted
     /// recovery key, because the verifier in the records may be forged.
-    pub(crate) async fn confirm_verifier(&mut self, seals: &Configuration) {
+    pub(super) async fn confirm_verifier(&mut self, seals: &Configuration) {
         let recovery = self.records.recovery.as_ref();
         let Some(recovery) = recovery.filter(|it| !self.is_confirmed(&it.config)) else { return };
         if recovery.key.is_none() {
@@ -205,7 +206,7 @@ impl<'t> Draft<'t> {
     }
 
     /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more.
-    pub(crate) async fn recovery_key(
+    pub(super) async fn recovery_key(
         &self,
         provider: Option<&Auto>,
     ) -> Result<Option<Secret<Vec<u8>>>> {
@@ -227,7 +228,7 @@ impl<'t> Draft<'t> {
 
     /// Makes another seal the main seal, and removes the previous one. Unseal keys of a Shamir seal
     /// become recovery keys of an auto-unseal.
-    pub(crate) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
+    pub(super) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
         let recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
         let successor = self.records.others.remove(index);
         let successor = Record { becomes_main: false, ..successor };
@@ -256,7 +257,7 @@ impl<'t> Draft<'t> {
     }
 
     /// Adds the changes to the transaction, and a new root key if there is one.
-    pub(crate) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
+    pub(super) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
         let Self { transaction, checks, before, keys_before, records, keys, .. } = self;
         match self.verifier.filter(|_| records.recovery.is_some()) {
             verifier if verifier == self.verifier_before => {}
