@@ -1,6 +1,6 @@
 //! Tests of HA locks: `H01` to `H13`.
 
-use std::{ops::Deref, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use plugin_api::{ErrorKind, HaLock, Op, Result};
 use tokio::time::{Instant, sleep};
@@ -47,7 +47,15 @@ struct Suite<'a> {
 
 /// The context of a case: a free lock, as seen by two nodes.
 struct Context<'a> {
-    setup: Setup<'a>,
+    factory: &'a dyn Factory,
+    class: Class,
+    seed: u64,
+    /// Key of the lock.
+    key: String,
+    /// Time to live for a lock that must expire in the case.
+    ttl: Duration,
+    /// Time to live for a lock that must not expire in the case.
+    long_ttl: Duration,
     lock: Arc<dyn HaLock>,
     /// The lock as seen by another node. The same instance if the factory cannot open a second one.
     other: Arc<dyn HaLock>,
@@ -64,19 +72,6 @@ struct Grant {
     is_promise: bool,
 }
 
-/// Parameters of a case.
-struct Setup<'a> {
-    factory: &'a dyn Factory,
-    class: Class,
-    seed: u64,
-    /// Key of the lock.
-    key: String,
-    /// Time to live for a lock that must expire in the case.
-    ttl: Duration,
-    /// Time to live for a lock that must not expire in the case.
-    long_ttl: Duration,
-}
-
 // === impl Suite ===
 
 impl Suite<'_> {
@@ -88,33 +83,20 @@ impl Suite<'_> {
         body: impl AsyncFn(&Context<'_>) -> Verdict,
     ) {
         let (factory, recorder) = (self.factory, self.runner.recorder.clone());
-        let setup = Setup {
-            factory,
-            class: self.runner.options.class,
-            seed: self.runner.seed(id),
-            key: format!("{}lock", self.runner.prefix(id)),
-            ttl: factory.ttl(),
-            long_ttl: factory.ttl() * 10,
-        };
+        let (class, seed) = (self.runner.options.class, self.runner.seed(id));
+        let key = format!("{}lock", self.runner.prefix(id));
+        let ttl = factory.ttl();
         let attempt = async move {
             let lock = recorder.lock(factory.open().await?);
             let other = factory.second().await?.map(|other| recorder.lock(other));
             let other = other.unwrap_or_else(|| lock.clone());
-            body(&Context { setup, lock, other }).await
+            body(&Context { factory, class, seed, key, ttl, long_ttl: ttl * 10, lock, other }).await
         };
         self.runner.case(id, title, attempt).await;
     }
 }
 
-impl<'a> Deref for Context<'a> {
-    type Target = Setup<'a>;
-
-    fn deref(&self) -> &Setup<'a> {
-        &self.setup
-    }
-}
-
-impl Setup<'_> {
+impl Context<'_> {
     /// Tries to acquire the lock. Waits this long for its release.
     async fn try_acquire(
         &self,

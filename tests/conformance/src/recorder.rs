@@ -70,6 +70,17 @@ impl Recorder {
         samples.iter_mut().map(|(call, times)| latency(call, times)).collect()
     }
 
+    /// Makes a call and records it.
+    async fn record<T, F>(&self, call: &'static str, start: impl FnOnce() -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        let begun = Instant::now();
+        let result = start().await;
+        self.note(call, begun, &result);
+        result
+    }
+
     /// Records a call.
     fn note<T>(&self, call: &'static str, begun: Instant, result: &Result<T>) {
         let time = begun.elapsed();

@@ -1,6 +1,6 @@
 //! Tests of seals: `K01` to `K14`.
 
-use std::{ops::Deref, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use plugin_api::{Blob, Op, Result, Seal, Secret};
 
@@ -44,16 +44,11 @@ struct Suite<'a> {
 
 /// The context of a case.
 struct Context<'a> {
-    setup: Setup<'a>,
-    seal: Arc<dyn Seal>,
-}
-
-/// Parameters of a case.
-struct Setup<'a> {
     factory: &'a dyn Factory,
     class: Class,
     seed: u64,
     recorder: Arc<Recorder>,
+    seal: Arc<dyn Seal>,
 }
 
 impl Suite<'_> {
@@ -67,18 +62,9 @@ impl Suite<'_> {
         let (class, seed) = (self.runner.options.class, self.runner.seed(id));
         let attempt = async move {
             let seal = recorder.seal(factory.open().await?);
-            let setup = Setup { factory, class, seed, recorder };
-            body(&Context { setup, seal }).await
+            body(&Context { factory, class, seed, recorder, seal }).await
         };
         self.runner.case(id, title, attempt).await;
-    }
-}
-
-impl<'a> Deref for Context<'a> {
-    type Target = Setup<'a>;
-
-    fn deref(&self) -> &Setup<'a> {
-        &self.setup
     }
 }
 

@@ -1,6 +1,6 @@
 //! An HA lock whose calls are recorded.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use plugin_api::{HaLock, Op, Result};
@@ -16,10 +16,7 @@ impl HaLock for Recorded<dyn HaLock> {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let begun = Instant::now();
-        let result = self.inner.acquire(op, key, owner, ttl).await;
-        self.recorder.note("acquire", begun, &result);
-        result
+        self.recorder.record("acquire", || self.inner.acquire(op, key, owner, ttl)).await
     }
 
     async fn renew(
@@ -29,16 +26,10 @@ impl HaLock for Recorded<dyn HaLock> {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        let begun = Instant::now();
-        let result = self.inner.renew(op, key, owner, ttl).await;
-        self.recorder.note("renew", begun, &result);
-        result
+        self.recorder.record("renew", || self.inner.renew(op, key, owner, ttl)).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
-        let begun = Instant::now();
-        let result = self.inner.release(op, key, owner).await;
-        self.recorder.note("release", begun, &result);
-        result
+        self.recorder.record("release", || self.inner.release(op, key, owner)).await
     }
 }

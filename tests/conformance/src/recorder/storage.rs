@@ -1,6 +1,6 @@
 //! A storage whose calls are recorded.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use plugin_api::{
@@ -17,45 +17,27 @@ impl Storage for Recorded<dyn Storage> {
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
-        let begun = Instant::now();
-        let result = self.inner.get(op, key).await;
-        self.recorder.note("get", begun, &result);
-        result
+        self.recorder.record("get", || self.inner.get(op, key)).await
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-        let begun = Instant::now();
-        let result = self.inner.list(op, prefix, after, limit).await;
-        self.recorder.note("list", begun, &result);
-        result
+        self.recorder.record("list", || self.inner.list(op, prefix, after, limit)).await
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        let begun = Instant::now();
-        let result = self.inner.apply(op, checks, writes).await;
-        self.recorder.note("apply", begun, &result);
-        result
+        self.recorder.record("apply", || self.inner.apply(op, checks, writes)).await
     }
 
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let begun = Instant::now();
-        let result = self.inner.changes(op, cursor, wait).await;
-        self.recorder.note("changes", begun, &result);
-        result
+        self.recorder.record("changes", || self.inner.changes(op, cursor, wait)).await
     }
 
     async fn health(&self, op: Op) -> Result<()> {
-        let begun = Instant::now();
-        let result = self.inner.health(op).await;
-        self.recorder.note("health", begun, &result);
-        result
+        self.recorder.record("health", || self.inner.health(op)).await
     }
 
     async fn close(&self) -> Result<()> {
-        let begun = Instant::now();
-        let result = self.inner.close().await;
-        self.recorder.note("close", begun, &result);
-        result
+        self.recorder.record("close", || self.inner.close()).await
     }
 
     fn clustered(&self) -> Option<&dyn ClusteredStorage> {

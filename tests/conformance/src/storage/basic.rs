@@ -92,51 +92,52 @@ async fn coexist(cx: &Context<'_>) -> Verdict {
     equal("the listing after deleting all keys", cx.list("").await?, Vec::new())
 }
 
+/// Texts that look equal, differ only in case, or are special in some storages.
+const TRICKY_NAMES: &[&str] = &[
+    "e\u{301}",
+    "case",
+    "CASE",
+    "%2F",
+    "%2e%2e",
+    "%00",
+    "...",
+    "..x",
+    ".x",
+    "x..",
+    ".tmp",
+    "_",
+    "_a",
+    "_a/b",
+    "a",
+    "_/a",
+    "__/a",
+    "%/a",
+    "%_a/b",
+    "%%a/b",
+    "%+a/b",
+    "%+a",
+    "%",
+    "+",
+    "con",
+    "nul.txt",
+    "a.",
+    " a ",
+    "-rf",
+    "~",
+    "$HOME",
+    "';--",
+    "\\u0000",
+    "\u{feff}bom",
+    "日本",
+];
+
 async fn alphabet(cx: &Context<'_>) -> Verdict {
     let mut names: Vec<String> = "!\"#$%&'()*+,-.:;<=>?@[\\]^_`{|}~ aAzZ09"
         .chars()
         .chain("ß€𝄞\u{e9}\u{7f}\u{80}\u{200b}\t\n".chars())
         .flat_map(|c| [format!("{c}"), format!("{c}x"), format!("x{c}"), format!("{c}{c}/{c}")])
         .collect();
-    // Texts that look equal, differ only in case, or are special in some storages.
-    let tricky = [
-        "e\u{301}",
-        "case",
-        "CASE",
-        "%2F",
-        "%2e%2e",
-        "%00",
-        "...",
-        "..x",
-        ".x",
-        "x..",
-        ".tmp",
-        "_",
-        "_a",
-        "_a/b",
-        "a",
-        "_/a",
-        "__/a",
-        "%/a",
-        "%_a/b",
-        "%%a/b",
-        "%+a/b",
-        "%+a",
-        "%",
-        "+",
-        "con",
-        "nul.txt",
-        "a.",
-        " a ",
-        "-rf",
-        "~",
-        "$HOME",
-        "';--",
-        "\\u0000",
-        "\u{feff}bom",
-        "日本",
-    ];
-    names.extend(tricky.map(str::to_owned));
+    names.extend(TRICKY_NAMES.iter().copied().map(str::to_owned));
     names.retain(|name| check_key(name).is_ok());
     let model: BTreeMap<String, Bytes> =
         names.iter().map(|name| (name.clone(), Bytes::from(format!("of {name}")))).collect();
