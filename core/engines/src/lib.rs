@@ -10,7 +10,7 @@ mod entry;
 pub mod error;
 pub mod kv;
 pub mod path;
+mod scan;
 mod time;
-mod walk;
 
 pub use crate::error::Error;

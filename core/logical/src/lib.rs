@@ -48,5 +48,5 @@ pub use crate::{
     response::{LeaseTerms, NodeAction, Outcome, Raw, Response, WrapInfo},
     table::Table,
     view::{Entries, INTENTS, PeekView, PrefixView, View},
-    walk::Walk,
+    walk::{KeyTree, Walk},
 };

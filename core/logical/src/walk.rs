@@ -2,7 +2,9 @@
 
 use std::vec;
 
-use crate::{Result, View};
+use async_trait::async_trait;
+
+use crate::{Entries, Error, Result, View};
 
 #[cfg(test)]
 mod tests;
@@ -10,10 +12,35 @@ mod tests;
 /// Default number of names in each listing.
 const PAGE_SIZE: usize = 1024;
 
+/// A tree of keys that a [`Walk`] can read. Every [`View`] is such a tree.
+#[async_trait]
+pub trait KeyTree: Sync {
+    /// Error of a failed listing.
+    type Error;
+
+    /// Lists the direct children of a folder, like [`View::list`]. May return fewer names than
+    /// `limit` even if more follow.
+    async fn children(
+        &self,
+        folder: &str,
+        after: &str,
+        limit: usize,
+    ) -> Result<Entries, Self::Error>;
+}
+
+#[async_trait]
+impl<V: View + ?Sized> KeyTree for V {
+    type Error = Error;
+
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
+        self.list(folder, after, limit).await
+    }
+}
+
 /// Iterator over all keys below a prefix, in byte order within each folder. A later iteration can
 /// continue after any key.
-pub struct Walk<'a> {
-    view: &'a dyn View,
+pub struct Walk<'a, T: ?Sized> {
+    tree: &'a T,
     root: String,
     page_size: usize,
     /// Open folders, the outermost first.
@@ -32,11 +59,11 @@ struct Frame {
     more: bool,
 }
 
-impl<'a> Walk<'a> {
-    /// Iterates over all keys below `root`, which must end in `/`.
-    pub fn new(view: &'a dyn View, root: impl Into<String>) -> Self {
+impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
+    /// Iterates over all keys below `root`, which is empty or ends in `/`.
+    pub fn new(tree: &'a T, root: impl Into<String>) -> Self {
         Self {
-            view,
+            tree,
             root: root.into(),
             page_size: PAGE_SIZE,
             frames: vec![Frame::after("", String::new())],
@@ -44,7 +71,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Continues an earlier iteration after `key`.
-    pub fn after(view: &'a dyn View, root: impl Into<String>, key: &str) -> Self {
+    pub fn after(tree: &'a T, root: impl Into<String>, key: &str) -> Self {
         let mut frames = Vec::new();
         let mut folder = 0;
         for (slash, _) in key.match_indices('/') {
@@ -54,7 +81,7 @@ impl<'a> Walk<'a> {
         }
         let (before, name) = key.split_at_checked(folder).unwrap_or((key, ""));
         frames.push(Frame::after(before, name.to_owned()));
-        Self { view, root: root.into(), page_size: PAGE_SIZE, frames }
+        Self { tree, root: root.into(), page_size: PAGE_SIZE, frames }
     }
 
     /// Sets the number of names in each listing. A small page is cheaper if few keys are needed.
@@ -63,7 +90,7 @@ impl<'a> Walk<'a> {
     }
 
     /// Returns the next key, relative to the root.
-    pub async fn next(&mut self) -> Result<Option<String>> {
+    pub async fn next(&mut self) -> Result<Option<String>, T::Error> {
         loop {
             let Some(frame) = self.frames.last_mut() else { return Ok(None) };
             if let Some(name) = frame.names.next() {
@@ -81,14 +108,14 @@ impl<'a> Walk<'a> {
                 continue;
             }
             let prefix = format!("{}{}", self.root, frame.folder);
-            let entries = self.view.list(&prefix, &frame.last, self.page_size).await?;
+            let entries = self.tree.children(&prefix, &frame.last, self.page_size).await?;
             frame.more = entries.more && !entries.keys.is_empty();
             frame.names = entries.keys.into_iter();
         }
     }
 
     /// Returns up to `limit` further keys.
-    pub async fn take(&mut self, limit: usize) -> Result<Vec<String>> {
+    pub async fn take(&mut self, limit: usize) -> Result<Vec<String>, T::Error> {
         let mut keys = Vec::new();
         while keys.len() < limit {
             match self.next().await? {

@@ -6,6 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use async_trait::async_trait;
+use logical::{Entries, KeyTree, Walk};
 use plugin_api::{Error, ErrorKind, Result, Storage, Write};
 
 use crate::storage_calls::op;
@@ -87,29 +89,22 @@ impl Cleanup {
     }
 }
 
-/// Returns all keys of the storage. [`logical::Walk`] cannot do this: its view needs the keyring.
-async fn keys(storage: &dyn Storage) -> Result<BTreeSet<String>> {
-    let mut keys = BTreeSet::new();
-    let mut folders = vec![String::new()];
-    while let Some(folder) = folders.pop() {
-        let mut after = String::new();
-        loop {
-            let page = storage.list(op(), &folder, &after, 0).await?;
-            for name in &page.keys {
-                let path = format!("{folder}{name}");
-                if name.ends_with('/') {
-                    folders.push(path);
-                } else {
-                    keys.insert(path);
-                }
-            }
-            match page.keys.into_iter().next_back() {
-                Some(last) if page.more => after = last,
-                _ => break,
-            }
-        }
+/// The keys of the storage. A view cannot list them here, because it needs the keyring.
+struct StorageTree<'a>(&'a dyn Storage);
+
+#[async_trait]
+impl KeyTree for StorageTree<'_> {
+    type Error = Error;
+
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
+        let page = self.0.list(op(), folder, after, limit).await?;
+        Ok(Entries { keys: page.keys, more: page.more })
     }
-    Ok(keys)
+}
+
+/// Returns all keys of the storage.
+async fn keys(storage: &dyn Storage) -> Result<BTreeSet<String>> {
+    Walk::new(&StorageTree(storage), "").take(usize::MAX).await.map(BTreeSet::from_iter)
 }
 
 async fn delete(storage: &dyn Storage, key: &str) -> Result<()> {

@@ -9,7 +9,7 @@ use logical::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{entry, path, walk::BreadthFirstWalk};
+use crate::{entry, path, scan};
 
 /// Prefix of the keys of secrets.
 pub(super) const PREFIX: &str = "kv1/";
@@ -88,11 +88,6 @@ async fn list(call: Call<'_>) -> Result<Response> {
 }
 
 async fn scan(call: Call<'_>) -> Result<Response> {
-    let top = path::folder(call.path)?;
-    let mut walk = BreadthFirstWalk::new();
-    while let Some(folder) = walk.next_folder() {
-        let entries = call.view.list(&key(&format!("{top}{folder}")), "", 0).await?;
-        walk.add(&folder, entries)?;
-    }
-    Ok(Response::keys(walk.into_found()))
+    let folder = path::folder(call.path)?;
+    scan::keys(call.view, &key(&folder)).await.map(Response::keys)
 }

@@ -4,7 +4,7 @@
 //! - **Removing versions**: the request removes the data of some versions, and an intent the rest.
 //! - **Upgrade from version 1**: an intent converts all secrets. The mount serves them meanwhile.
 
-use logical::{Result, View};
+use logical::{Result, View, Walk};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
@@ -14,7 +14,6 @@ use crate::{
         v1,
         v2::store::{Store, version_key},
     },
-    walk::BreadthFirstWalk,
 };
 
 /// Maximum number of versions that one transaction removes. Some storages accept 128 writes per
@@ -79,7 +78,8 @@ pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Resul
 
 /// Converts some secrets of version 1.
 async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
-    for path in next(view).await? {
+    let mut unconverted = Walk::new(view, v1::PREFIX).with_page_size(REWRITTEN_MAX);
+    for path in unconverted.take(REWRITTEN_MAX).await? {
         let Some(record) = store.load::<Box<RawValue>>(view, &path).await? else { continue };
         match record.is_version_1() {
             true => store.save(view, &path, &record)?,
@@ -88,17 +88,4 @@ async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns the paths of some secrets that are not converted to KV version 2 yet.
-async fn next(view: &dyn View) -> Result<Vec<String>> {
-    let mut walk = BreadthFirstWalk::new();
-    while walk.len() < REWRITTEN_MAX
-        && let Some(folder) = walk.next_folder()
-    {
-        let room = REWRITTEN_MAX - walk.len();
-        let entries = view.list(&v1::key(&folder), "", room).await?;
-        walk.add(&folder, entries)?;
-    }
-    Ok(walk.into_found())
 }

@@ -1,14 +1,33 @@
 //! Lists and scans secrets, with or without their metadata.
 
-use logical::{Call, Data, Field, FieldType, Fields, Operation, Path, PeekView, Response, Result};
+use async_trait::async_trait;
+use logical::{
+    Call, Data, Entries, Error, Field, FieldType, Fields, KeyTree, Operation, Path, PeekView,
+    Response, Result, View,
+};
 use serde::de::IgnoredAny;
 
-use crate::{kv::v2::store::Store, path, walk::BreadthFirstWalk};
+use crate::{kv::v2::store::Store, path, scan};
 
 const FIELDS: &[Field] = &[
     Field::new("after", FieldType::String, "List names after this one."),
     Field::new("limit", FieldType::Int, "Maximum number of names."),
 ];
+
+/// The paths of all secrets, including those that are not yet converted from version 1.
+struct SecretTree<'a> {
+    store: &'a Store,
+    view: &'a dyn View,
+}
+
+#[async_trait]
+impl KeyTree for SecretTree<'_> {
+    type Error = Error;
+
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
+        self.store.list(self.view, folder, after, limit).await
+    }
+}
 
 /// Returns the endpoint `detailed-metadata/:path*`.
 pub(super) fn path_detailed() -> Path<Store> {
@@ -59,12 +78,7 @@ async fn descendants(
     top: &str,
     fields: &Fields,
 ) -> Result<Vec<String>> {
-    let mut walk = BreadthFirstWalk::new();
-    while let Some(folder) = walk.next_folder() {
-        let entries = store.list(call.view, &format!("{top}{folder}"), "", 0).await?;
-        walk.add(&folder, entries)?;
-    }
-    let mut found = walk.into_found();
+    let mut found = scan::keys(&SecretTree { store, view: call.view }, top).await?;
     // The result of a scan is not sorted, so the next page starts at the position of `after`.
     if let Some(at) = found.iter().position(|name| name == fields.str("after")) {
         found.drain(..=at);

@@ -1,0 +1,23 @@
+//! Recursive lists: their order and their maximum size.
+
+use logical::{Error, KeyTree, Result, Walk};
+
+/// Maximum number of keys that a scan returns.
+const KEYS_MAX: usize = 1_000_000;
+
+/// Returns all keys below a folder, relative to that folder. Clients expect breadth-first order.
+pub(crate) async fn keys(
+    tree: &(impl KeyTree<Error = Error> + ?Sized),
+    folder: &str,
+) -> Result<Vec<String>> {
+    let mut keys = Walk::new(tree, folder).take(KEYS_MAX + 1).await?;
+    if keys.len() > KEYS_MAX {
+        return Err(Error::invalid(format!("there are more than {KEYS_MAX} keys below this path")));
+    }
+    // The sort is stable, so keys of the same depth keep the order of the walk.
+    keys.sort_by_cached_key(|key| key.matches('/').count());
+    Ok(keys)
+}
+
+#[cfg(test)]
+mod tests;

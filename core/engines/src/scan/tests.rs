@@ -1,0 +1,14 @@
+//! Tests of the order of a scan.
+
+use bytes::Bytes;
+use logical::{View, testing::Memory};
+
+#[tokio::test]
+async fn a_scan_visits_all_folders_breadth_first() {
+    let want = ["a", "b", "c", "b-2/w", "b/x", "d/y", "b/deep/z"];
+    let view = Memory::default();
+    for key in want {
+        view.put(&format!("top/{key}"), Bytes::new()).unwrap();
+    }
+    assert_eq!(super::keys(&view, "top/").await.unwrap(), want);
+}
