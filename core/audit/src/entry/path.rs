@@ -1,4 +1,7 @@
 //! Request paths of entries. Tokens and accessors in them are hashed.
+//!
+//! The rules here match the text of a path instead of a property of its endpoint. Outdated and
+//! mistyped paths have no endpoint, but their requests contain the same secrets.
 
 use std::borrow::Cow;
 
@@ -46,6 +49,11 @@ impl<'p> Hidden<'p> {
 
 /// A path in three parts: before the hidden part, the hidden part, and the rest.
 type Split<'p> = (&'p str, Hidden<'p>, &'p str);
+
+/// Reports whether a path belongs to response wrapping, whose data may be secrets of clients.
+pub(super) fn is_wrapping(path: &str) -> bool {
+    path.starts_with("sys/wrapping/")
+}
 
 /// Finds the first part of a path that must be hashed.
 pub(super) fn split(path: &str) -> Option<Split<'_>> {
