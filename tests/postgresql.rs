@@ -1,5 +1,4 @@
-//! Finds and runs the programs of PostgreSQL. Tests and benchmarks that start a server include this
-//! file.
+//! Creates and runs PostgreSQL servers. Tests and benchmarks that need a server include this file.
 
 use std::{
     fs, io,
@@ -11,31 +10,61 @@ use std::{
 /// Folder in which Debian installs one folder for each version.
 const VERSIONS: &str = "/usr/lib/postgresql";
 
-/// Returns the folder with the programs of the newest installed version.
-pub(crate) fn programs() -> Option<PathBuf> {
+/// Returns the path of a program of the newest installed version.
+pub(crate) fn program(name: &str) -> io::Result<PathBuf> {
     let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten();
     let folders = versions.map(|version| version.path().join("bin"));
-    folders.filter(|folder| folder.join("postgres").exists()).max()
+    let newest = folders.filter(|folder| folder.join("postgres").exists()).max();
+    let missing =
+        "PostgreSQL is not installed; run `tests/run tools` or `apt-get install postgresql`";
+    newest.map(|folder| folder.join(name)).ok_or_else(|| io::Error::other(missing))
+}
+
+/// Creates the data of a server in `folder`, with further options of `initdb`. The user of the server
+/// becomes the owner of the folder and all its files.
+pub(crate) fn create(folder: &Path, options: &[&str]) -> io::Result<()> {
+    let mut initdb = command(&program("initdb")?);
+    initdb.arg("-D").arg(folder.join("data")).args(["--encoding=UTF8", "--locale=C"]);
+    if is_root() {
+        run(Command::new("chown").args(["-R", "postgres"]).arg(folder))?;
+    }
+    run(initdb.args(options)).map(drop)
+}
+
+/// Returns the command that runs the server of `folder` on a local port.
+pub(crate) fn server(folder: &Path, port: u16) -> io::Result<Command> {
+    let mut server = command(&program("postgres")?);
+    server.arg("-D").arg(folder.join("data")).arg("-k").arg(folder);
+    server.args(["-c", "listen_addresses=127.0.0.1", "-p", &port.to_string()]);
+    Ok(server)
+}
+
+/// Reports whether the server on a local port accepts connections.
+pub(crate) fn is_ready(port: u16) -> io::Result<bool> {
+    let mut command = Command::new(program("pg_isready")?);
+    command.args(["--quiet", "--host=127.0.0.1", "--port", &port.to_string()]);
+    Ok(command.status()?.success())
+}
+
+/// Runs a program and returns its output. Returns an error if the program fails.
+pub(crate) fn run(command: &mut Command) -> io::Result<String> {
+    let output = command.output()?;
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        return Err(io::Error::other(format!("{command:?}: {errors}")));
+    }
+    String::from_utf8(output.stdout).map_err(io::Error::other)
 }
 
 /// Returns a command that runs as the user `postgres`, because a server refuses to run as root. It
 /// ends with the thread that starts it.
-pub(crate) fn command(program: &Path) -> Command {
+fn command(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
     if is_root() {
         command.args(["--reuid=postgres", "--regid=postgres", "--clear-groups"]);
     }
     command.arg("--pdeathsig=QUIT").arg(program);
     command
-}
-
-/// Lets the user of [`command`] write to a folder with all its files.
-pub(crate) fn share(folder: &Path) -> io::Result<()> {
-    if is_root() && !Command::new("chown").args(["-R", "postgres"]).arg(folder).status()?.success()
-    {
-        return Err(io::Error::other("chown has failed"));
-    }
-    Ok(())
 }
 
 fn is_root() -> bool {

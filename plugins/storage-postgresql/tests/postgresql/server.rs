@@ -24,7 +24,6 @@ const START_TIME: Duration = Duration::from_secs(60);
 /// A running server. Dropping it stops the server.
 pub(crate) struct Postgres {
     folder: TempDir,
-    programs: PathBuf,
     port: u16,
     process: Mutex<Child>,
 }
@@ -42,39 +41,32 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(20))
 }
 
-fn run(command: &mut Command) -> String {
-    let output = command.stdout(Stdio::piped()).stderr(Stdio::piped()).output().unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{command:?}: {errors}");
-    String::from_utf8(output.stdout).unwrap()
-}
-
 // === impl Postgres ===
 
 impl Postgres {
     /// Creates and starts a server.
     pub(crate) fn start() -> Self {
-        let programs = programs::programs().expect(
-            "PostgreSQL is not installed; run `tests/run tools` or `apt-get install postgresql`",
-        );
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         fs::write(path("password"), PASSWORD).unwrap();
         let certificate = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::write(path("server.crt"), certificate.cert.pem()).unwrap();
         fs::write(path("server.key"), certificate.signing_key.serialize_pem()).unwrap();
-        run(Command::new("chmod").args(["go-rwx"]).arg(path("server.key")));
-        programs::share(folder.path()).unwrap();
-        // With the order of a language, listings are right only if all columns have the collation
-        // C.
-        run(programs::command(&programs.join("initdb"))
-            .args(["--username=strongroom", "--auth=scram-sha-256", "--encoding=UTF8", "--no-sync"])
-            .args(["--locale=C", "--locale-provider=icu", "--icu-locale=en-US"])
-            .arg(format!("--pwfile={}", path("password").display()))
-            .arg(format!("--pgdata={}", path("data").display())));
+        programs::run(Command::new("chmod").arg("go-rwx").arg(path("server.key"))).unwrap();
+        let options = [
+            "--username=strongroom",
+            "--auth=scram-sha-256",
+            &format!("--pwfile={}", path("password").display()),
+            "--no-sync",
+            // With the order of a language, listings are right only if all columns have the
+            // collation C.
+            "--locale-provider=icu",
+            "--icu-locale=en-US",
+        ];
+        programs::create(folder.path(), &options).unwrap();
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let process = Mutex::new(launch(&programs, folder.path(), port));
-        let server = Self { folder, programs, port, process };
+        let process = Mutex::new(launch(folder.path(), port));
+        let server = Self { folder, port, process };
         server.wait();
         server
     }
@@ -93,19 +85,14 @@ impl Postgres {
     pub(crate) fn restart(&self, stop: Stop) {
         let mut process = self.process.lock();
         end(&mut process, stop);
-        *process = launch(&self.programs, self.folder.path(), self.port);
+        *process = launch(self.folder.path(), self.port);
         self.wait();
     }
 
     /// Waits until the server accepts connections.
     fn wait(&self) {
         let start = Instant::now();
-        let is_ready = || {
-            let mut command = Command::new(self.programs.join("pg_isready"));
-            let port = format!("--port={}", self.port);
-            command.args(["--quiet", "--host=127.0.0.1", &port]).status().unwrap().success()
-        };
-        while !is_ready() {
+        while !programs::is_ready(self.port).unwrap() {
             let log = || fs::read_to_string(self.path("log")).unwrap_or_default();
             assert!(start.elapsed() < START_TIME, "PostgreSQL does not start: {}", log());
             std::thread::sleep(Duration::from_millis(20));
@@ -114,7 +101,7 @@ impl Postgres {
 
     /// Returns a command that runs SQL statements as the superuser.
     pub(crate) fn psql(&self, statements: &str) -> Command {
-        let mut command = Command::new(self.programs.join("psql"));
+        let mut command = Command::new(programs::program("psql").unwrap());
         command.env("PGPASSWORD", PASSWORD).args(["--host=127.0.0.1", "--username=strongroom"]);
         command.arg(format!("--port={}", self.port)).arg("--dbname=postgres");
         command.args(["--no-psqlrc", "-qAt", "-v", "ON_ERROR_STOP=1", "-c", statements]);
@@ -123,7 +110,7 @@ impl Postgres {
 
     /// Runs SQL statements as the superuser and returns the values, one row per line.
     pub(crate) fn sql(&self, statements: &str) -> String {
-        run(&mut self.psql(statements)).trim_end().to_owned()
+        programs::run(&mut self.psql(statements)).unwrap().trim_end().to_owned()
     }
 
     /// Returns the settings for a server at another address, with parameters of the URL.
@@ -154,19 +141,16 @@ impl Drop for Postgres {
     }
 }
 
-fn launch(programs: &Path, folder: &Path, port: u16) -> Child {
+fn launch(folder: &Path, port: u16) -> Child {
     let path = |name: &str| folder.join(name).display().to_string();
     let log = fs::File::options().create(true).append(true).open(folder.join("log")).unwrap();
     let settings = [
-        "listen_addresses=127.0.0.1".to_owned(),
-        format!("port={port}"),
-        format!("unix_socket_directories={}", path("")),
         "ssl=on".to_owned(),
         format!("ssl_cert_file={}", path("server.crt")),
         format!("ssl_key_file={}", path("server.key")),
     ];
-    let mut command = programs::command(&programs.join("postgres"));
-    command.args(["-D", &path("data")]).stdout(Stdio::null()).stderr(log);
+    let mut command = programs::server(folder, port).unwrap();
+    command.stdout(Stdio::null()).stderr(log);
     for setting in settings {
         command.args(["-c", &setting]);
     }

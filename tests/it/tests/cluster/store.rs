@@ -4,7 +4,7 @@ use std::{
     fs::{self, File},
     io::{Read, Write},
     net::{TcpListener, TcpStream},
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
@@ -64,7 +64,8 @@ impl Store {
         let start = |own: &Ports| {
             let folder = TempDir::new().unwrap();
             if kind == StoreKind::Postgresql {
-                create_database(folder.path());
+                let options = ["--username=postgres", "--auth=trust", "--no-sync"];
+                postgresql::create(folder.path(), &options).unwrap();
             }
             let process = launch(kind, folder.path(), own.client, &members);
             Self { kind, folder, port: own.client, members: members.clone(), process }
@@ -121,14 +122,9 @@ impl Store {
     }
 
     fn is_ready(&self) -> bool {
-        let port = self.port.to_string();
         match self.kind {
             StoreKind::Etcd => is_healthy(self.port).unwrap_or(false),
-            StoreKind::Postgresql => {
-                let mut command = Command::new(program("pg_isready"));
-                command.args(["--quiet", "--host=127.0.0.1", "--port", &port]);
-                command.status().unwrap().success()
-            }
+            StoreKind::Postgresql => postgresql::is_ready(self.port).unwrap(),
         }
     }
 }
@@ -143,7 +139,7 @@ fn launch(kind: StoreKind, folder: &Path, port: u16, members: &[Ports]) -> Child
     let log = File::options().create(true).append(true).open(folder.join("log")).unwrap();
     let mut command = match kind {
         StoreKind::Etcd => etcd(folder, port, members),
-        StoreKind::Postgresql => postgres(folder, port),
+        StoreKind::Postgresql => postgresql::server(folder, port).unwrap(),
     };
     command.stdout(log.try_clone().unwrap()).stderr(log);
     command.spawn().unwrap_or_else(|error| panic!("cannot start {kind:?}: {error}"))
@@ -164,27 +160,6 @@ fn etcd(folder: &Path, port: u16, members: &[Ports]) -> Command {
     command.arg(format!("--initial-advertise-peer-urls={}", url(own.peer)));
     command.arg(format!("--initial-cluster={}", all.join(",")));
     command
-}
-
-fn postgres(folder: &Path, port: u16) -> Command {
-    let mut command = postgresql::command(&program("postgres"));
-    command.arg("-D").arg(folder.join("data")).arg("-k").arg(folder);
-    command.args(["-c", "listen_addresses=127.0.0.1", "-p", &port.to_string()]);
-    command
-}
-
-/// Returns the path of a program of PostgreSQL.
-fn program(name: &str) -> PathBuf {
-    let folder = postgresql::programs();
-    folder.expect("PostgreSQL is missing; install it with `tests/run tools`").join(name)
-}
-
-fn create_database(folder: &Path) {
-    postgresql::share(folder).unwrap();
-    let mut command = postgresql::command(&program("initdb"));
-    command.args(["--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C"]);
-    let output = command.arg("--no-sync").arg("-D").arg(folder.join("data")).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Reports whether a member of etcd has a leader. Before that, a crash can damage a new member.

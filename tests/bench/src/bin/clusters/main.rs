@@ -16,6 +16,7 @@ mod cluster;
 mod failover;
 mod one_node;
 #[path = "../../../../postgresql.rs"]
+#[expect(dead_code, reason = "only the tests use `is_ready`")]
 mod postgresql;
 mod store;
 mod table;

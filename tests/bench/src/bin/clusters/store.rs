@@ -28,7 +28,7 @@ impl StoreKind {
     pub(crate) fn is_installed(self) -> bool {
         match self {
             Self::Etcd => Command::new("etcd").arg("--version").output().is_ok(),
-            Self::Postgresql => postgresql::programs().is_some(),
+            Self::Postgresql => postgresql::program("postgres").is_ok(),
         }
     }
 }
@@ -100,28 +100,11 @@ async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<Running>> {
 }
 
 async fn start_postgresql(folder: &Path) -> Result<Running> {
-    let programs = postgresql::programs()
-        .ok_or_else(|| Error::Unexpected("PostgreSQL is not installed".to_owned()))?;
-    let command = |program: &str| {
-        let mut command = postgresql::command(&programs.join(program));
-        command.arg("-D").arg(folder.join("data"));
-        command
-    };
-    postgresql::share(folder).map_err(Error::io("changing the owner of a folder"))?;
-    let options = ["--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C"];
-    complete(command("initdb").args(options))?;
+    postgresql::create(folder, &["--username=postgres", "--auth=trust"])
+        .map_err(Error::io("creating a database"))?;
     let address = free_address()?;
-    let mut server = command("postgres");
-    server.arg("-k").arg(folder).args(["-p", &address.port().to_string()]);
-    server.args(["-c", "listen_addresses=127.0.0.1", "-c", "max_connections=300"]);
+    let mut server =
+        postgresql::server(folder, address.port()).map_err(Error::io("starting PostgreSQL"))?;
+    server.args(["-c", "max_connections=300"]);
     Running::start(server, Target { address, ca: None }, &folder.join("log")).await
-}
-
-/// Runs a program to its end.
-fn complete(command: &mut Command) -> Result<()> {
-    let output = command.output().map_err(Error::io("starting a program"))?;
-    if output.status.success() {
-        return Ok(());
-    }
-    Err(Error::unexpected(String::from_utf8_lossy(&output.stderr)))
 }
