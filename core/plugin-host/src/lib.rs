@@ -10,6 +10,8 @@
 //! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
 
 mod catalog;
+#[cfg(any(feature = "native", feature = "wasm"))]
+mod check;
 mod error;
 mod file;
 mod host_version;

@@ -40,8 +40,6 @@ mod arguments;
 #[deny(unsafe_code)]
 mod call;
 #[deny(unsafe_code)]
-mod check;
-#[deny(unsafe_code)]
 mod ha_lock;
 mod host;
 #[deny(unsafe_code)]
@@ -50,6 +48,8 @@ pub(crate) mod image;
 mod instance;
 #[deny(unsafe_code)]
 mod library;
+#[deny(unsafe_code)]
+mod packed;
 #[deny(unsafe_code)]
 mod provider;
 #[deny(unsafe_code)]

@@ -142,9 +142,5 @@ pub(crate) fn without_control_characters(text: &str) -> String {
 
 /// Returns the longest prefix of a text that has at most `bytes_max` bytes.
 pub(crate) fn truncated(text: &str, bytes_max: usize) -> &str {
-    let mut end = text.len().min(bytes_max);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text.get(..end).unwrap_or_default()
+    text.get(..text.floor_char_boundary(bytes_max)).unwrap_or_default()
 }

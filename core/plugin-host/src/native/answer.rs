@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use plugin_api::{
-    Blob, Capabilities, Changes, Error, ErrorKind, Page, Result, SealStatus,
+    Blob, Bytes, Capabilities, Changes, Entry, Error, ErrorKind, Page, Result, SealStatus,
     abi::{
         self, SrAnswer, SrApplied, SrBlob, SrChanges, SrGranted, SrOpened, SrPage, SrSealStatus,
         SrSecret, SrValue,
@@ -12,12 +12,15 @@ use plugin_api::{
     key::KEY_BYTES_MAX,
 };
 
-use crate::native::{
-    call::{NativeCall, Opening, Output},
+use crate::{
     check::{self, ensure, text, violation},
-    instance::Instance,
-    library::Library,
-    tables::{Handle, read, slice},
+    native::{
+        call::{NativeCall, Opening, Output},
+        instance::Instance,
+        library::Library,
+        packed,
+        tables::{Handle, read, slice},
+    },
 };
 
 /// Converts the answer of a call.
@@ -58,19 +61,19 @@ unsafe fn output_of(
             NativeCall::Open { .. } => Output::Opened(opening(library, &out(answer)?)?),
             NativeCall::Get { .. } => {
                 let it: SrValue = out(answer)?;
-                let entry = || check::entry(slice(it.value)?, slice(it.version)?);
+                let entry = || entry_of(slice(it.value)?, slice(it.version)?);
                 Output::Entry((it.found != 0).then(entry).transpose()?)
             }
             NativeCall::List { prefix, after, limit } => {
                 let it: SrPage = out(answer)?;
-                let keys = check::unpack(slice(it.packed)?, it.count)?;
+                let keys = packed::unpack(slice(it.packed)?, it.count)?;
                 let page = Page { keys, more: it.more != 0 };
                 check::page(&page, prefix, after, *limit)?;
                 Output::Page(page)
             }
             NativeCall::Apply { writes, .. } => {
                 let it: SrApplied = out(answer)?;
-                Output::Applied(check::versions(slice(it.packed)?, it.count, writes)?)
+                Output::Applied(packed::versions(slice(it.packed)?, it.count, writes)?)
             }
             NativeCall::Changes { .. } => Output::Changes(changes_of(&out(answer)?)?),
             NativeCall::Acquire { ttl_ms, .. } | NativeCall::Renew { ttl_ms, .. } => {
@@ -85,7 +88,7 @@ unsafe fn output_of(
             NativeCall::Wrap { .. } => Output::Wrapped(blob_of(&out(answer)?)?),
             NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
                 let it: SrSecret = out(answer)?;
-                Output::Secret(check::secret(slice(it.bytes)?)?)
+                Output::Secret(check::secret(slice(it.bytes)?.to_vec())?)
             }
             NativeCall::Close | NativeCall::Health | NativeCall::Release { .. } => Output::Nothing,
         })
@@ -101,7 +104,7 @@ unsafe fn changes_of(it: &SrChanges) -> Result<Changes> {
     // SAFETY: the caller's promise.
     unsafe {
         let cursor = text("cursor", slice(it.cursor)?)?;
-        let keys = check::unpack(slice(it.packed)?, it.count)?;
+        let keys = packed::unpack(slice(it.packed)?, it.count)?;
         let changes = Changes { cursor, keys, overflow: it.overflow != 0 };
         check::changes(&changes)?;
         Ok(changes)
@@ -182,4 +185,9 @@ fn opening(library: &'static Library, it: &SrOpened) -> Result<Opening> {
         "it claims a capability and has no function for it",
     )?;
     Ok(Opening { instance, interfaces: it.interfaces, capabilities })
+}
+
+/// Returns a stored value with its version.
+fn entry_of(value: &[u8], version: &[u8]) -> Result<Entry> {
+    Ok(Entry { value: Bytes::copy_from_slice(value), version: check::version(version)? })
 }

@@ -24,11 +24,11 @@ use tokio::{
 
 use crate::{
     LoadError, PluginSpec, ProviderKind,
+    check::violation,
     instances::{InstanceCounts, Instances},
     native::{
         arguments::Arguments,
         call::{NativeCall, Output},
-        check::violation,
         instance::OpenInstance,
         tables::{Handle, Tables},
     },

@@ -7,9 +7,9 @@ use plugin_api::{Op, Opened, Provider, Result, Settings, abi};
 
 use crate::{
     ProviderKind,
+    check::ensure,
     native::{
         call::{NativeCall, Opening, Output},
-        check::ensure,
         ha_lock::NativeHaLock,
         library::Library,
         seal::NativeSeal,

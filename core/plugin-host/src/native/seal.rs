@@ -3,11 +3,13 @@
 use async_trait::async_trait;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 
-use crate::native::{
-    call::{NativeCall, Output},
+use crate::{
     check::ensure,
-    instance::Instance,
-    storage::unexpected,
+    native::{
+        call::{NativeCall, Output},
+        instance::Instance,
+        storage::unexpected,
+    },
 };
 
 /// The largest secret that a seal wraps, in bytes. The server builds envelopes for larger data.

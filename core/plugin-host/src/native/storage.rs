@@ -10,10 +10,12 @@ use plugin_api::{
     Write, key,
 };
 
-use crate::native::{
-    call::{NativeCall, Output},
+use crate::{
     check::{ensure, violation},
-    instance::Instance,
+    native::{
+        call::{NativeCall, Output},
+        instance::Instance,
+    },
 };
 
 /// The storage of an opened instance.

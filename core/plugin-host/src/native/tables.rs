@@ -13,10 +13,10 @@ use plugin_api::{
 
 use crate::{
     LoadError, ProviderKind,
+    check::violation,
     native::{
         arguments::{Arguments, pointer},
         call::NativeCall,
-        check::violation,
     },
 };
 

@@ -4,16 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use plugin_api::{
-    Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Page, Result, SealStatus, Secret,
-    Version, Write, key,
+    Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Page, Result, SealStatus, Version,
+    Write, key,
 };
 
 use crate::{
-    telemetry::{truncated, without_control_characters},
-    wasm::{
-        bindings::{seal, storage, storage_changes, types},
-        limits::{CHANGES_MAX, LIST_MAX, MESSAGE_BYTES_MAX, SECRET_BYTES_MAX, TEXT_BYTES_MAX},
-    },
+    check::{self, ensure, violation},
+    wasm::bindings::{seal, storage, storage_changes, types},
 };
 
 /// Returns a duration in milliseconds, rounded up.
@@ -52,13 +49,8 @@ pub(crate) fn blob(blob: &Blob) -> seal::Blob {
 
 // === from the guest ===
 
-/// Returns a text of the guest as one line of limited length.
-pub(crate) fn message(text: &str) -> String {
-    without_control_characters(truncated(text, MESSAGE_BYTES_MAX))
-}
-
 pub(crate) fn error(error: types::Error) -> Error {
-    let mut answer = Error::new(kind(error.kind), message(&error.message));
+    let mut answer = Error::new(kind(error.kind), check::message(error.message.as_bytes()));
     answer.retryable = error.retryable;
     answer.maybe_applied = error.maybe_applied;
     answer.failed_check = error.failed_check;
@@ -85,19 +77,6 @@ fn kind(kind: types::ErrorKind) -> ErrorKind {
     }
 }
 
-/// Returns the error of a guest that breaks the contract.
-pub(crate) fn contract_violation(why: &str) -> Error {
-    Error::new(ErrorKind::Internal, format!("the plugin broke the contract: {why}"))
-}
-
-fn ensure(holds: bool, why: &str) -> Result<()> {
-    if holds { Ok(()) } else { Err(contract_violation(why)) }
-}
-
-fn text(what: &str, text: &str) -> Result<()> {
-    ensure(text.len() <= TEXT_BYTES_MAX, &format!("its {what} is too long"))
-}
-
 /// Checks the capabilities that a storage claims, and limits them to what the host supports.
 pub(crate) fn capabilities(caps: types::Capabilities) -> Result<Capabilities> {
     ensure(!caps.clustered, "a storage in a sandbox cannot be clustered")?;
@@ -116,35 +95,15 @@ pub(crate) fn entry(entry: Option<storage::Entry>, bytes_max: usize) -> Result<O
     let length = value.len();
     if length > bytes_max {
         let why = format!("a value has {length} bytes, more than the {bytes_max} that it claims");
-        return Err(contract_violation(&why));
+        return Err(violation(&why));
     }
-    Ok(Some(Entry { value: Bytes::from(value), version: value_version(&version)? }))
-}
-
-/// Converts the version of a value. Only a missing key has an empty version.
-fn value_version(bytes: &[u8]) -> Result<Version> {
-    let (length, most) = (bytes.len(), Version::BYTES_MAX);
-    let version = Version::new(bytes).filter(|version| *version != Version::NONE);
-    version.ok_or_else(|| {
-        let why = format!("the version of a value has {length} bytes; it must have 1 to {most}");
-        contract_violation(&why)
-    })
+    Ok(Some(Entry { value: Bytes::from(value), version: check::version(&version)? }))
 }
 
 /// Checks the versions that a batch returned: one for each write, and an empty one for a deletion.
 /// The writes have taken effect, so an error has `maybe_applied` set.
 pub(crate) fn versions(versions: &[Vec<u8>], writes: &[Write]) -> Result<Vec<Version>> {
-    let convert = |(bytes, write): (&Vec<u8>, &Write)| match write {
-        Write::Put(..) => value_version(bytes),
-        Write::Delete(_) if bytes.is_empty() => Ok(Version::NONE),
-        Write::Delete(_) => Err(contract_violation("a deleted key has a version")),
-    };
-    let converted = if versions.len() == writes.len() {
-        versions.iter().zip(writes).map(convert).collect::<Result<Vec<_>>>()
-    } else {
-        Err(contract_violation("a batch does not have one version for each write"))
-    };
-    converted.map_err(Error::maybe_applied)
+    check::versions(versions, writes).map_err(Error::maybe_applied)
 }
 
 /// Checks the error of a batch: a failed check must be one of the batch.
@@ -156,31 +115,16 @@ pub(crate) fn batch_error(mut error: Error, checks: usize) -> Error {
 /// Checks a page of a listing. Its names must be sorted, follow `after`, be at most `limit`, and
 /// form valid keys together with the prefix.
 pub(crate) fn page(page: storage::Page, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-    let most = if limit == 0 { LIST_MAX } else { limit.min(LIST_MAX) };
-    let found = page.keys.len();
-    ensure(found <= most, &format!("a listing has {found} names, the limit is {most}"))?;
-    ensure(!page.more || found > 0, "a listing has no names, but reports that more follow")?;
-    let mut last = after;
-    for name in &page.keys {
-        ensure(name.as_str() > last, "a listing is not in byte order")?;
-        let child = name.strip_suffix('/').unwrap_or(name);
-        ensure(!child.contains('/'), "a listing has a name that is not an immediate child")?;
-        let whole = format!("{prefix}{child}");
-        ensure(key::check_key(&whole).is_ok(), "a listing has an invalid name")?;
-        last = name;
-    }
-    Ok(Page { keys: page.keys, more: page.more })
+    let page = Page { keys: page.keys, more: page.more };
+    check::page(&page, prefix, after, limit)?;
+    Ok(page)
 }
 
 pub(crate) fn changes(changes: storage_changes::Changes) -> Result<Changes> {
-    text("cursor", &changes.cursor)?;
-    ensure(changes.keys.len() <= CHANGES_MAX, "a list of changes has too many keys")?;
-    let keys = changes.keys.iter();
-    ensure(
-        keys.clone().all(|it| key::check_key(it).is_ok()),
-        "a list of changes has an invalid key",
-    )?;
-    Ok(Changes { cursor: changes.cursor, keys: changes.keys, overflow: changes.overflow })
+    let cursor = check::text("cursor", changes.cursor.as_bytes())?;
+    let changes = Changes { cursor, keys: changes.keys, overflow: changes.overflow };
+    check::changes(&changes)?;
+    Ok(changes)
 }
 
 /// Checks the time that a lock grants, in milliseconds. It is at most the time to live.
@@ -195,24 +139,17 @@ pub(crate) fn granted(granted: Option<u32>, ttl: Duration) -> Result<Option<Dura
 }
 
 pub(crate) fn seal_status(status: seal::SealStatus) -> Result<SealStatus> {
-    text("key id", &status.key_id)?;
-    let detail = message(&status.detail);
-    Ok(SealStatus { healthy: status.healthy, key_id: status.key_id, detail })
+    let key_id = check::text("key id", status.key_id.as_bytes())?;
+    let detail = check::message(status.detail.as_bytes());
+    Ok(SealStatus { healthy: status.healthy, key_id, detail })
 }
 
 pub(crate) fn wrapped(blob: seal::Blob) -> Result<Blob> {
-    text("key id", &blob.key_id)?;
-    let bytes = blob.ciphertext.len().max(blob.iv.len());
-    ensure(bytes <= SECRET_BYTES_MAX, "a wrapped secret is too long")?;
-    ensure(!blob.ciphertext.is_empty(), "a wrapped secret is empty")?;
     let seal::Blob { ciphertext, iv, key_id, mechanism } = blob;
-    Ok(Blob { ciphertext, iv, key_id, mechanism })
-}
-
-pub(crate) fn secret(bytes: Vec<u8>) -> Result<Secret<Vec<u8>>> {
-    let secret = Secret::new(bytes);
-    ensure(secret.expose().len() <= SECRET_BYTES_MAX, "a secret is too long")?;
-    Ok(secret)
+    let key_id = check::text("key id", key_id.as_bytes())?;
+    let blob = Blob { ciphertext, iv, key_id, mechanism };
+    check::wrapped(&blob)?;
+    Ok(blob)
 }
 
 #[cfg(test)]

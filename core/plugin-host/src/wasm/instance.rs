@@ -9,14 +9,17 @@ use tokio::time::timeout_at;
 use wasmtime::Store;
 use wasmtime_wasi::I32Exit;
 
-use crate::wasm::{
-    bindings::{ha_lock, provider, seal, storage, storage_changes, types},
-    component::{CompiledComponent, one_line},
-    convert,
-    counters::CountGuard,
-    grants::Writing,
-    host_state::HostState,
-    limits::RESOURCES_MAX,
+use crate::{
+    check,
+    wasm::{
+        bindings::{ha_lock, provider, seal, storage, storage_changes, types},
+        component::{CompiledComponent, one_line},
+        convert,
+        counters::CountGuard,
+        grants::Writing,
+        host_state::HostState,
+        limits::RESOURCES_MAX,
+    },
 };
 
 /// An instance of a component. It is dropped after a call that trapped or timed out, because its
@@ -186,7 +189,7 @@ impl Instance {
             )
         } else {
             let cause = cause.strip_prefix("wasm trap: ").unwrap_or(&cause);
-            format!("trapped: {}", convert::message(cause))
+            format!("trapped: {}", check::message(cause.as_bytes()))
         };
         self.component.error(ErrorKind::Panicked, &what)
     }

@@ -1,17 +1,7 @@
-//! Limits on the memory of an instance, and on the size of its answers.
+//! Limits on the memory and the resources of an instance.
 
 use wasmtime::ResourceLimiter;
 
-/// The most names in one page of a listing.
-pub(crate) const LIST_MAX: usize = 100_000;
-/// The most keys that one poll of `changes` may name.
-pub(crate) const CHANGES_MAX: usize = 100_000;
-/// The longest cursor or key ID in an answer, in bytes.
-pub(crate) const TEXT_BYTES_MAX: usize = 32 << 10;
-/// The longest error message in bytes; longer ones are truncated.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 1 << 10;
-/// The largest wrapped or unwrapped secret, in bytes.
-pub(crate) const SECRET_BYTES_MAX: usize = 1 << 20;
 /// The most resources (files, streams, requests) of an instance. Each may hold a file descriptor or
 /// a whole directory listing.
 pub(crate) const RESOURCES_MAX: usize = 128;

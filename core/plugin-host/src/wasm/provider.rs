@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use plugin_api::{Opened, Provider, Result, Settings};
 
 use crate::{
-    ProviderKind,
+    ProviderKind, check,
     wasm::{
         bindings::provider, component::CompiledComponent, convert, ha_lock::WasmHaLock, pool::Pool,
         seal::WasmSeal, storage::WasmStorage,
@@ -32,18 +32,18 @@ impl WasmProvider {
         };
         let exports = &self.component.indices;
         if !fulfils {
-            return Err(convert::contract_violation(
+            return Err(check::violation(
                 "open did not return the kind of provider that the plugin stanza declares",
             ));
         }
         if opened.ha_lock && exports.ha_lock.is_none() {
-            return Err(convert::contract_violation(
+            return Err(check::violation(
                 "open returned an HA lock, but the component does not export ha-lock",
             ));
         }
         let changes = opened.storage.is_some_and(|caps| caps.changes);
         if changes && exports.storage_changes.is_none() {
-            return Err(convert::contract_violation(
+            return Err(check::violation(
                 "open reported support for changes, but storage-changes is not exported",
             ));
         }

@@ -5,10 +5,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
-use crate::wasm::{
-    convert,
-    instance::{Instance, guest_call},
-    pool::{Effect, Pool},
+use crate::{
+    check,
+    wasm::{
+        convert,
+        instance::{Instance, guest_call},
+        pool::{Effect, Pool},
+    },
 };
 
 /// A seal whose provider is a component.
@@ -46,7 +49,7 @@ impl Seal for WasmSeal {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.seal()?.call_unwrap(store, op, &blob, &aad).await })
         });
-        convert::secret(self.pool.call(op, Effect::Read, call).await?)
+        check::secret(self.pool.call(op, Effect::Read, call).await?)
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
@@ -54,9 +57,9 @@ impl Seal for WasmSeal {
             let length = convert::number(length);
             Box::pin(async move { exports.seal()?.call_random(store, op, length).await })
         });
-        let bytes = convert::secret(self.pool.call(op, Effect::Read, call).await?)?;
+        let bytes = check::secret(self.pool.call(op, Effect::Read, call).await?)?;
         if bytes.expose().len() != length {
-            return Err(convert::contract_violation(
+            return Err(check::violation(
                 "it gave another number of random bytes than it was asked for",
             ));
         }

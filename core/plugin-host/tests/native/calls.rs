@@ -184,7 +184,7 @@ async fn listings() {
     let Some(storage) = fresh().await else { return };
     let it = storage.as_ref();
     check_list(it, "million/", 0, "a list has 1000000 names, the limit is 100000").await;
-    check_list(it, "good/", 1, "a listing has 2 names, and 1 were asked for").await;
+    check_list(it, "good/", 1, "a listing has 2 names, the limit is 1").await;
     check_list(it, "garbage/", 0, "a list has a name that is not UTF-8").await;
     check_list(it, "unsorted/", 0, "a listing is not in byte order").await;
     check_list(it, "deep/", 0, "a listing has a name that is not an immediate child").await;

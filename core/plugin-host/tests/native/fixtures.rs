@@ -27,9 +27,13 @@ pub(crate) fn with_call_time(path: &Path) -> PluginSpec {
     spec
 }
 
-pub(crate) async fn open(loaded: &Loaded, settings: &[(&str, &str)]) -> plugin_api::Result<Opened> {
-    let values = settings.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
-    loaded.provider.open(Settings::new(values.collect::<BTreeMap<_, _>>())).await
+pub(crate) fn settings(pairs: &[(&str, &str)]) -> Settings {
+    let owned = pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
+    Settings::new(owned.collect::<BTreeMap<_, _>>())
+}
+
+pub(crate) async fn open(loaded: &Loaded, pairs: &[(&str, &str)]) -> plugin_api::Result<Opened> {
+    loaded.provider.open(settings(pairs)).await
 }
 
 pub(crate) async fn storage(spec: &PluginSpec, settings: &[(&str, &str)]) -> Arc<dyn Storage> {

@@ -1,7 +1,6 @@
 //! Tests of reloading native plugins while calls are running.
 
 use std::{
-    collections::BTreeMap,
     path::Path,
     sync::{
         Arc,
@@ -14,13 +13,8 @@ use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runt
 
 use crate::{
     build::rust,
-    fixtures::{everything, op, spec},
+    fixtures::{everything, op, settings, spec},
 };
-
-fn settings(pairs: &[(&str, &str)]) -> Settings {
-    let owned = pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
-    Settings::new(owned.collect::<BTreeMap<_, _>>())
-}
 
 fn runtime(spec: &PluginSpec) -> Runtime {
     let mut catalog = Catalog::default();

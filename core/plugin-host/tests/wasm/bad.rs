@@ -137,7 +137,7 @@ async fn a_write_with_an_unknown_result_is_reported() {
     assert!(error.maybe_applied);
     good(&storage).await;
     let error = storage.put(op(), "unversioned", "1".into()).await.unwrap_err();
-    expect(&error, ErrorKind::Internal, "does not have one version for each write");
+    expect(&error, ErrorKind::Internal, "1 writes have 0 versions");
     assert!(error.maybe_applied);
 }
 

@@ -1,22 +1,17 @@
 //! Tests of replacing a component while it is in use, and of its status for operators.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{path::Path, time::Duration};
 
-use plugin_api::{Bytes, Secret, Settings};
+use plugin_api::{Bytes, Secret};
 use plugin_host::{
     Catalog, Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime, SandboxGrant,
 };
 use serde_json::{Value, json};
 
 use crate::{
-    fixtures::{component, op, spec},
+    fixtures::{component, op, settings, spec},
     kms::{Kms, TOKEN},
 };
-
-fn settings(pairs: &[(&str, &str)]) -> Settings {
-    let owned = pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
-    Settings::new(owned.collect::<BTreeMap<_, _>>())
-}
 
 fn runtime(spec: &PluginSpec) -> Runtime {
     let mut catalog = Catalog::default();

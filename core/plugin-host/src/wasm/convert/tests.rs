@@ -43,8 +43,8 @@ fn versions_of_values() {
         entry(Some(found), 1).map(|entry| entry.map(|entry| entry.version))
     };
     assert_eq!(read(64).unwrap(), Version::new(&[7; 64]));
-    assert!(read(0).unwrap_err().message.ends_with("has 0 bytes; it must have 1 to 64"));
-    assert!(read(65).unwrap_err().message.ends_with("has 65 bytes; it must have 1 to 64"));
+    assert!(read(0).unwrap_err().message.ends_with("a value has no version"));
+    assert!(read(65).unwrap_err().message.ends_with("has 65 bytes, the limit is 64"));
 }
 
 #[test]

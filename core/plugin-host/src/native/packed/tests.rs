@@ -1,8 +1,8 @@
-//! Tests of the validation of answers.
+//! Tests of the decoding of packed lists.
 
-use plugin_api::{Page, Version, Write};
+use plugin_api::{Version, Write};
 
-use super::{LIST_MAX, page, unpack, versions};
+use super::{LIST_MAX, unpack, versions};
 
 fn packed(names: &[&[u8]]) -> Vec<u8> {
     let mut packed = Vec::new();
@@ -52,26 +52,4 @@ fn versions_of_writes() {
     check_versions(&[b"1", b"1"], Err("a deleted key has a version"));
     check_versions(&[b"1"], Err("2 writes have 1 versions"));
     check_versions(&[b"1", b"", b""], Err("2 writes have 3 versions"));
-}
-
-fn check_page(keys: &[&str], more: bool, (prefix, after, limit): (&str, &str, usize), want: &str) {
-    let keys = keys.iter().map(|key| (*key).to_owned()).collect();
-    let got = page(&Page { keys, more }, prefix, after, limit);
-    let got = got.err().map(|error| error.message).unwrap_or_default();
-    assert!(got.contains(want) && got.is_empty() == want.is_empty(), "{got:?} is not {want:?}");
-}
-
-#[test]
-fn pages() {
-    check_page(&[], false, ("", "", 0), "");
-    check_page(&["a", "a/", "b"], true, ("p/", "", 3), "");
-    check_page(&["a", "b"], true, ("", "", 1), "and 1 were asked for");
-    check_page(&[], true, ("", "", 0), "but reports that more follow");
-    check_page(&["b", "a"], false, ("", "", 0), "not in byte order");
-    check_page(&["a", "a"], false, ("", "", 0), "not in byte order");
-    check_page(&["a"], false, ("", "a", 0), "not in byte order");
-    check_page(&["a/b"], false, ("", "", 0), "not an immediate child");
-    check_page(&[".."], false, ("", "", 0), "an invalid name");
-    check_page(&["a\0"], false, ("", "", 0), "an invalid name");
-    check_page(&["/"], false, ("p/", "", 0), "an invalid name");
 }
