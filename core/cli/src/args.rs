@@ -34,10 +34,7 @@ impl Args {
 
     /// Reports whether a listing is printed with all columns.
     pub(crate) fn detailed(&self) -> bool {
-        let from_environment = || {
-            let text = client::settings::variable("DETAILED").unwrap_or_default();
-            matches!(text.as_str(), "1" | "t" | "T" | "true" | "TRUE" | "True")
-        };
-        self.flags.boolean("detailed").unwrap_or_else(from_environment)
+        let from_environment = || hcl::units::boolean(&client::settings::variable("DETAILED")?);
+        self.flags.boolean("detailed").or_else(from_environment).unwrap_or_default()
     }
 }

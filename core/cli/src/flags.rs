@@ -7,6 +7,8 @@
 #[cfg(test)]
 mod tests;
 
+use hcl::units;
+
 use crate::durations;
 
 /// A flag of a command.
@@ -69,32 +71,32 @@ pub(crate) struct FlagValues {
 impl FlagValues {
     /// Reports whether a flag was given.
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.last(name).is_some()
+        self.text(name).is_some()
     }
 
     /// Reports whether a boolean flag was given and is true.
     pub(crate) fn is(&self, name: &str) -> bool {
-        self.last(name).and_then(parse_bool).unwrap_or_default()
+        self.boolean(name).unwrap_or_default()
     }
 
     /// Returns the value of a boolean flag.
     pub(crate) fn boolean(&self, name: &str) -> Option<bool> {
-        self.last(name).and_then(parse_bool)
+        self.text(name).and_then(units::boolean)
     }
 
     /// Returns the last value of a flag.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
-        self.last(name)
+        self.values.iter().rev().find(|(given, _)| *given == name).map(|(_, text)| text.as_str())
     }
 
     /// Returns the last value of a flag as a number.
     pub(crate) fn number(&self, name: &str) -> Option<i64> {
-        self.last(name)?.parse().ok()
+        self.text(name)?.parse().ok()
     }
 
     /// Returns the last value of a flag as a duration of the API: `3600s` or `system`.
     pub(crate) fn ttl(&self, name: &str) -> Option<String> {
-        let text = self.last(name)?;
+        let text = self.text(name)?;
         Some(durations::parse(text).map_or_else(|| "system".to_owned(), |s| format!("{s}s")))
     }
 
@@ -108,10 +110,6 @@ impl FlagValues {
     pub(crate) fn pairs(&self, name: &str) -> Vec<(&str, &str)> {
         let all = self.values.iter().filter(|(given, _)| *given == name);
         all.filter_map(|(_, text)| text.split_once('=')).collect()
-    }
-
-    fn last(&self, name: &str) -> Option<&str> {
-        self.values.iter().rev().find(|(given, _)| *given == name).map(|(_, text)| text.as_str())
     }
 }
 
@@ -170,7 +168,7 @@ fn split_flag(word: &str) -> Option<(&str, Option<&str>)> {
 
 fn check(kind: FlagType, value: &str) -> Result<(), &'static str> {
     let good = match kind {
-        FlagType::Bool => parse_bool(value).is_some(),
+        FlagType::Bool => units::boolean(value).is_some(),
         FlagType::Number => value.parse::<i64>().is_ok(),
         FlagType::Ttl => value == "system" || value == "-1" || durations::parse(value).is_some(),
         FlagType::Pairs => value.split_once('=').is_some_and(|(name, _)| !name.is_empty()),
@@ -186,13 +184,5 @@ fn expected(kind: FlagType) -> &'static str {
         FlagType::Ttl => "a duration such as 90s, 1h30m or 2d",
         FlagType::Pairs => "name=value",
         FlagType::Text | FlagType::List => "a text",
-    }
-}
-
-fn parse_bool(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
     }
 }

@@ -83,7 +83,7 @@ impl Request {
     }
 
     /// Reports whether the request can be sent twice without a different effect.
-    pub fn idempotent(&self) -> bool {
+    pub(crate) fn idempotent(&self) -> bool {
         self.method.is_safe()
     }
 }

@@ -197,9 +197,8 @@ fn bad(name: &str, expected: &str) -> Error {
 
 fn flag(name: &str, text: &str) -> Result<bool> {
     match text.trim() {
-        "" | "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-        _ => Err(bad(name, "true or false")),
+        "" => Ok(false),
+        text => hcl::units::boolean(text).ok_or_else(|| bad(name, "true or false")),
     }
 }
 

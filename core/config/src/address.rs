@@ -38,7 +38,7 @@ impl Address {
     }
 
     /// Returns the address with the next port, or `None` after port 65535. Port 0 stays 0.
-    pub fn next_port(&self) -> Option<Self> {
+    pub(crate) fn next_port(&self) -> Option<Self> {
         let port = match self.port {
             0 => 0,
             port => port.checked_add(1)?,

@@ -193,11 +193,7 @@ impl<'a> Section<'a> {
 
 /// Parses a boolean in the notations that Go accepts.
 pub(crate) fn flag(text: &str) -> Result<bool, String> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        other => Err(format!("must be true or false, not \"{other}\"")),
-    }
+    units::boolean(text).ok_or_else(|| format!("must be true or false, not \"{text}\""))
 }
 
 /// Returns the strings of a list, or the parts of a string that are separated by commas.

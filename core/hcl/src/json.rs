@@ -41,21 +41,7 @@ impl Reader<'_> {
     fn object(&mut self) -> Result<Body> {
         self.descend()?;
         self.expect("{", "'{'")?;
-        let mut body = Body::default();
-        self.skip_blank();
-        if self.cursor.eat("}") {
-            self.depth = self.depth.saturating_sub(1);
-            return Ok(body);
-        }
-        loop {
-            body.items.extend(self.member()?);
-            self.skip_blank();
-            if self.cursor.eat("}") {
-                self.depth = self.depth.saturating_sub(1);
-                return Ok(body);
-            }
-            self.expect(",", "',' or '}'")?;
-        }
+        Ok(Body { items: self.elements("}", "',' or '}'", Self::member)? })
     }
 
     fn member(&mut self) -> Result<Option<Item>> {
@@ -87,21 +73,29 @@ impl Reader<'_> {
     fn list(&mut self) -> Result<Vec<Value>> {
         self.descend()?;
         self.expect("[", "'['")?;
-        let mut values = Vec::new();
+        self.elements("]", "',' or ']'", Self::value)
+    }
+
+    /// Parses the elements of an object or a list, and its closing bracket `end`.
+    fn elements<T>(
+        &mut self,
+        end: &str,
+        expected: &'static str,
+        element: fn(&mut Self) -> Result<Option<T>>,
+    ) -> Result<Vec<T>> {
+        let mut elements = Vec::new();
+        let mut is_first = true;
         self.skip_blank();
-        if self.cursor.eat("]") {
-            self.depth = self.depth.saturating_sub(1);
-            return Ok(values);
-        }
-        loop {
-            values.extend(self.value()?);
-            self.skip_blank();
-            if self.cursor.eat("]") {
-                self.depth = self.depth.saturating_sub(1);
-                return Ok(values);
+        while !self.cursor.eat(end) {
+            if !is_first {
+                self.expect(",", expected)?;
             }
-            self.expect(",", "',' or ']'")?;
+            is_first = false;
+            elements.extend(element(self)?);
+            self.skip_blank();
         }
+        self.depth = self.depth.saturating_sub(1);
+        Ok(elements)
     }
 
     fn string(&mut self) -> Result<String> {

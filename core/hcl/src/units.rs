@@ -1,4 +1,5 @@
-//! Parsers for durations (`90s`, `1h30m`, `7d`, `3600`) and sizes (`32MiB`, `1 gb`, `1048576`).
+//! Parsers for durations (`90s`, `1h30m`, `7d`, `3600`), sizes (`32MiB`, `1 gb`, `1048576`) and
+//! booleans.
 //!
 //! All crates use these parsers, so that one text means the same in the configuration, in a policy,
 //! in a request and on the command line.
@@ -82,6 +83,15 @@ pub fn size(text: &str) -> Result<u64, UnitError> {
         _ => return Err(fault()),
     };
     count.checked_mul(unit).ok_or_else(fault)
+}
+
+/// Parses a boolean in the notations that Go accepts.
+pub fn boolean(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
+        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -47,7 +47,11 @@ impl Catalog {
     }
 
     /// Returns a loaded plugin, or `None` if the provider is bundled or unknown.
-    pub fn loaded_as(&self, kind: ProviderKind, name: &str) -> Option<&(PluginSpec, Loaded)> {
+    pub(crate) fn loaded_as(
+        &self,
+        kind: ProviderKind,
+        name: &str,
+    ) -> Option<&(PluginSpec, Loaded)> {
         self.loaded.iter().find(|(spec, _)| spec.kind == kind && spec.name == name)
     }
 

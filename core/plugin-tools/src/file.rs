@@ -9,14 +9,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub(crate) use plugin_api::abi::ENTRY;
 use plugin_api::{Manifest, digest};
 use plugin_host::{LoadError, PluginLimits, PluginSpec, ProviderKind};
 
 use crate::error::{Error, Result};
 pub(crate) use crate::file::{component::Component, library::Library};
-
-/// Symbol by which the server finds the entry point of a native plugin.
-pub(crate) const ENTRY: &str = "sr_plugin_entry_v0";
 
 /// The file of a plugin.
 pub(crate) struct PluginFile {

@@ -7,9 +7,7 @@
 
 use crypto::Secret;
 use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
-use seal::{
-    KeyChange, NewKeys, Protection, Rekey, RekeyRequest, RekeyStatus, RekeyTarget, SplitRequest,
-};
+use seal::{KeyChange, NewKeys, Protection, Rekey, RekeyRequest, RekeyStatus, RekeyTarget};
 use serde_json::json;
 
 use crate::{
@@ -17,6 +15,7 @@ use crate::{
     attempts::{Api, AttemptChange, KEY_FIELDS, Slot, entered_key},
     errors::seal_error,
     rotate::transaction,
+    seals::split_request,
 };
 
 mod backup;
@@ -160,11 +159,7 @@ async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
     let endpoint = RekeyEndpoint::of(sys, call.path)?;
     let protection = endpoint.protection();
     let request = RekeyRequest {
-        split: SplitRequest {
-            shares: fields.int("secret_shares").unwrap_or(0),
-            threshold: fields.int("secret_threshold").unwrap_or(0),
-            pgp_keys: fields.list("pgp_keys").unwrap_or_default(),
-        },
+        split: split_request(&fields),
         backup: fields.bool("backup").unwrap_or(false),
         require_verification: fields.bool("require_verification").unwrap_or(false),
     };

@@ -61,11 +61,7 @@ fn show(seal: &SealInfo) -> Value {
 async fn create(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
     let SealAccess { protection, storage } = sys.control.seal()?;
     let name = SealName::new(fields.str("name")).map_err(seal_error)?;
-    let request = SplitRequest {
-        shares: fields.int("secret_shares").unwrap_or(0),
-        threshold: fields.int("secret_threshold").unwrap_or(0),
-        pgp_keys: fields.list("pgp_keys").unwrap_or_default(),
-    };
+    let request = split_request(&fields);
     let created = protection.add_shamir(storage.as_ref(), transaction(&call)?, name, &request);
     let keys = created.await.map_err(seal_error)?;
     let in_hex = keys.iter().map(|key| hex::encode(key.expose()));
@@ -82,4 +78,13 @@ async fn remove(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respon
     let removed = protection.remove_shamir(storage.as_ref(), transaction(&call)?, &name);
     removed.await.map_err(seal_error)?;
     Ok(Response::none())
+}
+
+/// Reads the number of new keys, their threshold and their PGP keys from a request.
+pub(crate) fn split_request(fields: &Fields) -> SplitRequest {
+    SplitRequest {
+        shares: fields.int("secret_shares").unwrap_or(0),
+        threshold: fields.int("secret_threshold").unwrap_or(0),
+        pgp_keys: fields.list("pgp_keys").unwrap_or_default(),
+    }
 }

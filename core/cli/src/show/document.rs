@@ -3,7 +3,7 @@
 //! `serde_json` sorts the members of an object by name. The output has the order of Vault's and
 //! OpenBao's output instead, so that the two can be compared with `diff`.
 
-use serde::{Serialize, Serializer, ser::SerializeMap};
+use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
 /// A JSON document.
@@ -41,18 +41,11 @@ impl Document {
     /// pages.
     pub(crate) fn json(&self) -> String {
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
-        let mut safe = String::with_capacity(text.len());
-        for letter in text.chars() {
-            match letter {
-                '<' => safe.push_str("\\u003c"),
-                '>' => safe.push_str("\\u003e"),
-                '&' => safe.push_str("\\u0026"),
-                '\u{2028}' => safe.push_str("\\u2028"),
-                '\u{2029}' => safe.push_str("\\u2029"),
-                other => safe.push(other),
-            }
-        }
-        safe
+        text.replace('<', "\\u003c")
+            .replace('>', "\\u003e")
+            .replace('&', "\\u0026")
+            .replace('\u{2028}', "\\u2028")
+            .replace('\u{2029}', "\\u2029")
     }
 
     /// Converts the document to a value, whose members are sorted by name.
@@ -73,11 +66,7 @@ impl Serialize for Document {
         match self {
             Self::Leaf(value) => value.serialize(serializer),
             Self::Members(members) => {
-                let mut map = serializer.serialize_map(Some(members.len()))?;
-                for (name, document) in members {
-                    map.serialize_entry(name, document)?;
-                }
-                map.end()
+                serializer.collect_map(members.iter().map(|(name, document)| (name, document)))
             }
             Self::List(items) => items.serialize(serializer),
         }

@@ -11,15 +11,11 @@ const NOT_TEXTS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "fals
 
 /// Formats a value in block style, with a line end.
 pub(crate) fn write(value: &Value) -> String {
-    let mut text = String::new();
-    match value {
-        Value::Object(members) if !members.is_empty() => block(&mut text, value, 0),
-        Value::Array(values) if !values.is_empty() => block(&mut text, value, 0),
-        _ => {
-            text.push_str(&scalar(value));
-            text.push('\n');
-        }
+    if !filled(value) {
+        return format!("{}\n", scalar(value));
     }
+    let mut text = String::new();
+    block(&mut text, value, 0);
     text
 }
 

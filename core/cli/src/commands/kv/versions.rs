@@ -1,7 +1,7 @@
 //! `kv delete`, `kv undelete`, `kv destroy` and `kv rollback`: commands for the versions of a
 //! secret.
 
-use client::{Reply, Request};
+use client::Request;
 use serde_json::{Value, json};
 
 use crate::{
@@ -9,8 +9,8 @@ use crate::{
     commands::{
         generic,
         kv::{
-            SecretPath, expect_secret,
-            write::{versioned, writing},
+            SecretPath,
+            write::{pre_read, versioned, writing},
         },
     },
     failure::{Failure, Outcome},
@@ -66,15 +66,9 @@ pub(super) fn rollback(args: &Args) -> Outcome {
     let secret_path = SecretPath::find(args, &session)?;
     require_versions(&secret_path, "rollback")?;
     let path = secret_path.api("data");
-    let read = |request: &Request| {
-        let reply = session.send_now(request).and_then(Reply::found);
-        let context = format!("Error doing pre-read at {path}");
-        let reply = reply.map_err(|error| Failure::request(&context, &error))?;
-        expect_secret(reply.as_ref(), &path)
-    };
-    let latest = read(&Request::get(&path))?;
+    let latest = pre_read(&session, &Request::get(&path))?;
     let current = latest.data().get("metadata").and_then(|metadata| metadata.get("version"));
-    let older = read(&Request::get(&path).query("version", version.to_string()))?;
+    let older = pre_read(&session, &Request::get(&path).query("version", version.to_string()))?;
     let Some(Value::Object(data)) = older.data().get("data").cloned() else {
         return Err(Failure::Remote(format!(
             "Version {version} at {path} was deleted or destroyed; there is nothing to roll back to"

@@ -26,7 +26,8 @@ pub(super) fn put(args: &Args) -> Outcome {
 }
 
 pub(super) fn patch(args: &Args) -> Outcome {
-    let mut changes = if args.flags.has("remove-data") { parse(args)? } else { data(args)? };
+    let mut changes =
+        if args.flags.has("remove-data") { pairs::parse(args.rest(1))? } else { data(args)? };
     for name in args.flags.list("remove-data") {
         changes.insert(name.to_owned(), Value::Null);
     }
@@ -81,10 +82,7 @@ fn read_and_write(
     path: &str,
     changes: Map<String, Value>,
 ) -> Outcome<Reply> {
-    let read = session.send_now(&Request::get(path)).and_then(Reply::found);
-    let read =
-        read.map_err(|error| Failure::request(&format!("Error doing pre-read at {path}"), &error))?;
-    let current = expect_secret(read.as_ref(), path)?;
+    let current = pre_read(session, &Request::get(path))?;
     let Some(Value::Object(mut data)) = current.data().get("data").cloned() else {
         let text = format!("No data found at {path}; patch only works on existing data");
         return Err(Failure::Remote(text));
@@ -123,10 +121,6 @@ fn data(args: &Args) -> Outcome<Map<String, Value>> {
     if args.rest(1).is_empty() {
         return Err(Failure::local("Must supply data"));
     }
-    parse(args)
-}
-
-fn parse(args: &Args) -> Outcome<Map<String, Value>> {
     pairs::parse(args.rest(1))
 }
 
@@ -141,4 +135,12 @@ fn written(args: &Args, path: &str, reply: &Reply) -> Outcome {
     print_members("Metadata", secret.data());
     show::warnings(&secret);
     Ok(())
+}
+
+/// Reads the secret from which a command creates the next version.
+pub(super) fn pre_read(session: &Session, request: &Request) -> Outcome<Secret> {
+    let context = format!("Error doing pre-read at {}", request.path);
+    let reply = session.send_now(request).and_then(Reply::found);
+    let reply = reply.map_err(|error| Failure::request(&context, &error))?;
+    expect_secret(reply.as_ref(), &request.path)
 }
