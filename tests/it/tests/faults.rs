@@ -18,10 +18,7 @@ mod tree;
 use client::{Client, Request};
 use serde_json::{Value, json};
 
-/// Mounts a KV engine of version 1 at `kv/`.
-async fn mount_kv(root: &Client) {
-    root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
-}
+use crate::support::mount_kv;
 
 /// Reads a path. Returns the status and the data.
 async fn read(client: &Client, path: &str) -> (u16, Value) {

@@ -9,9 +9,9 @@ mod restart;
 mod seals;
 
 use client::{Client, InitResult, Reply};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::support::TestServer;
+use crate::support::{TestServer, mount_kv};
 
 /// Enters unseal keys. The last one must unseal the server.
 async fn unseal(server: &TestServer, keys: &[String]) {
@@ -29,11 +29,6 @@ async fn unseal(server: &TestServer, keys: &[String]) {
 async fn restart(server: &mut TestServer, keys: &InitResult) {
     server.restart().await;
     server.unseal(keys).await;
-}
-
-/// Mounts a KV engine of version 1 at `kv/`.
-async fn mount_kv(root: &Client) {
-    root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
 }
 
 /// Returns the data at a path, which must exist.

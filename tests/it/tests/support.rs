@@ -9,6 +9,7 @@ use std::{
 };
 
 use client::{Client, ClientSettings, InitRequest, InitResult};
+use serde_json::json;
 use tempfile::TempDir;
 
 /// Timeout for responses and for the end of a server.
@@ -402,4 +403,9 @@ pub(crate) fn native_library(package: &str) -> PathBuf {
     cargo.args(["--crate-type", "cdylib"]).env("CARGO_TARGET_DIR", target);
     assert!(cargo.current_dir(repository()).status().unwrap().success());
     target.join(format!("debug/lib{}.so", package.replace('-', "_")))
+}
+
+/// Mounts a KV engine of version 1 at `kv/`.
+pub(crate) async fn mount_kv(root: &Client) {
+    root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
 }

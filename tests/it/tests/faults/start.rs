@@ -18,10 +18,9 @@ use super::{
     mount::Disk,
     tree::{Damage, entry},
 };
-use crate::support::{FILE, TestServer, repository, serve};
+use crate::support::{FILE, INMEM, TestServer, repository, serve};
 
 const LISTENER: &str = "listener \"tcp\" { address = \"127.0.0.1:0\" tls_disable = true }\n";
-const INMEM: &str = "storage \"inmem\" {}\n";
 /// Timeout for the end of the server.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
