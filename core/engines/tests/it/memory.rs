@@ -11,6 +11,8 @@ use logical::{Entries, Result, View, testing};
 pub(crate) struct Memory {
     inner: testing::Memory,
     reads: AtomicUsize,
+    /// Number of reads after which other futures run once.
+    pub(crate) yield_after: Option<usize>,
 }
 
 impl Memory {
@@ -23,13 +25,19 @@ impl Memory {
     pub(crate) fn take_reads(&self) -> usize {
         self.reads.swap(0, Ordering::Relaxed)
     }
+
+    async fn count_read(&self) {
+        if Some(self.reads.fetch_add(1, Ordering::Relaxed)) == self.yield_after {
+            tokio::task::yield_now().await;
+        }
+    }
 }
 
 #[async_trait]
 impl View for Memory {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         plugin_api::key::check_key(key).expect("a key that storages take");
-        self.reads.fetch_add(1, Ordering::Relaxed);
+        self.count_read().await;
         self.inner.get(key).await
     }
 
@@ -39,7 +47,7 @@ impl View for Memory {
 
     async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
         plugin_api::key::check_prefix(prefix).expect("a prefix that storages take");
-        self.reads.fetch_add(1, Ordering::Relaxed);
+        self.count_read().await;
         self.inner.list(prefix, after, limit).await
     }
 

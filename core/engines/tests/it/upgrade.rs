@@ -55,3 +55,16 @@ async fn version_1_secrets_are_converted_in_the_background() {
     assert_eq!(mount.memory.keys().len(), count + 1, "a record each, and one older version");
     check(&mount, "2/0104", json!({"was": "2/0104"})).await;
 }
+
+#[tokio::test]
+async fn a_secret_is_visible_while_it_is_converted() {
+    for (operation, path) in [(Read, "data/a"), (List, "metadata")] {
+        for reads in 0..4 {
+            let mut mount = mount(["a".to_owned()]).await;
+            mount.memory.take_reads();
+            mount.memory.yield_after = Some(reads);
+            let (seen, ()) = tokio::join!(mount.send(operation, path, json!({})), mount.work());
+            assert_eq!(seen.status, 200, "{path}, converted after {reads} reads");
+        }
+    }
+}

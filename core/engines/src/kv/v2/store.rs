@@ -9,12 +9,16 @@
 //!
 //! The last segment of a version's key is always a number, so the keys of two secrets never
 //! collide.
+//!
+//! The upgrade can move a secret from `kv1/` to `keys/` between two reads of a request. So requests
+//! read `kv1/` first. In the other order, they could miss the secret in both places.
 
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
 
+use bytes::Bytes;
 use logical::{Call, Data, Entries, Result, View};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, value::RawValue};
@@ -51,24 +55,25 @@ impl Store {
         view: &dyn View,
         path: &str,
     ) -> Result<Option<Record<D>>> {
+        let old = self.version_1(view, path).await?;
         let key = key(path);
-        if let Some(value) = view.get(&key).await? {
-            return entry::decode(&key, &value).map(Some);
+        match (view.get(&key).await?, old) {
+            (Some(value), _) => entry::decode(&key, &value).map(Some),
+            (None, Some(value)) => {
+                entry::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
+            }
+            (None, None) => Ok(None),
         }
-        if self.is_upgraded(view).await? {
-            return Ok(None);
-        }
-        let key = v1::key(path);
-        let Some(value) = view.get(&key).await? else { return Ok(None) };
-        entry::decode(&key, &value).map(Record::from_version_1).map(Some)
     }
 
     /// Reports whether a secret has a record.
     pub(super) async fn holds(&self, view: &dyn View, path: &str) -> Result<bool> {
-        if view.get(&key(path)).await?.is_some() {
-            return Ok(true);
-        }
-        Ok(!self.is_upgraded(view).await? && view.get(&v1::key(path)).await?.is_some())
+        Ok(self.version_1(view, path).await?.is_some() || view.get(&key(path)).await?.is_some())
+    }
+
+    /// Returns the version 1 entry of a secret that is not converted yet.
+    async fn version_1(&self, view: &dyn View, path: &str) -> Result<Option<Bytes>> {
+        if self.is_upgraded(view).await? { Ok(None) } else { view.get(&v1::key(path)).await }
     }
 
     /// Writes the record of a secret.
@@ -132,11 +137,11 @@ impl Store {
         after: &str,
         limit: usize,
     ) -> Result<Entries> {
-        let mut entries = view.list(&key(folder), after, limit).await?;
         if self.is_upgraded(view).await? {
-            return Ok(entries);
+            return view.list(&key(folder), after, limit).await;
         }
         let older = view.list(&v1::key(folder), after, limit).await?;
+        let mut entries = view.list(&key(folder), after, limit).await?;
         entries.keys.extend(older.keys);
         entries.keys.sort_unstable();
         entries.keys.dedup();
@@ -171,7 +176,7 @@ async fn older(view: &dyn View, key: String) -> Result<Value> {
 }
 
 fn key(path: &str) -> String {
-    format!("keys/{path}")
+    ["keys/", path].concat()
 }
 
 pub(super) fn version_key(path: &str, number: u64) -> String {
