@@ -8,7 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use cluster::PeerTransport;
-use config::{Config, Stanza};
+use config::{Bind, Config, ListenerStanza, Stanza};
 use logical::{Clock, Data, Raw};
 use node::{
     DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeComponents,
@@ -207,11 +207,14 @@ fn audit_restrictions(config: &Config) -> DeviceRestrictions {
 
 /// Returns the configuration for `sys/config/state/sanitized`, without the settings of providers.
 fn sanitized(config: &Config) -> Data {
-    let listeners: Vec<_> = config
-        .listeners
-        .iter()
-        .map(|listener| json!({ "type": "tcp", "config": { "tls_disable": listener.tls.is_none() } }))
-        .collect();
+    let describe = |listener: &ListenerStanza| {
+        let kind = match listener.bind {
+            Bind::Tcp(_) => "tcp",
+            Bind::Unix(_) => "unix",
+        };
+        json!({ "type": kind, "config": { "tls_disable": listener.tls.is_none() } })
+    };
+    let listeners: Vec<_> = config.listeners.iter().map(describe).collect();
     let seals: Vec<_> =
         config.seals.iter().map(|seal| json!({ "type": seal.stanza.label })).collect();
     let shown = json!({
