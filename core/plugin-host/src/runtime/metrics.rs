@@ -2,7 +2,7 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -25,7 +25,8 @@ const LATENCY_DIGITS: u8 = 2;
 pub(super) struct ProviderMetrics {
     kind: ProviderKind,
     provider: String,
-    operations: Mutex<Vec<Arc<OperationMetrics>>>,
+    /// The references are weak, because each operation refers to these statistics.
+    operations: Mutex<Vec<Weak<OperationMetrics>>>,
     last_error: Mutex<Option<LastError>>,
 }
 
@@ -97,14 +98,19 @@ impl ProviderMetrics {
             errors: AtomicU64::new(0),
             failures: FailureLog::new(access),
         });
-        self.operations.lock().push(Arc::clone(&operation));
+        self.operations.lock().push(Arc::downgrade(&operation));
         operation
     }
 
     /// Returns a summary of each operation that was called.
     pub(super) fn calls(&self) -> Vec<CallSummary> {
         let operations = self.operations.lock();
-        operations.iter().map(|it| it.summary()).filter(|it| it.count > 0).collect()
+        operations
+            .iter()
+            .filter_map(Weak::upgrade)
+            .map(|it| it.summary())
+            .filter(|it| it.count > 0)
+            .collect()
     }
 
     pub(super) fn last_error(&self) -> Option<LastError> {
