@@ -247,13 +247,13 @@ impl Writing<'_> {
     }
 }
 
-/// Returns the new content of a written key.
+/// Returns the new content of a written key. A deleted key is cached only after a read. Most deleted
+/// keys, such as old versions of secrets, are never read again, and would evict useful entries.
 fn outcome(write: Option<&Write>, version: Option<&Version>) -> Outcome {
     match (write, version) {
         (Some(Write::Put(_, value)), Some(&version)) => {
-            Outcome::Written(Some(Entry { value: value.clone(), version }))
+            Outcome::Written(Entry { value: value.clone(), version })
         }
-        (Some(Write::Delete(_)), _) => Outcome::Written(None),
         _ => Outcome::Gone,
     }
 }

@@ -4,7 +4,7 @@
 //! mark at the first pass and evicts the entry at the second.
 
 use std::{
-    collections::HashMap,
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -44,7 +44,7 @@ pub(super) struct Ticket(u64);
 /// Outcome of a write.
 pub(super) enum Outcome {
     /// The storage has this value.
-    Written(Option<Entry>),
+    Written(Entry),
     /// The value must not be cached.
     Gone,
     /// The write may still take effect.
@@ -61,7 +61,7 @@ struct State {
     version: u64,
     /// Writes by the hash of their key. Keys with the same hash count as one, which at worst
     /// prevents caching.
-    writes: HashMap<u64, Writes>,
+    writes: BTreeMap<u64, Writes>,
     sweep_at: usize,
 }
 
@@ -137,7 +137,7 @@ impl Shard {
             state.writes.remove(&hash);
         }
         if let (Outcome::Written(entry), true) = (outcome, alone) {
-            self.insert(&mut state, hash, key, entry);
+            self.insert(&mut state, hash, key, Some(entry));
         }
     }
 

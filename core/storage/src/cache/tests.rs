@@ -126,10 +126,12 @@ async fn reads_and_writes_go_through() {
     put(&*cache, "missing", "1").await.unwrap();
     check(&cache, &probe, "missing", Some("1"), 1).await;
     cache.delete(op(), "missing").await.unwrap();
-    check(&cache, &probe, "missing", None, 1).await;
+    assert_eq!(cache.entries(), 0, "a deleted key must not occupy the cache");
+    check(&cache, &probe, "missing", None, 2).await;
+    check(&cache, &probe, "missing", None, 2).await;
     let writes = [Write::Put("a".into(), Bytes::from_static(b"x")), Write::Delete("a".into())];
     cache.apply(op(), &[], &writes).await.unwrap();
-    check(&cache, &probe, "a", None, 1).await;
+    check(&cache, &probe, "a", None, 3).await;
 }
 
 #[tokio::test]
