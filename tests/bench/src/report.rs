@@ -4,15 +4,13 @@ use std::{fmt::Write, io};
 
 use crate::Outcome;
 
-/// Result of one load.
+/// Results of one load on one server.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// Name of the measurement.
     pub name: String,
-    /// Name of the row to compare with.
-    pub against: Option<String>,
-    /// Throughput and latencies.
-    pub outcome: Outcome,
+    /// Throughput and latencies of each round.
+    pub rounds: Vec<Outcome>,
     /// Processor time of the server per response, in microseconds.
     pub processor: f64,
 }
@@ -20,8 +18,8 @@ pub struct Row {
 /// All results of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Results of loads.
-    pub rows: Vec<Row>,
+    /// Groups of rows that were measured in turns. The first row of a group is the baseline.
+    pub comparisons: Vec<Vec<Row>>,
     /// Other results: name, value and unit.
     pub figures: Vec<(String, f64, &'static str)>,
 }
@@ -38,28 +36,46 @@ impl Report {
             "\n| load | answers/s | ratio | p50 µs | p90 µs | p99 µs | max µs | server µs/answer |\n\
              |---|--:|--:|--:|--:|--:|--:|--:|\n",
         );
-        for row in &self.rows {
-            let Outcome { per_second, p50, p90, p99, max, .. } = row.outcome;
-            let ratio = self.ratio(row).map_or("–".to_owned(), |ratio| format!("{ratio:.2}"));
-            // Writing to a string cannot fail.
-            let _ = writeln!(
-                out,
-                "| {} | {per_second:.0} | {ratio} | {p50:.0} | {p90:.0} | {p99:.0} | {max:.0} | \
-                 {:.1} |",
-                row.name, row.processor
-            );
+        for (baseline, others) in self.comparisons.iter().filter_map(|rows| rows.split_first()) {
+            out.push_str(&baseline.line("–"));
+            for row in others {
+                out.push_str(&row.line(&format!("{:.3}", row.ratio(baseline))));
+            }
         }
         out.push_str("\n| figure | value |\n|---|--:|\n");
         for (name, value, unit) in &self.figures {
+            // Writing to a string cannot fail.
             let _ = writeln!(out, "| {name} | {value:.1} {unit} |");
         }
         out
     }
+}
 
-    /// Returns the throughput relative to that of the row to compare with.
-    fn ratio(&self, row: &Row) -> Option<f64> {
-        let against = row.against.as_ref()?;
-        let base = self.rows.iter().find(|other| other.name == *against)?;
-        Some(row.outcome.per_second / base.outcome.per_second)
+impl Row {
+    /// Formats the medians of all rounds, and the longest latency of any round.
+    fn line(&self, ratio: &str) -> String {
+        let typical = |value: fn(&Outcome) -> f64| median(self.rounds.iter().map(value));
+        format!(
+            "| {} | {:.0} | {ratio} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} |\n",
+            self.name,
+            typical(|round| round.per_second),
+            typical(|round| round.p50),
+            typical(|round| round.p90),
+            typical(|round| round.p99),
+            self.rounds.iter().map(|round| round.max).fold(0.0, f64::max),
+            self.processor
+        )
     }
+
+    /// Returns the median of the throughput relative to that of the baseline in the same round.
+    fn ratio(&self, baseline: &Self) -> f64 {
+        let pairs = self.rounds.iter().zip(&baseline.rounds);
+        median(pairs.map(|(own, base)| own.per_second / base.per_second))
+    }
+}
+
+fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
 }

@@ -26,6 +26,9 @@ const INMEM: &str = "storage \"inmem\" {}\n";
 const KEYS: &str = "100";
 /// Size of a secret's value, in bytes.
 const VALUE: usize = 500;
+/// Number of rounds per second of a load. The speed of a virtual machine changes within seconds, so
+/// the compared servers take short turns.
+const ROUNDS_PER_SECOND: u32 = 3;
 
 fn main() -> Result<()> {
     let args = Args::parse(&["binary", "peer", "component", "seconds", "connections"])?;
@@ -39,18 +42,22 @@ async fn run(args: &Args) -> Result<()> {
     let mut bench = Bench {
         folder: folder.path().to_owned(),
         programs: program.parent().map(Path::to_owned).unwrap_or_default(),
-        seconds: args.text("seconds").unwrap_or("5").to_owned(),
+        seconds: args.number("seconds", 5)?,
         connections: args.text("connections").unwrap_or("32").to_owned(),
         report: Report::default(),
     };
     tls::write_certificate(&bench.folder)?;
     let binary = Path::new(args.required("binary")?);
-    bench.measure("strongroom", binary).await?;
+    let mut binaries = vec![("strongroom", binary)];
+    binaries.extend(args.text("peer").map(|peer| ("peer", Path::new(peer))));
+    for secure in [false, true] {
+        bench.measure(&binaries, secure).await?;
+    }
     if let Some(component) = args.text("component") {
         bench.component(binary, Path::new(component)).await?;
     }
-    if let Some(peer) = args.text("peer") {
-        bench.measure("peer", Path::new(peer)).await?;
+    for (label, binary) in binaries {
+        bench.start_time(label, binary).await?;
     }
     bench.report.show().map_err(Error::io("writing"))
 }
@@ -58,45 +65,39 @@ async fn run(args: &Args) -> Result<()> {
 struct Bench {
     folder: PathBuf,
     programs: PathBuf,
-    seconds: String,
+    seconds: u32,
     connections: String,
     report: Report,
 }
 
 /// An unsealed server with secrets to read.
 struct Prepared {
+    label: &'static str,
     running: Running,
     token: String,
 }
 
 impl Bench {
-    async fn measure(&mut self, label: &str, binary: &Path) -> Result<()> {
-        for secure in [false, true] {
-            let how = if secure { "TLS" } else { "clear" };
-            let server = self.prepare(binary, INMEM, secure).await?;
+    /// Measures all loads on each of the labelled programs.
+    async fn measure(&mut self, binaries: &[(&'static str, &Path)], secure: bool) -> Result<()> {
+        let how = if secure { "TLS" } else { "clear" };
+        let mut servers = Vec::new();
+        for (label, binary) in binaries {
+            let server = self.prepare(label, binary, INMEM, secure).await?;
             if !secure {
-                let figure =
-                    (format!("{label}: resident memory, idle"), server.running.resident()?);
-                self.report.figures.push((figure.0, figure.1, "MiB"));
+                let name = format!("{label}: resident memory, idle");
+                self.report.figures.push((name, server.running.resident()?, "MiB"));
             }
-            let read = format!("bare, {how}, the bytes of a read");
-            self.bare(&server, "GET", "/v1/kv/data/k0", &read, secure).await?;
-            self.load(&format!("{label}, {how}, read"), Some(&read), &server, "GET").await?;
-            if !secure {
-                let write = "bare, clear, the bytes of a write".to_owned();
-                self.bare(&server, "PUT", "/v1/kv/data/k0", &write, secure).await?;
-                self.load(
-                    &format!("{label}, {how}, write in memory"),
-                    Some(&write),
-                    &server,
-                    "PUT",
-                )
-                .await?;
-            }
-            self.audit(&server).await?;
-            self.load(&format!("{label}, {how}, read, audit"), Some(&read), &server, "GET").await?;
+            servers.push(server);
         }
-        self.start_time(label, binary).await
+        self.compare_with_bare(&servers, &format!("{how}, read"), "GET").await?;
+        if !secure {
+            self.compare_with_bare(&servers, &format!("{how}, write in memory"), "PUT").await?;
+        }
+        for server in &servers {
+            self.audit(server).await?;
+        }
+        self.compare_with_bare(&servers, &format!("{how}, read, audit"), "GET").await
     }
 
     /// Compares a server whose in-memory storage is a component with one that has it built in.
@@ -110,18 +111,22 @@ impl Bench {
             "plugin \"storage\" \"component\" {{\n path = {path:?}\n sha256 = \"{digest}\"\n}}\n\
              storage \"component\" {{}}\n"
         );
-        for (how, cache) in [("", ""), (", no cache", "disable_cache = true\n")] {
-            let bundled = format!("bundled storage{how}, read");
-            let server = self.prepare(binary, &format!("{cache}{INMEM}"), false).await?;
-            self.load(&bundled, None, &server, "GET").await?;
-            drop(server);
-            let server = self.prepare(binary, &format!("{cache}{plugin}"), false).await?;
-            self.load(&format!("component{how}, read"), Some(&bundled), &server, "GET").await?;
+        for (load, cache) in [("read", ""), ("no cache, read", "disable_cache = true\n")] {
+            let (bundled, plugin) = (format!("{cache}{INMEM}"), format!("{cache}{plugin}"));
+            let bundled = self.prepare("bundled storage", binary, &bundled, false).await?;
+            let plugin = self.prepare("component", binary, &plugin, false).await?;
+            self.compare(&[&bundled, &plugin], load, "GET").await?;
         }
         Ok(())
     }
 
-    async fn prepare(&self, binary: &Path, storage: &str, secure: bool) -> Result<Prepared> {
+    async fn prepare(
+        &self,
+        label: &'static str,
+        binary: &Path,
+        storage: &str,
+        secure: bool,
+    ) -> Result<Prepared> {
         let (running, _) = self.start(binary, storage, secure).await?;
         let shares = json!({"secret_shares": 1, "secret_threshold": 1}).to_string();
         let made = running.json("PUT", "/v1/sys/init", "", &shares).await?;
@@ -135,7 +140,7 @@ impl Bench {
         for n in 0..100 {
             running.request("PUT", &format!("/v1/kv/data/k{n}"), &token, &secret(VALUE)).await?;
         }
-        Ok(Prepared { running, token })
+        Ok(Prepared { label, running, token })
     }
 
     /// Starts a server. Also returns its configuration file, with which it can be started again.
@@ -172,47 +177,61 @@ impl Bench {
         Running::start(command, target, &config.with_extension("log")).await
     }
 
-    /// Measures a bare server that sends the same response as `server`, unless its row exists.
-    async fn bare(
+    /// Compares servers with a bare server that sends the same response as the first of them.
+    async fn compare_with_bare(
         &mut self,
-        server: &Prepared,
+        servers: &[Prepared],
+        load: &str,
         method: &str,
-        path: &str,
-        name: &str,
-        secure: bool,
     ) -> Result<()> {
-        if self.report.rows.iter().any(|row| row.name == name) {
-            return Ok(());
-        }
+        let Some(server) = servers.first() else { return Ok(()) };
         let body = if method == "PUT" { secret(VALUE) } else { String::new() };
-        let answer = server.running.request(method, path, &server.token, &body).await?;
+        let answer = server.running.request(method, "/v1/kv/data/k0", &server.token, &body).await?;
         let file = self.folder.join("answer");
         fs::write(&file, answer).map_err(Error::io("writing an answer"))?;
         let address = free_address()?;
         let mut command = pinned(SERVER_CORE, &self.programs.join("bare"));
         command.args(["--address", &address.to_string()]).arg("--body").arg(&file);
-        if secure {
+        if server.running.target.ca.is_some() {
             command.arg("--cert").arg(self.folder.join("cert.pem"));
             command.arg("--key").arg(self.folder.join("key.pem"));
         }
         let target = Target::new(&address.to_string(), server.running.target.ca.clone())?;
         let running = Running::start(command, target, &self.folder.join("bare.log")).await?;
-        let bare = Prepared { running, token: server.token.clone() };
-        self.load(name, None, &bare, method).await
+        let bare = Prepared { label: "bare", running, token: server.token.clone() };
+        self.compare(&std::iter::once(&bare).chain(servers).collect::<Vec<_>>(), load, method).await
     }
 
-    async fn load(
-        &mut self,
-        name: &str,
-        against: Option<&str>,
-        server: &Prepared,
-        method: &str,
-    ) -> Result<()> {
+    /// Sends the same load to the servers in turns. The first server is the baseline.
+    async fn compare(&mut self, servers: &[&Prepared], load: &str, method: &str) -> Result<()> {
+        let mut measured = Vec::new();
+        for server in servers {
+            measured.push((server, server.running.processor_time()?, Vec::new()));
+        }
+        for _ in 0..self.seconds * ROUNDS_PER_SECOND {
+            for (server, _, rounds) in &mut measured {
+                rounds.push(self.round(server, method).await?);
+            }
+        }
+        let mut rows = Vec::new();
+        for (server, before, rounds) in measured {
+            let rates: f64 = rounds.iter().map(|round| round.per_second).sum();
+            // The warm-up of each round also uses processor time, and adds a tenth.
+            let responses = rates / f64::from(ROUNDS_PER_SECOND) * 1.1;
+            let processor = (server.running.processor_time()? - before) * 1e6 / responses;
+            rows.push(Row { name: format!("{}, {load}", server.label), rounds, processor });
+        }
+        self.report.comparisons.push(rows);
+        Ok(())
+    }
+
+    async fn round(&self, server: &Prepared, method: &str) -> Result<Outcome> {
+        let seconds = 1.0 / f64::from(ROUNDS_PER_SECOND);
         let mut command = pinned(LOAD_CORE, &self.programs.join("load"));
         command
             .args(["--address", &server.running.target.address.to_string()])
             .args(["--method", method, "--path", "/v1/kv/data/k{n}", "--keys", KEYS])
-            .args(["--token", &server.token, "--seconds", &self.seconds])
+            .args(["--token", &server.token, "--seconds", &seconds.to_string()])
             .args(["--connections", &self.connections]);
         if method == "PUT" {
             command.args(["--body", &secret(VALUE)]);
@@ -220,20 +239,11 @@ impl Bench {
         if let Some(ca) = &server.running.target.ca {
             command.arg("--ca").arg(ca);
         }
-        let before = server.running.processor_time()?;
-        let outcome = outcome(command).await?;
-        let used = server.running.processor_time()? - before;
-        // The warm-up also uses processor time. It takes a tenth of the duration and is not counted
-        // in `outcome`.
-        let processor =
-            used * 1e6 / (outcome.per_second * self.seconds.parse().unwrap_or(1.0) * 1.1);
-        let against = against.map(str::to_owned);
-        self.report.rows.push(Row { name: name.to_owned(), against, outcome, processor });
-        Ok(())
+        outcome(command).await
     }
 
     async fn audit(&self, server: &Prepared) -> Result<()> {
-        let path = self.folder.join("audit.log");
+        let path = self.folder.join(format!("{}-audit.log", server.label));
         let device = json!({"type": "file", "options": {"file_path": path}}).to_string();
         server.running.request("PUT", "/v1/sys/audit/file", &server.token, &device).await?;
         Ok(())
