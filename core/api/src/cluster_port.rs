@@ -19,7 +19,6 @@ use crate::{
     Error, ListenerSettings, Result, Server, SharedState,
     activity::Activity,
     client_header,
-    handler::RequestHandler,
     headers::DefaultHeaders,
     heartbeat,
     listener::tcp,
@@ -78,15 +77,10 @@ impl ClusterPort {
     /// Starts to serve nodes that forward requests. If the returned server is stopped, the port
     /// still serves the clustered storage.
     pub fn serve(&self, node: Arc<Node>) -> Server {
-        self.serve_with(Arc::clone(&node), node)
-    }
-
-    /// Like [`serve`](Self::serve), but sends forwarded requests to `handler`.
-    pub(crate) fn serve_with(&self, node: Arc<Node>, handler: Arc<dyn RequestHandler>) -> Server {
         let (settings, shared) = (self.settings.clone(), self.shared.clone());
         shared.forwarder.start(&node);
         let (default_headers, is_cluster_port) = (DefaultHeaders::default(), true);
-        let router = Router { node, handler, settings, shared, default_headers, is_cluster_port };
+        let router = Router { node, settings, shared, default_headers, is_cluster_port };
         let members = self.members.clone();
         Server::spawn(self.address, None, |stopped| run(members, Arc::new(router), stopped))
     }

@@ -20,7 +20,6 @@ mod error;
 mod error_log;
 mod forwarded;
 mod forwarder;
-mod handler;
 mod headers;
 mod health;
 mod heartbeat;

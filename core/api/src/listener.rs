@@ -13,8 +13,8 @@ use node::Node;
 use tokio::net::{TcpListener, TcpSocket, UnixListener, lookup_host};
 
 use crate::{
-    Error, ListenerSettings, Result, Server, SharedState, handler::RequestHandler,
-    headers::DefaultHeaders, router::Router, stream::Socket, tls::Tls,
+    Error, ListenerSettings, Result, Server, SharedState, headers::DefaultHeaders, router::Router,
+    stream::Socket, tls::Tls,
 };
 
 /// Maximum number of connections that wait to be accepted.
@@ -57,16 +57,10 @@ impl Listener {
 
     /// Starts to serve requests. Must be called within a Tokio runtime.
     pub fn serve(self, node: Arc<Node>) -> Server {
-        self.serve_with(Arc::clone(&node), node)
-    }
-
-    /// Like [`serve`](Self::serve), but sends the requests that need the request pipeline to
-    /// `handler`.
-    pub(crate) fn serve_with(self, node: Arc<Node>, handler: Arc<dyn RequestHandler>) -> Server {
         let Self { socket, address, tls, settings, shared, default_headers } = self;
         shared.forwarder.start(&node);
         let is_cluster_port = false;
-        let router = Router { node, handler, settings, shared, default_headers, is_cluster_port };
+        let router = Router { node, settings, shared, default_headers, is_cluster_port };
         Server::start(socket, address, tls, Arc::new(router))
     }
 }

@@ -6,8 +6,8 @@ use http::{StatusCode, header::ACCEPT};
 use node::{HealthState, MetricsFormat, Node};
 
 use crate::{
-    ListenerSettings, SharedState, decode::RequestHead, encode, handler::RequestHandler,
-    headers::DefaultHeaders, response::HttpResponse,
+    ListenerSettings, SharedState, decode::RequestHead, encode, headers::DefaultHeaders,
+    response::HttpResponse,
 };
 
 /// Path of the metrics.
@@ -17,8 +17,6 @@ pub(crate) const METRICS: &str = "sys/metrics";
 /// [`respond`](Self::respond).
 pub(crate) struct Router {
     pub(crate) node: Arc<Node>,
-    /// Handles the requests that need the request pipeline. This is `node` outside tests.
-    pub(crate) handler: Arc<dyn RequestHandler>,
     pub(crate) settings: ListenerSettings,
     pub(crate) shared: SharedState,
     pub(crate) default_headers: DefaultHeaders,

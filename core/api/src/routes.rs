@@ -1,5 +1,7 @@
 //! Entry point of all HTTP requests: checks them, answers endpoints without a token, and passes the
 //! others to this node or to the active one.
+//!
+//! Forwarding and uploads are boxed, because they would make the future of every request large.
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
@@ -90,7 +92,9 @@ impl Router {
         if method == Method::Write && archive::is_endpoint(&path) {
             guard.set_complete();
             // After an error, the rest of the body is not read.
-            return self.receive_archive(&head, body).await.map_err(HttpResponse::closing);
+            return Box::pin(self.receive_archive(&head, body))
+                .await
+                .map_err(HttpResponse::closing);
         }
         let is_long = body.size_hint().exact().is_some_and(|bytes| bytes >= STREAMED_BYTES_MIN);
         if is_long && method.has_body() && endpoint.is_none() && self.must_forward() {
@@ -98,7 +102,7 @@ impl Router {
                 return Err(body::too_large());
             }
             guard.set_complete();
-            return self.stream(&head, body).await;
+            return Box::pin(self.stream(&head, body)).await;
         }
         let (body, share) = self.body(&head, body, guard).await?;
         guard.set_complete();
@@ -274,7 +278,7 @@ impl Router {
         let mut deadline = None;
         loop {
             let response = if self.must_forward() {
-                self.forward(head, ClientBody::Complete(body.clone())).await
+                Box::pin(self.forward(head, ClientBody::Complete(body.clone()))).await
             } else {
                 // A second attempt is rare, and its memory is not counted.
                 let mut share = std::mem::take(&mut share);
@@ -309,7 +313,15 @@ impl Router {
             true => Duration::MAX,
             false => self.settings.limits.max_request_duration,
         };
-        match run::with_time_limit(&self.handler, request, share, duration_max).await {
+        let node = Arc::clone(&self.node);
+        #[cfg(test)]
+        let node = crate::tests::Echo { node, blocker: Arc::clone(&self.shared.blocker) };
+        let work = Box::pin(async move {
+            // The request keeps its memory share until it has ended.
+            let _share = share;
+            node.handle(request).await
+        });
+        match run::with_time_limit(work, duration_max).await {
             Ok(response) => Ok(Some(encode::response(response, &info))),
             Err(error) if error.code == Code::Standby && self.node.has_ha() => Ok(None),
             Err(error) => {

@@ -12,31 +12,12 @@ use std::{
     future::{Future, poll_fn},
     panic::{AssertUnwindSafe, catch_unwind},
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
 
-use logical::{Error, Request, Response, Result};
+use logical::{Error, Response, Result};
 use tokio::{runtime::Handle, time::sleep};
-
-use crate::{handler::RequestHandler, memory::Share};
-
-/// Handles a request. After `duration_max`, the client gets an error, but the request continues.
-/// The request keeps its memory share until it has ended.
-pub(crate) async fn with_time_limit(
-    handler: &Arc<dyn RequestHandler>,
-    request: Request,
-    share: Share,
-    duration_max: Duration,
-) -> Result<Response> {
-    let handler = Arc::clone(handler);
-    let future = async move {
-        let _share = share;
-        handler.handle(request).await
-    };
-    run(Box::pin(future), duration_max).await
-}
 
 /// Runs `work` to its end without a time limit. This is for operations whose response cannot be
 /// repeated, such as the creation of unseal keys.
@@ -49,7 +30,11 @@ pub(crate) async fn without_time_limit<T: Send + 'static>(
 
 type BoxFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
-async fn run(future: BoxFuture<Response>, duration_max: Duration) -> Result<Response> {
+/// Runs a request. After `duration_max`, the client gets an error, but the request continues.
+pub(crate) async fn with_time_limit(
+    future: BoxFuture<Response>,
+    duration_max: Duration,
+) -> Result<Response> {
     let mut work = DetachOnDrop(Some(future));
     let mut timer = None;
     poll_fn(|context| {

@@ -20,7 +20,6 @@ use tokio::{
 use crate::{
     BuildInfo, ClusterPort, Connections, Listener, ListenerSettings, MemoryBudget, MetricsSettings,
     Server, SharedState,
-    handler::{RequestHandler, ResponseFuture},
 };
 
 mod exchanges;
@@ -38,13 +37,14 @@ const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 
 /// Request handler that returns the decoded request as the response. If the node is not active, the
 /// request goes to the node.
-struct Echo {
-    node: Arc<Node>,
-    blocker: Arc<Blocker>,
+pub(crate) struct Echo {
+    pub(crate) node: Arc<Node>,
+    pub(crate) blocker: Arc<Blocker>,
 }
 
 /// Blocks operations, such as requests or storage writes, until the test releases them.
-struct Blocker {
+#[derive(Debug)]
+pub(crate) struct Blocker {
     begun: Semaphore,
     may_end: Semaphore,
     ended: Semaphore,
@@ -88,14 +88,8 @@ async fn take(semaphore: &Semaphore) {
     tokio::time::timeout(TEST_TIMEOUT, semaphore.acquire()).await.unwrap().unwrap().forget();
 }
 
-impl RequestHandler for Echo {
-    fn handle(&self, request: Request) -> ResponseFuture<'_> {
-        Box::pin(self.echo(request))
-    }
-}
-
 impl Echo {
-    async fn echo(&self, request: Request) -> Result<Response, Error> {
+    pub(crate) async fn handle(&self, request: Request) -> Result<Response, Error> {
         match request.path.as_str() {
             "denied" => return Err(Error::no_token()),
             "missing" => return Ok(Response::none()),
@@ -161,12 +155,11 @@ async fn fixture_with(
     let build = BuildInfo { version: "1.2.3".into(), ..BuildInfo::default() };
     let mut shared = SharedState { build, ..SharedState::default() };
     change(&mut shared);
-    let blocker: Arc<Blocker> = Arc::default();
+    let blocker = Arc::clone(&shared.blocker);
     let storage = SlowStorage::new(Arc::clone(&blocker));
     let node = fixtures::node_in(state, Arc::clone(&storage)).await;
-    let echo = Echo { node: Arc::clone(&node), blocker: Arc::clone(&blocker) };
     let listener = Listener::bind(settings, shared).await.unwrap();
-    let server = listener.serve_with(Arc::clone(&node), Arc::new(echo));
+    let server = listener.serve(Arc::clone(&node));
     Fixture { server, blocker, storage, node, cluster_port: None }
 }
 

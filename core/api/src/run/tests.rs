@@ -1,7 +1,10 @@
 //! Tests that requests yield to others, continue after their client disconnects, and survive a
 //! panic.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicU32, Ordering},
+};
 
 use logical::Code;
 use tokio::{sync::oneshot, task::yield_now, time::timeout};
@@ -15,7 +18,7 @@ async fn request_that_yields_lets_other_tasks_run() {
     let turn = Arc::new(AtomicU32::new(0));
     let (first, second) = (Arc::clone(&turn), Arc::clone(&turn));
     let other = tokio::spawn(async move { second.fetch_add(1, Ordering::SeqCst) });
-    let request = run(
+    let request = with_time_limit(
         Box::pin(async move {
             yield_now().await;
             // The other task was ready before, so it has run first.
@@ -32,7 +35,7 @@ async fn request_that_yields_lets_other_tasks_run() {
 async fn dropped_request_continues() {
     let (go, gone) = oneshot::channel::<()>();
     let (tell, told) = oneshot::channel();
-    let request = run(
+    let request = with_time_limit(
         Box::pin(async move {
             let _ = gone.await;
             let _ = tell.send(());
@@ -61,6 +64,6 @@ async fn dropped_operation_continues() {
 
 #[tokio::test]
 async fn panic_becomes_an_error() {
-    let error = run(Box::pin(async { panic!("broken") }), LONG).await.unwrap_err();
+    let error = with_time_limit(Box::pin(async { panic!("broken") }), LONG).await.unwrap_err();
     assert_eq!(error.code, Code::Internal);
 }

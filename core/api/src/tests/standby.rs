@@ -9,7 +9,7 @@ use storage::InmemLock;
 use tokio::time::{sleep, timeout};
 
 use super::{
-    Blocker, Echo, Fixture, Listener, ListenerSettings, SharedState, TEST_TIMEOUT,
+    Fixture, Listener, ListenerSettings, SharedState, TEST_TIMEOUT,
     fixtures::{self, SlowStorage, initialize, unseal},
 };
 use crate::{ClusterPort, Forwarder};
@@ -34,6 +34,7 @@ async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Durat
         ListenerSettings { bind: Bind::Tcp(any_port.clone()), ..ListenerSettings::default() };
     let forwarder = Arc::new(Forwarder::new(takeover_max));
     let shared = SharedState { forwarder, ..SharedState::default() };
+    let blocker = Arc::clone(&shared.blocker);
     let port = ClusterPort::bind(&any_port, &settings, shared.clone(), None).await.unwrap();
     let listener = Listener::bind(settings, shared).await.unwrap();
     let identity = NodeIdentity {
@@ -44,10 +45,8 @@ async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Durat
     };
     let lock = Lock::new(Arc::new(lock.clone()), TTL);
     let node = fixtures::node(Arc::clone(storage), Some(lock), identity).await;
-    let blocker: Arc<Blocker> = Arc::default();
-    let echo = Arc::new(Echo { node: Arc::clone(&node), blocker: Arc::clone(&blocker) });
-    let server = listener.serve_with(Arc::clone(&node), echo.clone());
-    let forwarding = port.serve_with(Arc::clone(&node), echo);
+    let server = listener.serve(Arc::clone(&node));
+    let forwarding = port.serve(Arc::clone(&node));
     let cluster_port = Some((port, forwarding));
     Fixture { server, blocker, storage: Arc::clone(storage), node, cluster_port }
 }
