@@ -126,7 +126,7 @@ impl RequestHead<'_> {
         let data =
             if has_body { body_data(headers, body, limits, share)? } else { query.into_data() };
         Ok(Request {
-            id: crypto::random::uuid(),
+            id: crypto::random::request_id(),
             operation,
             path,
             namespace: Namespace::root(),

@@ -33,7 +33,7 @@ pub(crate) fn response(mut response: Response, info: &RequestInfo) -> HttpRespon
     let headers = std::mem::take(&mut response.headers);
     let mut encoded = match (response.archive.take(), response.raw.take()) {
         (Some(archive), _) => archive::response(&archive),
-        (None, Some(body)) => raw(body),
+        (None, Some(body)) => raw(*body),
         (None, None) if is_missing(&response, info.operation) => {
             HttpResponse::empty_error(StatusCode::NOT_FOUND)
         }

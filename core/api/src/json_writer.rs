@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
 /// Initial capacity of a body in bytes. Most responses fit, so that the buffer does not grow.
-pub(crate) const BODY_BYTES: usize = 512;
+pub(crate) const BODY_BYTES: usize = 1024;
 
 /// Appends a value as JSON to a buffer.
 pub(crate) fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T) {

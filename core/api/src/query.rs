@@ -1,6 +1,6 @@
 //! Parameters of a query string or form. Names can occur several times.
 
-use logical::{Code, Data, Error};
+use logical::{Data, Error, boolean};
 use serde_json::Value;
 
 /// Maximum number of parameters of a request.
@@ -35,9 +35,7 @@ impl Query {
     pub(crate) fn flag(&self, name: &str) -> Result<Option<bool>, Error> {
         match self.first(name) {
             "" => Ok(None),
-            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(Some(true)),
-            "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(Some(false)),
-            _ => Err(Error::new(Code::InvalidRequest, "")),
+            text => boolean(text).map(Some).ok_or_else(|| Error::invalid("")),
         }
     }
 

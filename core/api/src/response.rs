@@ -108,7 +108,6 @@ impl HttpResponse {
         });
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
-        headers.reserve(8);
         if !self.omit_default_headers {
             default_headers.apply(self.status, headers);
         }

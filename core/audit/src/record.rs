@@ -137,11 +137,9 @@ impl DeviceRecord {
     fn flag(&self, name: &str, default: bool) -> Result<bool> {
         match self.option(name) {
             "" => Ok(default),
-            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-            "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-            other => Err(Error::invalid(format!(
-                "strconv.ParseBool: parsing \"{other}\": invalid syntax"
-            ))),
+            text => logical::boolean(text).ok_or_else(|| {
+                Error::invalid(format!("strconv.ParseBool: parsing \"{text}\": invalid syntax"))
+            }),
         }
     }
 }

@@ -46,7 +46,7 @@ struct State {
     plain_checks: Vec<Check>,
     /// Writes of unencrypted entries.
     plain_writes: Vec<Write>,
-    keys: Option<KeyChange>,
+    keys: Option<Box<KeyChange>>,
     /// SHA-256 hash of the root key that was read first. A copy of the key would survive sealing.
     root_key_hash: Option<[u8; 32]>,
     callbacks: Vec<Callback>,
@@ -103,9 +103,7 @@ impl Transaction {
             Some((version, plaintext)) => Found::Present { version, plaintext },
         };
         let mut state = self.state.lock();
-        if !state.reads.contains_key(key) {
-            state.reads.insert(key.to_owned(), found);
-        }
+        state.reads.entry(key.to_owned()).or_insert(found);
         // Another task may have written or read the key in the meantime.
         Ok(state.known(key).flatten())
     }
@@ -262,7 +260,10 @@ impl Transaction {
             batch.writes.extend(plain_writes);
             match (state.keys, state.root_key_hash) {
                 (None, None) => drop(barrier.commit(batch).await?),
-                (change, hash) => barrier.commit_keys(change, hash, batch).await?,
+                // This rare step is boxed, because it would make the future of each commit large.
+                (change, hash) => {
+                    Box::pin(barrier.commit_keys(change.map(|it| *it), hash, batch)).await?;
+                }
             }
             callbacks.into_iter().for_each(|callback| callback());
             Ok(())

@@ -1,5 +1,7 @@
 //! Random bytes, numbers, identifiers and keys.
 
+use std::cell::RefCell;
+
 use aws_lc_rs::rand;
 
 use crate::{Secret, aead::Nonce};
@@ -8,6 +10,8 @@ use crate::{Secret, aead::Nonce};
 mod tests;
 
 const BASE62: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+/// Number of request IDs that a thread generates at once.
+const REQUEST_IDS: usize = 64;
 
 /// Fills a buffer with random bytes.
 ///
@@ -49,15 +53,25 @@ pub fn base62(length: usize) -> String {
 
 /// Returns a random UUID (version 4) in lower case.
 pub fn uuid() -> String {
-    let mut id = u128::from_be_bytes(bytes());
-    id = id & !(0xf << 76) | (0x4 << 76);
-    id = id & !(0x3 << 62) | (0x2 << 62);
-    // Each request needs a UUID, and formatting its five parts one by one was slower.
-    let mut text = hex::encode(id.to_be_bytes());
-    for dash in [20, 16, 12, 8] {
-        text.insert(dash, '-');
-    }
-    text
+    format_uuid(bytes())
+}
+
+/// Returns a random UUID for a request. Do not use it as a secret: its bytes are generated in
+/// advance, because a call of the generator for each request took 2 % of a read.
+pub fn request_id() -> String {
+    thread_local!(static UNUSED: RefCell<Vec<[u8; 16]>> = const { RefCell::new(Vec::new()) });
+    UNUSED.with_borrow_mut(|unused| {
+        if unused.is_empty() {
+            unused.resize(REQUEST_IDS, [0; 16]);
+            fill(unused.as_flattened_mut());
+        }
+        format_uuid(unused.pop().unwrap_or_else(bytes))
+    })
+}
+
+fn format_uuid(random: [u8; 16]) -> String {
+    let id = uuid::Builder::from_random_bytes(random).into_uuid();
+    id.hyphenated().encode_lower(&mut uuid::Uuid::encode_buffer()).to_owned()
 }
 
 /// Returns a random number below `bound`, or 0 if `bound` is 0.

@@ -7,17 +7,22 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::Error;
 
+/// Initial capacity for a serialized value, in bytes. A buffer that grows is copied and wiped.
+const VALUE_BYTES: usize = 1024;
+
 /// Parses a stored value.
 pub(crate) fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T> {
-    serde_json::from_slice(value).map_err(|fault| {
-        // The text of the JSON error may quote the value.
-        Error::Corrupt { key: key.to_owned(), column: fault.column() }.into()
-    })
+    // The text of a JSON error may quote the value, so only the position is reported.
+    let corrupt = |column| Error::Corrupt { key: key.to_owned(), column };
+    // One check of the whole value is faster than the parser's check of each string.
+    let text = str::from_utf8(value).map_err(|fault| corrupt(fault.valid_up_to() + 1))?;
+    Ok(serde_json::from_str(text).map_err(|fault| corrupt(fault.column()))?)
 }
 
 /// Serializes a value for the store.
 pub(crate) fn encode<T: Serialize>(key: &str, content: &T) -> Result<Bytes> {
-    let value = serde_json::to_vec(content).map_err(|_| unencodable(key))?;
+    let mut value = Vec::with_capacity(VALUE_BYTES);
+    serde_json::to_writer(&mut value, content).map_err(|_| unencodable(key))?;
     Ok(value.into())
 }
 

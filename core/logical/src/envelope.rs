@@ -34,10 +34,10 @@ impl Serialize for Envelope<'_> {
         map.serialize_entry("renewable", &lease.is_some_and(|terms| terms.renewable))?;
         map.serialize_entry("lease_duration", &lease.map_or(0, |terms| terms.ttl.as_secs()))?;
         map.serialize_entry("data", &response.data)?;
-        map.serialize_entry("wrap_info", &response.wrap_info.as_ref().map(WrapMember::new))?;
+        map.serialize_entry("wrap_info", &response.wrap_info.as_deref().map(WrapMember::new))?;
         let warnings = Some(&response.warnings).filter(|warnings| !warnings.is_empty());
         map.serialize_entry("warnings", &warnings)?;
-        map.serialize_entry("auth", &response.auth.as_ref().map(AuthMember::new))?;
+        map.serialize_entry("auth", &response.auth.as_deref().map(AuthMember::new))?;
         map.end()
     }
 }

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::Value;
 
-use crate::{Data, Error, Result, duration};
+use crate::{Data, Error, Result, boolean, duration};
 
 /// The declaration of a parameter.
 #[derive(Clone, Copy, Debug)]
@@ -93,7 +93,7 @@ impl Fields {
     /// Converts the parameters that `fields` declares. Also returns the names of unknown
     /// parameters.
     pub fn convert(fields: &[Field], given: &Data, captures: Data) -> Result<(Self, Vec<String>)> {
-        let mut values = Data::new();
+        let mut values = captures;
         let mut unknown = Vec::new();
         for (name, value) in given {
             match fields.iter().find(|field| field.name == name) {
@@ -105,13 +105,13 @@ impl Fields {
                              \"{name}\": {why}"
                         ))
                     })?;
-                    values.insert(name.clone(), value);
+                    // A segment of the path takes precedence over a parameter with its name.
+                    values.entry(name).or_insert(value);
                 }
-                None if captures.contains_key(name) => {}
+                None if values.contains_key(name) => {}
                 None => unknown.push(name.clone()),
             }
         }
-        values.extend(captures);
         Ok((Self { values }, unknown))
     }
 
@@ -260,11 +260,10 @@ fn bool(value: &Value) -> Result<bool, String> {
     match value {
         Value::Bool(flag) => Ok(*flag),
         Value::Number(number) => Ok(number.as_f64() != Some(0.0)),
-        Value::String(text) => match text.as_str() {
-            "" | "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-            "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
-            _ => Err("'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax".into()),
-        },
+        Value::String(text) if text.is_empty() => Ok(false),
+        Value::String(text) => boolean(text).ok_or_else(|| {
+            "'' cannot parse value as 'bool': strconv.ParseBool: invalid syntax".to_owned()
+        }),
         other => Err(unconvertible("bool", other)),
     }
 }

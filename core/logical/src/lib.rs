@@ -29,6 +29,7 @@ pub mod testing;
 pub mod view;
 pub mod walk;
 
+pub use hcl::units::boolean;
 pub use policy::PathAuth;
 
 pub use crate::{

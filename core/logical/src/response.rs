@@ -11,6 +11,9 @@ use crate::{Auth, Data, Login};
 
 /// The response of a handler. An empty response means success for a write, and "not found" for a
 /// read.
+///
+/// Large members that few responses have are boxed, because each stage of a request moves the
+/// response.
 #[derive(Clone, Debug, Default)]
 pub struct Response {
     /// Result of the request, which affects the HTTP status.
@@ -28,15 +31,15 @@ pub struct Response {
     /// Lease ID. The pipeline sets it when it registers the lease.
     pub lease_id: String,
     /// An issued token.
-    pub auth: Option<Auth>,
+    pub auth: Option<Box<Auth>>,
     /// A successful login, for which the pipeline creates a token.
-    pub login: Option<Login>,
+    pub login: Option<Box<Login>>,
     /// The wrapping token, if the response is wrapped.
-    pub wrap_info: Option<WrapInfo>,
+    pub wrap_info: Option<Box<WrapInfo>>,
     /// Warnings for the client.
     pub warnings: Vec<String>,
     /// A response body that replaces the usual JSON format.
-    pub raw: Option<Raw>,
+    pub raw: Option<Box<Raw>>,
     /// An archive that is sent instead of a JSON body. The file is at its beginning.
     pub archive: Option<Arc<File>>,
     /// Name of an intent ([`View::add_intent`](crate::View::add_intent)) that the node carries out

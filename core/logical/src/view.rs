@@ -1,6 +1,6 @@
 //! Access of a backend to its own part of the storage, within one transaction.
 
-use std::any::Any;
+use std::{any::Any, borrow::Cow};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -99,12 +99,12 @@ impl View for PeekView<'_> {
 #[derive(Clone)]
 pub struct PrefixView<'a> {
     inner: &'a dyn View,
-    prefix: String,
+    prefix: Cow<'a, str>,
 }
 
 impl<'a> PrefixView<'a> {
     /// Creates a view of the keys below `prefix`, which is empty or ends in `/`.
-    pub fn new(inner: &'a dyn View, prefix: impl Into<String>) -> Self {
+    pub fn new(inner: &'a dyn View, prefix: impl Into<Cow<'a, str>>) -> Self {
         Self { inner, prefix: prefix.into() }
     }
 

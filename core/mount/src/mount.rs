@@ -67,7 +67,7 @@ impl Mount {
     }
 
     /// Restricts a view of the whole barrier to the part that the backend can access.
-    pub fn view<'a>(&self, barrier: &'a dyn View) -> PrefixView<'a> {
+    pub fn view<'a>(&'a self, barrier: &'a dyn View) -> PrefixView<'a> {
         let prefix = match self.scope {
             Scope::Barrier => "",
             Scope::Mount => self.prefix.as_str(),

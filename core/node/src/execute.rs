@@ -60,7 +60,7 @@ async fn register(
     if let Some(login) = response.login.take() {
         let at = LoginContext { path, limits, now };
         let (auth, warnings) = active.access.tokens.login(view, &login, at).await?;
-        response.auth = Some(auth);
+        response.auth = Some(Box::new(auth));
         response.warnings.extend(warnings);
     }
     Ok(response)
@@ -102,7 +102,7 @@ async fn wrap(
     };
     let info = active.access.wrapping.wrap(view, request).await?;
     Ok(Response {
-        wrap_info: Some(info),
+        wrap_info: Some(Box::new(info)),
         awaited_intent: response.awaited_intent,
         ..Response::default()
     })

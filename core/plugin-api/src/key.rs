@@ -36,6 +36,9 @@ fn violation(key: &str) -> Option<&'static str> {
     if key.is_empty() {
         return Some("is empty");
     }
+    if is_plain(key.as_bytes()) {
+        return None;
+    }
     if key.contains('\0') {
         return Some("contains a NUL byte");
     }
@@ -44,4 +47,37 @@ fn violation(key: &str) -> Option<&'static str> {
         "." | ".." => Some("has a relative segment"),
         _ => None,
     })
+}
+
+/// Reports whether a key has no NUL, no empty segment, and no segment that starts with a dot.
+///
+/// Several layers check each key, and nearly all keys are plain. The loop has no early exit, so
+/// that the compiler can vectorize it.
+fn is_plain(key: &[u8]) -> bool {
+    let is_unusual =
+        |before: u8, byte: u8| (byte == 0) | ((before == b'/') & ((byte == b'/') | (byte == b'.')));
+    let Some((&first, rest)) = key.split_first() else { return false };
+    let at_ends = is_unusual(b'/', first) || key.ends_with(b"/");
+    !key.iter().zip(rest).fold(at_ends, |found, (&before, &byte)| found | is_unusual(before, byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::check_key;
+
+    #[test]
+    fn all_short_keys_are_judged_by_their_segments() {
+        let mut keys = vec![String::new()];
+        for _ in 0..7 {
+            for key in &keys {
+                let is_valid =
+                    |part: &str| !matches!(part, "" | "." | "..") && !part.contains('\0');
+                assert_eq!(check_key(key).is_ok(), key.split('/').all(is_valid), "{key:?}");
+            }
+            keys = keys
+                .iter()
+                .flat_map(|key| ['a', '.', '/', '\0'].map(|c| format!("{key}{c}")))
+                .collect();
+        }
+    }
 }

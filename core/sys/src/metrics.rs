@@ -33,5 +33,5 @@ fn metrics(sys: &Services, call: &Call<'_>, fields: &Fields) -> Result<Response>
             body: format!("metric response format {other:?} unknown").into(),
         },
     };
-    Ok(Response { raw: Some(raw), ..Response::none() })
+    Ok(Response { raw: Some(Box::new(raw)), ..Response::none() })
 }

@@ -34,7 +34,7 @@ fn from_json(members: &Data) -> Response {
         data,
         lease: (!ttl.is_zero()).then_some(terms),
         lease_id: text(members.get("lease_id")),
-        auth: members.get("auth").and_then(Value::as_object).map(auth),
+        auth: members.get("auth").and_then(Value::as_object).map(auth).map(Box::new),
         warnings: texts(members.get("warnings")),
         unwrapped: true,
         ..Response::none()
@@ -73,7 +73,7 @@ fn raw_response(body: &str) -> Response {
         content_type: "application/json".to_owned(),
         body: Bytes::copy_from_slice(body.as_bytes()),
     };
-    Response { raw: Some(raw), ..Response::none() }
+    Response { raw: Some(Box::new(raw)), ..Response::none() }
 }
 
 fn seconds(value: Option<&Value>) -> Duration {

@@ -78,5 +78,5 @@ fn public_key(sys: &Services) -> Response {
 async fn rewrap(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
     let token = token(&call, &fields);
     let info: WrapInfo = sys.wrapping.rewrap(call.view, token, call.now).await?;
-    Ok(Response { wrap_info: Some(info), ..Response::none() })
+    Ok(Response { wrap_info: Some(Box::new(info)), ..Response::none() })
 }

@@ -203,7 +203,7 @@ impl Handlers {
                 warnings.push(format!("Policy \"{name}\" does not exist"));
             }
         }
-        Ok(Response { auth: Some(issued.auth()), warnings, ..Response::none() })
+        Ok(Response { auth: Some(Box::new(issued.auth())), warnings, ..Response::none() })
     }
 
     async fn lookup(&self, call: Call<'_>, fields: Fields, target: Target) -> Result<Response> {
@@ -231,7 +231,7 @@ impl Handlers {
         let at = (limits(call), call.now);
         let renewed = self.tokens.renew(call.view, &found.id, increment, at).await?;
         let auth = renewed.entry.auth(found.token.into(), renewed.ttl);
-        Ok(Response { auth: Some(auth), warnings: renewed.warnings, ..Response::none() })
+        Ok(Response { auth: Some(Box::new(auth)), warnings: renewed.warnings, ..Response::none() })
     }
 
     async fn revoke(&self, call: Call<'_>, fields: Fields, target: Target) -> Result<Response> {

@@ -96,7 +96,7 @@ fn wrapped_response_has_no_request_id() {
         wrapped_accessor: String::new(),
     };
     check(
-        Response { wrap_info: Some(info), top_level_data: true, ..Response::none() },
+        Response { wrap_info: Some(Box::new(info)), top_level_data: true, ..Response::none() },
         Operation::List,
         200,
         "{\"request_id\":\"\",\"lease_id\":\"\",\"renewable\":false,\"lease_duration\":0,\
@@ -123,7 +123,8 @@ fn auth_fields() {
         num_uses: 0,
         display_name: "not shown".to_owned(),
     };
-    let got = encode(Response { auth: Some(auth), ..Response::none() }, "", Operation::Update);
+    let got =
+        encode(Response { auth: Some(Box::new(auth)), ..Response::none() }, "", Operation::Update);
     let want = "\"auth\":{\"client_token\":\"s.t\",\"accessor\":\"acc\",\"policies\":[\"default\"],\
                 \"token_policies\":[\"default\"],\"metadata\":null,\"lease_duration\":3600,\
                 \"renewable\":true,\"entity_id\":\"\",\"token_type\":\"service\",\"orphan\":false,\
@@ -173,7 +174,7 @@ fn unwrapped_response_has_no_final_newline() {
         creation_path: "sys/wrapping/unwrap".to_owned(),
         wrapped_accessor: String::new(),
     };
-    let wrapped = Response { wrap_info: Some(wrap_info), ..Response::none() };
+    let wrapped = Response { wrap_info: Some(Box::new(wrap_info)), ..Response::none() };
     assert!(encode(wrapped, "", Operation::Update).body.ends_with(b"}\n"));
 }
 
@@ -184,7 +185,9 @@ fn raw_responses() {
         content_type: content_type.to_owned(),
         body: "x".into(),
     };
-    let shown = |raw| encode(Response { raw: Some(raw), ..Response::none() }, "", Operation::Read);
+    let shown = |raw| {
+        encode(Response { raw: Some(Box::new(raw)), ..Response::none() }, "", Operation::Read)
+    };
     let got = shown(raw(404, "text/plain"));
     assert_eq!((got.status.as_u16(), &got.body[..]), (404, &b"x"[..]));
     assert_eq!(got.content_type.unwrap(), "text/plain");

@@ -3,6 +3,7 @@
 
 use config::RequestLimits;
 use logical::Error;
+use memchr::memchr2;
 
 use crate::json::{JSON_DEPTH_MAX, undecodable};
 
@@ -130,12 +131,13 @@ impl Scan<'_> {
         let start = self.at + 1;
         let mut at = start;
         loop {
-            match self.text.get(at) {
-                None => return Err(undecodable("unexpected EOF")),
-                Some(b'"') => break,
-                Some(b'\\') => at += 2,
-                Some(_) => at += 1,
+            let rest = self.text.get(at..).unwrap_or_default();
+            at += memchr2(b'"', b'\\', rest).ok_or_else(|| undecodable("unexpected EOF"))?;
+            if self.text.get(at) == Some(&b'"') {
+                break;
             }
+            // The character after a backslash does not end the string.
+            at += 2;
         }
         self.strings += 1;
         self.memory += NODE_BYTES + (at - start) as u64;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{base62, below, bytes, nonce, secret, uuid};
+use super::{base62, below, bytes, nonce, request_id, secret, uuid};
 
 #[test]
 fn uuids_are_valid() {
@@ -27,6 +27,7 @@ fn uuids_are_valid() {
 #[test]
 fn random_values_differ() {
     let many = 2_000;
+    assert_eq!((0..many).map(|_| request_id()).collect::<BTreeSet<_>>().len(), many);
     assert_eq!((0..many).map(|_| uuid()).collect::<BTreeSet<_>>().len(), many);
     assert_eq!((0..many).map(|_| base62(24)).collect::<BTreeSet<_>>().len(), many);
     assert_eq!((0..many).map(|_| nonce()).collect::<BTreeSet<_>>().len(), many);

@@ -71,7 +71,7 @@ pub(super) fn answer(data: Data) -> Response {
 /// Returns the response to a patch of a missing secret. Unlike other 404 responses, it has no body.
 pub(super) fn nothing_to_patch() -> Response {
     let raw = Raw { status: 404, content_type: "application/json".to_owned(), body: Bytes::new() };
-    Response { raw: Some(raw), ..Response::none().with_outcome(Outcome::NotFound) }
+    Response { raw: Some(Box::new(raw)), ..Response::none().with_outcome(Outcome::NotFound) }
 }
 
 /// Returns the response to a write: the metadata of the current version.
@@ -95,10 +95,9 @@ async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response>
         return Ok(Response::none());
     };
     let outcome = if found.secret.is_some() { Outcome::Done } else { Outcome::NotFound };
-    let data = Data::from_iter([
-        ("data".to_owned(), found.secret.unwrap_or_default()),
-        ("metadata".to_owned(), found.version.into()),
-    ]);
+    let mut data = Data::new();
+    data.insert("data".to_owned(), found.secret.unwrap_or_default());
+    data.insert("metadata".to_owned(), found.version.into());
     Ok(answer(data).with_outcome(outcome))
 }
 

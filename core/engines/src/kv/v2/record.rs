@@ -80,11 +80,11 @@ impl Version {
 
     /// Returns the metadata for a response.
     fn shown(&self) -> Data {
-        Data::from_iter([
-            ("created_time".to_owned(), Value::from(self.created.to_string())),
-            ("deletion_time".to_owned(), optional(self.deletion)),
-            ("destroyed".to_owned(), Value::from(self.destroyed)),
-        ])
+        let mut shown = Data::new();
+        shown.insert("created_time".to_owned(), self.created.to_string().into());
+        shown.insert("deletion_time".to_owned(), optional(self.deletion));
+        shown.insert("destroyed".to_owned(), self.destroyed.into());
+        shown
     }
 }
 
@@ -114,9 +114,8 @@ impl Record<Box<RawValue>> {
             return Vec::new();
         }
         self.oldest = self.current.saturating_sub(max) + 1;
-        let kept = self.versions.split_off(&self.oldest);
-        let dropped = std::mem::replace(&mut self.versions, kept);
-        dropped.into_iter().filter(|(_, v)| !v.destroyed).map(|(number, _)| number).collect()
+        let dropped = self.versions.extract_if(..self.oldest, |_, _| true);
+        dropped.filter(|(_, v)| !v.destroyed).map(|(number, _)| number).collect()
     }
 
     /// Marks a version as destroyed. Returns whether its data has a separate entry, which the
