@@ -10,7 +10,7 @@ use std::{
 const MISSING: &str =
     "the emulation needs Python and some of its packages; install them with: tests/run tools";
 
-/// A running emulation. Dropping it ends its process.
+/// A running emulation of a cloud service. Dropping it ends its process.
 pub(crate) struct Emulation {
     process: Child,
     port: u16,
@@ -34,7 +34,7 @@ impl Emulation {
         Self { port: line.trim().parse().expect(MISSING), process }
     }
 
-    /// Returns the address, as `host:port`.
+    /// Returns the emulated service's address, as `host:port`.
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }

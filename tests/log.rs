@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use tracing_subscriber::filter::LevelFilter;
 
-/// The recorded lines.
+/// The log lines that the test process has recorded.
 static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 
 struct Recorder;
@@ -22,7 +22,7 @@ pub(crate) fn record(level: LevelFilter) {
     });
 }
 
-/// Returns the recorded lines.
+/// Returns the log lines that the test process has recorded.
 pub(crate) fn recorded() -> String {
     String::from_utf8_lossy(&LOG.lock()).into_owned()
 }

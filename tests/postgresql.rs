@@ -7,10 +7,10 @@ use std::{
     process::Command,
 };
 
-/// Folder in which Debian installs one folder for each version.
+/// Folder in which Debian installs one folder for each PostgreSQL version.
 const VERSIONS: &str = "/usr/lib/postgresql";
 
-/// Returns the path of a program of the newest installed version.
+/// Returns the path of a program of the newest installed PostgreSQL version.
 pub(crate) fn program(name: &str) -> io::Result<PathBuf> {
     let versions = fs::read_dir(VERSIONS).into_iter().flatten().flatten();
     let folders = versions.map(|version| version.path().join("bin"));
@@ -20,8 +20,8 @@ pub(crate) fn program(name: &str) -> io::Result<PathBuf> {
     newest.map(|folder| folder.join(name)).ok_or_else(|| io::Error::other(missing))
 }
 
-/// Creates the data of a server in `folder`, with further options of `initdb`. The user of the server
-/// becomes the owner of the folder and all its files.
+/// Creates the data of a PostgreSQL server in `folder`, with further options of `initdb`. The user
+/// of the server becomes the owner of the folder and all its files.
 pub(crate) fn create(folder: &Path, options: &[&str]) -> io::Result<()> {
     let mut initdb = command(&program("initdb")?);
     initdb.arg("-D").arg(folder.join("data")).args(["--encoding=UTF8", "--locale=C"]);
@@ -31,7 +31,7 @@ pub(crate) fn create(folder: &Path, options: &[&str]) -> io::Result<()> {
     run(initdb.args(options)).map(drop)
 }
 
-/// Returns the command that runs the server of `folder` on a local port.
+/// Returns the command that runs the PostgreSQL server of `folder` on a local port.
 pub(crate) fn server(folder: &Path, port: u16) -> io::Result<Command> {
     let mut server = command(&program("postgres")?);
     server.arg("-D").arg(folder.join("data")).arg("-k").arg(folder);
@@ -39,7 +39,7 @@ pub(crate) fn server(folder: &Path, port: u16) -> io::Result<Command> {
     Ok(server)
 }
 
-/// Reports whether the server on a local port accepts connections.
+/// Reports whether the PostgreSQL server on a local port accepts connections.
 pub(crate) fn is_ready(port: u16) -> io::Result<bool> {
     let mut command = Command::new(program("pg_isready")?);
     command.args(["--quiet", "--host=127.0.0.1", "--port", &port.to_string()]);

@@ -5,18 +5,18 @@ use std::{collections::BTreeMap, fs, path::Path};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
 
-/// A store that OpenBao has written.
+/// Test fixture with storage data that OpenBao has written.
 pub(crate) struct Golden {
-    /// Encrypted entries by key.
+    /// Encrypted storage entries that OpenBao has written, by key.
     pub(crate) entries: BTreeMap<String, Vec<u8>>,
     /// The unseal keys, tokens and secrets that this store was created with.
     pub(crate) setup: Value,
-    /// Decrypted entries, one object for each.
+    /// Decrypted storage entries of the OpenBao fixture, one JSON object for each.
     pub(crate) plaintext: Vec<Value>,
 }
 
 impl Golden {
-    /// Reads a store by the name of its folder.
+    /// Reads an OpenBao storage fixture by the name of its folder.
     pub(crate) fn read(name: &str) -> Self {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden").join(name);
         let mut entries = BTreeMap::new();

@@ -16,13 +16,14 @@ pub struct Access {
     pub tokens: Arc<Tokens>,
     /// Lease store, which registers, renews and revokes leases.
     pub leases: Arc<Leases>,
-    /// Response wrapping.
+    /// Service that wraps responses in single-use tokens and unwraps them.
     pub wrapping: Arc<Wrapping>,
 }
 
 impl Access {
-    /// Loads all services from a store. The caller commits the transaction, because a new store
-    /// gets its first entries. [`Leases::load`] starts the timers of leases later.
+    /// Loads the policy, token, lease and wrapping services from a store. The caller commits the
+    /// transaction, because a new store gets its first entries. [`Leases::load`] starts the timers
+    /// of leases later.
     pub async fn open(
         view: &dyn View,
         mounts: Arc<dyn MountLookup>,

@@ -3,12 +3,12 @@
 use crypto::Secret;
 use logical::Result;
 
-/// Encrypts records that are not stored in the barrier.
+/// Encrypts the records of batch tokens, which are not stored in the barrier.
 pub trait Blobs: Send + Sync {
-    /// Encrypts a record.
+    /// Encrypts the record of a batch token.
     fn encrypt(&self, record: &[u8]) -> Result<Vec<u8>>;
 
-    /// Decrypts a record. Returns `None` if this server has not encrypted it.
+    /// Decrypts the record of a batch token. Returns `None` if this server has not encrypted it.
     fn decrypt(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>>;
 }
 

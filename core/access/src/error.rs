@@ -3,7 +3,7 @@
 
 use logical::{Code, TokenType};
 
-/// Result with an error of this crate.
+/// Result of an operation on tokens, leases, policies or wrapped responses.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Refused request about tokens, leases, policies or wrapped responses.
@@ -22,10 +22,10 @@ pub enum Error {
     /// The request names no token.
     #[error("missing token ID")]
     TokenMissing,
-    /// The request names no accessor.
+    /// The request names no token accessor.
     #[error("missing accessor")]
     AccessorMissing,
-    /// The accessor does not exist.
+    /// The token accessor does not exist.
     #[error("invalid accessor")]
     AccessorInvalid,
     /// The token never expires, so it has no lease to renew.
@@ -64,16 +64,16 @@ pub enum Error {
     /// Only the server assigns this policy.
     #[error("cannot assign policy \"{0}\"")]
     PolicyNotAssignable(String),
-    /// The number of uses is negative.
+    /// The number of uses requested for a token is negative.
     #[error("number of uses cannot be negative")]
     UsesNegative,
     /// The token type does not exist.
     #[error("invalid 'token_type' value")]
     TypeInvalid,
-    /// A duration is negative.
+    /// A duration parameter of a token request is negative.
     #[error("{0} must be positive")]
     NotPositive(&'static str),
-    /// A duration cannot be parsed.
+    /// A duration parameter of a token request cannot be parsed.
     #[error("{0}")]
     Duration(String),
     /// A custom token ID has a prefix of generated tokens.
@@ -91,12 +91,12 @@ pub enum Error {
     /// The token role does not exist.
     #[error("unknown role {0}")]
     UnknownRole(String),
-    /// A limit of tokens is exceeded.
+    /// A new token has too many policies, metadata pairs, bytes or ancestors.
     #[error("cannot create the token: a token has at most {max} {what}")]
     TooMany {
         /// Name of the limited items, in the plural, for example `policies`.
         what: &'static str,
-        /// Maximum number of the items per token.
+        /// Maximum number of policies, metadata pairs, bytes or ancestors per token.
         max: usize,
     },
     /// The lease to look up does not exist.
@@ -144,9 +144,9 @@ pub enum Error {
     /// A stored record cannot be decoded.
     #[error("the record at {key} cannot be read, because its content in the storage is invalid")]
     Corrupt {
-        /// Storage key of the record.
+        /// Storage key of the record that cannot be decoded.
         key: String,
-        /// Error of the decoder.
+        /// Error of the JSON parser for the corrupt record.
         #[source]
         source: serde_json::Error,
     },

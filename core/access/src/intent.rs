@@ -23,7 +23,7 @@ const PREFIX_MARKS: [char; 2] = ['f', 'p'];
 /// a storage is 128 writes per batch.
 pub(crate) const WRITES_MAX: usize = 96;
 
-/// Description of an unfinished revocation.
+/// Stored description of an unfinished revocation of a token or a lease prefix.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Intent {
@@ -37,11 +37,10 @@ pub(crate) enum Intent {
 /// Remaining records of a revoked token: its leases, its cubbyhole and its children.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct TokenCleanup {
-    /// Token ID.
     pub id: String,
-    /// Folder name of the cubbyhole.
+    /// Folder name of the revoked token's cubbyhole.
     pub cubbyhole_id: String,
-    /// Whether the children are revoked too.
+    /// Whether the children of the revoked token are revoked too.
     pub children: Children,
 }
 
@@ -49,9 +48,9 @@ pub(crate) struct TokenCleanup {
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Children {
-    /// The children are revoked too.
+    /// The children of the revoked token are revoked too.
     Revoke,
-    /// The children become orphan tokens.
+    /// The children of the revoked token become orphan tokens.
     Orphan,
 }
 
@@ -64,7 +63,7 @@ pub(crate) struct PrefixIntent {
     pub after: String,
     /// Whether a lease ends even if its backend returns an error.
     pub forced: bool,
-    /// Time of the revocation. Later leases are not revoked.
+    /// Time at which the lease prefix was revoked. Later leases are not revoked.
     #[serde(default)]
     pub before: Option<Timestamp>,
 }
@@ -90,7 +89,7 @@ impl Intent {
         Ok(view.get(&format!("{REVOKE_INTENTS}{id}")).await?.is_some())
     }
 
-    /// Reads all unfinished revocations by prefix.
+    /// Reads all unfinished revocations of lease prefixes.
     pub(crate) async fn prefixes(view: &dyn View) -> Result<Vec<PrefixIntent>> {
         let mut prefixes = Vec::new();
         let names = view.list(REVOKE_INTENTS, "", 0).await?.keys;
@@ -104,7 +103,8 @@ impl Intent {
         Ok(prefixes)
     }
 
-    /// Reads an intent and removes it from the store. The caller writes it again if work is left.
+    /// Reads an unfinished revocation and removes it from the store. The caller writes it again if
+    /// work is left.
     pub(crate) async fn take(view: &dyn View, key: &str) -> Result<Option<Self>> {
         let intent = json::get(view, key).await?;
         if intent.is_some() {
@@ -131,7 +131,7 @@ impl Intent {
 pub(crate) struct Budget(usize);
 
 impl Budget {
-    /// Returns the budget of a new transaction.
+    /// Returns the write budget of a new transaction.
     pub(crate) const fn full() -> Self {
         Self(WRITES_MAX)
     }
@@ -141,7 +141,8 @@ impl Budget {
         self.0 / price
     }
 
-    /// Subtracts the writes of an operation. The result is at least zero.
+    /// Subtracts the writes of an operation from the transaction's budget. The result is at least
+    /// zero.
     pub(crate) const fn spend(&mut self, price: usize) {
         self.0 = self.0.saturating_sub(price);
     }

@@ -6,7 +6,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::Error;
 
-/// Reads a record. If it cannot be decoded, the error names its key.
+/// Reads a JSON record from the storage. If it cannot be decoded, the error names its key.
 pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Result<Option<T>> {
     let Some(bytes) = view.get(key).await? else { return Ok(None) };
     match serde_json::from_slice(&bytes) {
@@ -15,7 +15,7 @@ pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Resu
     }
 }
 
-/// Writes a record.
+/// Writes a record to the storage as JSON.
 pub(crate) fn put<T: Serialize>(view: &dyn View, key: &str, record: &T) -> Result<()> {
     let bytes = serde_json::to_vec(record).map_err(logical::Error::internal)?;
     view.put(key, Bytes::from(bytes))

@@ -31,14 +31,14 @@ pub struct Lease {
     /// Token or secret that ends with the lease.
     #[serde(rename = "holds")]
     pub subject: LeaseSubject,
-    /// Creation time.
+    /// Creation time of the lease.
     pub issued: Timestamp,
-    /// Expiry time.
+    /// Expiry time of the lease.
     pub expires: Timestamp,
-    /// Time of the last renewal.
+    /// Time of the last renewal of the lease.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed: Option<Timestamp>,
-    /// Initial lifetime, and the default of renewals.
+    /// Initial TTL of the lease, which is also the default for renewals.
     #[serde(with = "seconds")]
     pub ttl: Duration,
     /// Maximum lifetime with renewals; zero for the maximum of the mount.
@@ -49,7 +49,7 @@ pub struct Lease {
     pub ends_by: Option<Timestamp>,
     /// Whether the lease can be renewed.
     pub renewable: bool,
-    /// State of the revocation.
+    /// State of the revocation of the lease.
     #[serde(default)]
     pub state: LeaseState,
 }
@@ -68,27 +68,27 @@ pub enum LeaseSubject {
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LeaseState {
-    /// No revocation has failed.
+    /// No revocation of the lease has failed.
     #[default]
     Live,
     /// The lease ends even if its backend returns an error.
     Forced,
-    /// The backend has returned errors. The revocation is repeated.
+    /// The backend has failed to revoke the lease. The revocation is repeated.
     Failing {
-        /// Number of failed calls.
+        /// Number of failed attempts to revoke the lease.
         tries: u32,
-        /// Last error of the backend.
+        /// Error of the backend's last attempt to revoke the lease.
         error: String,
     },
-    /// The backend has failed too often. An operator must revoke the lease.
+    /// The backend has failed too often to revoke the lease. An operator must revoke the lease.
     Irrevocable {
-        /// Last error of the backend.
+        /// Error of the backend's last attempt to revoke the lease.
         error: String,
     },
 }
 
 impl Lease {
-    /// Returns the response data of a lookup.
+    /// Returns the response data of a lease lookup.
     pub fn data(&self, id: &str, now: Timestamp) -> Data {
         let shown = json!({
             "expire_time": self.expires.to_string(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-/// Adds a duration. The result is at most [`Timestamp::MAX`].
+/// Adds a duration to a timestamp. The result is at most [`Timestamp::MAX`].
 pub(crate) fn after(time: Timestamp, duration: Duration) -> Timestamp {
     time.checked_add(duration).unwrap_or(Timestamp::MAX)
 }
@@ -22,7 +22,7 @@ pub(crate) fn earlier(one: Option<Timestamp>, other: Option<Timestamp>) -> Optio
     }
 }
 
-/// Removes the fraction of a second.
+/// Truncates a timestamp to whole seconds.
 pub(crate) fn whole(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }

@@ -39,8 +39,8 @@ const IDS: &str = "sys/token/id/";
 /// Folder of the accessor records, by the salted hash of the accessor.
 const ACCESSORS: &str = "sys/token/accessor/";
 
-/// Folder of the index of children, `<parent>/<child>`. `<parent>` is a marker that each new child
-/// changes.
+/// Folder of the index of child tokens, `<parent>/<child>`. `<parent>` is a marker that each new
+/// child changes.
 const CHILDREN: &str = "sys/token/parent/";
 
 /// All tokens of a server.
@@ -55,12 +55,12 @@ pub struct Tokens {
     blobs: Arc<dyn Blobs>,
 }
 
-/// Record of an accessor.
+/// Stored index entry that maps an accessor to its token.
 #[derive(Debug, Deserialize, Serialize)]
 struct AccessorRecord {
-    /// Accessor, for listings.
+    /// Token accessor in plain text, for the listing of accessors.
     accessor: String,
-    /// Token ID.
+    /// ID of the token that the accessor belongs to.
     token: String,
 }
 

@@ -15,16 +15,16 @@ mod tests;
 /// Effective default and maximum TTL of a mount.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct TtlLimits {
-    /// Lifetime if the request sets none.
+    /// TTL of a token or lease if the request sets none.
     pub default: Duration,
-    /// Maximum lifetime.
+    /// Maximum TTL of the mount's tokens and leases.
     pub max: Duration,
 }
 
-/// Requested lifetimes. Zero means not set.
+/// Requested lifetimes of a token or lease. Zero means not set.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TtlRequest {
-    /// Requested lifetime.
+    /// Requested lifetime of a token or lease.
     pub ttl: Duration,
     /// Period of a periodic token, which can be renewed without an end.
     pub period: Duration,
@@ -34,7 +34,7 @@ pub(crate) struct TtlRequest {
     pub explicit_max: Duration,
 }
 
-/// Calculated lifetime and warnings for the client.
+/// Calculated TTL of a token or lease, with warnings for the client.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Lifetime {
     pub ttl: Duration,

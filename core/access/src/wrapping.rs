@@ -27,20 +27,20 @@ pub struct Wrapping {
     jwts: Jwts,
 }
 
-/// Parameters of [`Wrapping::wrap`].
+/// A response to wrap, and the options of its wrapping token.
 #[derive(Clone, Copy, Debug)]
 pub struct WrapRequest<'a> {
-    /// Complete body of the response, without the final newline.
+    /// Complete body of the response to wrap, without the final newline.
     pub body: &'a str,
-    /// Path of the request.
+    /// Path of the request whose response is wrapped.
     pub path: &'a str,
     /// Lifetime and format of the wrapping token.
     pub wrap: Wrap,
-    /// Accessor of the token in the response, or empty.
+    /// Accessor of the token in the wrapped response, or empty.
     pub wrapped_accessor: &'a str,
-    /// Address of the server for the JWT, or empty.
+    /// Address of the server for a wrapping token in JWT format, or empty.
     pub address: &'a str,
-    /// Time of the request.
+    /// Time of the request whose response is wrapped.
     pub now: Timestamp,
 }
 
@@ -75,7 +75,7 @@ impl Wrapping {
         self.jwts.inside(jwt)
     }
 
-    /// Returns the public key that verifies the JWTs.
+    /// Returns the public key that verifies wrapping tokens in JWT format.
     pub fn public_point(&self) -> PublicPoint {
         self.jwts.public_point()
     }

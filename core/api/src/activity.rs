@@ -114,7 +114,7 @@ impl Activity {
     }
 }
 
-/// Guard for a running request.
+/// Guard that marks a request as running on its connection.
 pub(crate) struct RequestGuard {
     activity: Arc<Activity>,
     processing: bool,
@@ -195,7 +195,7 @@ impl TimeoutMonitor {
         Self { activity, timeouts, is_http2, seen: 0, since: now, period_began: now }
     }
 
-    /// Returns the time between two calls of [`check`](Self::check).
+    /// Returns the time between two checks of a connection's timeouts.
     pub(crate) fn interval(&self) -> Duration {
         let HttpTimeouts { read_header, write, idle, .. } = self.timeouts;
         let shortest = [read_header, write, idle].into_iter().flatten().min();

@@ -25,9 +25,9 @@ use tokio::{
 
 use crate::{error_log::logged, response::HttpResponse};
 
-/// Media type of archives.
+/// Media type of snapshot archives.
 pub(crate) const GZIP: HeaderValue = HeaderValue::from_static("application/gzip");
-/// Endpoints that receive or return an archive. Their requests have no limits for size and
+/// Endpoints that receive or return a snapshot archive. Their requests have no limits for size and
 /// duration.
 const ENDPOINTS: [&str; 2] = ["sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"];
 /// Maximum time in which a client must send a part of an archive.
@@ -52,7 +52,7 @@ pub(crate) fn response(archive: &File) -> HttpResponse {
     }
 }
 
-/// The content of a file.
+/// HTTP body that streams the content of a file.
 struct FileBody {
     file: tokio::fs::File,
     left: u64,
@@ -94,7 +94,7 @@ impl Body for FileBody {
     }
 }
 
-/// An archive that a client has not sent yet.
+/// A snapshot archive that a client has not sent yet.
 #[derive(Debug)]
 pub(crate) struct ArchiveUpload {
     body: Mutex<Option<Incoming>>,

@@ -70,10 +70,10 @@ where
     }
 }
 
-/// Buffer for the received part of a body.
+/// Buffer for the received part of a request body.
 #[derive(Default)]
 struct BodyBuffer {
-    /// First chunk of the body. Most bodies have only one, which is then not copied.
+    /// First chunk of the request body. Most bodies have only one, which is then not copied.
     first: Bytes,
     rest: Vec<u8>,
     /// Number of bytes that were added to the memory share of the request.
@@ -126,7 +126,7 @@ impl RateCheck {
         Self { end: limit.map(|limit| now + limit), period_end: now + RATE_PERIOD, seen: 0 }
     }
 
-    /// Returns the time until the next call of [`is_fast_enough`](Self::is_fast_enough).
+    /// Returns the time until the next check of a request body's transfer rate.
     fn wait(&self, now: Instant) -> Duration {
         let next = self.end.map_or(self.period_end, |end| end.min(self.period_end));
         next.saturating_duration_since(now)

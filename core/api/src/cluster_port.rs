@@ -69,7 +69,7 @@ impl ClusterPort {
         Ok(Self { address, settings, shared, members, accepting })
     }
 
-    /// Returns the address on which the port is bound.
+    /// Returns the address on which the cluster port is bound.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -109,7 +109,7 @@ async fn run(
     while connections.join_next().await.is_some() {}
 }
 
-/// Accepts connections while this node is unsealed. Never returns.
+/// Accepts connections on the cluster port while this node is unsealed. Never returns.
 async fn accept(
     members: &watch::Sender<Option<Members>>,
     router: &Arc<Router>,

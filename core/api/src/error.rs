@@ -15,22 +15,22 @@ pub enum Error {
          address of this machine and a port, such as 127.0.0.1:8200"
     )]
     Address {
-        /// Configuration key of the address.
+        /// Configuration key of the address that cannot be bound.
         setting: &'static str,
-        /// Configured address.
+        /// Configured listen address that cannot be bound.
         address: String,
-        /// Error of the operating system.
+        /// Error of the operating system from binding the listen address.
         source: io::Error,
     },
-    /// Another process uses the address.
+    /// Another process uses the listen address.
     #[error(
         "cannot listen on {address}: another process uses this address; stop it, or set another \
          `{setting}` in the listener stanza"
     )]
     Occupied {
-        /// Configuration key of the address.
+        /// Configuration key of the address that cannot be bound.
         setting: &'static str,
-        /// Configured address.
+        /// Configured listen address that another process uses.
         address: String,
     },
     /// The process lacks the permission to open a port below 1024.
@@ -39,15 +39,15 @@ pub enum Error {
          or grant the capability CAP_NET_BIND_SERVICE"
     )]
     Forbidden {
-        /// Configured address.
+        /// Configured listen address that the server has no permission to bind.
         address: String,
     },
     /// The Unix socket cannot be created.
     #[error("cannot listen on the socket {path:?}: {source}; check `address` of the listener")]
     Socket {
-        /// Path of the socket.
+        /// Path of the Unix socket that cannot be created.
         path: PathBuf,
-        /// Error of the operating system.
+        /// Error of the operating system from creating the Unix socket.
         source: io::Error,
     },
     /// A certificate or key file cannot be read.
@@ -56,19 +56,19 @@ pub enum Error {
          may read the file"
     )]
     File {
-        /// Configuration key that names the file.
+        /// Configuration key that names the unreadable certificate or key file.
         setting: &'static str,
-        /// Path of the file.
+        /// Path of the unreadable certificate or key file.
         path: PathBuf,
-        /// Error of the operating system.
+        /// Error of the operating system from reading the certificate or key file.
         source: io::Error,
     },
     /// A file contains no PEM section of the expected type.
     #[error("{setting} {path:?} contains no {wanted} in PEM format; name a file that contains one")]
     Empty {
-        /// Configuration key that names the file.
+        /// Configuration key that names the file that lacks the expected certificate or key.
         setting: &'static str,
-        /// Path of the file.
+        /// Path of the file that lacks the expected certificate or key.
         path: PathBuf,
         /// Type of the PEM section that the file must contain.
         wanted: &'static str,
@@ -76,9 +76,9 @@ pub enum Error {
     /// A file contains an invalid certificate or key.
     #[error("{setting} {path:?} is invalid: {why}; replace the file")]
     Broken {
-        /// Configuration key that names the file.
+        /// Configuration key that names the file with the invalid certificate or key.
         setting: &'static str,
-        /// Path of the file.
+        /// Path of the file with the invalid certificate or key.
         path: PathBuf,
         /// Error text of the TLS library.
         why: String,
@@ -89,9 +89,9 @@ pub enum Error {
          the server's own certificate must come first, then those of its issuers"
     )]
     Mismatch {
-        /// Path of the private key.
+        /// Path of the TLS private key that does not match the certificate.
         key: PathBuf,
-        /// Path of the certificate.
+        /// Path of the TLS certificate that does not match the private key.
         cert: PathBuf,
     },
     /// The TLS settings of the listener contradict each other, or a value is unknown.

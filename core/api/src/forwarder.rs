@@ -38,7 +38,7 @@ pub struct Forwarder {
 pub(crate) enum Target {
     /// The active node is not known yet, or does not respond. Requests wait.
     Unknown,
-    /// Requests are forwarded to this node.
+    /// Requests are forwarded to the active node over this link.
     Node(Arc<Link>),
     /// The active node takes no forwarded requests (`disable_clustering`). Clients are redirected.
     Closed(ActiveNode),
@@ -52,8 +52,8 @@ pub(crate) enum Target {
 }
 
 impl Forwarder {
-    /// Creates a forwarder. While no node is active, requests wait for up to `takeover_max`, which
-    /// should be a few seconds longer than the TTL of the HA lock.
+    /// Creates the forwarder of requests to the active node. While no node is active, requests wait
+    /// for up to `takeover_max`, which should be a few seconds longer than the TTL of the HA lock.
     pub fn new(takeover_max: Duration) -> Self {
         Self {
             takeover_max,
@@ -82,8 +82,8 @@ impl Forwarder {
         matches!(*self.target.borrow(), Target::Unreachable { .. })
     }
 
-    /// Returns where a request must go. Waits while this is unknown, until the deadline or until
-    /// the node is no longer a standby.
+    /// Returns where a standby must send a request. Waits while this is unknown, until the deadline
+    /// or until the node is no longer a standby.
     pub(crate) async fn target(&self, node: &Node, deadline: Instant) -> Target {
         let target = self.target.borrow().clone();
         if !matches!(target, Target::Unknown) {

@@ -32,8 +32,9 @@ impl NodeHealth<'_> {
         Ok(HttpResponse::json(status, body))
     }
 
-    /// Returns the status for the state of the node. Clients can choose one for each state. All
-    /// their parameters are checked, so that an error does not appear only after a failover.
+    /// Returns the HTTP status of `sys/health` for the state of the node. Clients can choose one
+    /// for each state. All their parameters are checked, so that an error does not appear only
+    /// after a failover.
     fn status(&self, query: &Query) -> Result<StatusCode, Error> {
         let active = code(query, "activecode", 200)?;
         let standby = code(query, "standbycode", 429)?;
@@ -93,7 +94,7 @@ struct HealthBody<'a> {
     initialized: bool,
     sealed: bool,
     standby: bool,
-    /// Always false. Older clients require this field.
+    /// Whether the node is a performance standby; always false. Older clients require this field.
     performance_standby: bool,
     replication_performance_mode: &'static str,
     replication_dr_mode: &'static str,
@@ -106,7 +107,7 @@ struct HealthBody<'a> {
     /// Present only if this standby cannot connect to the active node.
     #[serde(skip_serializing_if = "Option::is_none")]
     ha_connection_healthy: Option<bool>,
-    /// Present only if a seal does not work.
+    /// Health of the seals; present only if a seal does not work.
     #[serde(skip_serializing_if = "Option::is_none")]
     seal_healthy: Option<bool>,
     /// Present only if this node was removed from its cluster.

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
-/// Initial capacity of a body in bytes. Most responses fit, so that the buffer does not grow.
+/// Initial capacity of a JSON response body in bytes. Most responses fit, so that the buffer does
+/// not grow.
 pub(crate) const BODY_BYTES: usize = 1024;
 
 /// Appends a value as JSON to a buffer.

@@ -18,8 +18,8 @@ struct State {
 }
 
 impl LogLimiter {
-    /// Counts one event. Returns the number of events since the last log message if a new one is
-    /// due.
+    /// Counts one event whose log messages are rate-limited. Returns the number of events since the
+    /// last log message if a new one is due.
     pub(crate) fn count_event(&self) -> Option<u64> {
         let mut state = self.0.lock();
         state.events += 1;

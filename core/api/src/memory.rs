@@ -16,8 +16,8 @@ mod tests;
 const LARGEST_REQUESTS: u64 = 4;
 /// Largest size in bytes at which a request counts as small.
 const SMALL_REQUEST_BYTES: u64 = 64 << 10;
-/// Allocation unit in bytes. One unit is enough for most requests, so that they lock the budget
-/// only once.
+/// Allocation unit of the memory budget for requests, in bytes. One unit is enough for most
+/// requests, so that they lock the budget only once.
 const UNIT_BYTES: u64 = 8 << 10;
 
 /// Memory budget for all request bodies and their decoded values.
@@ -38,7 +38,7 @@ struct Reserved {
 }
 
 impl MemoryBudget {
-    /// Creates the budget for listeners with these limits.
+    /// Creates the request memory budget for listeners with these limits.
     pub fn for_requests<'l>(limits: impl IntoIterator<Item = &'l RequestLimits>) -> Self {
         let largest = |limits: &RequestLimits| {
             limits.max_request_size.saturating_add(limits.max_request_json_memory)
@@ -93,7 +93,7 @@ impl Default for MemoryBudget {
 #[derive(Debug, Default)]
 pub(crate) struct Share {
     budget: Option<(Arc<MemoryBudget>, IpAddr)>,
-    /// Number of bytes that the request uses.
+    /// Number of bytes of the memory budget that the request uses.
     used: u64,
     /// Number of bytes reserved in the budget: `used`, rounded up to whole units.
     reserved: u64,

@@ -48,7 +48,7 @@ const ENDPOINTS: &[Endpoint] = &[
 pub(crate) struct Endpoint {
     path: &'static str,
     methods: &'static [Method],
-    /// Serve requests that name an unknown namespace, too.
+    /// Whether the endpoint also serves requests that name an unknown namespace.
     pub(crate) in_all_namespaces: bool,
     pub(crate) handler: Handler,
 }

@@ -3,10 +3,10 @@
 use logical::{Data, Error, boolean};
 use serde_json::Value;
 
-/// Maximum number of parameters of a request.
+/// Maximum number of query parameters of a request.
 pub(crate) const PARAMETERS_MAX: usize = 1000;
 
-/// Parameters in the order of the request.
+/// Query or form parameters in the order of the request.
 #[derive(Debug, Default)]
 pub(crate) struct Query(Vec<(String, String)>);
 

@@ -139,7 +139,7 @@ impl From<Error> for HttpResponse {
 /// HTTP response as hyper sends it.
 pub(crate) type EncodedResponse = Response<ResponseBody>;
 
-/// A body that is sent in parts.
+/// An HTTP response body that is sent in parts.
 pub(crate) type LargeBody = UnsyncBoxBody<Bytes, io::Error>;
 
 /// Body of an HTTP response.

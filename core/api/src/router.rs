@@ -10,7 +10,7 @@ use crate::{
     response::HttpResponse,
 };
 
-/// Path of the metrics.
+/// API path of the metrics endpoint.
 pub(crate) const METRICS: &str = "sys/metrics";
 
 /// Handles the requests of all connections of a listener. `routes` has the entry point,

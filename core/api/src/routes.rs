@@ -251,8 +251,8 @@ impl Router {
         response.ok_or_else(|| no_active_node().into())
     }
 
-    /// Handles a request whose body is an archive. The active node authorizes the request before it
-    /// receives the body, so `max_request_size` does not apply.
+    /// Handles a request whose body is a snapshot archive. The active node authorizes the request
+    /// before it receives the body, so `max_request_size` does not apply.
     async fn receive_archive(
         &self,
         head: &RequestHead<'_>,

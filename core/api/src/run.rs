@@ -30,7 +30,8 @@ pub(crate) async fn without_time_limit<T: Send + 'static>(
 
 type BoxFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
-/// Runs a request. After `duration_max`, the client gets an error, but the request continues.
+/// Runs a request with a time limit. After `duration_max`, the client gets an error, but the
+/// request continues.
 pub(crate) async fn with_time_limit(
     future: BoxFuture<Response>,
     duration_max: Duration,
@@ -54,8 +55,8 @@ pub(crate) async fn with_time_limit(
 struct DetachOnDrop<T: Send + 'static>(Option<BoxFuture<T>>);
 
 impl<T: Send> DetachOnDrop<T> {
-    /// Polls the future. A panic becomes an error of this request and does not affect other
-    /// requests on the connection.
+    /// Polls the future of a request. A panic becomes an error of this request and does not affect
+    /// other requests on the connection.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
         let Some(future) = &mut self.0 else { return Poll::Pending };
         let step = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context)));

@@ -13,7 +13,7 @@ use crate::{Connections, Forwarder, MemoryBudget};
 pub struct ListenerSettings {
     /// TCP address or path of the Unix socket.
     pub bind: Bind,
-    /// TLS settings. `None` means unencrypted HTTP.
+    /// TLS settings of the listener. `None` means unencrypted HTTP.
     pub tls: Option<TlsSettings>,
     /// Maximum size and duration of a request.
     pub limits: RequestLimits,
@@ -23,9 +23,9 @@ pub struct ListenerSettings {
     pub forwarded_for: Option<ForwardedFor>,
     /// Headers that the operator adds to responses.
     pub headers: Vec<ResponseHeaders>,
-    /// Whether metrics need no token.
+    /// Whether the listener serves metrics without a token.
     pub unauthenticated_metrics: bool,
-    /// Availability and path of the metrics.
+    /// Availability and path of the listener's metrics endpoint.
     pub metrics: MetricsSettings,
     /// Reject requests without the header `X-Vault-Request: true`.
     pub require_request_header: bool,
@@ -35,7 +35,7 @@ pub struct ListenerSettings {
     pub generate_root_is_off: bool,
 }
 
-/// Availability and path of the metrics.
+/// Availability and path of the listener's metrics endpoint.
 #[derive(Clone, Debug, Default)]
 pub struct MetricsSettings {
     /// The listener serves only metrics.
@@ -110,7 +110,7 @@ pub struct SharedState {
 /// Version and dates of this build, as clients see them.
 #[derive(Clone, Debug, Default)]
 pub struct BuildInfo {
-    /// Semantic version. Clients use it to detect features.
+    /// Semantic version of the server. Clients use it to detect features.
     pub version: Cow<'static, str>,
     /// Time of the commit in RFC 3339 format, or empty.
     pub commit_date: Cow<'static, str>,

@@ -58,7 +58,7 @@ impl ClientBody {
         }
     }
 
-    /// Puts back a body of which nothing was sent.
+    /// Puts back a forwarded request's body of which nothing was sent.
     fn restore(&mut self, unsent: RequestBody) {
         if let Self::Streamed(body) = self {
             *body = Some(unsent);

@@ -66,12 +66,12 @@ impl Blocker {
         self.ended.add_permits(1);
     }
 
-    /// Waits until an operation has begun.
+    /// Waits until an operation that the test blocks has begun.
     async fn wait_until_begun(&self) {
         take(&self.begun).await;
     }
 
-    /// Releases one operation.
+    /// Lets one operation continue that the test has blocked.
     fn release(&self) {
         self.may_end.add_permits(1);
     }

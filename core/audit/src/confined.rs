@@ -19,14 +19,14 @@ const EXECUTABLE: u32 = 0o111;
 /// Path of a file below a folder.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfinedPath {
-    /// The folder. Its own path may contain symbolic links.
+    /// Folder that the audit file must stay in. Its own path may contain symbolic links.
     pub(crate) folder: PathBuf,
-    /// Path below the folder, without `.` and `..`.
+    /// Path of the audit file below its folder, without `.` and `..`.
     pub(crate) path: PathBuf,
 }
 
 impl ConfinedPath {
-    /// Opens the file for appending. Creates the file and its folders if they are missing.
+    /// Opens the audit file for appending. Creates the file and its folders if they are missing.
     ///
     /// Each folder is opened relative to its parent, so a symbolic link that appears meanwhile is
     /// refused.

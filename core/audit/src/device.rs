@@ -7,7 +7,8 @@ use async_trait::async_trait;
 /// A destination of audit entries.
 #[async_trait]
 pub trait Device: Send + Sync {
-    /// Writes an entry, which ends with a newline. After `Ok`, the operating system has the entry.
+    /// Writes an audit entry, which ends with a newline. After `Ok`, the operating system has the
+    /// entry.
     async fn write(&self, entry: &[u8]) -> io::Result<()>;
 
     /// Opens a new file after the old one was renamed, for log rotation.

@@ -51,7 +51,7 @@ impl EntryFormat {
         }
     }
 
-    /// Formats the request entry.
+    /// Formats the audit entry of a request.
     pub(crate) fn request(
         &self,
         info: &AuditedRequest<'_>,
@@ -69,7 +69,7 @@ impl EntryFormat {
         out
     }
 
-    /// Formats the response entry.
+    /// Formats the audit entry of a response.
     pub(crate) fn response(
         &self,
         info: &AuditedRequest<'_>,
@@ -99,7 +99,7 @@ impl EntryFormat {
         out
     }
 
-    /// Formats an entry that tests a new device.
+    /// Formats an entry that tests a new audit device.
     pub(crate) fn test(now: Timestamp) -> Vec<u8> {
         let mut out = Vec::with_capacity(CAPACITY);
         let mut entry = begin(&mut out, "request", now);
@@ -258,7 +258,7 @@ impl SharedFields {
     }
 }
 
-/// Value of `auth` for a request without a token.
+/// Value of `auth` in the audit entry for a request without a token.
 const NO_TOKEN: &[u8] = br#"{"token_type":"default"}"#;
 
 fn begin<'o>(out: &'o mut Vec<u8>, kind: &str, now: Timestamp) -> ObjectWriter<'o> {

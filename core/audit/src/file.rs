@@ -19,7 +19,7 @@ use crate::{Device, confined::ConfinedPath};
 #[cfg(test)]
 mod tests;
 
-/// Default mode of a new file.
+/// Default mode of a new audit file.
 const MODE: u32 = 0o600;
 /// Mode bits that an audit file may have.
 const READ_AND_WRITE: u32 = 0o666;
@@ -36,7 +36,7 @@ pub struct FileDevice {
 #[derive(Default)]
 struct Waiting {
     entries: Vec<u8>,
-    /// Number of the last entry in the buffer.
+    /// Number of the last audit entry in the buffer.
     last: u64,
 }
 
@@ -59,12 +59,12 @@ enum Target {
     Discard,
 }
 
-/// Destination of a device's entries.
+/// Destination of an audit device's entries.
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
-    /// Any file. Only for devices of the configuration.
+    /// An audit file at any path. Only for devices of the configuration.
     Anywhere(PathBuf),
-    /// File below a folder. For devices that clients enable.
+    /// An audit file that must stay below a given folder. For devices that clients enable.
     ConfinedPath(ConfinedPath),
     Stdout,
     Stderr,
@@ -82,7 +82,7 @@ impl Location {
         }
     }
 
-    /// Opens the file. Returns `None` for a stream.
+    /// Opens the audit file. Returns `None` for a stream.
     fn open(&self, mode: Option<u32>) -> io::Result<Option<File>> {
         let (file, path) = match self {
             Self::Anywhere(path) => (open(path, mode.unwrap_or(MODE)), path.clone()),
@@ -105,8 +105,8 @@ impl Location {
 }
 
 impl FileDevice {
-    /// Opens the device and creates missing folders. `mode` is the mode of the file; with `None`,
-    /// an existing file keeps its mode.
+    /// Opens the audit device and creates missing folders. `mode` is the mode of the file; with
+    /// `None`, an existing file keeps its mode.
     pub(crate) fn open(location: Location, mode: Option<u32>) -> io::Result<Self> {
         let target = match (location.open(mode)?, location) {
             (Some(file), location) => Target::File { location, mode, file },
@@ -160,7 +160,8 @@ impl Device for FileDevice {
 }
 
 impl Sink {
-    /// Writes the entries with one call. After a failed write, the entries start on a new line.
+    /// Writes the audit entries with one call. After a failed write, the entries start on a new
+    /// line.
     fn append(&mut self, entries: &[u8]) -> io::Result<()> {
         let mut with_break;
         let entries = if self.torn {

@@ -63,7 +63,7 @@ impl Broker {
     }
 }
 
-/// Reads the headers from the store.
+/// Reads the list of audited headers from the store.
 pub(crate) async fn read(view: &dyn View) -> Result<Headers> {
     match view.get(KEY).await? {
         Some(value) => serde_json::from_slice(&value)

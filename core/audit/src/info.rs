@@ -7,17 +7,17 @@ use logical::{Caller, Error, Operation, Request, Response};
 pub struct AuditedRequest<'a> {
     /// The client's request that is logged.
     pub request: &'a Request,
-    /// Operation, in which create and update are distinct.
+    /// Operation of the audited request, with create and update told apart.
     pub operation: Operation,
     /// Owner of the token, if the request has a valid token.
     pub caller: Option<&'a Caller>,
     /// Mount of the request's path, if there is one.
     pub mount: Option<AuditedMount<'a>>,
-    /// Result of the authorization.
+    /// Result of the authorization of the audited request.
     pub permission: Permission<'a>,
 }
 
-/// Information about a mount.
+/// Details of a request's mount that audit entries show.
 #[derive(Clone, Copy)]
 pub struct AuditedMount<'a> {
     /// Path of the mount, for example `kv/` or `auth/approle/`.
@@ -26,9 +26,9 @@ pub struct AuditedMount<'a> {
     pub kind: &'a str,
     /// Accessor of the mount, for example `kv_1a2b3c4d`.
     pub accessor: &'a str,
-    /// Version of the engine.
+    /// Version of the mount's secrets engine or auth method.
     pub running_version: &'a str,
-    /// Class of the mount: `secret` or `auth`.
+    /// Whether the mount is a secrets engine (`secret`) or an auth method (`auth`).
     pub class: &'a str,
     /// Whether the mount belongs to the server itself. Numbers in its data are settings, not
     /// secrets.
@@ -57,10 +57,10 @@ impl Permission<'_> {
     }
 }
 
-/// Result of a request.
+/// Result of a request for its audit entry.
 #[derive(Clone, Copy)]
 pub struct AuditedResult<'a> {
-    /// The response or the error.
+    /// Response or error of the audited request.
     pub result: Result<&'a Response, &'a Error>,
     /// Display name of the token that the response contains, if it contains one.
     pub issued_to: &'a str,

@@ -15,18 +15,16 @@ pub(crate) struct ObjectWriter<'o> {
 }
 
 impl<'o> ObjectWriter<'o> {
-    /// Starts an object.
     pub(crate) fn begin(out: &'o mut Vec<u8>) -> Self {
         out.push(b'{');
         Self { out, comma: false }
     }
 
-    /// Continues an object whose beginning is in another buffer.
+    /// Continues a JSON object whose beginning is in another buffer.
     pub(crate) fn resume(out: &'o mut Vec<u8>) -> Self {
         Self { out, comma: true }
     }
 
-    /// Ends the object.
     pub(crate) fn end(self) {
         self.out.push(b'}');
     }
@@ -54,14 +52,14 @@ impl<'o> ObjectWriter<'o> {
         self.comma = true;
     }
 
-    /// Writes a string field. Omits the field if the string is empty.
+    /// Writes a JSON string field. Omits the field if the string is empty.
     pub(crate) fn text(&mut self, name: &'static str, value: &str) {
         if !value.is_empty() {
             string(self.key(name), value);
         }
     }
 
-    /// Writes a number field. Omits the field if the number is zero.
+    /// Writes a JSON number field. Omits the field if the number is zero.
     pub(crate) fn number(&mut self, name: &'static str, value: i64) {
         if value != 0 {
             // Writing to a vector cannot fail.
@@ -69,7 +67,7 @@ impl<'o> ObjectWriter<'o> {
         }
     }
 
-    /// Writes a field with a list of strings. Omits the field if the list is empty.
+    /// Writes a JSON field with a list of strings. Omits the field if the list is empty.
     pub(crate) fn texts(&mut self, name: &'static str, values: &[String]) {
         if values.is_empty() {
             return;
@@ -83,7 +81,7 @@ impl<'o> ObjectWriter<'o> {
         self.number(name, i64::try_from(duration.as_secs()).unwrap_or(i64::MAX));
     }
 
-    /// Writes a field with an object of strings. Omits the field if the object is empty.
+    /// Writes a JSON field with an object of strings. Omits the field if the object is empty.
     pub(crate) fn pairs(&mut self, name: &'static str, pairs: &BTreeMap<String, String>) {
         if pairs.is_empty() {
             return;

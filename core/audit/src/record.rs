@@ -12,48 +12,48 @@ use crate::{
     file::{FileDevice, Location, parse_mode},
 };
 
-/// Stored configuration of a device, at `core/audit/<uuid>`.
+/// Stored configuration of an audit device, at `core/audit/<uuid>`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct DeviceRecord {
-    /// Name of the device, with a trailing `/`.
+    /// Name of the audit device, with a trailing `/`.
     pub path: String,
-    /// Type of the device, always `file`.
+    /// Type of the audit device, always `file`.
     pub kind: String,
-    /// ID of the device in storage keys.
+    /// ID of the audit device in storage keys.
     pub uuid: String,
-    /// Description for operators.
+    /// Operator's description of the audit device.
     pub description: String,
-    /// Whether the device is not replicated. Has no effect; stored for clients.
+    /// Whether the audit device is not replicated. Has no effect; stored for clients.
     pub local: bool,
-    /// Options of the device type, such as `file_path`.
+    /// Options of the audit device type, such as `file_path`.
     pub options: BTreeMap<String, String>,
 }
 
-/// Options of a new device.
+/// Options of a new audit device.
 #[derive(Clone, Debug, Default)]
 pub struct DeviceOptions {
-    /// Type of the device.
+    /// Type of the audit device.
     pub kind: String,
-    /// Description for operators.
+    /// Operator's description of the audit device.
     pub description: String,
-    /// Whether the device is not replicated. Has no effect; stored for clients.
+    /// Whether the audit device is not replicated. Has no effect; stored for clients.
     pub local: bool,
-    /// Options of the device type, such as `file_path`.
+    /// Options of the audit device type, such as `file_path`.
     pub options: BTreeMap<String, String>,
 }
 
-/// Device that the server's configuration declares.
+/// Audit device that the server's configuration declares.
 #[derive(Clone, Debug)]
 pub struct DeclaredDevice {
-    /// Name of the device.
+    /// Name of the audit device.
     pub name: String,
-    /// Options of the device.
+    /// Options of the audit device.
     pub device: DeviceOptions,
 }
 
 impl DeclaredDevice {
-    /// Returns the record of the device. The UUID is derived from the name, so that hashes are the
-    /// same after a restart and on every node.
+    /// Returns the record of the audit device. The UUID is derived from the name, so that hashes
+    /// are the same after a restart and on every node.
     pub(crate) fn record(&self) -> DeviceRecord {
         let digest = crypto::sha256(format!("audit device {}", self.name).as_bytes());
         let [a, b, c, d, ..] = digest;
@@ -75,8 +75,8 @@ impl DeviceRecord {
         }
     }
 
-    /// Checks the options and opens the device. `limits` are the restrictions for devices that
-    /// clients enable.
+    /// Checks the options and opens the audit device. `limits` are the restrictions for devices
+    /// that clients enable.
     pub(crate) fn open(&self, limits: Option<&DeviceRestrictions>) -> Result<Arc<dyn Device>> {
         if self.kind != "file" {
             return Err(Error::invalid(format!("unknown backend type: \"{}\"", self.kind)));
@@ -108,7 +108,7 @@ impl DeviceRecord {
         }
     }
 
-    /// Returns the entry format of the device. `salt` is the key for hashing.
+    /// Returns the entry format of the audit device. `salt` is the key for hashing.
     pub(crate) fn format(&self, salt: &str) -> Result<EntryFormat> {
         Ok(EntryFormat {
             hmac: Hmac::new(salt.as_bytes()),

@@ -15,14 +15,14 @@ mod tests;
 /// Restrictions on audit devices that clients enable.
 #[derive(Clone, Debug, Default)]
 pub struct DeviceRestrictions {
-    /// Whether clients may enable devices.
+    /// Whether clients may enable audit devices.
     pub allowed: bool,
-    /// Folder for the files of the devices. Without a folder, devices write to standard streams
-    /// only.
+    /// Folder for the files of the audit devices. Without a folder, devices write to standard
+    /// streams only.
     pub folder: Option<PathBuf>,
     /// Files and folders that devices never write to, such as those of the storage and of plugins.
     pub protected: Vec<PathBuf>,
-    /// Whether devices may log secrets in plain text.
+    /// Whether audit devices may log secrets in plain text.
     pub raw: bool,
 }
 

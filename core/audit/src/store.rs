@@ -19,13 +19,13 @@ mod tests;
 /// Maximum number of audit devices.
 pub const DEVICES_MAX: usize = 64;
 
-/// Maximum length of a device name, in bytes.
+/// Maximum length of an audit device name, in bytes.
 pub const DEVICE_PATH_MAX: usize = 512;
 
 const RECORDS: &str = "core/audit/";
 
-/// Prefix of keys that map names to UUIDs. Two requests that enable the same name conflict on this
-/// key.
+/// Prefix of the storage keys that map audit device names to UUIDs. Two requests that enable the
+/// same name conflict on this key.
 const NAMES: &str = "core/audit-names/";
 
 impl Broker {
@@ -97,7 +97,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Disables a device. Returns whether the device existed.
+    /// Disables an audit device. Returns whether the device existed.
     pub async fn disable(&self, view: &dyn View, path: &str) -> Result<bool> {
         let state = self.state.load_full();
         let Some(opened) = find(&state, path) else { return Ok(false) };
@@ -115,7 +115,7 @@ impl Broker {
         Ok(true)
     }
 
-    /// Returns all devices, sorted by name.
+    /// Returns all audit devices, sorted by name.
     pub fn list(&self) -> Vec<DeviceRecord> {
         let state = self.state.load();
         let mut all: Vec<_> = state.devices.iter().map(|opened| opened.record.clone()).collect();
@@ -155,7 +155,7 @@ fn find<'s>(state: &'s State, path: &str) -> Option<&'s Arc<OpenDevice>> {
     state.devices.iter().find(|opened| opened.record.path.trim_end_matches('/') == path)
 }
 
-/// Opens a device. `limits` is `None` for a device of the configuration.
+/// Opens an audit device. `limits` is `None` for a device of the configuration.
 async fn open(
     view: &dyn View,
     record: DeviceRecord,

@@ -17,12 +17,12 @@ mod tests;
 pub struct Broker {
     pub(crate) state: Arc<ArcSwap<State>>,
     pub(crate) clock: Clock,
-    /// Restrictions on devices that clients enable.
+    /// Restrictions on audit devices that clients enable.
     pub(crate) restrictions: DeviceRestrictions,
     meters: Arc<Meters>,
 }
 
-/// Metrics of request entries and response entries.
+/// Metrics of the audit logging of requests and responses.
 struct Meters {
     request: Meter,
     response: Meter,
@@ -33,25 +33,25 @@ struct Meter {
     failures: metrics::Counter,
 }
 
-/// Devices and audited headers in use.
+/// Audit devices and audited headers in use.
 #[derive(Clone, Default)]
 pub(crate) struct State {
     pub devices: Vec<Arc<OpenDevice>>,
     pub headers: Arc<Headers>,
 }
 
-/// An open device and its entry format.
+/// An open audit device and its entry format.
 pub(crate) struct OpenDevice {
     pub record: DeviceRecord,
-    /// Whether the configuration declares the device.
+    /// Whether the configuration declares the audit device.
     pub declared: bool,
     pub format: EntryFormat,
     pub device: Arc<dyn Device>,
 }
 
 impl Broker {
-    /// Creates a broker without devices, which accepts every request. `restrictions` restricts the
-    /// devices that clients enable.
+    /// Creates a broker without audit devices, which accepts every request. `restrictions`
+    /// restricts the devices that clients enable.
     pub fn new(clock: Clock, restrictions: DeviceRestrictions) -> Self {
         let meters = Arc::new(Meters {
             request: Meter {
@@ -66,8 +66,8 @@ impl Broker {
         Self { state: Arc::default(), clock, restrictions, meters }
     }
 
-    /// Writes the request entry. `error` is the reason why the request will be refused, if there is
-    /// one.
+    /// Writes the audit entry of a request. `error` is the reason why the request will be refused,
+    /// if there is one.
     ///
     /// Returns an error if no device accepted the entry. The request must not be executed then.
     pub async fn open(&self, info: &AuditedRequest<'_>, error: Option<&Error>) -> Result<Trail> {
@@ -92,7 +92,7 @@ impl Broker {
         Ok(Trail { open: Some(Open { id, entries: open, headers, retried: false, clock, meters }) })
     }
 
-    /// Opens new files after log rotation.
+    /// Reopens the audit files after log rotation.
     pub async fn reopen(&self) {
         for opened in &self.state.load_full().devices {
             if let Err(error) = opened.device.reopen().await {
@@ -101,7 +101,7 @@ impl Broker {
         }
     }
 
-    /// Closes all devices.
+    /// Closes all audit devices.
     pub fn clear(&self) {
         self.state.store(Arc::default());
     }
@@ -110,8 +110,8 @@ impl Broker {
 /// Audit trail of one request, from the request entry to the response entry.
 #[must_use = "a trail must be closed, whatever the result of the request"]
 pub struct Trail {
-    /// State that the response entry needs. `None` if the trail is closed, or if there are no
-    /// devices.
+    /// State that the response's audit entry needs. `None` if the trail is closed, or if there are
+    /// no devices.
     open: Option<Open>,
 }
 
@@ -134,7 +134,7 @@ impl Trail {
         }
     }
 
-    /// Writes the response entry.
+    /// Writes the audit entry of a response.
     ///
     /// Returns an error if no device accepted the entry. The response must not be sent then.
     pub async fn close(
@@ -173,7 +173,7 @@ impl Drop for Trail {
 }
 
 impl Meter {
-    /// Records the duration and whether an entry was lost. Returns `any`.
+    /// Records the duration of an audit write, and whether the entry was lost. Returns `any`.
     fn record(&self, began: Instant, any: bool) -> bool {
         self.milliseconds.record(began.elapsed().as_secs_f64() * 1000.0);
         self.failures.increment(u64::from(!any));
@@ -182,7 +182,7 @@ impl Meter {
 }
 
 impl OpenDevice {
-    /// Writes an entry. Returns whether the device accepted it.
+    /// Writes an audit entry. Returns whether the device accepted it.
     async fn write(&self, entry: &[u8], request: &str) -> bool {
         match self.device.write(entry).await {
             Ok(()) => true,

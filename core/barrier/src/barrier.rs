@@ -28,7 +28,7 @@ pub struct Barrier {
 
 pub(crate) struct Inner {
     pub(crate) store: Store,
-    /// The encryption keys. `None` after the barrier was sealed.
+    /// The barrier's encryption keys. `None` after the barrier was sealed.
     pub(crate) keyring: ArcSwapOption<Keyring>,
     /// New keyring whose commit is under way. It is stored here so that sealing can wipe it.
     pub(crate) next: ArcSwapOption<Keyring>,
@@ -60,17 +60,17 @@ impl Barrier {
         Some((unchanged(KEYRING.to_owned(), Some(&state.stored)), put(KEYRING, entry)))
     }
 
-    /// Returns the decrypted value of a key.
+    /// Returns the decrypted value of a storage key.
     pub async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         Ok(self.load(key).await?.map(|(_, plaintext)| plaintext))
     }
 
-    /// Writes one value in its own commit.
+    /// Writes one value to the barrier in its own commit.
     pub async fn put(&self, key: &str, value: impl Into<Bytes>) -> Result<()> {
         self.write(key, Some(value.into())).await
     }
 
-    /// Deletes one key in its own commit.
+    /// Deletes one storage key in its own commit.
     pub async fn delete(&self, key: &str) -> Result<()> {
         self.write(key, None).await
     }

@@ -17,7 +17,7 @@ use crate::{
     store::{Mode, Store, Unfinished, op},
 };
 
-/// The checks and writes of one commit.
+/// The checks and writes of one storage commit.
 #[derive(Default)]
 pub(crate) struct Batch {
     /// Precondition that the claim (fencing token) of this node is still stored.
@@ -117,7 +117,6 @@ pub(crate) fn unchanged(key: String, found: Option<&Entry>) -> Check {
     }
 }
 
-/// Returns the write of a value.
 pub(crate) fn put(key: &str, value: Bytes) -> Write {
     Write::Put(key.to_owned(), value)
 }

@@ -30,7 +30,7 @@ type CommitFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 struct RunningCommit<T: Send + 'static>(Option<CommitFuture<T>>);
 
 impl<T: Send> RunningCommit<T> {
-    /// Polls the commit. After a panic, its outcome is unknown.
+    /// Polls the running storage commit. After a panic, its outcome is unknown.
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Result<T>> {
         let Some(mut future) = self.0.take() else { return Poll::Pending };
         let Ok(step) = catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) else {

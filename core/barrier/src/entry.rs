@@ -21,7 +21,7 @@ pub(crate) const OVERHEAD: usize = HEADER_BYTES + TAG_BYTES;
 const TERM_BYTES: usize = 4;
 const HEADER_BYTES: usize = TERM_BYTES + 1 + NONCE_BYTES;
 
-/// A parsed entry that is not decrypted yet.
+/// A parsed barrier entry that is not decrypted yet.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Entry<'a> {
     pub(crate) term: u32,
@@ -30,16 +30,16 @@ pub(crate) struct Entry<'a> {
     sealed: &'a [u8],
 }
 
-/// Version byte of an entry.
+/// Version byte of an encrypted barrier entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Version {
-    /// Version 1: without associated data.
+    /// Ciphertext format 1: without associated data.
     Unbound,
-    /// Version 2: the storage key is associated data.
+    /// Ciphertext format 2: the storage key is associated data.
     Bound,
 }
 
-/// Encrypts a value.
+/// Encrypts a value into the format of a barrier entry.
 pub(crate) fn seal(aead: &Aead, term: Term, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>> {
     let nonce = random::nonce();
     let mut out = Vec::with_capacity(plaintext.len() + OVERHEAD);
@@ -51,7 +51,7 @@ pub(crate) fn seal(aead: &Aead, term: Term, aad: &[u8], plaintext: &[u8]) -> Res
 }
 
 impl<'a> Entry<'a> {
-    /// Parses the stored bytes.
+    /// Parses the stored bytes of an encrypted barrier entry.
     pub(crate) fn parse(bytes: &'a [u8]) -> Result<Self, Corruption> {
         if bytes.len() < OVERHEAD {
             return Err(Corruption::Short(bytes.len()));
@@ -64,7 +64,7 @@ impl<'a> Entry<'a> {
         Ok(Self { term: u32::from_be_bytes(*term), version, nonce, sealed })
     }
 
-    /// Decrypts the entry. `aead` must have the key of the entry's term.
+    /// Decrypts the barrier entry. `aead` must have the key of the entry's term.
     pub(crate) fn open(&self, aead: &Aead, aad: &[u8]) -> Result<Vec<u8>, Corruption> {
         let aad = match self.version {
             Version::Unbound => &[],

@@ -12,8 +12,8 @@ pub enum Error {
     /// Another commit changed a key that this transaction has read. Run the handler again.
     #[error("another request has changed an entry that this request has read; retry the request")]
     Conflict,
-    /// A node has become active since this claim (fencing token) was stored. Nothing was written,
-    /// and every further commit will fail.
+    /// The claim (fencing token) was replaced, because a node became active or this node reloaded
+    /// its state. Nothing was written, and every further commit with this claim will fail.
     #[error("this node is no longer the active one, so nothing was written")]
     Deposed,
     /// The barrier is sealed.
@@ -34,16 +34,16 @@ pub enum Error {
     /// A stored entry is damaged, or was written by something other than the barrier.
     #[error("the entry {key:?} is corrupt: {reason}")]
     Corrupt {
-        /// Key of the entry.
+        /// Storage key of the corrupt entry.
         key: String,
-        /// Kind of damage.
+        /// Reason why the stored entry counts as corrupt.
         reason: Corruption,
     },
     /// The keyring has no key for the term of an entry. A standby gets this error until it has
     /// taken over a rotation.
     #[error("cannot decrypt the entry {key:?}: the keyring has no encryption key number {term}")]
     UnknownTerm {
-        /// Key of the entry.
+        /// Storage key of the entry whose encryption key is not in the keyring.
         key: String,
         /// Number of the encryption key, from the header of the entry.
         term: u32,
@@ -54,7 +54,7 @@ pub enum Error {
     /// The storage key is reserved for the barrier's own entries.
     #[error("cannot access the storage key {0:?}: it is reserved for the encryption layer")]
     Reserved(String),
-    /// A rotation setting is out of range. The text is the one of Vault.
+    /// A key rotation setting is out of range. The text is the one of Vault.
     #[error("{0}")]
     RotationConfig(String),
     /// The keyring has reached the highest possible term (key number).
@@ -90,7 +90,7 @@ pub enum Corruption {
     /// The entry is shorter than a header and a tag.
     #[error("the encrypted value is too short: it has only {0} bytes")]
     Short(usize),
-    /// The version byte is unknown.
+    /// The version byte of the encrypted entry is unknown.
     #[error("the encrypted value has the unknown format version {0}")]
     Version(u8),
     /// The term (key number) in the entry's header is zero or unexpected.

@@ -27,7 +27,7 @@ mod tests;
 /// Storage folder of the journal records.
 pub(crate) const FOLDER: &str = "core/journal/";
 
-/// An encrypted record that is not written yet.
+/// An encrypted journal record that is not written yet.
 pub(crate) struct EncryptedRecord {
     record: JournalRecord,
     head: Bytes,
@@ -42,7 +42,8 @@ pub(crate) struct Journal<'a> {
 // === impl EncryptedRecord ===
 
 impl EncryptedRecord {
-    /// Encrypts a record of these writes. `value_bytes` is the maximum length of a stored value.
+    /// Encrypts a journal record of these writes. `value_bytes` is the maximum length of a stored
+    /// value.
     pub(crate) fn new(keyring: &Keyring, value_bytes: usize, writes: &[Write]) -> Result<Self> {
         let seal = |key: &str, plaintext: &[u8]| -> Result<Bytes> {
             Ok(keyring.encrypt(key.as_bytes(), plaintext)?.into())
@@ -67,8 +68,9 @@ impl EncryptedRecord {
 // === impl Journal ===
 
 impl Journal<'_> {
-    /// Commits the writes. Returns `Ok` once the record is written. If applying the writes fails,
-    /// the next commit does it again; until then reads take the values from memory.
+    /// Commits the writes through a journal record. Returns `Ok` once the record is written. If
+    /// applying the writes fails, the next commit does it again; until then reads take the values
+    /// from memory.
     pub(crate) async fn commit(
         &self,
         unfinished: &mut Unfinished,
@@ -126,8 +128,8 @@ impl Journal<'_> {
         Ok(versions)
     }
 
-    /// Deletes the parts of a record. Parts without a record have no effect; if this fails, the
-    /// next unseal deletes them.
+    /// Deletes the parts of a journal record. Parts without a record have no effect; if this fails,
+    /// the next unseal deletes them.
     async fn remove_parts(&self, record: &JournalRecord) {
         for number in 0..record.parts {
             if let Err(error) = self.store.delete(&record.part(number)).await {

@@ -33,7 +33,7 @@ pub(crate) const ROOT_KEY: &str = "core/root-key";
 /// key of `<term>`. Standbys read it after a rotation.
 pub(crate) const UPGRADES: &str = "core/upgrade/";
 
-/// Length of a key in bytes.
+/// Length of a barrier encryption key in bytes.
 const KEY_BYTES: usize = 32;
 /// Maximum length of a key record in JSON.
 const KEY_RECORD_BYTES: usize = 256;
@@ -137,12 +137,12 @@ impl Keyring {
         self.with_key(TermKey::generate(term, now)?)
     }
 
-    /// Returns the same keys with another root key.
+    /// Returns the same keyring with another root key.
     pub(crate) fn with_root_key(&self, root_key: RootKey) -> Self {
         Self { root_key, ..self.clone() }
     }
 
-    /// Returns the same keys with other rotation settings.
+    /// Returns the same keys with other key rotation settings.
     pub(crate) fn with_rotation(&self, rotation: RotationConfig) -> Self {
         Self { rotation, ..self.clone() }
     }
@@ -179,7 +179,8 @@ impl Keyring {
         entry::at(key, entry.open(&held.aead, key.as_bytes())).map(Bytes::from)
     }
 
-    /// Decrypts a blob. Returns `None` if it was changed or has other associated data.
+    /// Decrypts a blob with the barrier's keyring. Returns `None` if it was changed or has other
+    /// associated data.
     pub(crate) fn decrypt_blob(&self, aad: &[u8], blob: &[u8]) -> Option<Vec<u8>> {
         let entry = Entry::parse(blob).ok()?;
         entry.open(&self.key(entry.term)?.aead, aad).ok()

@@ -6,14 +6,14 @@ use plugin_api::{ErrorKind, Page, async_trait};
 
 use crate::Result;
 
-/// A source of listings.
+/// A source of storage key listings.
 #[async_trait]
 pub(crate) trait Lister: Send + Sync {
     /// Returns a page of names, as [`Storage::list`](plugin_api::Storage::list) does.
     async fn page(&self, request: PageRequest<'_>) -> Result<Page>;
 }
 
-/// Parameters of [`Storage::list`](plugin_api::Storage::list).
+/// Parameters for listing one page of storage keys.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PageRequest<'a> {
     pub(crate) prefix: &'a str,

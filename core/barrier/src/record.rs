@@ -35,7 +35,8 @@ pub(crate) struct KeyRecord {
     pub(crate) encryptions: u64,
 }
 
-/// Rotation settings. Old keyrings have zeros, which stand for the defaults.
+/// Stored settings of the automatic key rotation. Old keyrings have zeros, which stand for the
+/// defaults.
 #[derive(Clone, Copy, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct RotationRecord {
@@ -45,7 +46,7 @@ pub(crate) struct RotationRecord {
     pub(crate) interval: i64,
 }
 
-/// Version of key records.
+/// Format version of the key records in the keyring.
 pub(crate) const KEY_VERSION: u32 = 1;
 
 /// Install time in the record of a root key: the zero value of Go's `time.Time`.

@@ -30,12 +30,12 @@ impl Barrier {
         self.with_keyring(|keyring| Ok(keyring.root_key() == root_key))
     }
 
-    /// Returns the metadata of the active key.
+    /// Returns the metadata of the active barrier key.
     pub fn key_info(&self) -> Result<KeyInfo> {
         self.with_keyring(|keyring| Ok(keyring.info()))
     }
 
-    /// Returns when the key is to be rotated.
+    /// Returns when the barrier's encryption key is to be rotated.
     pub fn rotation_config(&self) -> Result<RotationConfig> {
         self.with_keyring(|keyring| Ok(keyring.rotation()))
     }

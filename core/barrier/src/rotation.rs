@@ -19,10 +19,10 @@ pub(crate) const INTERVAL_MIN: Duration = Duration::from_hours(24);
 /// Maximum age of a key without a number of encryptions. Old Vault releases did not count them.
 const UNCOUNTED_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
-/// Settings for the automatic rotation of the active key. They are stored in the keyring.
+/// Settings for the automatic rotation of the active barrier key. They are stored in the keyring.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RotationConfig {
-    /// Whether the server rotates the key automatically.
+    /// Whether the server rotates the barrier's encryption key automatically.
     pub enabled: bool,
     /// Number of encryptions after which the key is rotated, from 1,000,000 to 3,865,470,566.
     pub max_operations: u64,
@@ -30,34 +30,34 @@ pub struct RotationConfig {
     pub interval: Duration,
 }
 
-/// Changes of a [`RotationConfig`]. `None` keeps the present setting.
+/// Changes to the settings of the automatic key rotation. `None` keeps the present setting.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RotationChange {
     /// Whether the server rotates the encryption key automatically.
     pub enabled: Option<bool>,
-    /// Number of encryptions after which the key is rotated.
+    /// Number of encryptions after which the barrier's encryption key is rotated.
     pub max_operations: Option<u64>,
     /// Age at which the encryption key is rotated; zero for no limit.
     pub interval: Option<Duration>,
 }
 
-/// Metadata of the active key.
+/// Metadata of the active barrier key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct KeyInfo {
     /// Number of the key in the keyring. It grows by 1 with each rotation.
     pub term: Term,
-    /// Time at which the key was created.
+    /// Time at which the barrier's encryption key was created.
     pub install_time: Timestamp,
-    /// Number of encryptions with the key.
+    /// Number of encryptions with the barrier's encryption key.
     pub encryptions: u64,
 }
 
-/// Reason for a rotation.
+/// Reason for a rotation of the barrier's encryption key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RotationReason {
-    /// The key has reached [`RotationConfig::max_operations`].
+    /// The barrier's encryption key has reached [`RotationConfig::max_operations`].
     Operations,
-    /// The key has reached [`RotationConfig::interval`].
+    /// The barrier's encryption key has reached [`RotationConfig::interval`].
     Interval,
     /// The key is more than a year old, and its encryptions were not counted.
     Uncounted,
@@ -74,7 +74,7 @@ pub(crate) enum SavedCount {
 }
 
 impl RotationConfig {
-    /// Checks that all settings are in range.
+    /// Checks that all key rotation settings are in range.
     fn check(&self) -> Result<()> {
         if !(OPERATIONS_MIN..=OPERATIONS_MAX).contains(&self.max_operations) {
             return Err(Error::RotationConfig(format!(
@@ -107,7 +107,7 @@ impl RotationConfig {
 }
 
 impl RotationChange {
-    /// Checks that the new settings are in range.
+    /// Checks that the new key rotation settings are in range.
     pub(crate) fn check(&self) -> Result<()> {
         self.applied_to(RotationConfig::default()).check()
     }

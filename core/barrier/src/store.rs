@@ -40,7 +40,7 @@ pub struct Store {
     pending: Arc<RwLock<Option<Arc<Pending>>>>,
 }
 
-/// Entries by key; `None` for a deleted key.
+/// Pending storage entries by key; `None` for a deleted key.
 pub(crate) type Pending = BTreeMap<String, Option<Entry>>;
 
 /// Method that makes commits atomic.
@@ -83,7 +83,7 @@ impl JournalRecord {
 // === impl Store ===
 
 impl Store {
-    /// Creates the store of a storage.
+    /// Wraps a storage so that a barrier can commit to it.
     pub fn new(storage: Arc<dyn Storage>) -> Self {
         let capabilities = storage.capabilities();
         let (mode, limits) = match (capabilities.atomic_batch(), capabilities.checks) {
@@ -114,13 +114,13 @@ impl Store {
         self.write(&Write::Delete(key.to_owned())).await.map(drop)
     }
 
-    /// Does one write without checks. Returns its version.
+    /// Does one storage write without checks. Returns its version.
     pub(crate) async fn write(&self, write: &Write) -> Result<Version> {
         let versions = self.storage.apply(op(), &[], std::slice::from_ref(write)).await?;
         Ok(versions.first().copied().unwrap_or(Version::NONE))
     }
 
-    /// Lists all names of a folder.
+    /// Lists all names of a storage folder.
     pub(crate) async fn names(&self, prefix: &str) -> Result<Vec<String>> {
         let mut names: Vec<String> = Vec::new();
         loop {

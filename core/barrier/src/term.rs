@@ -7,7 +7,7 @@ use std::fmt;
 pub struct Term(u32);
 
 impl Term {
-    /// Term of the first key. The encrypted keyring itself always has this term.
+    /// Term of the first key in the keyring. The encrypted keyring itself always has this term.
     pub const FIRST: Self = Self(1);
 
     /// Returns the term with this number, or `None` for zero.
@@ -15,7 +15,7 @@ impl Term {
         if number == 0 { None } else { Some(Self(number)) }
     }
 
-    /// Returns the number of the term.
+    /// Returns the key term as an integer.
     pub const fn get(self) -> u32 {
         self.0
     }

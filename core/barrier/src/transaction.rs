@@ -21,7 +21,7 @@ use crate::{
     rotate::KeyChange,
 };
 
-/// Maximum number of upgrade entries that one transaction deletes.
+/// Maximum number of keyring upgrade entries that one transaction deletes.
 const UPGRADES_MAX: usize = 64;
 
 /// Callback that runs after a successful commit.
@@ -42,9 +42,9 @@ pub struct Transaction {
 struct State {
     reads: BTreeMap<String, Found>,
     writes: BTreeMap<String, Option<Bytes>>,
-    /// Checks of unencrypted entries.
+    /// Checks of unencrypted entries that the transaction's commit includes.
     plain_checks: Vec<Check>,
-    /// Writes of unencrypted entries.
+    /// Writes of unencrypted entries that the transaction's commit includes.
     plain_writes: Vec<Write>,
     keys: Option<Box<KeyChange>>,
     /// SHA-256 hash of the root key that was read first. A copy of the key would survive sealing.
@@ -119,12 +119,12 @@ impl Transaction {
         Ok(self.state.lock().known(key).unwrap_or(found))
     }
 
-    /// Buffers a write.
+    /// Buffers a storage write until the transaction commits.
     pub fn put(&self, key: &str, value: impl Into<Bytes>) {
         self.state.lock().writes.insert(key.to_owned(), Some(value.into()));
     }
 
-    /// Buffers the deletion of a key.
+    /// Buffers the deletion of a storage key.
     pub fn delete(&self, key: &str) {
         self.state.lock().writes.insert(key.to_owned(), None);
     }
@@ -159,12 +159,12 @@ impl Transaction {
         self.change_keys(|change| change.root_key = Some(RootKeyChange { root_key, records }));
     }
 
-    /// Adds a new active key. It encrypts all later commits; the old keys still decrypt.
+    /// Adds a new active barrier key. It encrypts all later commits; the old keys still decrypt.
     pub fn rotate(&self, now: Timestamp) {
         self.change_keys(|change| change.rotate = Some(now));
     }
 
-    /// Changes the rotation settings. Returns
+    /// Changes the key rotation settings. Returns
     /// [`Error::RotationConfig`](crate::Error::RotationConfig) if a value is out of range.
     pub fn configure_rotation(&self, rotation: RotationChange) -> Result<()> {
         rotation.check()?;
@@ -181,8 +181,8 @@ impl Transaction {
         Ok(())
     }
 
-    /// Deletes old upgrade entries. The active node calls this some minutes after a rotation. A
-    /// standby that has not read the entries by then reads the keyring instead.
+    /// Deletes old keyring upgrade entries. The active node calls this some minutes after a
+    /// rotation. A standby that has not read the entries by then reads the keyring instead.
     pub async fn remove_upgrades(&self) -> Result<()> {
         for name in self.list(UPGRADES, "", UPGRADES_MAX).await?.keys {
             self.delete(&format!("{UPGRADES}{name}"));

@@ -7,17 +7,16 @@ use crate::{flags::FlagValues, format::Format};
 pub(crate) struct Args {
     pub(crate) flags: FlagValues,
     pub(crate) arguments: Vec<String>,
-    /// Output format.
     pub(crate) format: Format,
 }
 
 impl Args {
-    /// Returns an argument; empty if it was not given.
+    /// Returns a command-line argument; empty if it was not given.
     pub(crate) fn argument(&self, index: usize) -> &str {
         self.arguments.get(index).map(String::as_str).unwrap_or_default()
     }
 
-    /// Returns all arguments from an index on.
+    /// Returns all command-line arguments from an index on.
     pub(crate) fn rest(&self, index: usize) -> &[String] {
         self.arguments.get(index..).unwrap_or_default()
     }

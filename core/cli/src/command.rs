@@ -10,21 +10,20 @@ use crate::{
 
 /// A command of the `strongroom` program, with its help text, flags and function.
 pub(crate) struct Command {
-    /// Words of the name, such as `kv metadata get`.
+    /// Words of the command's name, such as `kv metadata get`.
     pub(crate) name: &'static str,
-    /// Description in one line.
+    /// Help text of the command in one line.
     pub(crate) summary: &'static str,
     /// Options and arguments, for the usage line.
     pub(crate) usage: &'static str,
-    /// Description in paragraphs.
+    /// Help text of the command in paragraphs.
     pub(crate) about: &'static str,
-    /// Examples: a description, and the command line.
+    /// Examples in the command's help: a description, and the command line.
     pub(crate) examples: &'static [(&'static str, &'static str)],
     /// Flags that only this command or its family has.
     pub(crate) flags: &'static [&'static [Flag]],
     /// Flags that are shared by many commands.
     pub(crate) globals: Globals,
-    /// Number of arguments.
     pub(crate) arguments: Arguments,
     /// Runs the command.
     pub(crate) run: fn(&Args) -> Outcome,
@@ -43,9 +42,9 @@ pub(crate) enum Arguments {
 pub(crate) struct Group {
     /// Words with which all commands of the group begin, such as `kv metadata`.
     pub(crate) name: &'static str,
-    /// Description in one line.
+    /// Help text of the command group in one line.
     pub(crate) summary: &'static str,
-    /// Description in paragraphs.
+    /// Help text of the command group in paragraphs.
     pub(crate) about: &'static str,
 }
 

@@ -144,17 +144,14 @@ pub(crate) const GROUPS: &[Group] = &[
     },
 ];
 
-/// Returns all commands.
 pub(crate) fn all() -> impl Iterator<Item = &'static Command> {
     FAMILIES.iter().flat_map(|family| family.iter())
 }
 
-/// Returns the command with this name.
 pub(crate) fn find(name: &str) -> Option<&'static Command> {
     all().find(|command| command.name == name)
 }
 
-/// Returns the group with this name.
 pub(crate) fn find_group(name: &str) -> Option<&'static Group> {
     GROUPS.iter().find(|group| group.name == name)
 }

@@ -28,12 +28,12 @@ impl From<plugin_tools::Error> for Failure {
 }
 
 impl Failure {
-    /// Creates an error on this machine.
+    /// Creates a command failure with a local cause.
     pub(crate) fn local(text: impl Into<String>) -> Self {
         Self::Local(text.into())
     }
 
-    /// Creates an error of the server.
+    /// Creates a command failure that the server has caused.
     pub(crate) fn remote(text: impl Into<String>) -> Self {
         Self::Remote(text.into())
     }
@@ -57,7 +57,7 @@ impl Failure {
         }
     }
 
-    /// Returns the message to print, if there is one.
+    /// Returns the command's error message to print, if there is one.
     pub(crate) fn text(&self) -> Option<&str> {
         match self {
             Self::Local(text) | Self::Remote(text) => Some(text),

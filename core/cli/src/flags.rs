@@ -14,11 +14,10 @@ use crate::durations;
 /// A flag of a command.
 #[derive(Debug)]
 pub(crate) struct Flag {
-    /// The name and its aliases, without dashes.
+    /// The name of the flag and its aliases, without dashes.
     pub(crate) names: &'static [&'static str],
-    /// Kind of the value.
     pub(crate) kind: FlagType,
-    /// Description for the help text.
+    /// Description of the flag for the help text.
     pub(crate) help: &'static str,
     /// Environment variable with the default value, without its prefix (`STRONGROOM_`, `BAO_` or
     /// `VAULT_`); empty if there is none.
@@ -30,13 +29,13 @@ pub(crate) struct Flag {
 pub(crate) enum FlagType {
     Bool,
     Text,
-    /// A whole number.
+    /// The flag takes an integer.
     Number,
     /// A duration such as `30s`, `1h30m` or `2d`, a number of seconds, or `system`.
     Ttl,
-    /// Texts separated by commas. The flag may be repeated.
+    /// The flag takes a comma-separated list. The flag may be repeated.
     List,
-    /// `name=value`. The flag may be repeated.
+    /// The flag takes a `name=value` pair. The flag may be repeated.
     Pairs,
 }
 
@@ -50,7 +49,7 @@ impl Flag {
         Self { names, kind, help, variable: "" }
     }
 
-    /// Adds an environment variable with the default value.
+    /// Sets the environment variable that provides the flag's default value.
     pub(crate) const fn or_variable(mut self, variable: &'static str) -> Self {
         self.variable = variable;
         self

@@ -13,7 +13,7 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    /// Parses the name of a format.
+    /// Parses the name of an output format.
     pub(crate) fn parse(name: &str) -> Outcome<Self> {
         match name.to_ascii_lowercase().as_str() {
             "table" => Ok(Self::Table),

@@ -12,12 +12,13 @@ const RED: &str = "\u{1b}[31m";
 const YELLOW: &str = "\u{1b}[33m";
 const PLAIN: &str = "\u{1b}[0m";
 
-/// Prints a result and a line end.
+/// Prints a line to standard output.
 pub(crate) fn line(text: &str) {
     drop(writeln!(stdout().lock(), "{text}"));
 }
 
-/// Prints a single value. A line end follows only in a terminal, so that files get the exact value.
+/// Prints a single value to standard output. A line end follows only in a terminal, so that files
+/// get the exact value.
 pub(crate) fn value(text: &str) {
     let mut stdout = stdout().lock();
     let end = if stdout.is_terminal() { "\n" } else { "" };

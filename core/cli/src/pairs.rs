@@ -15,7 +15,8 @@ use crate::failure::{Failure, Outcome};
 /// Maximum number of bytes that are read from a file or from standard input.
 pub(crate) const INPUT_BYTES_MAX: u64 = 32 << 20;
 
-/// Parses words as data. A key that is given twice gets a list of its values.
+/// Parses `key=value` arguments into request data. A key that is given twice gets a list of its
+/// values.
 pub(crate) fn parse(words: &[String]) -> Outcome<Map<String, Value>> {
     let mut data = Map::new();
     for word in words {
@@ -53,7 +54,7 @@ pub(crate) fn read_value(value: &str) -> Result<String, String> {
     }
 }
 
-/// Source of a text.
+/// Source from which the value of a command-line argument is read.
 enum Source<'a> {
     File(&'a str),
     Stdin,
@@ -76,7 +77,6 @@ impl Source<'_> {
     }
 }
 
-/// Reads standard input to its end.
 pub(crate) fn read_stdin() -> Result<String, String> {
     bounded(stdin().lock()).map_err(|why| format!("error reading standard input: {why}"))
 }

@@ -10,7 +10,7 @@ mod tokens;
 
 use tokens::{Token, split};
 
-/// Maximum nesting of blocks and lists.
+/// Maximum nesting of blocks and lists in a policy to format.
 const DEPTH_MAX: usize = 64;
 
 /// Formats a policy. Returns a policy in JSON unchanged, and an error for a syntax error.
@@ -49,31 +49,30 @@ fn has_lines(tokens: &[Token<'_>], open: usize) -> bool {
     false
 }
 
-/// The formatted text and the state of the formatter.
+/// The formatted text and the state of the policy formatter.
 #[derive(Default)]
 struct Writer {
-    /// All complete lines.
     done: String,
-    /// The current line.
     line: String,
-    /// Brackets that are not closed yet.
+    /// Brackets of the policy that are not closed yet.
     open: Vec<Bracket>,
-    /// The next text begins a new line. A comma or a comment still belongs to the current line.
+    /// The next text begins a new line of the formatted policy. A comma or a comment still belongs
+    /// to the current line.
     full: bool,
     /// The formatter has ended the line, so that the next line end of the source is not an empty
     /// line.
     ended: bool,
-    /// An empty line precedes the next line.
+    /// An empty line precedes the next line of the formatted policy.
     gap: bool,
 }
 
-/// Kind of an open bracket.
+/// Kind of an open bracket in the policy formatter.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Bracket {
     Block,
-    /// A list with one element per line.
+    /// A list that the policy formatter writes with one element per line.
     LongList,
-    /// A list on one line.
+    /// A list that the policy formatter writes on one line.
     ShortList,
 }
 
@@ -154,8 +153,8 @@ impl Writer {
         self.line.push_str(text);
     }
 
-    /// Ends the current line. Several empty lines become one, and none remains at the beginning of
-    /// a block or of the file.
+    /// Ends the current line of the formatted policy. Several empty lines become one, and none
+    /// remains at the beginning of a block or of the file.
     fn end_line(&mut self) {
         self.full = false;
         if self.line.is_empty() {

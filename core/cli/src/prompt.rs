@@ -19,8 +19,8 @@ pub(crate) fn hidden(question: &str) -> Result<String, String> {
     answer.map(|text| text.trim().to_owned())
 }
 
-/// Asks for a secret. If that is not possible, the error names the secret (`name`) and another way
-/// to give it (`alternative`).
+/// Prompts the user for a secret on the terminal. If that is not possible, the error names the
+/// secret (`name`) and another way to give it (`alternative`).
 pub(crate) fn secret(question: &str, name: &str, alternative: &str) -> Outcome<String> {
     hidden(question).map_err(|error| {
         Failure::local(format!(

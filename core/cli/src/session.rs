@@ -31,7 +31,7 @@ enum Mode {
 }
 
 impl Session {
-    /// Creates a session. Flags override environment variables.
+    /// Creates the session that sends a command's requests. Flags override environment variables.
     pub(crate) fn open(args: &Args) -> Outcome<Self> {
         let local = |error: client::Error| Failure::Local(error.to_string());
         let mut settings = ClientSettings::from_env().map_err(local)?;
@@ -116,7 +116,7 @@ impl Session {
     }
 }
 
-/// Overrides settings by flags.
+/// Overrides the client settings with the command-line flags.
 fn apply(settings: &mut ClientSettings, args: &Args) {
     let flags = &args.flags;
     let text = |name: &str| flags.text(name).map(str::to_owned);

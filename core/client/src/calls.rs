@@ -118,12 +118,12 @@ impl Client {
         self.send(&request).await?.check()
     }
 
-    /// Reads a path. Returns `None` if the path holds no data.
+    /// Reads an API path from the server. Returns `None` if the path holds no data.
     pub async fn read(&self, path: &str) -> Result<Option<Reply>> {
         self.send(&Request::get(path)).await?.found()
     }
 
-    /// Writes to a path.
+    /// Writes JSON data to an API path of the server.
     pub async fn write(&self, path: &str, body: &Value) -> Result<Reply> {
         self.request(Method::PUT, path, Some(body), &[]).await?.check()
     }

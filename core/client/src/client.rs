@@ -301,9 +301,9 @@ impl Client {
     }
 }
 
-/// Error of one attempt.
+/// Error of one attempt to send an HTTP request.
 enum Failure {
-    /// A retry may succeed.
+    /// The request has failed, but a retry may succeed.
     Retryable(Error),
     /// A retry would fail, too, or could repeat a write.
     Final(Error),

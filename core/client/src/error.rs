@@ -7,10 +7,10 @@ use std::fmt;
 
 use http::{Method, StatusCode};
 
-/// Result of a call.
+/// Result of a call of the API client.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Error of a call.
+/// Error of a call of the API client.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -20,11 +20,11 @@ pub enum Error {
     /// The server sent no complete response.
     #[error("{} \"{url}\": {reason}", verb(method))]
     Transport {
-        /// Method of the request.
+        /// HTTP method of the request that got no complete response.
         method: Method,
-        /// URL of the request.
+        /// URL of the request that got no complete response.
         url: String,
-        /// Cause of the failure.
+        /// Reason why no complete response arrived from the server.
         reason: String,
     },
     /// The server responded with an error status.
@@ -33,9 +33,9 @@ pub enum Error {
     /// The server responded with success, but the body does not have the expected fields.
     #[error("unexpected response from {url}: {reason}")]
     UnexpectedBody {
-        /// URL of the request.
+        /// URL of the request whose response has an unexpected body.
         url: String,
-        /// Error of the JSON parser.
+        /// Error of the JSON parser for the unexpected response body.
         reason: String,
     },
 }
@@ -61,17 +61,17 @@ impl Error {
 /// Response with an error status.
 #[derive(Clone, Debug)]
 pub struct ApiError {
-    /// Method of the request.
+    /// HTTP method of the request that the server answered with an error.
     pub method: Method,
-    /// URL that sent the response.
+    /// URL that sent the error response.
     pub url: String,
-    /// Namespace of the request.
+    /// Namespace of the request that the server answered with an error.
     pub namespace: String,
-    /// HTTP status.
+    /// HTTP status of the server's error response.
     pub status: StatusCode,
     /// Error messages; `None` if the body has no JSON list `errors`.
     pub errors: Option<Vec<String>>,
-    /// Response body.
+    /// Body of the server's error response.
     pub raw: String,
 }
 

@@ -8,17 +8,17 @@ use crate::{ApiError, Error, Result};
 /// Response of the HTTP API with any status.
 #[derive(Clone, Debug)]
 pub struct Reply {
-    /// Method of the request.
+    /// HTTP method of the request that this response answers.
     pub method: Method,
     /// URL that sent the response, after redirects.
     pub url: String,
     /// Namespace of the request; empty for the root namespace.
     pub namespace: String,
-    /// HTTP status.
+    /// HTTP status of the server's response.
     pub status: StatusCode,
-    /// Response headers.
+    /// HTTP headers of the server's response.
     pub headers: HeaderMap,
-    /// Response body.
+    /// Body of the server's response, as text.
     pub text: String,
     /// Response body as JSON, if it is valid JSON.
     pub json: Option<Value>,
@@ -50,7 +50,7 @@ impl Reply {
         Ok(has_content.then_some(self))
     }
 
-    /// Returns a field of the top-level JSON object.
+    /// Returns a field of the top-level JSON object in the response body.
     pub fn member(&self, name: &str) -> Option<&Value> {
         self.json.as_ref()?.get(name)
     }

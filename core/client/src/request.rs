@@ -7,13 +7,13 @@ use serde_json::Value;
 /// [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub struct Request {
-    /// HTTP method. List requests are `GET` with `list=true`.
+    /// HTTP method of the API request. List requests are `GET` with `list=true`.
     pub method: Method,
     /// Path after `/v1/`, not escaped, without a leading slash.
     pub path: String,
-    /// Query parameters, not escaped.
+    /// Query parameters of the API request, not escaped.
     pub query: Vec<(String, String)>,
-    /// JSON body.
+    /// JSON body of the API request.
     pub body: Option<Value>,
 }
 
@@ -59,21 +59,21 @@ impl Request {
         Self::get(path).query("scan", "true")
     }
 
-    /// Adds a query parameter.
+    /// Adds a query parameter to the API request.
     #[must_use]
     pub fn query(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.query.push((name.into(), value.into()));
         self
     }
 
-    /// Sets the body.
+    /// Sets the JSON body of the API request.
     #[must_use]
     pub fn body(mut self, body: Value) -> Self {
         self.body = Some(body);
         self
     }
 
-    /// Returns the media type of the body.
+    /// Returns the media type of the request body.
     pub fn content_type(&self) -> &'static str {
         if self.method == Method::PATCH {
             "application/merge-patch+json"

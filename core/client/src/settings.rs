@@ -16,11 +16,12 @@ use crate::{Error, Result};
 pub const ADDRESS_DEFAULT: &str = "https://127.0.0.1:8200";
 /// Default timeout of a request.
 pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
-/// Default number of retries.
+/// Default number of retries of a failed API request.
 pub const RETRIES_DEFAULT: u32 = 2;
-/// Maximum number of retries that can be configured.
+/// Maximum number of retries of an API request that can be configured.
 pub const RETRIES_MAX: u32 = 1_000;
-/// Default wait before the first retry. Each further wait is half as long again.
+/// Default wait before the first retry of a failed API request. Each further wait is half as long
+/// again.
 pub const RETRY_WAIT_DEFAULT: Duration = Duration::from_secs(1);
 
 const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
@@ -30,7 +31,8 @@ const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 pub struct Token(Zeroizing<String>);
 
 impl Token {
-    /// Removes surrounding white space. Returns `None` if nothing remains.
+    /// Creates a token from a text, without surrounding white space. Returns `None` if nothing
+    /// remains.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();
         (!text.is_empty()).then(|| Self(Zeroizing::new(text.to_owned())))
@@ -54,7 +56,7 @@ impl fmt::Debug for Token {
 pub struct ClientIdentity(Zeroizing<String>);
 
 impl ClientIdentity {
-    /// Combines a certificate and its private key.
+    /// Combines a TLS client certificate and its private key.
     pub fn new(certificate: &str, key: &str) -> Self {
         Self(Zeroizing::new(format!("{certificate}\n{key}")))
     }
@@ -70,7 +72,7 @@ impl fmt::Debug for ClientIdentity {
     }
 }
 
-/// Settings of a [`Client`](crate::Client).
+/// Settings of the API client, such as server address, token and TLS.
 #[derive(Clone, Debug)]
 pub struct ClientSettings {
     /// URL of the server. A path is put before `/v1/`.
@@ -96,19 +98,20 @@ pub struct ClientSettings {
     pub tls_server_name: String,
     /// Whether to accept any server certificate. This allows man-in-the-middle attacks.
     pub tls_skip_verify: bool,
-    /// URL of a proxy. If empty, the variables `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` apply.
+    /// URL of the proxy for requests to the server. If empty, the variables `HTTPS_PROXY`,
+    /// `HTTP_PROXY` and `NO_PROXY` apply.
     pub proxy: String,
     /// Timeout of one HTTP request. Each retry and each redirect has this time again.
     pub timeout: Duration,
-    /// Number of retries.
+    /// Maximum number of retries of a failed API request.
     pub max_retries: u32,
-    /// Wait before the first retry.
+    /// Wait before the first retry of a failed API request.
     pub retry_wait: Duration,
     /// Whether to return redirects to the caller instead of following them.
     pub disable_redirects: bool,
     /// Lifetime of the wrapping token, for example `5m`. If empty, responses are not wrapped.
     pub wrap_ttl: String,
-    /// Additional headers.
+    /// Additional HTTP headers that the client sends with each request.
     pub headers: Vec<(String, String)>,
 }
 
@@ -143,7 +146,7 @@ impl ClientSettings {
         Self { address: address.into(), ..Self::default() }
     }
 
-    /// Sets the token.
+    /// Sets the token that the client sends with its requests.
     #[must_use]
     pub fn with_token(mut self, token: &str) -> Self {
         self.token = Token::parse(token);

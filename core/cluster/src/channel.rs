@@ -20,7 +20,7 @@ use crate::{ClusterSecret, ConnectError, connect, http2};
 #[cfg(test)]
 mod tests;
 
-/// Time to establish a connection.
+/// Time limit for connecting to another node.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// Number of connections that a request tries, if the other node closes them before the request is
 /// sent.
@@ -40,7 +40,7 @@ pub struct Channel<B> {
 enum State<B> {
     New,
     Connected(SendRequest<B>),
-    /// The last attempt to connect has failed.
+    /// The last attempt to connect to the other node has failed.
     Failed {
         at: Instant,
         error: Arc<ConnectError>,
@@ -91,7 +91,7 @@ where
         Err(SendError::NotSent { request: Box::new(request), source })
     }
 
-    /// Returns the open connection, or opens one.
+    /// Returns the open connection to the other node, or opens one.
     async fn connection(&self) -> Result<SendRequest<B>, Arc<ConnectError>> {
         let begin = Instant::now();
         let mut state = self.state.lock().await;
@@ -138,17 +138,17 @@ where
 pub enum SendError<B> {
     /// Nothing of the request was sent. It may be sent again, also to another node.
     NotSent {
-        /// The request, unchanged.
+        /// The request that was not sent to the other node, unchanged.
         request: Box<Request<B>>,
-        /// Why there is no connection.
+        /// Reason why there is no connection to the other node.
         source: Arc<ConnectError>,
     },
     /// The connection has failed after the request was sent. The other node may have acted on the
     /// request, so only a request without side effects may be sent again.
     UnknownOutcome {
-        /// Address of the other node.
+        /// Address of the node whose connection failed after the request was sent.
         address: String,
-        /// Error of the connection.
+        /// HTTP error with which the connection to the other node has failed.
         source: hyper::Error,
     },
 }

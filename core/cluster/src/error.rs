@@ -12,29 +12,29 @@ pub enum ConnectError {
          `cluster_addr` is the address of its cluster port"
     )]
     Unreachable {
-        /// Address of the node.
+        /// Address of the node that cannot be reached.
         address: String,
-        /// Error of the operating system.
+        /// Error of the operating system from connecting to the other node.
         source: io::Error,
     },
-    /// The node has not answered in time.
+    /// The other node has not answered in time.
     #[error(
         "{address} did not answer within {timeout:?}; check that the node is not overloaded, and \
          that no firewall blocks its cluster port"
     )]
     Silent {
-        /// Address of the node.
+        /// Address of the node that has not answered in time.
         address: String,
         /// Time limit that the other node has exceeded.
         timeout: Duration,
     },
-    /// The port answers without TLS.
+    /// The other node's port answers without TLS.
     #[error(
         "{address} answers without TLS, so it is not a cluster port; `cluster_addr` of that node \
          must name the port of its `cluster_address`, not the one of its API"
     )]
     NoTls {
-        /// Address of the node.
+        /// Address of the node that answers without TLS.
         address: String,
     },
     /// The port speaks TLS, but it is not the cluster port of a compatible node.
@@ -43,7 +43,7 @@ pub enum ConnectError {
          of that node must name the port of its `cluster_address`, not the one of its API"
     )]
     OtherProtocol {
-        /// Address of the node.
+        /// Address of the node that does not speak the cluster protocol.
         address: String,
     },
     /// The node does not hold the secret of this cluster.
@@ -52,17 +52,17 @@ pub enum ConnectError {
          nodes use the same storage, and that `cluster_addr` leads to the node itself"
     )]
     OtherCluster {
-        /// Address of the node.
+        /// Address of the node that belongs to another cluster.
         address: String,
     },
-    /// The node has another key than the expected one.
+    /// The other node has another key than the expected one.
     #[error(
         "{address} leads to another node than expected: the fingerprint of its key is {found}, not \
          {expected}; check that each node has its own `cluster_addr`. If the data of the node was \
          deleted, remove the node from the cluster, and let it join again"
     )]
     OtherNode {
-        /// Address of the node.
+        /// Address of the node that has an unexpected key.
         address: String,
         /// Fingerprint of the expected node.
         expected: String,
@@ -75,13 +75,13 @@ pub enum ConnectError {
          `cluster_addr` is the address of its cluster port"
     )]
     Closed {
-        /// Address of the node.
+        /// Address of the node that has closed the connection.
         address: String,
     },
     /// The TLS handshake has failed for another reason.
     #[error("the TLS handshake with {address} failed: {source}; check the log of that node")]
     Broken {
-        /// Address of the node.
+        /// Address of the node with which the TLS handshake has failed.
         address: String,
         /// Error of the TLS library or of the operating system.
         source: io::Error,
@@ -98,7 +98,7 @@ pub enum AcceptError {
          raise their limit (LimitNOFILE)"
     )]
     Socket {
-        /// Error of the operating system.
+        /// Error of the operating system from accepting a connection on the cluster port.
         source: io::Error,
     },
     /// Too many clients are connected and have not completed their handshake.
@@ -116,29 +116,29 @@ pub enum AcceptError {
          connections for the storage; find out which hosts connect to the cluster port"
     )]
     TooManyPeers {
-        /// Address of the client.
+        /// Address of the client that was refused because too many nodes are connected.
         address: SocketAddr,
-        /// Number of the open connections.
+        /// Number of the open connections from nodes of the clustered storage.
         connections: usize,
     },
-    /// The client has sent too little in time.
+    /// The client of the cluster port has sent too little in time.
     #[error(
         "{address} connected to the cluster port, but did not complete the handshake within \
          {timeout:?}"
     )]
     Silent {
-        /// Address of the client.
+        /// Address of the client whose handshake on the cluster port has timed out.
         address: SocketAddr,
         /// Time limit for the handshake, which the client has exceeded.
         timeout: Duration,
     },
-    /// The client is not a node.
+    /// The client of the cluster port is not a node.
     #[error(
         "{address} connected to the cluster port, but is not a node of a compatible version; API \
          requests and health checks belong to the port of the API"
     )]
     NoNode {
-        /// Address of the client.
+        /// Address of the client of the cluster port that is not a node.
         address: SocketAddr,
     },
     /// The client does not hold the secret of this cluster, or has found that this node holds
@@ -148,20 +148,20 @@ pub enum AcceptError {
          nodes use the same storage"
     )]
     OtherCluster {
-        /// Address of the client.
+        /// Address of the connecting node that belongs to another cluster.
         address: SocketAddr,
     },
     /// The client has closed the connection during the handshake. Health checks that only test
     /// whether a port is open do this.
     #[error("{address} connected to the cluster port and closed the connection at once")]
     Closed {
-        /// Address of the client.
+        /// Address of the client that has closed the connection during the handshake.
         address: SocketAddr,
     },
     /// The TLS handshake has failed for another reason.
     #[error("the TLS handshake with {address} on the cluster port failed: {source}")]
     Broken {
-        /// Address of the client.
+        /// Address of the client whose TLS handshake on the cluster port has failed.
         address: SocketAddr,
         /// Error of the TLS library or of the operating system.
         source: io::Error,

@@ -74,7 +74,7 @@ pub(crate) struct ServerKeys {
     pub(crate) peer: Option<NodeKey>,
 }
 
-/// A client that has proved who it is.
+/// A client of the cluster port that has proved who it is.
 pub(crate) enum Client {
     /// A node that holds the secret of this cluster, and forwards requests.
     Member(Stream),

@@ -24,7 +24,7 @@ use crate::{
     peers::PeerNode,
 };
 
-/// Time for the handshake of a connection.
+/// Time limit for the handshake of a connection to the cluster port.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
 /// Maximum number of clients that have not completed their handshake. If more clients connect, all
 /// of them are disconnected. A node needs only a few milliseconds, and tries again.
@@ -45,14 +45,14 @@ pub struct ClusterListener {
 /// Receiver for connections of nodes that hold the secret of this cluster.
 #[derive(Clone)]
 pub struct Members {
-    /// Secret of the cluster.
+    /// Shared secret with which nodes prove that they belong to the cluster.
     pub secret: ClusterSecret,
     /// Receives the connection of each node that has proved that it holds the secret.
     pub streams: mpsc::UnboundedSender<Stream>,
 }
 
 impl ClusterListener {
-    /// Creates a listener on a bound socket.
+    /// Creates the listener of the cluster port on a bound socket.
     ///
     /// While `members` contains `None`, nodes that want to forward requests are disconnected at
     /// once. The nodes of a clustered storage reach the service of `peers` as soon as there is one.

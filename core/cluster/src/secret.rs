@@ -40,8 +40,9 @@ impl ClusterSecret {
         Ok(Self { secret: Hmac::new(secret.expose()), key })
     }
 
-    /// Computes the proofs for a TLS session. They are different in every session, and they differ
-    /// from each other, so that a peer cannot return the proof that it has received.
+    /// Computes the proofs of cluster membership for a TLS session. They are different in every
+    /// session, and they differ from each other, so that a peer cannot return the proof that it has
+    /// received.
     pub(crate) fn proofs<Side>(
         &self,
         session: &ConnectionCommon<Side>,

@@ -23,7 +23,7 @@ struct TestNode {
     address: String,
     transport: Arc<PeerTransport>,
     members: watch::Sender<Option<Members>>,
-    /// Clients that were refused.
+    /// Errors of the clients that the cluster port has refused.
     errors: mpsc::UnboundedReceiver<AcceptError>,
     port: JoinHandle<()>,
 }

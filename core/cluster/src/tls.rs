@@ -43,7 +43,8 @@ pub(crate) const PEER_PROTOCOL: &[u8] = b"strongroom-storage/1";
 #[derive(Clone)]
 pub(crate) struct NodeKey {
     pub(crate) fingerprint: String,
-    /// Name of the protocol. TLS refuses a peer that offers other protocols only.
+    /// ALPN name of the protocol between the nodes. TLS refuses a peer that offers other protocols
+    /// only.
     pub(crate) protocol: &'static [u8],
     pub(crate) server: Arc<ServerConfig>,
     pub(crate) connector: TlsConnector,

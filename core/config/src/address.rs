@@ -5,9 +5,9 @@ use std::fmt;
 /// Host and port of a listener.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Address {
-    /// Host name or IP address, without brackets. If empty, all interfaces.
+    /// Host name or IP address to listen on, without brackets. If empty, all interfaces.
     pub host: String,
-    /// Port. 0 means any free port.
+    /// TCP port to listen on. 0 means any free port.
     pub port: u16,
 }
 

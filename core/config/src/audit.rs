@@ -13,17 +13,17 @@ use crate::{
 /// An audit device, such as `audit "file" "main" { … }`.
 #[derive(Clone, Eq, PartialEq)]
 pub struct AuditStanza {
-    /// Type of the device, for example `file`.
+    /// Type of the audit device, for example `file`.
     pub kind: String,
-    /// Name of the device, without a trailing slash.
+    /// Name of the audit device, without a trailing slash.
     pub path: String,
-    /// Description for operators.
+    /// Operator's description of the audit device.
     pub description: String,
-    /// Whether the device belongs to this node only.
+    /// Whether the audit device belongs to this node only.
     pub local: bool,
-    /// Settings of the device, such as `file_path`.
+    /// Settings of the audit device, such as `file_path`.
     pub options: BTreeMap<String, String>,
-    /// Position of the stanza.
+    /// Position of the `audit` stanza in the configuration files.
     pub location: Location,
 }
 
@@ -40,7 +40,6 @@ impl fmt::Debug for AuditStanza {
     }
 }
 
-/// Reads all audit stanzas.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<AuditStanza>> {
     let sections = root.sections("audit", 2)?;
     sections.into_iter().map(|mut section| device(&mut section, warnings)).collect()

@@ -20,13 +20,13 @@ use crate::{
 /// Configuration of a server.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Storage of the server.
+    /// The `storage` stanza of the configuration.
     pub storage: Stanza,
     /// HA lock, if the storage does not provide it.
     pub ha_storage: Option<Stanza>,
     /// Settings for joining a cluster, if the storage is `raft`.
     pub raft: Option<RaftJoin>,
-    /// Seals. If none is enabled, the server has a Shamir seal.
+    /// The `seal` stanzas of the configuration. If none is enabled, the server has a Shamir seal.
     pub seals: Vec<SealStanza>,
     /// Addresses and sockets that the server listens on.
     pub listeners: Vec<ListenerStanza>,
@@ -34,7 +34,7 @@ pub struct Config {
     pub prometheus_metrics: bool,
     /// Audit devices that exist from the start of the server.
     pub audit: Vec<AuditStanza>,
-    /// Providers that are loaded from files.
+    /// The `plugin` stanzas, which declare providers that are loaded from files.
     pub plugins: Vec<PluginStanza>,
     /// Log level and format.
     pub log: LogSettings,

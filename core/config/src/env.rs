@@ -8,7 +8,8 @@ use crate::{
     stanza::Stanza,
 };
 
-/// Prefixes of the server's variables. The first variable that is set counts, even if it is empty.
+/// Prefixes of the server's environment variables. The first variable that is set counts, even if
+/// it is empty.
 const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 
 /// Function that returns an environment variable by its name.
@@ -21,7 +22,7 @@ impl Environment<'_> {
         self.named(name).map(|(_, value)| value)
     }
 
-    /// Returns a variable with its full name.
+    /// Returns an environment variable with its full name.
     fn named(self, name: &str) -> Option<(String, String)> {
         PREFIXES
             .iter()
@@ -30,7 +31,8 @@ impl Environment<'_> {
             .filter(|(_, value)| !value.is_empty())
     }
 
-    /// Parses a variable of the server. The error message of `parse` becomes part of the error.
+    /// Parses an environment variable of the server. The error message of `parse` becomes part of
+    /// the error.
     pub(crate) fn parsed<T>(
         self,
         name: &str,
@@ -119,8 +121,8 @@ pub(crate) enum Precedence {
 /// Environment variable for a setting of a provider.
 pub(crate) struct Variable {
     label: &'static str,
-    /// Name of the variable. A name with a leading `_` stands for the names with the server's
-    /// prefixes.
+    /// Name of the environment variable. A name with a leading `_` stands for the names with the
+    /// server's prefixes.
     name: &'static str,
     setting: &'static str,
     precedence: Precedence,

@@ -10,7 +10,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// Position of a setting in the configuration files.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Location {
-    /// Path of the file, or `environment`.
+    /// Path of the configuration file, or `environment`.
     pub file: Arc<str>,
     /// Line number, from 1; 0 if the setting does not come from a file.
     pub line: u32,
@@ -29,15 +29,15 @@ impl fmt::Display for Location {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The caller and the environment name no file.
+    /// The caller and the environment name no configuration file.
     #[error("Must specify at least one config path using -config")]
     NoPaths,
-    /// A file or folder cannot be read.
+    /// A configuration file or folder cannot be read.
     #[error("error loading configuration from {file}: {source}")]
     Read {
-        /// Path of the file or folder.
+        /// Path of the configuration file or folder that cannot be read.
         file: String,
-        /// Error of the operating system.
+        /// Error of the operating system from reading the configuration.
         source: io::Error,
     },
     /// A folder holds no configuration file.
@@ -49,29 +49,29 @@ pub enum Error {
     /// A file is neither HCL nor JSON, or a stanza has the wrong number of labels.
     #[error("error loading configuration from {file}: {cause}")]
     Syntax {
-        /// Path of the file.
+        /// Path of the configuration file with the syntax error.
         file: String,
-        /// Error of the parser, with line and column.
+        /// Error of the HCL parser, with line and column.
         cause: hcl::Error,
     },
     /// A setting has an invalid value.
     #[error("{location}: {key}: {problem}")]
     Setting {
-        /// Position of the setting.
+        /// Position of the invalid setting in the configuration.
         location: Location,
-        /// Key of the setting.
+        /// Key of the invalid setting in the configuration.
         key: String,
-        /// Description of the problem and of valid values.
+        /// Explanation of why the setting is invalid, and of the valid values.
         problem: String,
     },
     /// A stanza that may exist once exists twice.
     #[error("{location}: a second {stanza} stanza (the first is at {first}): keep one of them")]
     Duplicate {
-        /// Position of the second stanza.
+        /// Position of the second of the duplicate stanzas in the configuration.
         location: Location,
-        /// Position of the first stanza.
+        /// Position of the first of the duplicate stanzas in the configuration.
         first: Location,
-        /// Key of the stanza.
+        /// Key of the stanza that the configuration contains twice.
         stanza: &'static str,
     },
     /// The configuration has more than [`SEALS_MAX`] seal stanzas.
@@ -87,9 +87,9 @@ pub enum Error {
         "{location}: listener: TLS is on, but {missing} is not set: set tls_cert_file and tls_key_file, or tls_disable = true"
     )]
     NoCertificate {
-        /// Position of the listener stanza.
+        /// Position of the listener stanza that lacks a TLS certificate or key.
         location: Location,
-        /// Key that is missing.
+        /// Name of the TLS setting that the listener stanza lacks.
         missing: &'static str,
     },
 }

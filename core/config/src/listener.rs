@@ -23,27 +23,27 @@ pub use crate::listener::{
 /// A listener, such as `listener "tcp" { … }`.
 #[derive(Clone, Debug)]
 pub struct ListenerStanza {
-    /// Address or socket.
+    /// TCP address or Unix socket that the listener binds.
     pub bind: Bind,
     /// Address for connections of other nodes. Default: the next port after the listener's own.
     pub cluster_address: Option<Address>,
-    /// TLS settings. `None` means plain HTTP.
+    /// TLS settings of the listener. `None` means plain HTTP.
     pub tls: Option<TlsSettings>,
-    /// Limits of each request.
+    /// Size and duration limits of each request to the listener.
     pub limits: RequestLimits,
-    /// Timeouts of each connection.
+    /// Timeouts of each connection to the listener.
     pub timeouts: HttpTimeouts,
     /// Proxies that may set `X-Forwarded-For`.
     pub forwarded_for: Option<ForwardedFor>,
     /// Headers that are added to responses.
     pub response_headers: Vec<ResponseHeaders>,
-    /// Whether metrics need no token.
+    /// Whether the listener serves metrics without a token.
     pub unauthenticated_metrics: bool,
     /// Whether the listener serves metrics only.
     pub metrics_only: bool,
     /// Whether the listener serves no metrics.
     pub disallow_metrics: bool,
-    /// Additional path for metrics.
+    /// Additional URL path at which the listener serves metrics.
     pub metrics_path: Option<String>,
     /// Whether requests without the header `X-Vault-Request` are refused.
     pub require_request_header: bool,
@@ -51,29 +51,29 @@ pub struct ListenerStanza {
     pub disable_unauthed_rekey_endpoints: bool,
     /// Whether `sys/generate-root/*` is disabled.
     pub disable_unauthed_generate_root_endpoints: bool,
-    /// Position of the stanza.
+    /// Position of the `listener` stanza in the configuration files.
     pub location: Location,
 }
 
 /// Address or socket of a listener.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Bind {
-    /// TCP address.
+    /// TCP address that the listener binds.
     Tcp(Address),
-    /// Unix domain socket.
+    /// Unix domain socket that the listener binds.
     Unix(UnixSocket),
 }
 
 /// Path and permissions of a Unix domain socket.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct UnixSocket {
-    /// Path of the socket.
+    /// Path of the listener's Unix socket.
     pub path: PathBuf,
-    /// Permission bits.
+    /// Permission bits of the listener's Unix socket.
     pub mode: Option<u32>,
-    /// Owner, as a name or a user ID.
+    /// Owner of the Unix socket, as a name or a user ID.
     pub user: Option<String>,
-    /// Group, as a name or a group ID.
+    /// Group of the Unix socket, as a name or a group ID.
     pub group: Option<String>,
 }
 

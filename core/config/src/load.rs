@@ -68,7 +68,7 @@ fn files(path: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reads and parses a file. Returns its name and its content.
+/// Reads and parses a configuration file. Returns its name and its content.
 fn source(path: &Path) -> Result<(Arc<str>, Body)> {
     let name = path.display().to_string();
     let read = |source| Error::Read { file: name.clone(), source };

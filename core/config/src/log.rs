@@ -14,14 +14,14 @@ pub struct LogSettings {
 /// Severity of a log line.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum LogLevel {
-    /// Details for developers.
+    /// Log level with details for developers.
     Trace,
-    /// Details for troubleshooting.
+    /// Log level with details for troubleshooting.
     Debug,
-    /// Normal events.
+    /// Log level for normal events.
     #[default]
     Info,
-    /// Events that may need attention.
+    /// Log level for events that may need attention.
     Warn,
     /// Only failures are logged.
     Error,
@@ -32,10 +32,10 @@ pub enum LogLevel {
 /// Format of a log line.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum LogFormat {
-    /// Plain text.
+    /// Log lines are plain text.
     #[default]
     Standard,
-    /// One JSON object per line.
+    /// Each log line is a JSON object.
     Json,
 }
 

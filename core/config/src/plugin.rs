@@ -11,30 +11,30 @@ use crate::{
 /// A plugin, such as `plugin "storage" "mystore" { … }`.
 #[derive(Clone, Eq, PartialEq)]
 pub struct PluginStanza {
-    /// Kind of provider, for example `storage`.
+    /// Kind of provider that the plugin implements, for example `storage`.
     pub kind: String,
     /// Label under which other stanzas use the plugin, for example `mystore`.
     pub name: String,
-    /// Settings such as `path`, `sha256` and `trust`.
+    /// Settings of the plugin, such as `path`, `sha256` and `trust`.
     pub settings: BTreeMap<String, String>,
     /// Resources that the plugin may access.
     pub grants: Vec<PluginGrant>,
     /// Limits on the plugin's resources.
     pub limits: BTreeMap<String, String>,
-    /// Position of the stanza.
+    /// Position of the `plugin` stanza in the configuration files.
     pub location: Location,
 }
 
 /// A permission of a plugin, such as `grant "http" "kms" { … }`.
 #[derive(Clone, Eq, PartialEq)]
 pub struct PluginGrant {
-    /// Kind of resource, for example `http`.
+    /// Kind of resource that the plugin may access, for example `http`.
     pub kind: String,
     /// Name of the resource in the plugin's manifest.
     pub name: String,
-    /// Details of the permission.
+    /// Settings of the plugin's permission to access a resource.
     pub settings: BTreeMap<String, String>,
-    /// Position of the block.
+    /// Position of the plugin's grant in the configuration files.
     pub location: Location,
 }
 
@@ -62,7 +62,6 @@ impl fmt::Debug for PluginGrant {
     }
 }
 
-/// Reads all plugin stanzas.
 pub(crate) fn read(root: &mut Section<'_>) -> Result<Vec<PluginStanza>> {
     root.sections("plugin", 2)?.iter_mut().map(plugin).collect()
 }

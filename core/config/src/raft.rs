@@ -14,14 +14,14 @@ use crate::{
 pub struct RaftJoin {
     /// Clusters to join. The node tries all of them, again and again, until one accepts it.
     pub retry_join: Vec<RetryJoin>,
-    /// Whether the node never votes.
+    /// Whether the node joins the Raft cluster as a non-voter.
     pub retry_join_as_non_voter: bool,
 }
 
 /// A `retry_join` block.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RetryJoin {
-    /// Address of a node of the cluster.
+    /// Address of a node of the cluster to join.
     pub leader: JoinAddress,
     /// Name in the certificate of the other node, if it is not the host of its URL.
     pub leader_tls_servername: Option<String>,
@@ -29,7 +29,7 @@ pub struct RetryJoin {
     pub leader_ca_cert: Option<Pem>,
     /// Certificate that this node shows to the other one, and its private key.
     pub leader_client_cert: Option<(Pem, Pem)>,
-    /// Position of the block.
+    /// Position of the `retry_join` block in the configuration files.
     pub location: Location,
 }
 
@@ -40,11 +40,11 @@ pub enum JoinAddress {
     Api(String),
     /// All nodes to whose addresses a host name resolves (`auto_join`).
     Host {
-        /// Host name.
+        /// Host name that resolves to the nodes of the cluster to join.
         name: String,
-        /// URL scheme of each node: `https` or `http`.
+        /// URL scheme of the nodes to join: `https` or `http`.
         scheme: String,
-        /// Port of the API of each node.
+        /// Port of the API of the nodes to join.
         port: u16,
     },
 }
@@ -52,7 +52,7 @@ pub enum JoinAddress {
 /// Certificates or a private key in the format PEM.
 #[derive(Clone, Eq, PartialEq)]
 pub enum Pem {
-    /// Path of a file.
+    /// Path of a PEM file with certificates or a private key.
     File(PathBuf),
     /// PEM text that the configuration contains directly.
     Text(String),

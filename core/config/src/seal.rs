@@ -12,11 +12,11 @@ use crate::{
 /// A seal, such as `seal "awskms" { … }`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct SealStanza {
-    /// Label and settings of the provider.
+    /// Label and settings of the seal's provider.
     pub stanza: Stanza,
     /// Name of the seal. The default is the label of its stanza.
     pub name: String,
-    /// Priority. Seals with lower numbers are tried first.
+    /// Priority of the seal. Seals with lower numbers are tried first.
     pub priority: u64,
     /// Whether the server only uses this seal until another one has replaced it.
     pub disabled: bool,
@@ -27,11 +27,11 @@ pub struct SealStanza {
 /// When the server checks whether a seal works.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HealthChecks {
-    /// Time between two checks.
+    /// Time between two health checks of a seal.
     pub interval: Duration,
     /// Time between two checks while the seal does not work.
     pub interval_unhealthy: Duration,
-    /// Time limit of a check.
+    /// Time limit of a seal's health check.
     pub timeout: Duration,
 }
 

@@ -56,7 +56,7 @@ impl<'a> Section<'a> {
         self.labels.get(index).copied().unwrap_or_default().to_owned()
     }
 
-    /// Returns the entries whose keys were not read.
+    /// Returns the configuration entries whose keys were not read.
     pub(crate) fn rest(&self) -> impl Iterator<Item = Entry<'a>> {
         self.entries.iter().copied().filter(|entry| !self.read.contains(entry.item.key.as_str()))
     }
@@ -85,7 +85,7 @@ impl<'a> Section<'a> {
         self.read.extend(keys);
     }
 
-    /// Returns the last entry with this key.
+    /// Returns the last configuration entry with this key.
     pub(crate) fn entry(&mut self, key: &'static str) -> Option<Entry<'a>> {
         self.read.insert(key);
         self.entries.iter().rev().copied().find(|entry| entry.item.key == key)
@@ -101,12 +101,12 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Reads a string.
+    /// Reads a string from the configuration setting `key`.
     pub(crate) fn text(&mut self, key: &'static str) -> Result<Option<String>> {
         Ok(self.scalar(key)?.map(|(_, text)| text.to_owned()))
     }
 
-    /// Reads a string with its location.
+    /// Reads a string setting and its position in the configuration files.
     pub(crate) fn located(&mut self, key: &'static str) -> Result<Option<(String, Location)>> {
         Ok(self.scalar(key)?.map(|(entry, text)| (text.to_owned(), entry.location())))
     }
@@ -121,19 +121,20 @@ impl<'a> Section<'a> {
         parse(text).map(Some).map_err(|problem| entry.error(problem))
     }
 
-    /// Reads a boolean; see [`flag`].
+    /// Reads a boolean setting of the configuration; see [`flag`].
     pub(crate) fn flag(&mut self, key: &'static str) -> Result<Option<bool>> {
         self.parsed(key, flag)
     }
 
-    /// Reads a whole number.
+    /// Reads a whole number from the configuration setting `key`.
     pub(crate) fn count(&mut self, key: &'static str) -> Result<Option<u64>> {
         self.parsed(key, |text| {
             text.parse().map_err(|_| format!("must be a whole number, not \"{text}\""))
         })
     }
 
-    /// Reads a limit. A missing key and 0 mean `default`; a negative number means `u64::MAX`.
+    /// Reads a limit from the configuration setting `key`. A missing key and 0 mean `default`; a
+    /// negative number means `u64::MAX`.
     pub(crate) fn limit(&mut self, key: &'static str, default: u64) -> Result<u64> {
         let limit = self.parsed(key, |text| match text.strip_prefix('-') {
             Some(digits) if digits.parse::<u64>().is_ok() => Ok(u64::MAX),
@@ -142,7 +143,7 @@ impl<'a> Section<'a> {
         Ok(limit.filter(|limit| *limit > 0).unwrap_or(default))
     }
 
-    /// Reads a duration.
+    /// Reads a duration from the configuration setting `key`.
     pub(crate) fn duration(&mut self, key: &'static str) -> Result<Option<Duration>> {
         let Some((entry, _)) = self.scalar(key)? else { return Ok(None) };
         let duration = units::duration_of(&entry.item.value);
@@ -151,7 +152,7 @@ impl<'a> Section<'a> {
         })
     }
 
-    /// Reads a list of strings; see [`texts`].
+    /// Reads a list of strings from the configuration; see [`texts`].
     pub(crate) fn list(&mut self, key: &'static str) -> Result<Vec<String>> {
         let Some(entry) = self.entry(key) else { return Ok(Vec::new()) };
         texts(&entry.item.value)

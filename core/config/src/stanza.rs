@@ -16,11 +16,12 @@ use crate::{
 pub struct Stanza {
     /// Label of the provider, for example `raft`.
     pub label: String,
-    /// Settings. Numbers and booleans are text, and lists are joined with commas.
+    /// Settings in the provider's stanza, by key. Numbers and booleans are text, and lists are
+    /// joined with commas.
     pub settings: BTreeMap<String, String>,
     /// Nested blocks with their keys, such as `retry_join`, in the order of the file.
     pub(crate) blocks: Vec<(String, BTreeMap<String, String>)>,
-    /// Position of the stanza.
+    /// Position of the stanza in the configuration files.
     pub location: Location,
 }
 

@@ -7,13 +7,13 @@ use crate::{Error, Result, Secret};
 #[cfg(test)]
 mod tests;
 
-/// Length of a nonce in bytes.
+/// Length of an AES-GCM nonce in bytes.
 pub const NONCE_BYTES: usize = 12;
 
 /// Length in bytes of the authentication tag at the end of a ciphertext.
 pub const TAG_BYTES: usize = 16;
 
-/// A nonce. Never use a nonce twice with one key.
+/// An AES-GCM nonce. Never use a nonce twice with one key.
 pub type Nonce = [u8; NONCE_BYTES];
 
 /// A prepared AES-GCM key, which is wiped when dropped.
@@ -22,7 +22,7 @@ pub struct Aead {
 }
 
 impl Aead {
-    /// Prepares a key of 16, 24 or 32 bytes.
+    /// Prepares an AES-GCM key of 16, 24 or 32 bytes.
     pub fn new(key: &[u8]) -> Result<Self> {
         let algorithm = match key.len() {
             16 => &lc::AES_128_GCM,

@@ -16,30 +16,30 @@ pub enum Error {
     /// The plaintext is longer than the cipher may take.
     #[error("the plaintext is too long to encrypt")]
     TooLong,
-    /// The number of shares or the threshold is invalid.
+    /// The number of Shamir shares or the threshold is invalid.
     #[error("cannot split a key into {shares} shares with a threshold of {threshold}")]
     SplitShape {
-        /// Requested number of shares.
+        /// Requested number of Shamir shares.
         shares: usize,
-        /// Requested threshold.
+        /// Requested number of Shamir shares that restore the secret.
         threshold: usize,
     },
-    /// The secret to split is empty.
+    /// The secret to split into Shamir shares is empty.
     #[error("an empty secret cannot be split into key shares")]
     EmptySecret,
-    /// Fewer than two shares were given.
+    /// Fewer than two Shamir shares were given.
     #[error("at least two key shares are needed to restore a key")]
     TooFewShares,
-    /// More than 255 shares were given.
+    /// More than 255 Shamir shares were given.
     #[error("at most 255 key shares can be combined into a key")]
     TooManyShares,
-    /// A share is shorter than two bytes.
+    /// A Shamir share is shorter than two bytes.
     #[error("a key share is too short: it must have at least two bytes")]
     ShareTooShort,
-    /// The shares have different lengths.
+    /// The Shamir shares have different lengths.
     #[error("the key shares have different lengths; check that each one was copied completely")]
     ShareLengths,
-    /// Two shares have the same x coordinate.
+    /// Two Shamir shares have the same x coordinate.
     #[error("a key share was given twice; enter different shares")]
     DuplicateShare,
     /// The x coordinate of a share is zero, which is reserved for the secret.

@@ -22,7 +22,7 @@ pub struct SigningKey {
 }
 
 impl SigningKey {
-    /// Generates a key. Also returns the key as PKCS #8 in DER, for storing.
+    /// Generates an ES512 signing key. Also returns the key as PKCS #8 in DER, for storing.
     pub fn generate() -> Result<(Self, Secret<Vec<u8>>)> {
         let random = SystemRandom::new();
         let made = EcdsaKeyPair::generate_pkcs8(&ECDSA_P521_SHA512_FIXED_SIGNING, &random);
@@ -30,13 +30,13 @@ impl SigningKey {
         Ok((Self::from_pkcs8(&stored)?, stored))
     }
 
-    /// Loads a key that [`generate`](Self::generate) returned for storing.
+    /// Loads an ES512 signing key that [`generate`](Self::generate) returned for storing.
     pub fn from_pkcs8(stored: &Secret<Vec<u8>>) -> Result<Self> {
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P521_SHA512_FIXED_SIGNING, stored.expose());
         Ok(Self { pair: pair.map_err(|_| Error::SigningKey)? })
     }
 
-    /// Signs a message. The signature is `r` and `s`, 66 bytes each.
+    /// Signs a message with ES512. The signature is `r` and `s`, 66 bytes each.
     pub fn sign(&self, message: &[u8]) -> Result<Vec<u8>> {
         let signature = self.pair.sign(&SystemRandom::new(), message);
         Ok(signature.map_err(|_| Error::SigningKey)?.as_ref().to_vec())

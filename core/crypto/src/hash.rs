@@ -32,7 +32,7 @@ pub struct Sha256 {
 }
 
 impl Sha256 {
-    /// Starts with an empty input.
+    /// Creates a SHA-256 hasher with an empty input.
     pub fn new() -> Self {
         Self { context: digest::Context::new(&digest::SHA256) }
     }
@@ -42,7 +42,7 @@ impl Sha256 {
         self.context.update(bytes);
     }
 
-    /// Returns the hash of the whole input.
+    /// Returns the SHA-256 hash of the whole input.
     pub fn finish(self) -> [u8; 32] {
         fixed(&self.context.finish())
     }

@@ -12,7 +12,7 @@ pub struct Hmac {
 }
 
 impl Hmac {
-    /// Prepares a key of any length.
+    /// Prepares an HMAC-SHA256 key of any length.
     pub fn new(key: &[u8]) -> Self {
         Self { key: lc::Key::new(lc::HMAC_SHA256, key) }
     }

@@ -39,17 +39,18 @@ impl PgpKey {
         Ok(Self { text: text.to_owned(), recipient: Recipient::parse(&key)? })
     }
 
-    /// Returns the base64 text of the key.
+    /// Returns the base64 text of the PGP key.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Returns the fingerprint in hexadecimal. Operators compare it with the one that they know.
+    /// Returns the PGP key's fingerprint in hexadecimal. Operators compare it with the one that
+    /// they know.
     pub fn fingerprint(&self) -> String {
         self.recipient.fingerprint()
     }
 
-    /// Encrypts a message. Returns a binary PGP message.
+    /// Encrypts a message with the PGP public key. Returns a binary PGP message.
     pub fn encrypt(&self, plaintext: &[u8]) -> Result<Vec<u8>> {
         self.recipient.encrypt(plaintext)
     }

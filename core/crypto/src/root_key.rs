@@ -26,12 +26,12 @@ impl RootKey {
         }
     }
 
-    /// Returns the bytes of the key. Do not copy them.
+    /// Returns the bytes of the root key. Do not copy them.
     pub fn expose(&self) -> &[u8] {
         self.0.expose()
     }
 
-    /// Returns a cipher with this key.
+    /// Returns an AES-GCM cipher that uses the root key.
     pub fn aead(&self) -> Result<Aead> {
         Aead::new(self.expose())
     }

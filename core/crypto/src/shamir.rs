@@ -46,7 +46,7 @@ pub fn split(secret: &[u8], shares: usize, threshold: usize) -> Result<Vec<Secre
     Ok(parts.into_iter().map(finish).collect())
 }
 
-/// Restores a secret from its shares.
+/// Restores a secret from its Shamir shares.
 ///
 /// Too few shares, or shares of different secrets, give wrong bytes and no error. The caller must
 /// check the secret.

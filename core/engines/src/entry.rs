@@ -26,7 +26,7 @@ pub(crate) fn encode<T: Serialize>(key: &str, content: &T) -> Result<Bytes> {
     Ok(value.into())
 }
 
-/// Serializes a part of a value.
+/// Serializes a part of a storage entry as JSON.
 pub(crate) fn raw<T: Serialize>(key: &str, content: &T) -> Result<Box<RawValue>> {
     to_raw_value(content).map_err(|_| unencodable(key).into())
 }

@@ -1,28 +1,28 @@
 //! Errors of stored entries. Clients see an internal error; the log contains the key, but no part
 //! of the value.
 
-/// Error of a stored entry.
+/// Error of a storage entry of the KV or cubbyhole engine.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The value cannot be parsed.
+    /// The value of a storage entry cannot be parsed.
     #[error("the entry \"{key}\" is corrupt at byte {column}")]
     Corrupt {
-        /// Key within the mount.
+        /// Storage key of the corrupt entry, relative to the mount.
         key: String,
-        /// Position of the error in the value, in bytes.
+        /// Position of the parse error in the stored value, in bytes.
         column: usize,
     },
     /// Another entry refers to an entry that does not exist.
     #[error("the entry \"{key}\" is missing in the storage, although another entry refers to it")]
     Missing {
-        /// Key within the mount.
+        /// Storage key of the missing entry, relative to the mount.
         key: String,
     },
-    /// The value cannot be serialized.
+    /// The value for a storage entry cannot be serialized.
     #[error("the entry \"{key}\" cannot be encoded as JSON, so it was not stored")]
     Unencodable {
-        /// Key within the mount.
+        /// Storage key of the entry that cannot be serialized, relative to the mount.
         key: String,
     },
 }

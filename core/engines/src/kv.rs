@@ -11,7 +11,7 @@ use logical::{Backend, Error, Result};
 pub mod v1;
 pub mod v2;
 
-/// Creates the engine for a mount with these options.
+/// Creates the KV engine for a mount with these options.
 pub fn open(options: &BTreeMap<String, String>) -> Result<Arc<dyn Backend>> {
     match options.get("version").map_or("", String::as_str) {
         "" | "1" => Ok(v1::open()),

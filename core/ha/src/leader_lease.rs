@@ -18,11 +18,11 @@ const CLOCK: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
 const CLOCK: ClockId = ClockId::Monotonic;
 
-/// Deadline of a lease that has ended. The clock never returns 0.
+/// Deadline of a leader lease that has ended. The clock never returns 0.
 const ENDED: u64 = 0;
 /// Deadline value for an HA lock that cannot guarantee to exclude other nodes for any time.
 const NOT_GUARANTEED: u64 = 1;
-/// Deadline of a lease that never expires.
+/// Deadline of a leader lease that never expires.
 const UNLIMITED: u64 = u64::MAX;
 
 /// The time for which the HA lock guarantees that no other node is active.
@@ -30,14 +30,14 @@ const UNLIMITED: u64 = u64::MAX;
 pub struct LeaderLease {
     /// Deadline in nanoseconds on [`CLOCK`], or one of the constants.
     deadline: AtomicU64,
-    /// Wakes the tasks that wait in [`ended`](Self::ended).
+    /// Wakes the tasks that wait for the end of the leader lease.
     end: Notify,
 }
 
 /// Whether a node may answer from memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LeaderLeaseState {
-    /// The node holds the HA lock, and may answer requests from memory.
+    /// No other node can be active, so this node may answer requests from memory.
     Valid,
     /// The lock does not guarantee that no other node is active. The node may answer only if its
     /// claim is still stored.
@@ -79,13 +79,14 @@ impl LeaderLease {
         Self { deadline: AtomicU64::new(start.deadline(granted)), end: Notify::new() }
     }
 
-    /// Moves the deadline after the lock was renewed. A lease that has ended stays ended.
+    /// Moves the leader lease's deadline after the HA lock was renewed. A lease that has ended
+    /// stays ended.
     pub(crate) fn extend(&self, start: Start, granted: Duration) {
         let next = start.deadline(granted);
         let _ = self.deadline.fetch_update(SeqCst, SeqCst, |now| (now != ENDED).then_some(next));
     }
 
-    /// Ends the lease. From now on the node answers nothing from memory.
+    /// Ends the leader lease. From now on the node answers nothing from memory.
     pub fn end(&self) {
         self.deadline.store(ENDED, SeqCst);
         self.end.notify_waiters();

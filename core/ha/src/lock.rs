@@ -14,11 +14,11 @@ use tokio::time::sleep;
 
 use crate::leader_lease::{LeaderLease, Start};
 
-/// Storage key of the lock.
+/// Storage key of the HA lock.
 const KEY: &str = "core/lock";
 /// Pause between two calls of `acquire`, for a provider that does not wait until the lock is free.
 const POLL: Duration = Duration::from_millis(200);
-/// Timeout of a release.
+/// Timeout for releasing the HA lock.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The HA lock. The node that holds it tries to become active.
@@ -41,9 +41,9 @@ pub struct HeldLock {
 /// The reason why a node no longer holds the HA lock.
 #[derive(Clone, Debug)]
 pub enum LockLoss {
-    /// Another node holds the lock.
+    /// Another node holds the HA lock.
     Taken,
-    /// The lock could not be renewed in time.
+    /// The HA lock could not be renewed in time.
     Expired(Error),
 }
 
@@ -52,8 +52,8 @@ pub enum LockLoss {
 struct AlwaysFree;
 
 impl Lock {
-    /// Uses the lock of a provider. If a node stops without releasing the lock, the others wait for
-    /// up to `ttl`.
+    /// Creates the HA lock from a provider's implementation. If a node stops without releasing the
+    /// lock, the others wait for up to `ttl`.
     pub fn new(provider: Arc<dyn HaLock>, ttl: Duration) -> Self {
         Self { provider, ttl, unreleased: Arc::default() }
     }
@@ -63,7 +63,7 @@ impl Lock {
         Self::new(Arc::new(AlwaysFree), Duration::MAX)
     }
 
-    /// Waits up to `wait` for the lock. Returns `None` if another node still holds it.
+    /// Waits up to `wait` for the HA lock. Returns `None` if another node still holds it.
     pub async fn acquire(&self, wait: Duration) -> Result<Option<HeldLock>> {
         // After an outage, etcd counts the TTL of all locks from its restart. Without this call,
         // the node would wait until its own previous lock expires.

@@ -7,7 +7,7 @@ use crate::{
     limits::INPUT_BYTES_MAX,
 };
 
-/// The unread rest of a text and its position.
+/// The unread rest of an HCL or JSON text and its position.
 pub(crate) struct Cursor<'a> {
     rest: Chars<'a>,
     pos: Pos,

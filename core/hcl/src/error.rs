@@ -4,15 +4,15 @@ use std::fmt;
 
 use crate::limits::{INPUT_BYTES_MAX, NESTING_MAX};
 
-/// Result of parsing.
+/// Result of parsing HCL or JSON.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// A position in a text. Lines and columns start at 1; columns count characters.
+/// A position in an HCL or JSON text. Lines and columns start at 1; columns count characters.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Pos {
-    /// Line number.
+    /// Line number in the HCL or JSON text, starting at 1.
     pub line: u32,
-    /// Column number.
+    /// Column number in the HCL or JSON text, starting at 1.
     pub column: u32,
 }
 
@@ -22,42 +22,42 @@ impl fmt::Display for Pos {
     }
 }
 
-/// A syntax error.
+/// A syntax error in an HCL or JSON text.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("At {at}: {cause}")]
 pub struct Error {
-    /// Position of the error.
+    /// Position of the syntax error in the HCL or JSON text.
     pub at: Pos,
-    /// Kind of error.
+    /// Kind of syntax error in the HCL or JSON text.
     pub cause: Cause,
 }
 
-/// Kinds of syntax errors. The words in capitals in the messages are names of tokens.
+/// Kinds of HCL and JSON syntax errors. The words in capitals in the messages are names of tokens.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Cause {
-    /// The text is longer than [`INPUT_BYTES_MAX`].
+    /// The HCL or JSON text is longer than [`INPUT_BYTES_MAX`].
     #[error("the text is longer than {INPUT_BYTES_MAX} bytes")]
     TooLong,
     /// Objects and lists are nested deeper than [`NESTING_MAX`].
     #[error("objects and lists are nested deeper than {NESTING_MAX} levels")]
     TooDeep,
-    /// No token starts with this character.
+    /// No HCL token starts with this character.
     #[error("illegal character")]
     Character,
-    /// A string does not end on its line.
+    /// An HCL or JSON string does not end on its line.
     #[error("literal not terminated")]
     OpenString,
-    /// An escape sequence is unknown.
+    /// An escape sequence in an HCL string is unknown.
     #[error("illegal char escape")]
     Escape,
-    /// A comment does not end.
+    /// An HCL comment does not end.
     #[error("comment not terminated")]
     OpenComment,
-    /// A slash does not start a comment.
+    /// A slash does not start an HCL comment.
     #[error("expected '/' for comment")]
     Slash,
-    /// A number is malformed.
+    /// A number in the HCL or JSON text is malformed.
     #[error("malformed number")]
     Number,
     /// A heredoc has no name after `<<`.
@@ -66,42 +66,42 @@ pub enum Cause {
     /// A heredoc does not end: its name is not repeated.
     #[error("heredoc not terminated")]
     OpenHeredoc,
-    /// A key was expected.
+    /// The HCL parser expected a key and found this token.
     #[error("expected: IDENT | STRING | ASSIGN | LBRACE got: {0}")]
     Key(&'static str),
-    /// A block has no key.
+    /// An HCL block has no key.
     #[error("expected: IDENT | STRING got: LBRACE")]
     BlockKey,
-    /// An `=` has no key before it.
+    /// An `=` in the HCL text has no key before it.
     #[error("no object keys found!")]
     NoKey,
     /// An assignment has a label, as in `a "b" = 1`.
     #[error("nested object expected: LBRACE got: ASSIGN")]
     LabelledValue,
-    /// A key has no value.
+    /// An HCL key has no value.
     #[error("key '{0}' expected start of object ('{{') or assignment ('=')")]
     KeyAlone(String),
-    /// A value was expected.
+    /// The HCL parser expected a value and found this token.
     #[error("expected a value, got: {0}")]
     Value(&'static str),
-    /// An object does not end.
+    /// An HCL object has no closing brace.
     #[error("object expected closing RBRACE got: {0}")]
     OpenObject(&'static str),
     /// A comma is missing between two list elements.
     #[error("error parsing list, expected comma or list end, got: {0}")]
     ListComma(&'static str),
-    /// A token cannot be part of a list.
+    /// An HCL token cannot be part of a list.
     #[error("unexpected token while parsing list: {0}")]
     ListElement(&'static str),
     /// The text is not valid JSON.
     #[error("invalid JSON: expected {0}")]
     Json(&'static str),
-    /// A block has the wrong number of labels.
+    /// An HCL block has the wrong number of labels.
     #[error("{key} must be a block with {labels} name(s) before its brace")]
     Labels {
-        /// Key of the block.
+        /// Key of the HCL block that has the wrong number of labels.
         key: String,
-        /// Number of labels that the block must have.
+        /// Number of labels that the HCL block must have.
         labels: usize,
     },
 }

@@ -55,7 +55,7 @@ impl Reader<'_> {
         Ok(self.value()?.map(|value| Item { key, labels, value, at, value_at, assigned: true }))
     }
 
-    /// Parses a value. Returns `None` for `null`.
+    /// Parses a JSON value. Returns `None` for `null`.
     fn value(&mut self) -> Result<Option<Value>> {
         self.skip_blank();
         Ok(Some(match self.cursor.peek() {

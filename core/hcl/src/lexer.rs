@@ -8,7 +8,7 @@ use crate::{
 
 mod quoted;
 
-/// Produces the tokens of a text one by one.
+/// Produces the tokens of an HCL text one by one.
 pub(crate) struct Lexer<'a> {
     cursor: Cursor<'a>,
 }

@@ -1,7 +1,7 @@
 //! Limits of the texts that can be parsed.
 
-/// Maximum length of a text in bytes.
+/// Maximum length of an HCL or JSON text in bytes.
 pub const INPUT_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum nesting of objects and lists.
+/// Maximum nesting of objects and lists in HCL or JSON.
 pub const NESTING_MAX: usize = 64;

@@ -5,22 +5,22 @@ use crate::error::{Cause, Error, Pos, Result};
 /// The items of a whole text or of a block.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Body {
-    /// Items in the order of the text. A key may occur more than once.
+    /// Items in the order of the HCL or JSON text. A key may occur more than once.
     pub items: Vec<Item>,
 }
 
 /// An assignment `key = value`, or a block `key "label" { … }`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Item {
-    /// First word of the item.
+    /// Key of the HCL assignment or block, which is its first word.
     pub key: String,
     /// Labels between the key and the brace of a block.
     pub labels: Vec<String>,
     /// Value of the assignment; [`Value::Object`] for a block.
     pub value: Value,
-    /// Position of the key.
+    /// Position of the key in the HCL text.
     pub at: Pos,
-    /// Position of the value.
+    /// Position of the value in the HCL text.
     pub value_at: Pos,
     /// Whether the item is an assignment (always true in JSON).
     pub assigned: bool,
@@ -29,33 +29,33 @@ pub struct Item {
 /// A value in HCL or JSON.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// A string with its escape sequences resolved.
+    /// An HCL string with its escape sequences resolved.
     String(String),
-    /// A number as it was written.
+    /// An HCL number as it was written.
     Number(String),
     /// The value `true` or `false`.
     Bool(bool),
-    /// Values in square brackets.
+    /// An HCL list: values in square brackets.
     List(Vec<Self>),
-    /// An object or the body of a block.
+    /// An HCL object or the body of a block.
     Object(Body),
 }
 
 /// A block with its labels, independent of the notation used for it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Block<'a> {
-    /// Labels of the block.
+    /// Labels of the HCL block.
     pub labels: Vec<&'a str>,
-    /// Items of the block.
+    /// Items of the HCL block.
     pub body: &'a Body,
-    /// Position of the block.
+    /// Position of the block in the HCL text.
     pub at: Pos,
 }
 
 // === impl Body ===
 
 impl Body {
-    /// Returns the last item with this key.
+    /// Returns the last HCL assignment or block with this key.
     pub fn last(&self, key: &str) -> Option<&Item> {
         self.items.iter().rev().find(|item| item.key == key)
     }
@@ -117,7 +117,7 @@ fn descend<'a>(
 // === impl Value ===
 
 impl Value {
-    /// Returns the name of the type for error messages.
+    /// Returns the name of the HCL value's type for error messages.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::String(_) => "a string",

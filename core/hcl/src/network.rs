@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 pub use ipnet::IpNet;
 
-/// Parses a network. A single address is a network with one address.
+/// Parses an IP network in CIDR notation. A single address is a network with one address.
 pub fn parse(text: &str) -> Result<IpNet, String> {
     let text = text.trim();
     let address = || text.parse::<IpAddr>().map(IpNet::from);

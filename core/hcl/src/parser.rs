@@ -25,7 +25,7 @@ pub fn parse_hcl(text: &str) -> Result<Body> {
     Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Scope::Text)
 }
 
-/// Scope of a list of items. A top-level list ends with the text, and a list in a block ends at
+/// Scope of a list of HCL items. A top-level list ends with the text, and a list in a block ends at
 /// `}`.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Scope {
@@ -68,7 +68,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses the next item. Returns `None` at the end of the text.
+    /// Parses the next HCL assignment or block. Returns `None` at the end of the text.
     fn item(&mut self) -> Result<Option<Item>> {
         let mut keys = Keys::default();
         loop {

@@ -2,14 +2,13 @@
 
 use crate::error::Pos;
 
-/// A token and its position.
+/// A lexical token and its position in the HCL text.
 #[derive(Clone, Debug)]
 pub(crate) struct Token {
     pub(crate) kind: TokenKind,
     pub(crate) at: Pos,
 }
 
-/// Kinds of tokens.
 #[derive(Clone, Debug)]
 pub(crate) enum TokenKind {
     Eof,
@@ -31,7 +30,7 @@ pub(crate) enum TokenKind {
 }
 
 impl TokenKind {
-    /// Returns the name used in error messages.
+    /// Returns the name of the HCL token for error messages.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Eof => "EOF",

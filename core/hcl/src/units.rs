@@ -17,7 +17,7 @@ pub enum UnitError {
     /// The text is not a duration.
     #[error(transparent)]
     Duration(#[from] DurationError),
-    /// The text is not a size.
+    /// The text is not a size in bytes.
     #[error(
         "invalid size \"{0}\": give bytes as a number, or a number with kb, kib, mb, mib, gb, gib, tb or tib"
     )]

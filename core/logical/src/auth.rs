@@ -12,12 +12,12 @@ pub enum TokenType {
     /// The token is stored, has an accessor, and can be renewed and revoked.
     #[default]
     Service,
-    /// The token is not stored. It contains its own encrypted record.
+    /// A batch token, which is not stored. It contains its own encrypted record.
     Batch,
 }
 
 impl TokenType {
-    /// Returns the name of the type in the API.
+    /// Returns the name of the token type in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Service => "service",
@@ -37,21 +37,21 @@ pub struct Auth {
     pub policies: Vec<String>,
     /// Policies of the token itself.
     pub token_policies: Vec<String>,
-    /// Policies of the entity.
+    /// Policies that the token gets from its identity entity.
     pub identity_policies: Vec<String>,
     /// Metadata of the token; `None` is shown as null.
     pub metadata: Option<BTreeMap<String, String>>,
-    /// Time to live; zero if the token never expires.
+    /// TTL of the token; zero if the token never expires.
     pub ttl: Duration,
     /// Whether the token can be renewed.
     pub renewable: bool,
-    /// Entity ID, or empty.
+    /// ID of the token's identity entity, or empty.
     pub entity_id: String,
-    /// Type of the token.
+    /// Whether the token is a service token or a batch token.
     pub token_type: TokenType,
     /// Whether the token has no parent.
     pub orphan: bool,
-    /// Remaining uses; zero if unlimited.
+    /// Remaining uses of the token; zero if unlimited.
     pub num_uses: i64,
     /// Display name of the token holder. Audit entries contain the name, responses do not.
     pub display_name: String,
@@ -62,13 +62,13 @@ pub struct Auth {
 pub struct Login {
     /// Display name of the token holder, for audit entries and token lookups.
     pub display_name: String,
-    /// Policies of the role.
+    /// Policies that the auth method's role gives to the new token.
     pub policies: Vec<String>,
     /// Whether the token does not get the `default` policy.
     pub no_default_policy: bool,
     /// Metadata of the token.
     pub metadata: BTreeMap<String, String>,
-    /// Requested TTL; zero for the default of the mount.
+    /// Requested TTL of the token; zero for the default of the mount.
     pub ttl: Duration,
     /// Maximum TTL including renewals; zero for the maximum of the mount.
     pub max_ttl: Duration,
@@ -76,9 +76,9 @@ pub struct Login {
     pub explicit_max_ttl: Duration,
     /// Renewal period of a periodic token; zero for an ordinary token.
     pub period: Duration,
-    /// Number of uses; zero if unlimited.
+    /// Number of uses of the token; zero if unlimited.
     pub num_uses: i64,
-    /// Type of the token.
+    /// Type of the token that the login issues.
     pub token_type: TokenType,
     /// Whether the token can be renewed.
     pub renewable: bool,

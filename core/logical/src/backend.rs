@@ -34,7 +34,7 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
-    /// Handles a request.
+    /// Handles a request to the backend's mount.
     async fn handle(&self, call: Call<'_>) -> Result<Response>;
 
     /// Extends a lease by up to `increment` and returns the new terms.
@@ -72,7 +72,8 @@ pub trait Backend: Send + Sync {
         false
     }
 
-    /// Runs regular maintenance. The active node calls this about once a minute for each mount.
+    /// Runs the backend's periodic maintenance. The active node calls this about once a minute for
+    /// each mount.
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         let _ = call;
         Ok(())
@@ -86,11 +87,11 @@ pub struct BackgroundCall<'a> {
     pub mount: &'a MountInfo,
     /// The backend's part of the storage, in a transaction that is committed if the call succeeds.
     pub view: &'a dyn View,
-    /// Time of the call.
+    /// Time at which the backend is called for background work.
     pub now: Timestamp,
 }
 
-/// Parameters of a renewal or revocation.
+/// Parameters of a lease renewal or revocation.
 #[derive(Clone, Copy)]
 pub struct LeaseCall<'a> {
     /// Path of the request that created the lease, relative to the mount.

@@ -7,16 +7,16 @@ use policy::Grant;
 
 use crate::{Data, Operation, Request, TokenType, View};
 
-/// Parameters of [`Backend::handle`](crate::Backend::handle). The grant proves that the request is
-/// allowed: only [`policy::decide`] creates grants.
+/// An authorized request with its context, as a backend receives it. The grant proves that the
+/// request is allowed: only [`policy::decide`] creates grants.
 #[derive(Clone, Copy)]
 pub struct Call<'a> {
     /// The request as the client sent it.
     pub request: &'a Request,
-    /// The operation. `Create` replaces `Update` if the backend reports that the target does not
-    /// exist.
+    /// Operation of the request. `Create` replaces `Update` if the backend reports that the target
+    /// does not exist.
     pub operation: Operation,
-    /// Path relative to the mount.
+    /// Request path relative to the mount.
     pub path: &'a str,
     /// The mount that handles the request.
     pub mount: &'a MountInfo,
@@ -34,7 +34,7 @@ pub struct Call<'a> {
 /// authorized, because policies distinguish between creating and updating.
 #[derive(Clone, Copy)]
 pub struct WriteTarget<'a> {
-    /// Path relative to the mount.
+    /// Request path relative to the mount.
     pub path: &'a str,
     /// The parameters of the request.
     pub data: &'a Data,
@@ -57,9 +57,9 @@ pub struct MountInfo {
     pub uuid: String,
     /// Options of the mount, such as `version`.
     pub options: BTreeMap<String, String>,
-    /// Effective default TTL, for requests that set none.
+    /// Effective default TTL of the mount, for requests that set none.
     pub default_ttl: Duration,
-    /// Effective maximum TTL.
+    /// Effective maximum TTL of the mount's leases and tokens.
     pub max_ttl: Duration,
 }
 
@@ -68,25 +68,25 @@ pub struct MountInfo {
 pub struct Caller {
     /// Accessor of the token; empty for a batch token.
     pub accessor: String,
-    /// Display name in audit entries.
+    /// Display name of the token holder in audit entries.
     pub display_name: String,
     /// All policies of the token and its entity, sorted.
     pub policies: Vec<String>,
     /// Policies of the token itself.
     pub token_policies: Vec<String>,
-    /// Policies of the entity.
+    /// Policies that the token gets from its identity entity.
     pub identity_policies: Vec<String>,
     /// Metadata of the token.
     pub metadata: BTreeMap<String, String>,
-    /// Entity ID, or empty.
+    /// ID of the token's identity entity, or empty.
     pub entity_id: String,
-    /// Type of the token.
+    /// Whether the token is a service token or a batch token.
     pub token_type: TokenType,
     /// TTL of the token when it was issued; zero if the token never expires.
     pub ttl: Duration,
     /// Time when the token was issued.
     pub issued: Timestamp,
-    /// Remaining uses, including this request; zero if unlimited.
+    /// Remaining uses of the token, including this request; zero if unlimited.
     pub num_uses: i64,
     /// Storage ID of the token; empty for a batch token.
     pub token_id: Arc<str>,

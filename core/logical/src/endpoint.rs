@@ -10,7 +10,8 @@ use crate::{Field, duration, field::ValueFormat};
 pub struct EndpointInfo {
     /// Which token the endpoint requires.
     pub auth: PathAuth,
-    /// The known parameters. If this is empty, the endpoint uses all parameters as they are sent.
+    /// The known parameters of the endpoint. If this is empty, the endpoint uses all parameters as
+    /// they are sent.
     pub fields: &'static [Field],
     /// Whether the endpoint ignores the case of the names in its path.
     pub ignores_case: bool,

@@ -2,7 +2,7 @@
 
 use std::{any::Any, borrow::Cow};
 
-/// Result of a handler.
+/// Result of a request handler.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// The reason why a request failed. The `api` crate maps each code to an HTTP status.
@@ -47,11 +47,11 @@ pub enum Code {
 #[derive(Debug, thiserror::Error)]
 #[error("{public}")]
 pub struct Error {
-    /// Code that determines the HTTP status.
+    /// Error code that determines the HTTP status.
     pub code: Code,
     /// Error text for the client. It may be empty if the code is sufficient.
     pub public: Cow<'static, str>,
-    /// Cause for the server log. Clients never see it.
+    /// Cause of the error, for the server log. Clients never see it.
     #[source]
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }

@@ -10,16 +10,16 @@ use serde_json::Value;
 
 use crate::{Data, Error, Result, boolean, duration};
 
-/// The declaration of a parameter.
+/// The declaration of an endpoint's parameter.
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
-    /// Parameter name.
+    /// Name of the request parameter.
     pub name: &'static str,
-    /// Parameter type.
+    /// Type to which the request parameter is converted.
     pub kind: FieldType,
-    /// Description for the help text.
+    /// Description of the parameter for the help text.
     pub description: &'static str,
-    /// Format of the value, for policy checks.
+    /// Format of the parameter's value, for policy checks.
     pub format: ValueFormat,
     /// The current name of the parameter, if `name` is an older name.
     pub alias_of: Option<&'static str>,
@@ -29,23 +29,23 @@ pub struct Field {
 /// endpoint uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ValueFormat {
-    /// The value has no special format.
+    /// The parameter's value has no special format.
     Plain,
     /// A duration in a string parameter.
     Duration,
-    /// Policy names, which ignore case.
+    /// The parameter holds policy names, which ignore case.
     PolicyNames,
     /// An object whose members are parameters themselves.
     Parameters,
 }
 
 impl Field {
-    /// Declares a parameter.
+    /// Declares an endpoint's parameter.
     pub const fn new(name: &'static str, kind: FieldType, description: &'static str) -> Self {
         Self { name, kind, description, format: ValueFormat::Plain, alias_of: None }
     }
 
-    /// Sets the format of the value.
+    /// Sets the format of the parameter's value.
     #[must_use]
     pub const fn format(self, format: ValueFormat) -> Self {
         Self { format, ..self }
@@ -58,14 +58,14 @@ impl Field {
     }
 }
 
-/// The type of a parameter.
+/// The type of an endpoint's parameter.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FieldType {
     /// The parameter is a string.
     String,
     /// The parameter is an integer.
     Int,
-    /// A floating-point number.
+    /// The parameter is a floating-point number.
     Float,
     /// The parameter is `true` or `false`.
     Bool,
@@ -75,11 +75,11 @@ pub enum FieldType {
     List,
     /// A list of integers, also accepted as one comma-separated string.
     IntList,
-    /// A JSON object.
+    /// The parameter is a JSON object.
     Map,
     /// An object with string values, also accepted as a list of `key=value` strings.
     Pairs,
-    /// Any JSON value, without conversion.
+    /// The parameter is any JSON value, without conversion.
     Any,
 }
 
@@ -115,7 +115,7 @@ impl Fields {
         Ok((Self { values }, unknown))
     }
 
-    /// Reports whether the parameter is set.
+    /// Reports whether the request parameter is set.
     pub fn has(&self, name: &str) -> bool {
         self.values.contains_key(name)
     }
@@ -288,8 +288,8 @@ fn list(value: &Value) -> Result<Vec<String>, String> {
     }
 }
 
-/// Converts all items of a list. The error text lists every invalid item. Errors of a single value
-/// start with an empty name, `''`, which is replaced by the index of the item.
+/// Converts all items of a list parameter. The error text lists every invalid item. Errors of a
+/// single value start with an empty name, `''`, which is replaced by the index of the item.
 fn convert_all<T, U>(
     items: &[T],
     convert: impl Fn(&T) -> Result<U, String>,

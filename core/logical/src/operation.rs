@@ -3,16 +3,16 @@
 /// The operation of a request.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum Operation {
-    /// Create a new object. Requests arrive as `Update`. The pipeline changes them to `Create` if
-    /// the backend reports that the target does not exist.
+    /// The request creates a new object. Requests arrive as `Update`. The pipeline changes them to
+    /// `Create` if the backend reports that the target does not exist.
     Create,
-    /// Read an object.
+    /// The request reads the object at its path.
     Read,
-    /// Create or replace an object.
+    /// The request creates or replaces the object at its path.
     Update,
-    /// Change some members of an existing object.
+    /// The request changes some fields of an existing object.
     Patch,
-    /// Delete an object.
+    /// The request deletes the object at its path.
     Delete,
     /// List the direct children of a path.
     List,

@@ -8,7 +8,7 @@ use crate::{
     Call, EndpointInfo, Field, Fields, Operation, Response, Result, WriteTarget, pattern::Pattern,
 };
 
-/// Future that a handler returns.
+/// Future that a request handler returns.
 pub type HandlerFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
 /// Handler of one operation, such as `|backend, call, fields| Box::pin(read(backend, call,
@@ -54,7 +54,7 @@ impl<B> Path<B> {
         }
     }
 
-    /// Sets the parameters.
+    /// Sets the parameters of the endpoint.
     #[must_use]
     pub fn fields(mut self, fields: &'static [Field]) -> Self {
         self.fields = fields;
@@ -90,15 +90,15 @@ impl<B> Path<B> {
         self
     }
 
-    /// Sets the help text.
+    /// Sets the help text of the endpoint.
     #[must_use]
     pub fn help(mut self, help: &'static str) -> Self {
         self.help = help;
         self
     }
 
-    /// Adds a handler. A handler for `Update` also handles `Create`, unless `Create` has its own
-    /// handler.
+    /// Adds a handler for one operation of the endpoint. A handler for `Update` also handles
+    /// `Create`, unless `Create` has its own handler.
     #[must_use]
     pub fn on(mut self, operation: Operation, handler: Handler<B>) -> Self {
         self.handlers.push((operation, handler));

@@ -24,7 +24,7 @@ pub struct Request {
     pub data: Data,
     /// HTTP headers in their original order, with lower-case names.
     pub headers: Vec<(String, String)>,
-    /// Requests response wrapping.
+    /// Options of the response wrapping, if the client has asked for it.
     pub wrap: Option<Wrap>,
     /// Client end of the connection.
     pub peer: Peer,
@@ -36,7 +36,7 @@ pub struct Request {
 /// asks for it, so that the request is authorized before.
 #[async_trait]
 pub trait Upload: fmt::Debug + Send + Sync {
-    /// Receives the body and returns it as a file. A later call returns the same file.
+    /// Receives the request body and returns it as a file. A later call returns the same file.
     async fn file(&self) -> Result<Arc<File>>;
 }
 
@@ -74,9 +74,9 @@ pub struct Wrap {
 /// Format of a wrapping token.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum WrapFormat {
-    /// An ordinary token.
+    /// The wrapping token is an ordinary token, not a JWT.
     #[default]
     Token,
-    /// A signed JWT that contains the token.
+    /// A signed JWT that contains the wrapping token.
     Jwt,
 }

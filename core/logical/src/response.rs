@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use crate::{Auth, Data, Login};
 
-/// The response of a handler. An empty response means success for a write, and "not found" for a
-/// read.
+/// The response of a request handler. An empty response means success for a write, and "not found"
+/// for a read.
 ///
 /// Large members that few responses have are boxed, because each stage of a request moves the
 /// response.
@@ -28,15 +28,15 @@ pub struct Response {
     pub only_data: bool,
     /// Lease terms of the secret in `data`.
     pub lease: Option<LeaseTerms>,
-    /// Lease ID. The pipeline sets it when it registers the lease.
+    /// Lease ID of the secret in the response. The pipeline sets it when it registers the lease.
     pub lease_id: String,
-    /// An issued token.
+    /// Issued token that the response returns in `auth`.
     pub auth: Option<Box<Auth>>,
     /// A successful login, for which the pipeline creates a token.
     pub login: Option<Box<Login>>,
     /// The wrapping token, if the response is wrapped.
     pub wrap_info: Option<Box<WrapInfo>>,
-    /// Warnings for the client.
+    /// Warnings that the response returns to the client.
     pub warnings: Vec<String>,
     /// A response body that replaces the usual JSON format.
     pub raw: Option<Box<Raw>>,
@@ -46,7 +46,7 @@ pub struct Response {
     /// before it sends the response. If the first attempt fails, the client gets an error with the
     /// code `Unconfirmed`, and the node tries again later.
     pub awaited_intent: Option<String>,
-    /// Additional HTTP headers.
+    /// Additional HTTP headers of the response.
     pub headers: BTreeMap<String, String>,
     /// Names of `data` members, at any depth, that are not secret. Audit entries contain their
     /// values in plain text.
@@ -106,7 +106,7 @@ impl Response {
         Self::none().with_warning(text)
     }
 
-    /// Adds a warning.
+    /// Adds a warning to the response.
     #[must_use]
     pub fn with_warning(mut self, text: impl Into<String>) -> Self {
         self.warnings.push(text.into());
@@ -120,7 +120,7 @@ impl Response {
         self
     }
 
-    /// Sets the outcome.
+    /// Sets the outcome of the request, which affects the HTTP status.
     #[must_use]
     pub fn with_outcome(mut self, outcome: Outcome) -> Self {
         self.outcome = outcome;
@@ -151,10 +151,10 @@ pub enum Outcome {
     NotFound,
 }
 
-/// Lifetime of a secret.
+/// Terms of a secret's lease, such as its TTL.
 #[derive(Clone, Debug, Default)]
 pub struct LeaseTerms {
-    /// TTL; zero for the default of the mount.
+    /// TTL of the lease; zero for the default of the mount.
     pub ttl: Duration,
     /// Maximum TTL including renewals; zero for the maximum of the mount.
     pub max_ttl: Duration,
@@ -185,10 +185,10 @@ pub struct WrapInfo {
 /// A response body that replaces the usual JSON format.
 #[derive(Clone, Debug)]
 pub struct Raw {
-    /// HTTP status code.
+    /// HTTP status code of the raw response.
     pub status: u16,
-    /// Media type of the body.
+    /// Media type of the raw response's body.
     pub content_type: String,
-    /// Response body.
+    /// Body of the raw response, without the usual JSON envelope.
     pub body: Bytes,
 }

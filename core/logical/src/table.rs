@@ -13,12 +13,13 @@ pub struct Table<B> {
 }
 
 impl<B> Table<B> {
-    /// Creates a table. The order matters if several patterns match a path.
+    /// Creates a table of a backend's endpoints. The order matters if several patterns match a
+    /// path.
     pub fn new(paths: Vec<Path<B>>) -> Self {
         Self { paths }
     }
 
-    /// Returns the endpoints in order.
+    /// Returns the backend's endpoints in order.
     pub fn paths(&self) -> &[Path<B>] {
         &self.paths
     }
@@ -89,7 +90,7 @@ fn warn(response: Response, unknown: Vec<String>) -> Response {
     response.with_warning(format!("Endpoint ignored these unrecognized parameters: [{names}]"))
 }
 
-/// Returns the parameter with this name.
+/// Returns the declaration of the parameter with this name.
 pub fn field<'f>(fields: &'f [Field], name: &str) -> Option<&'f Field> {
     fields.iter().find(|field| field.name == name)
 }

@@ -27,7 +27,7 @@ impl Memory {
         effects.into_iter().for_each(|effect| effect());
     }
 
-    /// Returns all keys in order.
+    /// Returns all keys of the in-memory storage in order.
     pub fn keys(&self) -> Vec<String> {
         lock(&self.entries).keys().cloned().collect()
     }

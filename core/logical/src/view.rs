@@ -19,8 +19,8 @@ pub const INTENTS: &str = "core/intents/";
 /// [`add_intent`](Self::add_intent).
 #[async_trait]
 pub trait View: Send + Sync {
-    /// Returns the value of a key. The commit fails with a conflict if the value has changed by
-    /// then.
+    /// Returns the value of a storage key. The commit fails with a conflict if the value has
+    /// changed by then.
     async fn get(&self, key: &str) -> Result<Option<Bytes>>;
 
     /// Returns the value of a key without checking at commit whether it has changed. Use this for
@@ -31,10 +31,10 @@ pub trait View: Send + Sync {
     /// `limit` names after `after`, in byte order. A `limit` of 0 returns all names.
     async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries>;
 
-    /// Sets the value of a key.
+    /// Sets the value of a storage key.
     fn put(&self, key: &str, value: Bytes) -> Result<()>;
 
-    /// Deletes a key.
+    /// Deletes a storage key.
     fn delete(&self, key: &str) -> Result<()>;
 
     /// Creates an intent: work that the node passes to [`Backend::resume`](crate::Backend::resume)
@@ -56,12 +56,12 @@ pub trait View: Send + Sync {
     }
 }
 
-/// Names that [`View::list`] returns.
+/// One page of a listing of storage keys.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Entries {
     /// Names of keys, and names of folders with a trailing `/`.
     pub keys: Vec<String>,
-    /// Whether more names follow.
+    /// Whether more names follow after this page of the listing.
     pub more: bool,
 }
 

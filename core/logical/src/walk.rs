@@ -9,13 +9,13 @@ use crate::{Entries, Error, Result, View};
 #[cfg(test)]
 mod tests;
 
-/// Default number of names in each listing.
+/// Default number of names in each page that a walk over storage keys lists.
 const PAGE_SIZE: usize = 1024;
 
 /// A tree of keys that a [`Walk`] can read. Every [`View`] is such a tree.
 #[async_trait]
 pub trait KeyTree: Sync {
-    /// Error of a failed listing.
+    /// Error of a failed listing of storage keys.
     type Error;
 
     /// Lists the direct children of a folder, like [`View::list`]. May return fewer names than
@@ -43,19 +43,19 @@ pub struct Walk<'a, T: ?Sized> {
     tree: &'a T,
     root: String,
     page_size: usize,
-    /// Open folders, the outermost first.
+    /// Storage folders that the walk is reading, the outermost first.
     frames: Vec<Frame>,
 }
 
-/// A folder that is being read.
+/// A storage folder that a recursive listing is reading.
 struct Frame {
     /// Path relative to the root; empty or with a trailing `/`.
     folder: String,
-    /// Listed names that were not returned yet.
+    /// Names in the storage folder that the walk has listed but not yet returned.
     names: vec::IntoIter<String>,
-    /// Last name that was returned.
+    /// Last name in the storage folder that the walk has returned.
     last: String,
-    /// Whether the store may have further names.
+    /// Whether the store may have further names in the folder being listed.
     more: bool,
 }
 
@@ -70,7 +70,7 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
         }
     }
 
-    /// Continues an earlier iteration after `key`.
+    /// Continues an earlier walk over storage keys after `key`.
     pub fn after(tree: &'a T, root: impl Into<String>, key: &str) -> Self {
         let mut frames = Vec::new();
         let mut folder = 0;
@@ -84,12 +84,13 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
         Self { tree, root: root.into(), page_size: PAGE_SIZE, frames }
     }
 
-    /// Sets the number of names in each listing. A small page is cheaper if few keys are needed.
+    /// Sets the number of names in each page that a walk over storage keys lists. A small page is
+    /// cheaper if few keys are needed.
     pub fn with_page_size(self, page_size: usize) -> Self {
         Self { page_size, ..self }
     }
 
-    /// Returns the next key, relative to the root.
+    /// Returns the next storage key of the walk, relative to the root.
     pub async fn next(&mut self) -> Result<Option<String>, T::Error> {
         loop {
             let Some(frame) = self.frames.last_mut() else { return Ok(None) };
@@ -114,7 +115,7 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
         }
     }
 
-    /// Returns up to `limit` further keys.
+    /// Returns up to `limit` further storage keys of the walk.
     pub async fn take(&mut self, limit: usize) -> Result<Vec<String>, T::Error> {
         let mut keys = Vec::new();
         while keys.len() < limit {

@@ -16,7 +16,6 @@ pub(crate) struct Builtin {
     headers: &'static [&'static str],
 }
 
-/// All built-in mounts.
 pub(crate) const BUILTINS: &[Builtin] = &[
     Builtin {
         class: MountClass::Secret,
@@ -57,7 +56,7 @@ pub(crate) const BUILTINS: &[Builtin] = &[
 ];
 
 impl Builtin {
-    /// Creates the record of the mount.
+    /// Creates the record of the built-in mount.
     pub(crate) fn record(&self) -> MountRecord {
         let issued = (self.class == MountClass::Auth).then_some(IssuedTokens::DefaultService);
         let headers = self.headers.iter().map(|&name| name.to_owned()).collect();

@@ -11,15 +11,15 @@ pub type OpenBackend = Box<dyn Fn(&MountRecord) -> Result<Arc<dyn Backend>> + Se
 
 /// A type of secrets engine or auth method, such as `kv`.
 pub struct BackendType {
-    /// Name of the type, such as `kv`.
+    /// Name of the backend type, such as `kv`.
     pub name: &'static str,
-    /// Other names of the type.
+    /// Other names of the backend type.
     pub aliases: Vec<Alias>,
-    /// Secrets engine or auth method.
+    /// Whether the backend type is a secrets engine or an auth method.
     pub class: MountClass,
     /// Part of the store that the backend can access.
     pub scope: Scope,
-    /// Whether the type is a part of the server. Clients cannot mount it.
+    /// Whether the backend type is a part of the server. Clients cannot mount it.
     pub builtin: bool,
     /// Version of the backend, such as `v1.0.0+builtin`.
     pub running_version: Arc<str>,
@@ -28,7 +28,8 @@ pub struct BackendType {
 }
 
 impl BackendType {
-    /// Creates a type that clients can mount. Its backends can access only the data of their mount.
+    /// Creates a backend type that clients can mount. Its backends can access only the data of
+    /// their mount.
     pub fn new(
         name: &'static str,
         class: MountClass,
@@ -54,7 +55,8 @@ impl BackendType {
         self
     }
 
-    /// Adds another name. A mount that is enabled with this name also gets these options.
+    /// Adds another name for the backend type. A mount that is enabled with this name also gets
+    /// these options.
     #[must_use]
     pub fn alias(
         mut self,
@@ -68,9 +70,9 @@ impl BackendType {
 
 /// Another name of a backend type, such as `kv-v2` for `kv`.
 pub struct Alias {
-    /// The other name, such as `kv-v2`.
+    /// Alternative name of a backend type, such as `kv-v2`.
     pub name: &'static str,
-    /// Options that the name implies, such as `version=2`.
+    /// Mount options that the alias of a backend type implies, such as `version=2`.
     pub options: &'static [(&'static str, &'static str)],
 }
 
@@ -81,7 +83,7 @@ pub struct BackendCatalog {
 }
 
 impl BackendCatalog {
-    /// Creates a catalog.
+    /// Creates a catalog of backend types.
     pub fn new(kinds: Vec<BackendType>) -> Self {
         Self { kinds }
     }

@@ -1,6 +1,6 @@
 //! Classes of mounts, and the parts of the store that backends can access.
 
-/// Class of a mount.
+/// Whether a mount is a secrets engine or an auth method.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum MountClass {
     /// A secrets engine, or a built-in mount such as `sys/`.
@@ -10,7 +10,7 @@ pub enum MountClass {
 }
 
 impl MountClass {
-    /// Returns the name of the class in audit entries.
+    /// Returns the name of the mount class (`secret` or `auth`) in audit entries.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Secret => "secret",
@@ -34,7 +34,7 @@ impl MountClass {
         }
     }
 
-    /// Returns the folder of the data of all mounts.
+    /// Returns the storage folder for the data of all secrets engines or of all auth methods.
     pub const fn data(self) -> &'static str {
         match self {
             Self::Secret => "logical/",
@@ -42,7 +42,7 @@ impl MountClass {
         }
     }
 
-    /// Returns the beginning of all accessors.
+    /// Returns the prefix of the mount accessors of secrets engines or of auth methods.
     pub(crate) const fn accessor_prefix(self) -> &'static str {
         match self {
             Self::Secret => "",

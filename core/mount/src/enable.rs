@@ -25,7 +25,7 @@ pub(crate) const RESERVED: &[&str] = &["audit/", "auth/", "cubbyhole/", "identit
 pub struct EnableRequest {
     /// Type of the backend, or an alias of the type.
     pub kind: String,
-    /// Description by the operator.
+    /// Operator's description of the mount.
     pub description: String,
     /// Settings that all types of mounts have, such as lease times.
     pub config: MountConfig,
@@ -33,7 +33,7 @@ pub struct EnableRequest {
     pub options: BTreeMap<String, String>,
     /// Whether the mount is excluded from replication. Stored, but without effect.
     pub local: bool,
-    /// Whether the seal encrypts the values too. Stored, but without effect.
+    /// Whether the seal encrypts the mount's values too. Stored, but without effect.
     pub seal_wrap: bool,
     /// Whether the backend uses random numbers of the seal. Stored, but without effect.
     pub external_entropy_access: bool,
@@ -124,7 +124,7 @@ pub(crate) fn with_slash(path: &str) -> String {
     format!("{}/", path.trim_end_matches('/'))
 }
 
-/// Reports whether a path belongs to the server.
+/// Reports whether a mount path is reserved for the server.
 pub(crate) fn is_reserved(path: &str) -> bool {
     RESERVED.iter().any(|reserved| path.starts_with(reserved))
 }

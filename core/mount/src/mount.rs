@@ -6,19 +6,19 @@ use logical::{Backend, MountInfo, PrefixView, View};
 
 use crate::{BackendType, MountClass, MountRecord, Scope, SystemTtls, ttl};
 
-/// An open mount.
+/// A mount with its running backend.
 pub struct Mount {
     /// Stored settings of the mount.
     pub record: MountRecord,
     /// Data that the backend receives with each call: full path, effective lease times and more.
     pub info: MountInfo,
-    /// Secrets engine or auth method.
+    /// Whether the mount is a secrets engine or an auth method.
     pub class: MountClass,
     /// Part of the store that the backend can access.
     pub scope: Scope,
     /// Whether the mount is a part of the server. Clients can neither enable nor disable it.
     pub builtin: bool,
-    /// Version of the backend.
+    /// Version of the mount's secrets engine or auth method.
     pub running_version: Arc<str>,
     /// The open backend, which handles the requests.
     pub backend: Arc<dyn Backend>,
@@ -56,7 +56,7 @@ impl Mount {
         }
     }
 
-    /// Returns the full path, such as `kv/` or `auth/approle/`.
+    /// Returns the full mount path, such as `kv/` or `auth/approle/`.
     pub fn path(&self) -> &str {
         &self.info.path
     }

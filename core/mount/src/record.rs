@@ -10,26 +10,26 @@ use crate::MountClass;
 /// Stored settings of a mount, at `core/mounts/<uuid>` or `core/auth/<uuid>`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct MountRecord {
-    /// Path with a trailing `/`, such as `kv/`. For auth methods without `auth/`: `approle/`.
+    /// Mount path with a trailing `/`, such as `kv/`. For auth methods without `auth/`: `approle/`.
     pub path: String,
     /// Type of the backend, such as `kv`.
     pub kind: String,
     /// UUID, which is a part of the keys of all data of the mount.
     pub uuid: String,
-    /// Accessor, such as `kv_1a2b3c4d` or `auth_approle_1a2b3c4d`.
+    /// Accessor of the mount, such as `kv_1a2b3c4d` or `auth_approle_1a2b3c4d`.
     pub accessor: String,
-    /// Description by the operator.
+    /// Operator's description of the mount.
     #[serde(default)]
     pub description: String,
-    /// Settings that all types have.
+    /// Mount settings that all backend types have, such as lease TTLs.
     #[serde(default)]
     pub config: MountConfig,
-    /// Options of the type. `None` for built-in mounts, which the API shows as null.
+    /// Options of the backend type. `None` for built-in mounts, which the API shows as null.
     pub options: Option<BTreeMap<String, String>>,
     /// Whether the mount is excluded from replication. Stored and returned, but without effect.
     #[serde(default)]
     pub local: bool,
-    /// Whether the seal encrypts the values too. Stored and returned, but without effect.
+    /// Whether the seal encrypts the mount's values too. Stored and returned, but without effect.
     #[serde(default)]
     pub seal_wrap: bool,
     /// Whether the backend uses random numbers of the seal. Stored and returned, but without
@@ -39,7 +39,7 @@ pub struct MountRecord {
 }
 
 impl MountRecord {
-    /// Creates a record with a new UUID and accessor.
+    /// Creates a mount record with a new UUID and accessor.
     pub fn new(class: MountClass, path: impl Into<String>, kind: &str) -> Self {
         let suffix = u32::from_be_bytes(crypto::random::bytes());
         Self {
@@ -61,19 +61,19 @@ impl MountRecord {
         self.options.as_ref().and_then(|all| all.get(name)).map_or("", String::as_str)
     }
 
-    /// Encodes the record for the store.
+    /// Encodes the mount record for the store.
     pub(crate) fn encode(&self) -> Result<bytes::Bytes> {
         serde_json::to_vec(self).map(Into::into).map_err(Error::internal)
     }
 
-    /// Decodes a stored record. Errors name its `key`.
+    /// Decodes a stored mount record. Errors name its `key`.
     pub(crate) fn decode(key: &str, value: &[u8]) -> Result<Self> {
         serde_json::from_slice(value)
             .map_err(|cause| Error::internal(format!("corrupt mount record {key}: {cause}")))
     }
 }
 
-/// Settings of a mount that all types have.
+/// Mount settings that all backend types have, such as lease TTLs.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(default)]
 pub struct MountConfig {
@@ -98,7 +98,7 @@ pub struct MountConfig {
     pub token_type: Option<IssuedTokens>,
     /// Rules for locking out users, if they were ever set.
     pub user_lockout: Option<Lockout>,
-    /// Version of the plugin; empty for the built-in one.
+    /// Version of the mount's plugin; empty for the built-in one.
     pub plugin_version: String,
 }
 
@@ -106,19 +106,19 @@ pub struct MountConfig {
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum IssuedTokens {
-    /// Service tokens, unless the role sets another type.
+    /// The auth method issues service tokens, unless the role sets another type.
     #[default]
     DefaultService,
-    /// Batch tokens, unless the role sets another type.
+    /// The auth method issues batch tokens, unless the role sets another type.
     DefaultBatch,
-    /// Always service tokens.
+    /// The auth method always issues service tokens.
     Service,
-    /// Always batch tokens.
+    /// The auth method always issues batch tokens.
     Batch,
 }
 
 impl IssuedTokens {
-    /// Returns the name in the API.
+    /// Returns the API name of an auth method's `token_type` setting.
     pub const fn name(self) -> &'static str {
         match self {
             Self::DefaultService => "default-service",
@@ -128,7 +128,7 @@ impl IssuedTokens {
         }
     }
 
-    /// Parses the name in the API. An empty one is the default.
+    /// Parses the API name of an auth method's `token_type` setting. An empty one is the default.
     pub fn parse(word: &str) -> Result<Self> {
         match word {
             "" | "default-service" => Ok(Self::DefaultService),
@@ -150,6 +150,6 @@ pub struct Lockout {
     pub duration: i64,
     /// Time in seconds after which the number of failures is reset; 0 for the server's default.
     pub counter_reset: i64,
-    /// Disables the lockout.
+    /// Whether the lockout of users after failed logins is disabled.
     pub disable: bool,
 }

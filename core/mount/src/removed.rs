@@ -18,8 +18,8 @@ pub const PURGE_INTENTS: &str = "core/purge/";
 /// Folder of the records of removed mounts, by UUID.
 const RECORDS: &str = "core/removed/";
 
-/// Maximum number of keys that one transaction deletes. Some storages take only 128 writes in a
-/// batch.
+/// Maximum number of a removed mount's keys that one transaction deletes. Some storages take only
+/// 128 writes in a batch.
 const PURGE_MAX: usize = 64;
 
 /// Keeps the record of a mount until its data is deleted, and notes the intent to delete the data.

@@ -59,7 +59,7 @@ impl Routes {
             .or_else(|| self.mounts.get(from).filter(|mount| mount.path().starts_with(path)))
     }
 
-    /// Returns the mounts of a class, sorted by path.
+    /// Returns all secrets engines or all auth methods, sorted by path.
     pub fn class(&self, class: MountClass) -> impl Iterator<Item = &Arc<Mount>> {
         self.mounts.iter().filter(move |mount| mount.class == class)
     }

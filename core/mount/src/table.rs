@@ -15,8 +15,8 @@ use crate::{
 #[cfg(test)]
 pub(crate) mod tests;
 
-/// Number of changes of the table. Each change reads and writes this entry, so concurrent changes
-/// conflict, even if they concern different paths.
+/// Storage key of the counter of changes to the mount table. Each change reads and writes this
+/// entry, so concurrent changes conflict, even if they concern different paths.
 const GENERATION: &str = "core/mount-generation";
 
 /// The mount table of an active node.
@@ -27,7 +27,7 @@ pub struct MountTable {
 }
 
 impl MountTable {
-    /// Creates an empty table.
+    /// Creates an empty mount table.
     pub fn new(system: SystemTtls) -> Self {
         Self {
             routes: Arc::new(ArcSwap::from_pointee(Routes::default())),
@@ -81,7 +81,7 @@ impl MountTable {
         self.routes.load().at(path).cloned()
     }
 
-    /// Returns the mounts of a class, sorted by path.
+    /// Returns all secrets engines or all auth methods, sorted by path.
     pub fn list(&self, class: MountClass) -> Vec<Arc<Mount>> {
         self.routes.load().class(class).cloned().collect()
     }
@@ -97,17 +97,16 @@ impl MountTable {
         routes.all().iter().find(|mount| mount.data_prefix() == prefix).cloned()
     }
 
-    /// Returns a snapshot of the table.
+    /// Returns a snapshot of the mount table.
     pub fn routes(&self) -> Arc<Routes> {
         self.routes.load_full()
     }
 
-    /// Returns the lease times of the configuration.
+    /// Returns the server-wide default and maximum lease TTL.
     pub const fn system_ttls(&self) -> SystemTtls {
         self.system
     }
 
-    /// Returns the catalog of backends.
     pub(crate) fn catalog(&self) -> Result<Arc<BackendCatalog>> {
         self.catalog.load_full().ok_or_else(|| {
             Error::unavailable("the mount table is not loaded", "no catalog of backends")
@@ -134,7 +133,7 @@ impl MountTable {
         Ok(())
     }
 
-    /// Opens the backend of a record.
+    /// Opens the backend of a mount record.
     pub(crate) fn open(
         &self,
         catalog: &BackendCatalog,
@@ -148,8 +147,8 @@ impl MountTable {
         Ok(Mount::new(record, class, Some(kind), backend, self.system))
     }
 
-    /// Opens the backend of a stored record. If this fails, the mount stays in the table, and its
-    /// requests return the error.
+    /// Opens the backend of a stored mount record. If this fails, the mount stays in the table, and
+    /// its requests return the error.
     pub(crate) fn open_or_explain(
         &self,
         catalog: &BackendCatalog,
@@ -173,12 +172,11 @@ impl MountTable {
     }
 }
 
-/// Writes the record of a mount.
 pub(crate) fn put_record(view: &dyn View, class: MountClass, record: &MountRecord) -> Result<()> {
     view.put(&record_key(class, &record.uuid), record.encode()?)
 }
 
-/// Returns the storage key of a record.
+/// Returns the storage key of a mount record.
 pub(crate) fn record_key(class: MountClass, uuid: &str) -> String {
     format!("{}{uuid}", class.records())
 }

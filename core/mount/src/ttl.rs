@@ -9,7 +9,7 @@ use crate::MountConfig;
 #[cfg(test)]
 mod tests;
 
-/// Lease times of the configuration.
+/// Server-wide default and maximum lease TTL, from the configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemTtls {
     /// Default lease time, used if neither the request nor the mount sets one.

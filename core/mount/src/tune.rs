@@ -15,15 +15,15 @@ mod tests;
 /// Auth methods whose users can be locked out.
 const LOCKOUT_KINDS: &[&str] = &["approle", "ldap", "userpass"];
 
-/// Changes of a mount. `None` keeps the present setting. [`MountConfig`](crate::MountConfig)
-/// describes the settings.
+/// Settings that a request to tune a mount changes. `None` keeps the present setting.
+/// [`MountConfig`](crate::MountConfig) describes the settings.
 #[derive(Clone, Debug, Default)]
 pub struct TuneRequest {
-    /// Default lease time, in seconds.
+    /// Default lease TTL of the mount, in seconds.
     pub default_lease_ttl: Option<i64>,
-    /// Maximum lease time, in seconds.
+    /// Maximum lease TTL of the mount, in seconds.
     pub max_lease_ttl: Option<i64>,
-    /// Description by the operator.
+    /// New description of the mount.
     pub description: Option<String>,
     /// Fields of requests that audit entries contain in clear text.
     pub audit_non_hmac_request_keys: Option<Vec<String>>,
@@ -37,24 +37,24 @@ pub struct TuneRequest {
     pub allowed_response_headers: Option<Vec<String>>,
     /// Type of the tokens that logins create, as the name of an [`IssuedTokens`] variant.
     pub token_type: Option<String>,
-    /// Options to set. An empty value removes an option.
+    /// Mount options to set. An empty value removes an option.
     pub options: Option<BTreeMap<String, String>>,
-    /// Rules for locking out users.
+    /// Rules for locking out users after failed logins.
     pub user_lockout: Option<LockoutChanges>,
-    /// Version of the plugin.
+    /// Version of the mount's plugin.
     pub plugin_version: Option<String>,
 }
 
-/// Changes of [`Lockout`].
+/// Changes to the rules for locking out users after failed logins.
 #[derive(Clone, Debug, Default)]
 pub struct LockoutChanges {
     /// Number of failed logins after which a user is locked out.
     pub threshold: Option<u64>,
-    /// Duration of the lockout, in seconds.
+    /// Duration of a user's lockout after failed logins, in seconds.
     pub duration: Option<i64>,
     /// Time after which failed logins are no longer counted, in seconds.
     pub counter_reset: Option<i64>,
-    /// Disables the lockout.
+    /// Whether the lockout of users after failed logins is disabled.
     pub disable: Option<bool>,
 }
 
@@ -99,7 +99,7 @@ impl MountTable {
 const UPGRADING: &str = "Upgrading mount from version 0 to version 0. This mount will be \
                          unavailable for a brief period and will resume service shortly.";
 
-/// Effect of a change of options.
+/// Effect of a change of a mount's options.
 #[derive(Clone, Copy, Default)]
 struct Changed {
     options: bool,
@@ -186,8 +186,8 @@ fn tune_lockout(lockout: &mut Lockout, request: LockoutChanges) {
     replace(&mut lockout.disable, request.disable);
 }
 
-/// Sets options. The version cannot be lowered, because an older backend cannot read the data of a
-/// newer one.
+/// Sets a mount's options. The version cannot be lowered, because an older backend cannot read the
+/// data of a newer one.
 fn tune_options(record: &mut MountRecord, request: BTreeMap<String, String>) -> Result<Changed> {
     let version = |record: &MountRecord| record.option("version").parse::<u32>().unwrap_or(1);
     let before = version(record);

@@ -52,8 +52,9 @@ impl Node {
         Ok(active)
     }
 
-    /// Makes the activation serve requests. It replaces the standby state, or the activation
-    /// `before`. Returns `false` if the node was sealed or has lost the HA lock in the meantime.
+    /// Makes the node serve requests with a newly loaded active state. It replaces the standby
+    /// state, or the activation `before`. Returns `false` if the node was sealed or has lost the HA
+    /// lock in the meantime.
     pub(crate) fn install(
         &self,
         unsealed: &Arc<Unsealed>,

@@ -28,7 +28,7 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 impl Node {
-    /// Returns a challenge for a new node.
+    /// Returns a challenge for a node that wants to join the cluster.
     pub(crate) async fn challenge(&self, server_id: &str, nonce: &str) -> Result<Challenge> {
         let clustered = self.clustered()?;
         let state = self.state.load_full();

@@ -108,7 +108,8 @@ fn is_healthy(member: &Member, committed: u64, config: &AutopilotConfig) -> bool
     member.leader || (is_reached && missing <= config.max_trailing_logs)
 }
 
-/// Returns the next member to change. Promotions come first, and need the log up to `required_index`.
+/// Returns the next cluster member that autopilot must change. Promotions come first, and need the
+/// log up to `required_index`.
 fn next_change<'m>(
     members: &'m [MemberState],
     config: &AutopilotConfig,

@@ -19,7 +19,7 @@ const MARKER: &str = "core/init-unfinished";
 
 /// The information that identifies the entries of one initialization.
 pub(crate) struct Cleanup {
-    /// Keys that existed before the initialization.
+    /// Storage keys that existed before the initialization.
     before: BTreeSet<String>,
     /// Marker and seal records, in the order in which they are written.
     records: Vec<Write>,
@@ -47,7 +47,7 @@ impl Cleanup {
         Ok(Some(Self { before, records: vec![Write::Put(MARKER.to_owned(), marker.value)] }))
     }
 
-    /// Removes the marker after a successful initialization.
+    /// Removes the marker of an unfinished initialization after it has succeeded.
     pub(crate) async fn remove_marker(storage: &dyn Storage) -> Result<()> {
         delete(storage, MARKER).await
     }

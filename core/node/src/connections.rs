@@ -14,7 +14,7 @@ use sys::{HaNode, NodeConnection};
 
 use crate::{HealthState, Node, state::Unsealed};
 
-/// Time limit of a connection test.
+/// Time limit for testing the connection to a node's cluster port.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Identifies the time from the unsealing of a node to its next sealing.

@@ -39,7 +39,8 @@ impl Contention {
         timeout(WAIT_MAX, lock.read_owned()).await.ok()
     }
 
-    /// Acquires the exclusive lock of a path. Requests that have begun before may still run.
+    /// Acquires the exclusive lock of a request path, or returns `None` after [`WAIT_MAX`].
+    /// Requests that have begun before may still run.
     pub(crate) async fn take(&self, path: &str) -> Option<OwnedRwLockWriteGuard<()>> {
         let lock = {
             let mut locks = self.0.lock();
@@ -52,7 +53,7 @@ impl Contention {
     }
 }
 
-/// Runs `work` to its end. Drops the guard of a lock then, or after [`HOLD_MAX`].
+/// Runs a request's `work` to its end. Drops the guard of a lock then, or after [`HOLD_MAX`].
 pub(crate) async fn hold<G, F: Future>(guard: Option<G>, mut work: Pin<&mut F>) -> F::Output {
     if guard.is_some()
         && let Ok(output) = timeout(HOLD_MAX, work.as_mut()).await

@@ -18,21 +18,23 @@ pub(crate) const FOLDERS: [&str; 3] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS];
 /// Maximum duration of an attempt to carry out an intent (stored background work).
 pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
-/// Pause after the first failure. The pause doubles with each further failure of the same intent.
+/// Pause after the first failure of an intent (stored background work). The pause doubles with each
+/// further failure of the same intent.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// Time for which a call of the previous active node to another system may still take effect. The
-/// unit tests do not wait for a minute.
+/// Time for which a call to another system may still take effect, if it came from the previous
+/// active node or from this node before it reloaded its state.
+/// The unit tests do not wait for a minute.
 const LATE_CALL_TIME: Duration = if cfg!(test) { Duration::from_secs(3) } else { ATTEMPT_TIME };
 
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct OpenIntent {
-    /// Time of the next attempt.
+    /// Time of the next attempt to carry out the intent (stored background work).
     pub(crate) at: Instant,
     pub(crate) key: String,
-    /// Number of failed attempts since this node became active.
+    /// Number of failed attempts at this background work since the node last loaded its state.
     pub(crate) failures: u32,
 }
 
@@ -43,7 +45,8 @@ pub(crate) struct Queue {
     /// Keys of the intents (stored background work) that a task carries out at present.
     running: Mutex<BTreeSet<String>>,
     ended: Notify,
-    /// Time at which the background work that the previous active node has left is repeated.
+    /// Time at which the backends' intents (stored background work) run a second time, if they
+    /// were already stored when this node became active or reloaded its state.
     second_round: Instant,
 }
 
@@ -57,7 +60,7 @@ pub(crate) struct IntentGuard<'q> {
 // === impl Queue ===
 
 impl Queue {
-    /// Creates the queue of background work for a node that becomes active now.
+    /// Creates the queue of background work for a node that becomes active or reloads its state.
     pub(crate) fn new() -> Self {
         Self {
             open: Mutex::default(),
@@ -87,8 +90,8 @@ impl Queue {
         self.add(keys, "");
     }
 
-    /// Reports whether an intent of the previous active node must run a second time, and so must
-    /// stay stored.
+    /// Reports whether an intent must run a second time, and so must stay stored. This applies to
+    /// intents of backends that this node found when it became active or reloaded its state.
     pub(crate) fn is_due_again(&self, key: &str) -> bool {
         self.open.lock().contains(&self.in_second_round(key))
     }
@@ -114,7 +117,7 @@ impl Queue {
         open.pop_first()
     }
 
-    /// Schedules another attempt and returns the pause before it.
+    /// Schedules another attempt at failed background work, and returns the pause before it.
     pub(crate) fn retry(&self, failed: OpenIntent) -> Duration {
         let pause = PAUSE_MIN.saturating_mul(2u32.saturating_pow(failed.failures)).min(PAUSE_MAX);
         let (at, failures) = (Instant::now() + pause, failed.failures + 1);

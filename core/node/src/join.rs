@@ -47,7 +47,7 @@ const DATA_PERIOD: Duration = Duration::from_millis(200);
 pub(crate) enum Joined {
     /// The node is a member, and waits for the data.
     Accepted,
-    /// The node needs the unseal keys to go on.
+    /// The node needs the unseal keys to continue joining the cluster.
     NeedsKeys,
 }
 

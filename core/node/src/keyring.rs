@@ -15,8 +15,8 @@ const PERIOD: Duration = Duration::from_secs(60);
 /// can read the new key.
 const UPGRADE_MAX: Duration = Duration::from_secs(120);
 
-/// Updates the gauges. After one interval, stores the encryption counters and rotates the key if
-/// necessary.
+/// Updates the metric gauges of the active node. After one interval, stores the encryption counters
+/// and rotates the key if necessary.
 pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
     metrics::gauges(active.access.leases.count(), &active.mounts);
     sleep(PERIOD).await;

@@ -17,7 +17,7 @@ use crate::{
     state::{LeadershipCommand, State, Unsealed},
 };
 
-/// Maximum duration of one attempt to acquire the lock.
+/// Maximum duration of one attempt to acquire the HA lock.
 const LOCK_WAIT: Duration = Duration::from_secs(30);
 /// Pause after a failed attempt to become active.
 const RETRY: Duration = Duration::from_secs(1);

@@ -53,7 +53,7 @@ pub struct NodeComponents {
     pub clock: Clock,
 }
 
-/// Errors of [`Node::start`].
+/// Reason why a node cannot start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StartError {
@@ -291,7 +291,7 @@ impl Node {
         Health { state, cluster, now: self.clock.now(), has_healthy_seals }
     }
 
-    /// Returns the state of this node.
+    /// Returns whether this node is uninitialized, sealed, a standby or active.
     pub fn health_state(&self) -> HealthState {
         self.health_state_of(&self.state.load())
     }

@@ -196,8 +196,8 @@ fn route<'r>(active: &Active, request: &'r Request) -> Routed<'r> {
     Routed { request, target }
 }
 
-/// Stage 2: looks up the token. The identity is `None` without a valid token, or if the token may
-/// not be used from the client's address.
+/// Stage 2 of the request pipeline: looks up the token. The identity is `None` without a valid
+/// token, or if the token may not be used from the client's address.
 async fn identify<'r>(
     active: &Active,
     routed: Routed<'r>,
@@ -235,7 +235,7 @@ async fn count_token_use(
     }
 }
 
-/// Stage 3: checks the policies of the token.
+/// Stage 3 of the request pipeline: checks the policies of the token.
 async fn authorize<'r>(
     active: &Active,
     mut identified: Identified<'r>,
@@ -366,8 +366,8 @@ async fn count_failed_use(active: &Active, decided: &Decided<'_>) -> Result<()> 
     active.commit(transaction).await
 }
 
-/// Last stage: writes the response entry. If no audit device accepts the entry, the client gets an
-/// error instead of the response.
+/// Last stage: writes the response's audit entry. If no audit device accepts the entry, the client
+/// gets an error instead of the response.
 async fn write_response_entry(
     audited: Audited<'_>,
     result: Result<Response>,

@@ -17,16 +17,17 @@ use seal::SealConfig;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Start of each secret. The seals also wrap the checksums of snapshots, which a snapshot contains as
-/// plain text. Without the label, everybody who has a snapshot could use them as a challenge.
+/// Prefix of each secret with which nodes join the cluster. The seals also wrap the checksums of
+/// snapshots, which a snapshot contains as plain text. Without the label, everybody who has a
+/// snapshot could use them as a challenge.
 const LABEL: &[u8] = b"strongroom join secret\0";
-/// Number of random bytes in a secret.
+/// Number of random bytes in a cluster join secret.
 const RANDOM_BYTES: usize = 32;
 
 /// Response to a node that wants to join the cluster.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Challenge {
-    /// Wrapped secret, in base64.
+    /// Cluster join secret, wrapped by the seal, in base64.
     pub(crate) challenge: String,
     /// Configuration of the cluster's seal.
     pub(crate) seal_config: SealConfig,
@@ -34,11 +35,11 @@ pub(crate) struct Challenge {
     pub(crate) members: String,
 }
 
-/// The secret of a challenge.
+/// Secret that a node must unwrap to join the cluster.
 pub(crate) struct JoinSecret(Hmac);
 
 impl JoinSecret {
-    /// Creates a secret. Also returns its bytes, for the seals to wrap.
+    /// Creates a cluster join secret. Also returns its bytes, for the seals to wrap.
     pub(crate) fn generate() -> (Self, Secret<Vec<u8>>) {
         let bytes = Secret::new([LABEL, random::secret(RANDOM_BYTES).expose().as_slice()].concat());
         (Self(Hmac::new(bytes.expose())), bytes)
@@ -49,8 +50,8 @@ impl JoinSecret {
         bytes.expose().starts_with(LABEL).then(|| Self(Hmac::new(bytes.expose())))
     }
 
-    /// Encrypts the members for a new node. `request` contains its ID and nonce, so that the result
-    /// is useless as the response to any other request.
+    /// Encrypts the cluster members for a new node. `request` contains its ID and nonce, so that
+    /// the result is useless as the response to any other request.
     pub(crate) fn seal_members(
         &self,
         members: &[Member],
@@ -68,7 +69,7 @@ impl JoinSecret {
         Ok(STANDARD.encode(sealed))
     }
 
-    /// Decrypts the members. Returns `None` if the sender does not know the secret.
+    /// Decrypts the cluster members. Returns `None` if the sender does not know the secret.
     pub(crate) fn open_members(
         &self,
         sealed: &str,
@@ -106,7 +107,7 @@ impl JoinSecret {
 #[derive(Default)]
 pub(crate) struct SecretCache {
     pub(crate) issued: Option<IssuedSecret>,
-    /// Time at which no seal could wrap a secret.
+    /// Time at which no seal could wrap a cluster join secret.
     pub(crate) failed: Option<Instant>,
 }
 
@@ -114,7 +115,7 @@ pub(crate) struct SecretCache {
 pub(crate) struct IssuedSecret {
     pub(crate) secret: JoinSecret,
     pub(crate) wrapped: Vec<u8>,
-    /// The seal that has wrapped the secret. A rekey replaces it.
+    /// The seal that has wrapped the cluster join secret. A rekey replaces it.
     pub(crate) seal_config: SealConfig,
     pub(crate) created: Instant,
     /// IDs of all nodes that have been cluster members since the secret was created.

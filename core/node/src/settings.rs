@@ -25,9 +25,9 @@ pub struct NodeIdentity {
     pub hostname: String,
     /// Version of the server.
     pub version: String,
-    /// Address for clients.
+    /// Address of this node for clients.
     pub api_addr: String,
-    /// Address for other nodes.
+    /// Address of this node for other nodes.
     pub cluster_addr: String,
 }
 
@@ -76,7 +76,7 @@ const LOAD_BALANCER_TRIES: usize = 10;
 /// A cluster that this node can join.
 #[derive(Clone)]
 pub struct JoinTarget {
-    /// The nodes of the cluster.
+    /// Client that reaches the nodes of the cluster to join.
     pub contact: Arc<dyn ClusterContact>,
     /// Whether this node may vote in the cluster.
     pub candidate: Candidate,

@@ -24,7 +24,7 @@ use crate::{Node, active::Active, errors::error_with_cause, workers::StepResult}
 
 /// Time between two checks whether a snapshot is due.
 const PERIOD: Duration = Duration::from_secs(10);
-/// Pause after a failed attempt.
+/// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
 
 /// A saved snapshot.

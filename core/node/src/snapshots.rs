@@ -19,9 +19,9 @@ use crate::{
     storage_calls::storage_error,
 };
 
-/// Maximum time to export or import all entries.
+/// Maximum time to export or import all entries of a snapshot.
 const TRANSFER_TIME_MAX: Duration = Duration::from_secs(24 * 3600);
-/// Number of bytes that the storage gets at once.
+/// Number of bytes that the storage gets at once when a snapshot is restored.
 const BATCH_BYTES: usize = 1 << 20;
 const KEYRING: &str = "core/keyring";
 
@@ -55,8 +55,8 @@ impl Node {
         blocking(move || ended.finish(&sealed)).await
     }
 
-    /// Checks an archive completely. Unless `force` is set, its checksums must be encrypted with
-    /// a seal of this cluster.
+    /// Checks a snapshot archive completely. Unless `force` is set, its checksums must be encrypted
+    /// with a seal of this cluster.
     pub(crate) async fn check_snapshot(
         &self,
         active: &Active,
@@ -147,7 +147,7 @@ impl Node {
     }
 }
 
-/// The entries of an archive.
+/// The entries of a snapshot archive.
 struct ArchiveEntries {
     batches: mpsc::Receiver<plugin_api::Result<Batch>>,
 }

@@ -26,7 +26,7 @@ pub(crate) struct Routed<'r> {
 /// The mount and endpoint that handle a request.
 pub(crate) struct Target<'r> {
     pub(crate) mount: Arc<Mount>,
-    /// Path relative to the mount.
+    /// Request path relative to the mount.
     pub(crate) path: &'r str,
     pub(crate) endpoint: EndpointInfo,
 }
@@ -54,7 +54,7 @@ pub(crate) struct Refused<'r> {
     pub(crate) early: bool,
 }
 
-/// The result of the authorization.
+/// A request after authorization: either allowed or refused.
 pub(crate) enum Decided<'r> {
     Allowed(Box<Authorized<'r>>),
     Refused(Box<Refused<'r>>),
@@ -154,7 +154,7 @@ impl<'r> Decided<'r> {
         }
     }
 
-    /// Returns the details for the audit entries.
+    /// Returns the request's details for the audit entries.
     pub(crate) fn audit_info(&self) -> AuditedRequest<'_> {
         let identified = self.identified();
         let request = identified.routed.request;

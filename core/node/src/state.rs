@@ -23,7 +23,7 @@ pub(crate) enum State {
     Sealed(SealedBy),
     /// The node is unsealed, and waits until it can become active.
     Standby(Arc<Unsealed>),
-    /// The node serves requests.
+    /// The node is active and serves requests.
     Active(Activation),
 }
 
@@ -68,7 +68,7 @@ pub(crate) enum LeadershipCommand {
     Lead,
     /// Become a standby and release the lock, so that another node can become active.
     StepDown,
-    /// End the task, because the node is sealed.
+    /// End the leadership task, because the node is sealed.
     Stop,
 }
 
@@ -185,11 +185,11 @@ pub(crate) struct Joining {
     /// Time at which a cluster has accepted this node. The lock is held during an attempt, so that
     /// the node does not join two clusters.
     pub(crate) accepted: tokio::sync::Mutex<Option<Instant>>,
-    /// A cluster that a client has named.
+    /// A cluster that a client has asked this node to join.
     pub(crate) requested: Mutex<Option<JoinTarget>>,
     /// Unseal key of a Shamir seal. `None` until the node has found a cluster.
     pub(crate) key: Mutex<Option<JoinKey>>,
-    /// Ends the pause before the next attempt.
+    /// Ends the pause before the next attempt to join a cluster.
     pub(crate) wake: Notify,
 }
 

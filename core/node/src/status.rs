@@ -17,7 +17,7 @@ pub struct SealStatus {
     pub sealed: bool,
     /// Number of keys that are required: unseal keys, or recovery keys with an auto seal.
     pub threshold: u32,
-    /// Number of keys that were issued.
+    /// Number of unseal or recovery keys that were issued.
     pub shares: u32,
     /// Number of keys that the current unseal attempt has received.
     pub progress: u32,
@@ -29,7 +29,7 @@ pub struct SealStatus {
     pub cluster: Option<Cluster>,
     /// Whether the node has an auto seal with recovery keys.
     pub recovery_seal: bool,
-    /// Storage type.
+    /// Type of the server's storage, such as `raft`.
     pub storage_kind: String,
 }
 
@@ -56,7 +56,7 @@ pub struct Cluster {
 /// Health of the node, as reported by `sys/health`.
 #[derive(Clone, Debug)]
 pub struct Health {
-    /// State of the node.
+    /// Whether the node is uninitialized, sealed, a standby or active.
     pub state: HealthState,
     /// Cluster name and ID; `None` while the node is sealed.
     pub cluster: Option<Cluster>,
@@ -75,7 +75,7 @@ pub enum HealthState {
     Sealed,
     /// The node is a standby; another node is active.
     Standby,
-    /// The node serves requests.
+    /// The node is active and serves requests.
     Active,
     /// The node was removed from its cluster and serves no requests.
     Removed,
@@ -107,9 +107,9 @@ pub enum Leader {
 /// Addresses of the active node, as a standby reads them from the storage.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ActiveNode {
-    /// Address for clients.
+    /// Address of the active node for clients.
     pub api_addr: String,
-    /// Address for other nodes.
+    /// Address of the active node for other nodes.
     pub cluster_addr: String,
     /// Time when the node became active.
     pub since: Timestamp,
@@ -126,7 +126,7 @@ pub struct InitStatus {
     pub initializing: Option<String>,
 }
 
-/// Parameters of an initialization.
+/// Parameters of a request to `sys/init`.
 #[derive(Clone, Debug, Default)]
 pub struct InitRequest {
     /// Number of unseal keys to create; `None` if the client did not send it.
@@ -158,18 +158,19 @@ pub struct InitResult {
 
 /// One request to `sys/storage/raft/join`.
 pub struct JoinRequest {
-    /// Description of the cluster. The members have the names of the keys in a `retry_join` block.
+    /// Description of the cluster to join. The members have the names of the keys in a `retry_join`
+    /// block.
     pub cluster: Data,
     /// Whether the node continues in the background if the first attempt fails.
     pub retry: bool,
-    /// Whether the node never votes.
+    /// Whether the node joins the Raft cluster as a non-voter.
     pub non_voter: bool,
 }
 
 /// One request to `sys/unseal`.
 #[derive(Clone, Debug)]
 pub enum UnsealRequest {
-    /// Discards the keys that the current attempt has received.
+    /// Discards the keys that the current unseal attempt has received.
     Reset,
     /// Adds an unseal key to the current attempt.
     Key {

@@ -19,7 +19,7 @@ pub(crate) fn storage_error(error: plugin_api::Error) -> Error {
     barrier_error(barrier::Error::Storage(error))
 }
 
-/// Converts an error of a change of the members.
+/// Converts an error of a change of the cluster members.
 pub(crate) fn member_error(error: plugin_api::Error) -> Error {
     match error.kind {
         ErrorKind::Conflict => Error::invalid(error.message),

@@ -173,7 +173,7 @@ impl Node {
             let count = unsealed.barrier.seal();
             // From now on, the task for the HA lock neither renews it nor acquires it again.
             unsealed.send(LeadershipCommand::Stop);
-            tracing::info!("the node is sealed");
+            tracing::info!("the node is sealed now, and serves no secrets until it is unsealed");
             if let (Some(active), Some((check, write))) = (before.active(), count) {
                 let transaction = active.begin();
                 transaction.write_plain(check, write);

@@ -31,7 +31,7 @@ pub(crate) enum Work<'w> {
 }
 
 impl Work<'_> {
-    /// Does the work in a transaction and commits it. Retries after conflicts.
+    /// Does the background work in a transaction and commits it. Retries after conflicts.
     pub(crate) async fn run(self, active: &Active, now: Timestamp) -> Result<()> {
         let mut tried = 0;
         loop {

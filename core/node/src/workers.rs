@@ -8,7 +8,8 @@ use tokio::{task::JoinHandle, time::sleep};
 
 use crate::{active::Active, errors::error_with_cause};
 
-/// Pause after the first failure. The pause doubles with each further failure in a row.
+/// Pause after the first failure of a background worker. The pause doubles with each further
+/// failure in a row.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(32);
@@ -37,7 +38,7 @@ impl Drop for Workers {
     }
 }
 
-/// Starts a worker. `what` describes its step in the log.
+/// Starts a background worker. `what` describes its step in the log.
 pub(crate) fn start<F>(
     active: &Arc<Active>,
     what: &'static str,
@@ -50,8 +51,8 @@ where
     tokio::spawn(repeat(what, Box::new(move || Box::pin(step(Arc::clone(&active))))))
 }
 
-/// Repeats a step until it returns [`StepResult::Done`]. Failures and panics are logged and retried
-/// with growing pauses.
+/// Repeats a background worker's step until it returns [`StepResult::Done`]. Failures and panics
+/// are logged and retried with growing pauses.
 pub(crate) async fn repeat(
     what: &'static str,
     mut step: Box<dyn FnMut() -> BoxFuture<'static, Result<StepResult>> + Send>,

@@ -11,9 +11,10 @@ use std::{
     ptr,
 };
 
-/// The major version of the ABI. Version 0 is provisional: the minor version must be equal too.
+/// The major version of the C ABI for native plugins. Version 0 is provisional: the minor version
+/// must be equal too.
 pub const ABI_MAJOR: u16 = 0;
-/// The minor version of the ABI.
+/// The minor version of the C ABI for native plugins.
 pub const ABI_MINOR: u16 = 4;
 /// The major and minor version of the ABI, as written in a manifest.
 pub const ABI: &str = "0.4";
@@ -268,10 +269,11 @@ pub const fn struct_size<T>() -> u32 {
 }
 
 impl SrBytes {
-    /// A slice of length 0.
+    /// An empty byte slice of the C ABI.
     pub const EMPTY: Self = Self { ptr: ptr::null(), len: 0 };
 
-    /// Borrows a slice. The caller must keep it alive for as long as the ABI requires.
+    /// Borrows a Rust slice as a byte slice of the C ABI. The caller must keep it alive for as long
+    /// as the ABI requires.
     pub const fn of(bytes: &[u8]) -> Self {
         Self { ptr: bytes.as_ptr(), len: bytes.len() }
     }

@@ -20,9 +20,9 @@ pub struct Capabilities {
     pub checks: bool,
     /// [`changes`](crate::Storage::changes) reports writes of other nodes.
     pub changes: bool,
-    /// Maximum length of a key, in bytes.
+    /// Maximum length of a storage key, in bytes.
     pub max_key_bytes: usize,
-    /// Maximum length of a value, in bytes.
+    /// Maximum length of a stored value, in bytes.
     pub max_value_bytes: usize,
     /// The nodes store the data themselves ([`ClusteredStorage`](crate::ClusteredStorage)).
     pub clustered: bool,
@@ -48,7 +48,7 @@ impl Capabilities {
         self.max_batch_ops > 1
     }
 
-    /// Declares atomic batches with these limits.
+    /// Declares that the storage applies batches atomically, up to these limits.
     #[must_use]
     pub const fn with_batches(mut self, max_ops: usize, max_bytes: usize) -> Self {
         self.max_batch_ops = max_ops;
@@ -56,7 +56,7 @@ impl Capabilities {
         self
     }
 
-    /// Declares that batches may contain checks.
+    /// Declares that the storage supports preconditions (checks) in a batch of writes.
     #[must_use]
     pub const fn with_checks(mut self) -> Self {
         self.checks = true;

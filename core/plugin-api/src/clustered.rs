@@ -32,13 +32,13 @@ pub trait ClusteredStorage: Send + Sync {
     /// `conflict` means that a member has the same ID but another key.
     async fn add(&self, op: Op, node: NodeIdentity, candidate: Candidate) -> Result<()>;
 
-    /// Returns the members that this node knows. Other nodes may already know newer ones.
+    /// Returns the cluster members that this node knows. Other nodes may already know newer ones.
     async fn members(&self, op: Op) -> Result<Vec<Member>>;
 
     /// Removes a member from the cluster. Succeeds if there is no such member.
     async fn remove(&self, op: Op, id: &str) -> Result<()>;
 
-    /// Makes a member a voter.
+    /// Makes a cluster member a voter.
     async fn promote(&self, op: Op, id: &str) -> Result<()>;
 
     /// Makes a voter a non-voting member.
@@ -51,8 +51,8 @@ pub trait ClusteredStorage: Send + Sync {
     /// has applied.
     fn progress(&self) -> Progress;
 
-    /// Returns all entries, in the order of their keys. Later writes do not change the result, and do
-    /// not wait for it.
+    /// Returns all storage entries, in the order of their keys. Later writes do not change the
+    /// result, and do not wait for it.
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>>;
 
     /// Replaces all entries by those of the stream, in one step. All of them get new versions. If
@@ -63,16 +63,16 @@ pub trait ClusteredStorage: Send + Sync {
 /// Entries of a storage, in batches.
 #[async_trait]
 pub trait EntryStream: Send {
-    /// Returns the next entries, about 1 MiB at once. An empty batch ends the stream.
+    /// Returns the next storage entries, about 1 MiB at once. An empty batch ends the stream.
     async fn next(&mut self) -> Result<Vec<(String, Bytes)>>;
 }
 
-/// A node as its peers know it.
+/// Identity of a cluster node: its ID, address and key fingerprint.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeIdentity {
     /// Node ID, which is unique in the cluster.
     pub id: String,
-    /// Address for connections of other members, as `host:port`.
+    /// Address at which other cluster members connect to this node, as `host:port`.
     pub address: String,
     /// Fingerprint of the public key that the node proves its identity with.
     pub fingerprint: Fingerprint,
@@ -83,33 +83,33 @@ pub struct NodeIdentity {
 pub enum Membership {
     /// The node has no data and belongs to no cluster.
     None,
-    /// The node is a member. It may not have received all data yet.
+    /// The node is a member of a storage cluster. It may not have received all data yet.
     Member,
     /// The node was removed from its cluster. Its data is outdated.
     Removed,
 }
 
-/// Whether a new member may vote later.
+/// Whether a new cluster member may vote later.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Candidate {
     /// The member is promoted as soon as it has received the data.
     Voter,
-    /// The member never votes, unless an operator promotes it.
+    /// The cluster member never votes, unless an operator promotes it.
     NonVoter,
 }
 
 /// A member of the cluster.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Member {
-    /// Name, address and key fingerprint of the member.
+    /// Name, address and key fingerprint of the cluster member.
     pub node: NodeIdentity,
-    /// Whether the member is the leader.
+    /// Whether the cluster member is the leader.
     pub leader: bool,
-    /// Whether the member votes in elections.
+    /// Whether the cluster member votes in elections.
     pub voter: bool,
-    /// Whether the member votes, or may be promoted automatically.
+    /// Whether the cluster member votes, or may be promoted automatically.
     pub candidate: Candidate,
-    /// Time since the last contact with the leader. Only the leader knows this.
+    /// Time since the cluster member's last contact with the leader. Only the leader knows this.
     pub last_contact: Option<Duration>,
     /// Number of the last write that the member has stored. Only the leader knows this.
     pub last_index: Option<u64>,
@@ -118,9 +118,9 @@ pub struct Member {
 /// Progress of a node in applying the writes of the cluster.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Progress {
-    /// Term of the current leader.
+    /// Election term of the storage cluster's current leader.
     pub term: u64,
-    /// Number of the last committed write.
+    /// Index of the last write that the storage cluster has committed.
     pub committed: u64,
     /// Number of the last write that this node has applied.
     pub applied: u64,

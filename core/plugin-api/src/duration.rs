@@ -15,10 +15,10 @@ pub enum DurationError {
     /// The text is not a duration, or the duration is longer than 292 years.
     #[error("time: invalid duration \"{0}\"")]
     Invalid(String),
-    /// A number with a fraction has no unit.
+    /// A number in the duration has a fraction but no unit.
     #[error("time: missing unit in duration \"{0}\"")]
     MissingUnit(String),
-    /// The unit is unknown.
+    /// The unit of the duration is unknown.
     #[error("time: unknown unit \"{unit}\" in duration \"{text}\"")]
     UnknownUnit {
         /// The unit of time that the parser does not know.

@@ -5,21 +5,23 @@ use std::fmt;
 /// The result of a call to a provider.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// The kind of an error. The numbers are part of the contract and equal in Rust, C and WIT.
+/// The kind of a provider's error. The numbers are part of the contract and equal in Rust, C and
+/// WIT.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 #[repr(u32)]
 pub enum ErrorKind {
     /// The arguments violate the contract, for example an invalid key. Never retried.
     InvalidArgument = 1,
-    /// A setting is missing, unknown or invalid. Only [`Provider::open`](crate::Provider::open)
-    /// returns this kind, and the message names the setting.
+    /// A provider setting is missing, unknown or invalid. Only
+    /// [`Provider::open`](crate::Provider::open) returns this kind, and the message names the
+    /// setting.
     ConfigInvalid = 2,
-    /// The store or service cannot be reached.
+    /// The provider cannot reach its store or service.
     Unavailable = 3,
-    /// The deadline passed.
+    /// The deadline of the call to the provider passed.
     Timeout = 4,
-    /// The caller cancelled the call.
+    /// The caller cancelled the call to the provider.
     Cancelled = 5,
     /// A check of [`apply`](crate::Storage::apply) failed, and nothing was written. When a provider
     /// is opened: another instance uses the data exclusively.
@@ -28,13 +30,13 @@ pub enum ErrorKind {
     Full = 7,
     /// A key, value or batch exceeds a declared limit. Nothing was written.
     TooLarge = 8,
-    /// The service rejected the credentials.
+    /// The provider's external service rejected the credentials.
     Unauthenticated = 9,
     /// The credentials are valid but do not permit the operation.
     PermissionDenied = 10,
-    /// The service received too many requests.
+    /// The provider's external service received too many requests.
     RateLimited = 11,
-    /// The provider does not declare this capability.
+    /// The provider does not declare the capability that the call needs.
     Unsupported = 12,
     /// Stored data cannot be decoded.
     Corrupt = 13,
@@ -67,13 +69,13 @@ impl ErrorKind {
     }
 }
 
-/// The error of a failed call.
+/// The error of a failed call to a provider.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Error {
-    /// Error kind.
+    /// Kind of the provider's error, such as `Timeout` or `Conflict`.
     pub kind: ErrorKind,
-    /// Message for the operator. It begins in lower case, has no full stop, and never contains
-    /// values of entries or key material.
+    /// Error message for the operator. It begins in lower case, has no full stop, and never
+    /// contains values of entries or key material.
     pub message: String,
     /// Whether the same call may succeed if it is repeated.
     pub retryable: bool,
@@ -84,7 +86,8 @@ pub struct Error {
 }
 
 impl Error {
-    /// Returns an error of this kind. `Unavailable`, `Timeout` and `RateLimited` are retryable.
+    /// Returns a provider error of this kind. `Unavailable`, `Timeout` and `RateLimited` are
+    /// retryable.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         let retryable =
             matches!(kind, ErrorKind::Unavailable | ErrorKind::Timeout | ErrorKind::RateLimited);

@@ -100,7 +100,7 @@ macro_rules! export {
     };
 }
 
-/// Returns the JSON text of a manifest.
+/// Returns the JSON text of a plugin manifest.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! manifest_text {
@@ -117,7 +117,7 @@ macro_rules! manifest_text {
     };
 }
 
-/// Returns the name of a kind in the manifest.
+/// Returns the name of a provider kind in the plugin manifest.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! manifest_kind {

@@ -33,7 +33,7 @@ pub trait HaLock: Send + Sync {
         ttl: Duration,
     ) -> Result<Option<Duration>>;
 
-    /// Extends the lock to `ttl` from now. Returns `None` if `owner` does not hold the lock.
+    /// Extends the HA lock to `ttl` from now. Returns `None` if `owner` does not hold the lock.
     async fn renew(
         &self,
         op: Op,
@@ -42,6 +42,6 @@ pub trait HaLock: Send + Sync {
         ttl: Duration,
     ) -> Result<Option<Duration>>;
 
-    /// Releases the lock if `owner` holds it. Succeeds in any case.
+    /// Releases the HA lock if `owner` holds it. Succeeds in any case.
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()>;
 }

@@ -2,10 +2,10 @@
 
 use crate::{Error, ErrorKind, Result};
 
-/// Maximum length of a key, in bytes.
+/// Maximum length of a storage key, in bytes.
 pub const KEY_BYTES_MAX: usize = 32_768;
 
-/// Checks that a key is valid.
+/// Checks that a storage key is valid.
 ///
 /// A key consists of segments that are separated by `/`. No segment is empty, `.` or `..`. A key
 /// contains no NUL and has at most [`KEY_BYTES_MAX`] bytes.

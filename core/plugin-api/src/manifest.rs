@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub const ELF_SECTION: &str = ".sr.manifest";
 /// Name of the custom section of a WASM component that contains the manifest.
 pub const WASM_SECTION: &str = "strongroom:manifest";
-/// Maximum size of a manifest, in bytes.
+/// Maximum size of a plugin manifest, in bytes.
 pub const MANIFEST_BYTES_MAX: usize = 64 << 10;
 
 /// The manifest of a plugin. Unknown fields are ignored.
@@ -23,10 +23,10 @@ pub struct Manifest {
     pub version: String,
     /// Contracts that the plugin implements: `storage`, `ha-lock`, `seal`.
     pub kinds: Vec<String>,
-    /// License as an SPDX expression.
+    /// License of the plugin as an SPDX expression.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub license: Option<String>,
-    /// Description in one sentence, for lists of plugins.
+    /// Description of the plugin in one sentence, for lists of plugins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// Version of the C ABI that a native library was built for, for example `0.4`.
@@ -40,11 +40,11 @@ pub struct Manifest {
     pub sdk: Option<String>,
 }
 
-/// The error for a section without a valid manifest.
+/// Reason why the manifest section of a plugin's file is invalid.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ManifestError {
-    /// The manifest exceeds the maximum size.
+    /// The plugin manifest exceeds the maximum size.
     #[error("the manifest has {0} bytes, the limit is {MANIFEST_BYTES_MAX}")]
     TooLong(usize),
     /// The manifest is not valid JSON or lacks a field.
@@ -53,7 +53,7 @@ pub enum ManifestError {
 }
 
 impl Manifest {
-    /// Parses the content of a section. Ignores NUL bytes at the end.
+    /// Parses the manifest section of a plugin's file. Ignores NUL bytes at the end.
     pub fn parse(section: &[u8]) -> Result<Self, ManifestError> {
         if section.len() > MANIFEST_BYTES_MAX {
             return Err(ManifestError::TooLong(section.len()));

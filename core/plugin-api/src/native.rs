@@ -45,7 +45,7 @@ pub use host::Host;
 /// Maximum number of worker threads of the plugin's runtime.
 const WORKER_THREADS_MAX: u32 = 16;
 
-/// The plugin in this library.
+/// Global state of the native plugin that this library exports.
 static PLUGIN: OnceLock<Plugin> = OnceLock::new();
 
 struct Plugin {

@@ -11,7 +11,7 @@ pub struct Op {
 }
 
 impl Op {
-    /// Returns a context whose deadline is `timeout` from now.
+    /// Returns the context for a provider call whose deadline is `timeout` from now.
     pub fn within(timeout: Duration) -> Self {
         Self { deadline: Instant::now() + timeout }
     }

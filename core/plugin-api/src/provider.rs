@@ -12,7 +12,7 @@ pub trait Provider: Send + Sync {
     /// Returns the label of the provider's stanza, for example `file` for `storage "file" { … }`.
     fn name(&self) -> &str;
 
-    /// Opens an instance with the settings of its stanza.
+    /// Opens a provider instance with the settings of its stanza.
     ///
     /// Returns `config_invalid` for a missing, unknown or invalid setting, and names the setting.
     /// Returns `conflict` if another instance uses the data exclusively. When the server replaces a
@@ -34,10 +34,10 @@ pub trait Provider: Send + Sync {
 /// An open instance of a provider, with the contracts that it implements.
 #[derive(Clone, Default)]
 pub struct Opened {
-    /// Storage of the instance.
+    /// Storage interface of the opened provider, if it implements one.
     pub storage: Option<Arc<dyn Storage>>,
     /// HA lock of the instance, if the stanza enables it.
     pub ha_lock: Option<Arc<dyn HaLock>>,
-    /// Seal of the instance.
+    /// Seal interface of the opened provider, if it implements one.
     pub seal: Option<Arc<dyn Seal>>,
 }

@@ -13,7 +13,8 @@ pub trait Seal: Send + Sync {
     /// Returns the health of the seal and the current version of its key.
     async fn status(&self, op: Op) -> Result<SealStatus>;
 
-    /// Encrypts a secret. The `key_id` of the blob is the one that [`status`](Self::status) reports.
+    /// Encrypts a secret with the seal's key. The `key_id` of the blob is the one that
+    /// [`status`](Self::status) reports.
     ///
     /// A seal must accept secrets of up to 64 bytes, and may return `too_large` for longer ones.
     ///
@@ -37,21 +38,22 @@ pub trait Seal: Send + Sync {
 pub struct SealStatus {
     /// Whether the seal can encrypt and decrypt.
     pub healthy: bool,
-    /// ID of the key version that encrypts new blobs.
+    /// ID of the seal's key version that encrypts new blobs.
     pub key_id: String,
     /// Reason for the operator if the seal is not healthy.
     pub detail: String,
 }
 
-/// An encrypted secret.
+/// A secret that a seal has encrypted, with its nonce and key ID.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Blob {
-    /// Encrypted secret.
+    /// Ciphertext of the secret that the seal has wrapped.
     pub ciphertext: Vec<u8>,
-    /// Nonce, or empty if the ciphertext contains the nonce.
+    /// Nonce with which the seal encrypted the secret, or empty if the ciphertext contains the
+    /// nonce.
     pub iv: Vec<u8>,
-    /// ID of the key version that encrypted the secret.
+    /// ID of the seal's key version that encrypted the secret.
     pub key_id: String,
-    /// Number with which the provider identifies the encryption method.
+    /// Number with which the seal provider identifies the encryption method.
     pub mechanism: u64,
 }

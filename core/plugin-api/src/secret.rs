@@ -13,12 +13,12 @@ use zeroize::{Zeroize, Zeroizing};
 pub struct Secret<T: Zeroize>(Zeroizing<T>);
 
 impl<T: Zeroize> Secret<T> {
-    /// Wraps a value.
+    /// Takes ownership of a secret value, which is wiped from memory on drop.
     pub fn new(value: T) -> Self {
         Self(Zeroizing::new(value))
     }
 
-    /// Returns the value. Do not copy it to memory that is not wiped.
+    /// Returns the secret value. Do not copy it to memory that is not wiped.
     pub fn expose(&self) -> &T {
         &self.0
     }
@@ -30,7 +30,7 @@ impl<T: Zeroize> From<T> for Secret<T> {
     }
 }
 
-/// Compares in constant time, except for the lengths.
+/// Compares two secrets in constant time, except for the lengths.
 impl<T: Zeroize + AsRef<[u8]>> PartialEq for Secret<T> {
     fn eq(&self, other: &Self) -> bool {
         self.expose().as_ref().ct_eq(other.expose().as_ref()).into()

@@ -17,17 +17,18 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Creates settings from names and values.
+    /// Creates a provider's settings from names and values.
     pub fn new(values: BTreeMap<String, String>) -> Self {
         Self { values }
     }
 
-    /// Removes a setting and returns its value.
+    /// Removes a provider setting and returns its value.
     pub fn take(&mut self, name: &str) -> Option<String> {
         self.values.remove(name)
     }
 
-    /// Removes a setting and returns its value. An empty value means that the setting is missing.
+    /// Removes a provider setting and returns its value. An empty value means that the setting is
+    /// missing.
     pub fn take_filled(&mut self, name: &str) -> Option<String> {
         self.take(name).filter(|value| !value.is_empty())
     }
@@ -56,7 +57,7 @@ impl Settings {
         Ok(Some(Secret::new(text.expose().trim().to_owned())))
     }
 
-    /// Removes a mandatory setting and returns its value.
+    /// Removes a mandatory provider setting and returns its value.
     pub fn require(&mut self, name: &str) -> Result<String> {
         self.take(name).ok_or_else(|| {
             Error::new(
@@ -66,8 +67,8 @@ impl Settings {
         })
     }
 
-    /// Removes a Boolean setting and returns its value. Valid values are `true`, `false`, `1` and
-    /// `0`.
+    /// Removes a Boolean provider setting and returns its value. Valid values are `true`, `false`,
+    /// `1` and `0`.
     pub fn take_bool(&mut self, name: &str) -> Result<Option<bool>> {
         match self.take(name).as_deref() {
             None => Ok(None),
@@ -80,7 +81,7 @@ impl Settings {
         }
     }
 
-    /// Returns all names and values.
+    /// Returns the names and values of the provider's remaining settings.
     pub fn into_values(self) -> BTreeMap<String, String> {
         self.values
     }

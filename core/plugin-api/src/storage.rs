@@ -19,7 +19,8 @@ use crate::{Capabilities, ClusteredStorage, Error, ErrorKind, Op, Result, digest
 /// An open storage provider.
 #[async_trait]
 pub trait Storage: Send + Sync {
-    /// Returns the capabilities and limits. They must not change while the storage is open.
+    /// Returns the storage's capabilities and limits. They must not change while the storage is
+    /// open.
     fn capabilities(&self) -> Capabilities;
 
     /// Returns the value of a key and its version, or `None` if the key does not exist.
@@ -61,7 +62,7 @@ pub trait Storage: Send + Sync {
         Ok(())
     }
 
-    /// Closes connections and files. No call follows.
+    /// Closes the storage's connections and files. No call follows.
     async fn close(&self) -> Result<()> {
         Ok(())
     }
@@ -92,7 +93,7 @@ pub trait Storage: Send + Sync {
 pub struct Entry {
     /// Bytes that are stored under the key.
     pub value: Bytes,
-    /// Version of the value.
+    /// Version that the storage assigned to the entry's value.
     pub version: Version,
 }
 
@@ -114,9 +115,9 @@ pub struct Version {
 }
 
 impl Version {
-    /// Maximum length of a version, in bytes.
+    /// Maximum length of a storage entry's version, in bytes.
     pub const BYTES_MAX: usize = 64;
-    /// Version of a key that does not exist. It is empty.
+    /// Version of a storage key that does not exist. It is empty.
     pub const NONE: Self = Self { length: 0, bytes: [0; Self::BYTES_MAX] };
 
     /// Returns the version with these bytes, or `None` if there are more than 64.
@@ -131,7 +132,7 @@ impl Version {
         Self::new(&digest::sha256(value)).unwrap_or(Self::NONE)
     }
 
-    /// Returns the bytes of the version.
+    /// Returns the bytes of the storage entry's version.
     pub fn as_bytes(&self) -> &[u8] {
         self.bytes.get(..usize::from(self.length)).unwrap_or_default()
     }
@@ -152,26 +153,26 @@ impl fmt::Debug for Version {
     }
 }
 
-/// A page of a listing.
+/// A page of a listing of storage keys.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Page {
-    /// Names relative to the prefix, in byte order.
+    /// Listed storage keys, relative to the prefix, in byte order.
     pub keys: Vec<String>,
-    /// Whether more names may follow after the last one.
+    /// Whether the listing may have more storage keys after this page.
     pub more: bool,
 }
 
 /// A precondition of [`Storage::apply`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Check {
-    /// The key does not exist.
+    /// The storage key does not exist.
     Absent(String),
-    /// The key exists and has this version.
+    /// The storage key exists and has this version.
     VersionIs(String, Version),
 }
 
 impl Check {
-    /// Returns the key that is checked.
+    /// Returns the storage key that the precondition is about.
     pub fn key(&self) -> &str {
         match self {
             Self::Absent(key) | Self::VersionIs(key, _) => key,
@@ -188,17 +189,17 @@ impl Check {
     }
 }
 
-/// A write in a batch.
+/// A put or delete in a batch of storage writes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Write {
-    /// Writes a value. Replaces an existing value.
+    /// Writes a value under a storage key. Replaces an existing value.
     Put(String, Bytes),
-    /// Deletes a key.
+    /// Deletes a storage key.
     Delete(String),
 }
 
 impl Write {
-    /// Returns the key that is written or deleted.
+    /// Returns the storage key that is written or deleted.
     pub fn key(&self) -> &str {
         match self {
             Self::Put(key, _) | Self::Delete(key) => key,
@@ -214,13 +215,14 @@ impl Write {
     }
 }
 
-/// Keys that other nodes have changed.
+/// Storage keys that other nodes have changed.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Changes {
-    /// Cursor for the next call.
+    /// Cursor from which the next request for storage changes continues.
     pub cursor: String,
-    /// Changed keys, in no particular order.
+    /// Changed storage keys, in no particular order.
     pub keys: Vec<String>,
-    /// Whether changes may be missing. The caller must then discard its whole cache.
+    /// Whether the list of changed storage keys may be incomplete. The caller must then discard its
+    /// whole cache.
     pub overflow: bool,
 }

@@ -34,8 +34,8 @@ pub trait Transport: Send + Sync {
 /// Handles the connections that other nodes open.
 #[async_trait]
 pub trait PeerService: Send + Sync {
-    /// Serves a connection until one side closes it. Any node can connect, so this must check
-    /// [`Connection::peer`] first.
+    /// Serves a connection from another node until one side closes it. Any node can connect, so
+    /// this must check [`Connection::peer`] first.
     async fn serve(&self, connection: Connection);
 }
 
@@ -53,8 +53,8 @@ pub struct Connection {
 /// The sending half of a [`Connection`].
 #[async_trait]
 pub trait MessageSender: Send + Sync {
-    /// Sends a message of up to [`MESSAGE_BYTES_MAX`] bytes. Waits while the connection is busy.
-    /// After an error, the connection is unusable.
+    /// Sends a message of up to [`MESSAGE_BYTES_MAX`] bytes to the other node. Waits while the
+    /// connection is busy. After an error, the connection is unusable.
     async fn send(&mut self, message: Bytes) -> Result<()>;
 }
 
@@ -67,7 +67,7 @@ pub trait MessageReceiver: Send + Sync {
     async fn receive(&mut self) -> Result<Option<Bytes>>;
 }
 
-/// Maximum length of a message, in bytes.
+/// Maximum length of a message between cluster nodes, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 /// Identifies the key of a node: 64 hexadecimal digits.

@@ -21,11 +21,11 @@ pub trait Component: 'static {
     /// Whether several instances may be open on the same data at the same time.
     const SHAREABLE: bool;
 
-    /// Creates the provider.
+    /// Creates the provider that the WASM component exports.
     fn provider() -> impl Provider + 'static;
 }
 
-/// Exports a provider from a component. `contracts` contains the interfaces that the provider
+/// Exports a provider from a WASM component. `contracts` contains the interfaces that the provider
 /// implements: `storage`, `storage_changes`, `ha_lock`, `seal`.
 ///
 /// `shareable` states whether several instances may be open on the same data at the same time. The
@@ -64,7 +64,7 @@ macro_rules! wasm_export {
     };
 }
 
-/// Exports one interface of the component.
+/// Exports one interface of the WASM component.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! wasm_export_contract {

@@ -8,7 +8,7 @@ use crate::telemetry::{truncated, without_control_characters};
 pub(crate) const LIST_MAX: usize = 100_000;
 /// The longest text in an answer that is not a key, such as a cursor or a key ID.
 const TEXT_BYTES_MAX: usize = 32 << 10;
-/// The longest error message; longer ones are truncated.
+/// Maximum length of a plugin's error message, in bytes. Longer ones are truncated.
 const MESSAGE_BYTES_MAX: usize = 1 << 10;
 /// The largest wrapped or unwrapped secret, in bytes.
 const SECRET_BYTES_MAX: usize = 1 << 20;
@@ -36,7 +36,8 @@ pub(crate) fn text(what: &str, bytes: &[u8]) -> Result<String> {
     text.map_err(|_| violation(&format!("a {what} is not UTF-8")))
 }
 
-/// Converts the version of a value. Only a missing key has an empty version.
+/// Converts the version of a storage entry that a plugin returned. Only a missing key has an empty
+/// version.
 pub(crate) fn version(bytes: &[u8]) -> Result<Version> {
     ensure(!bytes.is_empty(), "a value has no version")?;
     let (length, limit) = (bytes.len(), Version::BYTES_MAX);

@@ -8,42 +8,42 @@ use crate::{LoadError, ProviderKind};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// No provider has this kind and label.
+    /// No provider has the kind and label that the configuration stanza names.
     #[error("provider not found: {kind} \"{label}\" (this build has: {})", known.join(", "))]
     NotFound {
-        /// Kind of the stanza.
+        /// Provider kind that the configuration stanza asks for.
         kind: ProviderKind,
-        /// Label of the stanza.
+        /// Provider name that the configuration stanza has as its label.
         label: String,
-        /// Labels of all providers of this kind.
+        /// Names of all available providers of the requested kind.
         known: Vec<String>,
     },
     /// The provider opened successfully but does not implement the contract of the stanza.
     #[error("the provider \"{label}\" offers no {kind}")]
     WrongKind {
-        /// Kind of the stanza.
+        /// Provider kind that the configuration stanza asks for.
         kind: ProviderKind,
-        /// Label of the stanza.
+        /// Provider name that the configuration stanza has as its label.
         label: String,
     },
     /// The provider failed to open.
     #[error("{kind} \"{label}\": {source}")]
     Open {
-        /// Kind of the stanza.
+        /// Kind of the provider that failed to open.
         kind: ProviderKind,
-        /// Label of the stanza.
+        /// Stanza label of the provider that failed to open.
         label: String,
-        /// Error of the provider.
+        /// Error that the provider returned when it was opened.
         source: plugin_api::Error,
     },
     /// The file of a `plugin` stanza cannot be loaded.
     #[error("plugin {kind} \"{name}\" ({}): {source}", path.display())]
     Load {
-        /// Kind of the plugin.
+        /// Kind of the plugin that cannot be loaded.
         kind: ProviderKind,
-        /// Name of the plugin.
+        /// Name of the plugin that cannot be loaded.
         name: String,
-        /// Path of the file.
+        /// Path of the plugin file that cannot be loaded.
         path: PathBuf,
         /// Reason why the plugin cannot be loaded.
         source: LoadError,
@@ -51,9 +51,9 @@ pub enum Error {
     /// A plugin in use cannot be replaced by its new version.
     #[error("plugin {kind} \"{name}\" keeps its old version: {why}")]
     Reload {
-        /// Kind of the plugin.
+        /// Kind of the plugin that cannot be reloaded.
         kind: ProviderKind,
-        /// Name of the plugin.
+        /// Name of the plugin that cannot be reloaded.
         name: String,
         /// Reason why the plugin cannot be reloaded.
         why: String,
@@ -61,11 +61,11 @@ pub enum Error {
     /// A `plugin` stanza is invalid.
     #[error("plugin \"{kind}\" \"{name}\": {why}")]
     Stanza {
-        /// First label of the stanza.
+        /// First label of the invalid `plugin` stanza: the plugin's kind.
         kind: String,
-        /// Second label of the stanza.
+        /// Second label of the invalid `plugin` stanza: the plugin's name.
         name: String,
-        /// Reason why the stanza is invalid.
+        /// Reason why the `plugin` stanza is invalid.
         why: String,
     },
 }

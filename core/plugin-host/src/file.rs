@@ -37,7 +37,7 @@ pub(crate) fn path_of(path: &Path, plugin_directory: Option<&Path>) -> PathBuf {
 }
 
 impl PluginFile {
-    /// Reads a file and computes its digest.
+    /// Reads a plugin file and computes its digest.
     pub(crate) fn read(path: &Path) -> Result<Self, LoadError> {
         let bytes = read(path)?;
         let digest = digest::sha256(&bytes);
@@ -56,7 +56,7 @@ impl PluginFile {
         }
     }
 
-    /// Detects the format by the first bytes.
+    /// Detects the format of a plugin's file by its first bytes.
     pub(crate) fn form(&self) -> Result<Form, LoadError> {
         if self.bytes.starts_with(b"\x7fELF") {
             Ok(Form::Elf)

@@ -20,7 +20,7 @@ impl HostVersion {
     /// The size of the additional fields of a newer server, in bytes.
     pub(crate) const MORE: usize = 64;
 
-    /// Returns the `struct_size` of the table.
+    /// Returns the `struct_size` of the server's function table for plugins.
     pub(crate) const fn knows(self) -> u32 {
         let ours = struct_size::<SrHost>();
         match self {

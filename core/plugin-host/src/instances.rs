@@ -2,7 +2,7 @@
 
 /// Source of the numbers of instances and calls of a plugin. Each loader implements this trait.
 pub(crate) trait InstanceCounts: Send + Sync {
-    /// Returns the current counts.
+    /// Returns the current numbers of a plugin's instances and calls.
     fn now(&self) -> Instances;
 }
 
@@ -10,7 +10,7 @@ pub(crate) trait InstanceCounts: Send + Sync {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Instances {
     pub(crate) open: usize,
-    /// Calls that the plugin has not answered yet.
+    /// Number of calls that the plugin has not answered yet.
     pub(crate) busy: usize,
     /// Instances that were replaced after a trap, a timeout or an exhausted limit.
     pub(crate) restarts: u64,

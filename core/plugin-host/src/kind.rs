@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The kind of a provider.
+/// The kind of a provider: storage, HA lock or seal.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ProviderKind {
     /// A provider for `storage` stanzas.
@@ -24,7 +24,8 @@ impl fmt::Display for ProviderKind {
 }
 
 impl ProviderKind {
-    /// Parses the name of a kind. The HA lock has the names `ha-lock`, `ha_lock` and `ha_storage`.
+    /// Parses the name of a provider kind. The HA lock has the names `ha-lock`, `ha_lock` and
+    /// `ha_storage`.
     pub fn from_word(word: &str) -> Option<Self> {
         match word {
             "storage" => Some(Self::Storage),

@@ -6,29 +6,29 @@ use std::io;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LoadError {
-    /// The file does not exist.
+    /// The plugin file does not exist.
     #[error("the plugin file does not exist; correct \"path\" or \"plugin_directory\"")]
     Missing,
-    /// The file exists but cannot be read.
+    /// The plugin file exists but cannot be read.
     #[error("the file cannot be read: {0}; give the server's user read permission")]
     Unreadable(io::Error),
     /// The path leads to a folder, a device or a pipe.
     #[error("the plugin is not a regular file; correct \"path\" in its stanza")]
     NotAFile,
-    /// The file exceeds [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
+    /// The plugin file exceeds [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
     #[error("the file has {found} bytes, the limit is {limit}; remove its debug information")]
     TooLarge {
-        /// Size of the file in bytes.
+        /// Size of the plugin file in bytes.
         found: u64,
         /// Maximum size of a plugin's file, in bytes.
         limit: u64,
     },
-    /// The stanza has no digest.
+    /// The `plugin` stanza has no SHA-256 digest of the plugin's file.
     #[error(
         "\"sha256\" is missing; if you know where the file comes from, write sha256 = \"{found}\""
     )]
     NoDigest {
-        /// Digest of the file in hexadecimal.
+        /// Actual SHA-256 digest of the plugin's file, in hexadecimal.
         found: String,
     },
     /// The digest of the file differs from the digest in the stanza.
@@ -37,12 +37,12 @@ pub enum LoadError {
          correct \"sha256\" if you know where this file comes from"
     )]
     WrongDigest {
-        /// Digest in the stanza in hexadecimal.
+        /// SHA-256 digest that the `plugin` stanza expects, in hexadecimal.
         wanted: String,
-        /// Digest of the file in hexadecimal.
+        /// Actual SHA-256 digest of the plugin's file, in hexadecimal.
         found: String,
     },
-    /// The file has an unknown format.
+    /// The plugin file has an unknown format.
     #[error("the file is neither a library (ELF) nor a WASM component; name the built plugin")]
     UnknownForm,
     /// This server was built without the loader for the file's format.
@@ -54,36 +54,36 @@ pub enum LoadError {
          use its WASM build"
     )]
     NotTrusted,
-    /// The library cannot be parsed.
+    /// The plugin's native library cannot be parsed.
     #[error("the library cannot be read ({0}); it may be cut off: copy or build it again")]
     Broken(String),
-    /// The library was built for another processor architecture.
+    /// The plugin's native library was built for another processor architecture.
     #[error(
         "the library was built for {found}, but this machine is {wanted}; build it for {wanted}"
     )]
     Machine {
-        /// Architecture of the library.
+        /// Processor architecture that the native plugin was built for.
         found: String,
-        /// Architecture of this machine.
+        /// Processor architecture of the server's machine.
         wanted: String,
     },
-    /// The file is an ELF program or object file.
+    /// The plugin file is an ELF program or object file.
     #[error(
         "the plugin is a program or an object file, not a shared library; link it with -shared"
     )]
     NotALibrary,
-    /// The library has no manifest.
+    /// The plugin's native library has no manifest.
     #[error("the library has no manifest ({0}); build it with export! in Rust or SR_MANIFEST in C")]
     NoManifest(&'static str),
-    /// The manifest cannot be parsed.
+    /// The plugin's manifest cannot be parsed.
     #[error("the manifest cannot be read ({0}); correct it and build the plugin again")]
     BadManifest(String),
     /// The plugin is of another kind than its stanza says.
     #[error("the plugin provides {}, not {wanted}; correct the stanza's first label", found.join(", "))]
     WrongKind {
-        /// Kinds in the manifest.
+        /// Provider kinds that the plugin's manifest declares.
         found: Vec<String>,
-        /// Kind in the stanza.
+        /// Provider kind that the `plugin` stanza asks for.
         wanted: String,
     },
     /// The plugin was built for an ABI that this server no longer supports.
@@ -108,16 +108,16 @@ pub enum LoadError {
         /// ABI version of this server.
         ours: String,
     },
-    /// The library does not export the entry point.
+    /// The plugin's native library does not export the entry point.
     #[error("the library does not export {0}; build it with export! in Rust or define it in C")]
     NoEntry(&'static str),
-    /// The dynamic linker cannot load the library.
+    /// The dynamic linker cannot load the plugin's native library.
     #[error(
         "the dynamic linker cannot load the library ({0}); install what is missing, or build the \
          library on this system"
     )]
     Linker(String),
-    /// The component cannot be loaded.
+    /// The WASM component cannot be loaded.
     #[cfg(feature = "wasm")]
     #[error(transparent)]
     Component(Box<crate::wasm::ComponentError>),

@@ -8,7 +8,8 @@
 //! - `tables.rs`: the plugin's function tables. `host.rs`: the functions that a plugin may call.
 //! - `call.rs`: the functions of the contracts with their arguments and results as Rust types.
 //! - `arguments.rs`: conversion of arguments to the ABI. `answer.rs`: conversion of results.
-//! - `check.rs`: validation of results.
+//! - `packed.rs`: decoding of the packed lists in answers.
+//! - `check.rs` in the crate root: validation of answers, and the limits on them.
 //! - `library.rs`: a loaded library, and the execution of its calls: threads, deadlines, cancellation,
 //!   answers.
 //! - `instance.rs`: an opened instance, which is closed after its last call.
@@ -58,7 +59,8 @@ mod seal;
 mod storage;
 mod tables;
 
-/// Keeps a library in memory. Linux uses this value on all machines, but POSIX does not define it.
+/// Flag of `dlopen` that keeps a library in memory. Linux uses this value on all machines, but
+/// POSIX does not define it.
 const RTLD_NODELETE: c_int = 0x1000;
 
 type Entry = unsafe extern "C" fn(*const SrHost) -> *const SrPlugin;

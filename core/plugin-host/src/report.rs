@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The maximum size of a report in bytes.
+/// The maximum size of a plugin's conformance report in bytes.
 const REPORT_BYTES_MAX: u64 = 16 << 20;
 
 /// The conformance report of a plugin, or the reason why it cannot be used.
@@ -14,7 +14,7 @@ pub struct Report {
     outcome: Result<Document, String>,
 }
 
-/// The fields of a report that the server uses.
+/// The fields of a plugin's conformance report that the server uses.
 #[derive(Clone, Debug, Deserialize)]
 struct Document {
     suite_version: String,
@@ -40,8 +40,8 @@ struct Summary {
 }
 
 impl Report {
-    /// Reads the report about the file with this digest. An invalid report or failed tests are logged
-    /// as a warning and do not prevent loading.
+    /// Reads the conformance report about the plugin file with this digest. An invalid report or
+    /// failed tests are logged as a warning and do not prevent loading.
     pub(crate) fn read(path: &Path, plugin: &str, digest: &[u8; 32]) -> Self {
         let outcome = read(path, &hex::encode(digest));
         match &outcome {

@@ -48,7 +48,7 @@ pub struct Runtime {
 
 /// An open storage, with the HA lock of the same provider if it has one.
 pub struct OpenedStorage {
-    /// Storage of the provider.
+    /// Storage interface of the opened provider.
     pub storage: Arc<dyn Storage>,
     /// HA lock of the provider, if its stanza enables it.
     pub ha_lock: Option<Arc<dyn HaLock>>,
@@ -75,7 +75,7 @@ struct ProviderState {
     /// Number of the plugin version in use. It starts at 1 and grows with each replacement.
     generation: u64,
     opened_at: Timestamp,
-    /// Why the last reload failed, if it did.
+    /// Why the last reload of the plugin failed, if it did.
     reload_error: Option<String>,
 }
 
@@ -97,7 +97,7 @@ impl OpenProvider {
 }
 
 impl Runtime {
-    /// Creates a runtime without open providers.
+    /// Creates a plugin runtime without open providers.
     pub fn new(catalog: Catalog) -> Self {
         Self {
             catalog: Mutex::new(catalog),

@@ -9,23 +9,24 @@ use crate::{ProviderKind, Report, instances::InstanceCounts};
 /// A `plugin` stanza.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PluginSpec {
-    /// Kind of the provider.
+    /// Kind of provider that the plugin implements: storage, HA lock or seal.
     pub kind: ProviderKind,
     /// Name under which other stanzas use the plugin.
     pub name: String,
-    /// Path of the file.
+    /// Path of the plugin file.
     pub path: PathBuf,
-    /// Digest of the file. Without it, the plugin is not loaded.
+    /// Expected SHA-256 digest of the plugin's file. Without it, the plugin is not loaded.
     pub sha256: Option<[u8; 32]>,
     /// Whether the stanza has `trust = "full"`, which native plugins require.
     pub trust_full: bool,
     /// Path of a conformance report, written by `strongroom plugin test -report`.
     pub report: Option<PathBuf>,
-    /// Folder for the compiled code of components. Without it, they are compiled at each start.
+    /// Folder for the compiled code of WASM components. Without it, they are compiled at each
+    /// start.
     pub code_cache: Option<PathBuf>,
     /// Resources that a sandboxed plugin may use.
     pub grants: Vec<SandboxGrant>,
-    /// Limits on memory, time and log lines.
+    /// Limits on the plugin's memory, time and log lines.
     pub limits: PluginLimits,
 }
 
@@ -49,77 +50,78 @@ impl PluginSpec {
 /// A resource outside the sandbox that a plugin may use.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum SandboxGrant {
-    /// HTTP requests.
+    /// Allows a sandboxed plugin to send HTTP requests.
     Http {
-        /// Name of the grant.
+        /// Name of the plugin's HTTP grant.
         name: String,
-        /// Allowed origins, such as `https://kms.example.com:8443`.
+        /// Origins that the plugin may send requests to, such as `https://kms.example.com:8443`.
         origins: Vec<String>,
-        /// Allowed methods, such as `GET`. Empty allows all methods.
+        /// HTTP methods that the plugin may use, such as `GET`. Empty allows all methods.
         methods: Vec<String>,
-        /// TLS settings of the connections.
+        /// TLS settings of the plugin's HTTPS connections.
         tls: GrantTls,
     },
-    /// TCP connections to one address.
+    /// Allows a sandboxed plugin to open TCP connections to one address.
     Tcp {
-        /// Name of the grant.
+        /// Name of the plugin's TCP grant.
         name: String,
-        /// Address as `host:port`.
+        /// Address that the plugin may connect to, as `host:port`.
         address: String,
     },
-    /// Access to a folder.
+    /// Allows a sandboxed plugin to access a folder.
     Dir {
-        /// Path of the folder inside the sandbox.
+        /// Path of the granted folder inside the plugin's sandbox.
         name: String,
-        /// Path of the folder on the server.
+        /// Path on the server of the folder that is granted to the plugin.
         path: PathBuf,
         /// Whether the plugin may write to the folder.
         writable: bool,
     },
-    /// An environment variable of the server.
+    /// Allows a sandboxed plugin to read an environment variable of the server.
     Env {
-        /// Name of the variable.
+        /// Name of the environment variable that the plugin may read.
         variable: String,
     },
 }
 
-/// TLS settings of a grant `http`. The PEM files are read when the plugin is loaded.
+/// TLS settings of a plugin's `http` grant. The PEM files are read when the plugin is loaded.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct GrantTls {
-    /// Trusted certificate authorities. Without this file, those of the system are trusted.
+    /// File with the certificate authorities that the plugin's HTTPS requests trust. Without this
+    /// file, those of the system are trusted.
     pub ca_file: Option<PathBuf>,
-    /// Certificate chain and private key of the client.
+    /// Files with the client certificate chain and private key for the plugin's HTTPS requests.
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
-/// Limits of a plugin.
+/// Limits on a plugin's memory, instances, call time and log lines.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PluginLimits {
-    /// Memory of one instance in bytes. Applies to sandboxed plugins.
+    /// Maximum memory of one plugin instance, in bytes. Applies to sandboxed plugins.
     pub memory_bytes: u64,
     /// Longest duration of a call, even if its deadline is later.
     pub call_time: Duration,
     /// Most bytes that a plugin passes to the server in one result or in the arguments of one call.
     /// Applies to sandboxed plugins. Their computing time is limited by `call_time`.
     pub fuel: u64,
-    /// Number of instances that stay open between calls. Applies to sandboxed plugins.
+    /// Number of plugin instances that stay open between calls. Applies to sandboxed plugins.
     pub instances: usize,
-    /// Log lines per second. Further lines are counted and dropped.
+    /// Maximum number of the plugin's log lines per second. Further lines are counted and dropped.
     pub log_lines_per_second: u32,
 }
 
 /// A provider that was loaded from a file.
 #[derive(Clone)]
 pub struct Loaded {
-    /// The provider. It is not open yet.
+    /// The provider that the loaded plugin implements. It is not open yet.
     pub provider: Arc<dyn Provider>,
-    /// Manifest in the file.
+    /// Manifest of the loaded plugin.
     pub manifest: Manifest,
-    /// SHA-256 of the loaded content.
+    /// SHA-256 digest of the plugin's file as it was loaded.
     pub digest: [u8; 32],
-    /// Loader of the plugin.
+    /// Whether the plugin was loaded as a native library or as a WASM component.
     pub loader: Loader,
-    /// Conformance report, if the stanza names one.
+    /// Conformance report of the plugin, if the stanza names one.
     pub report: Option<Report>,
     /// Result of [`PluginSpec::tls_digest`] when the plugin was loaded.
     pub(crate) tls_digest: [u8; 32],

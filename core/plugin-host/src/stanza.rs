@@ -13,13 +13,13 @@ use crate::{Error, GrantTls, PluginLimits, PluginSpec, ProviderKind, SandboxGran
 
 type Values = BTreeMap<String, String>;
 
-/// The maximum of the limit `instances`.
+/// The largest value that a `plugin` stanza may set for the limit `instances`.
 const INSTANCES_MAX: usize = 1024;
-/// The maximum of the limit `call_time`.
+/// The largest value that a `plugin` stanza may set for the limit `call_time`.
 const CALL_TIME_MAX: Duration = Duration::from_secs(3_600);
 
 impl PluginSpec {
-    /// Parses a stanza. The error names the unknown, missing or invalid setting.
+    /// Parses a `plugin` stanza. The error names the unknown, missing or invalid setting.
     pub fn from_stanza(
         stanza: &PluginStanza,
         plugin_directory: Option<&Path>,
@@ -92,7 +92,8 @@ impl SandboxGrant {
     }
 }
 
-/// Parses the setting `origins`. It may not contain passwords, because the status of a plugin shows it.
+/// Parses the setting `origins` of a plugin's HTTP grant. It may not contain passwords, because the
+/// status of a plugin shows it.
 fn origins(values: &mut Values) -> Result<Vec<String>, String> {
     let origins = list(&require(values, "origins")?);
     if origins.iter().any(|origin| origin.contains('@')) {

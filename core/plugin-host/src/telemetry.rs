@@ -9,13 +9,13 @@ use metrics::Label;
 use parking_lot::Mutex;
 use tracing::Level;
 
-/// The maximum length of a log line in bytes. Longer lines are truncated.
+/// The maximum length of a plugin's log line in bytes. Longer lines are truncated.
 pub(crate) const LINE_BYTES_MAX: usize = 4 << 10;
 /// The maximum number of metric series of one plugin.
 const SERIES_MAX: usize = 200;
 /// The maximum length of a metric's name, a label or its value, in bytes.
 const METRIC_BYTES_MAX: usize = 128;
-/// The maximum number of labels of one metric.
+/// The maximum number of labels of one metric that a plugin reports.
 pub(crate) const LABELS_MAX: usize = 8;
 
 /// Writes the log lines and metrics of one plugin.
@@ -26,20 +26,20 @@ pub(crate) struct PluginTelemetry {
     series: Mutex<BTreeSet<String>>,
 }
 
-/// The log lines of the current second.
+/// Count of a plugin's log lines in the current second, for the rate limit.
 struct LineCount {
     since: Instant,
     written: u32,
     dropped: u64,
 }
 
-/// A change of a metric.
+/// A change of a metric that a plugin reports.
 pub(crate) enum MetricUpdate {
-    /// Adds to a counter.
+    /// Adds to a plugin's counter metric.
     Add(u64),
-    /// Sets a gauge.
+    /// Sets a plugin's gauge metric.
     Set(f64),
-    /// Adds a value to a histogram.
+    /// Adds a value to a plugin's histogram metric.
     Observe(f64),
 }
 
@@ -120,7 +120,8 @@ impl PluginTelemetry {
 }
 
 impl LineCount {
-    /// Counts a line. Returns the number of lines dropped before it, or `None` to drop this one too.
+    /// Counts a plugin's log line against the rate limit. Returns the number of lines dropped
+    /// before it, or `None` to drop this one too.
     fn admit(&mut self, limit: u32) -> Option<u64> {
         if self.since.elapsed() >= Duration::from_secs(1) {
             self.since = Instant::now();

@@ -11,7 +11,7 @@
 //!
 //! - `outline.rs`, `component_error.rs`: imports and exports of a file, and the reasons why it is refused.
 //! - `grants.rs`, `folders.rs`, `http.rs`, `tcp.rs`, `addresses.rs`: access to the machine and the
-//!   network. `limits.rs`, `log_stream.rs`: limits on memory and answers, and the log of a guest.
+//!   network. `limits.rs`, `log_stream.rs`: limits on memory and resources, and the log of a guest.
 //! - `component.rs`, `engine.rs`, `bindings.rs`: the compiled component and its interfaces.
 //!   `compiled.rs`: its code on disk.
 //! - `instance.rs`, `host_state.rs`: one instance, and the host's state for it. `linker.rs`: the
@@ -19,6 +19,7 @@
 //! - `pool.rs`, `worker.rs`, `counters.rs`: the instances of a provider, the threads they run on, and
 //!   their number.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts. `convert.rs`: their types.
+//! - `check.rs` in the crate root: validation of answers, and the limits on them.
 
 mod addresses;
 mod bindings;
@@ -96,7 +97,7 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     manifest.into_iter().chain(components.map(LoadError::from)).collect()
 }
 
-/// Returns the manifest of the file. Without one, it is made from the exports.
+/// Returns the manifest of the plugin file. Without one, it is made from the exports.
 fn manifest(spec: &PluginSpec, outline: &Outline) -> Result<Manifest, LoadError> {
     let mut manifest = match &outline.manifest {
         Some(section) => {

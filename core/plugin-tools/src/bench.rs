@@ -14,17 +14,17 @@ use crate::{
     subject::{Subject, Target},
 };
 
-/// Time limit for one call.
+/// Time limit for one provider call in a benchmark.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Prefix of all keys that are written to a storage.
 const PREFIX: &str = "bench/";
 /// Significant decimal digits of a recorded latency.
 const LATENCY_DIGITS: u8 = 3;
 
-/// Latencies of all calls of one kind.
+/// Latencies of a benchmark's provider calls of one kind.
 #[derive(Debug)]
 pub struct CallTimes {
-    /// Name of the call, such as `put`.
+    /// Name of the benchmarked provider call, such as `put`.
     pub call: &'static str,
     /// Latencies of the provider's calls.
     pub times: Latencies,
@@ -32,19 +32,19 @@ pub struct CallTimes {
     pub inmem_times: Option<Latencies>,
 }
 
-/// Recorded latencies.
+/// Histogram of the call latencies that a benchmark has recorded.
 #[derive(Debug)]
 pub struct Latencies(Histogram<u64>);
 
 #[derive(Clone, Copy)]
 struct Load {
     count: usize,
-    /// Size of a value in bytes.
+    /// Size of each value that the benchmark uses, in bytes.
     size: usize,
 }
 
 impl Latencies {
-    /// Returns the number of calls.
+    /// Returns the number of calls whose latency was recorded.
     pub fn count(&self) -> u64 {
         self.0.len()
     }

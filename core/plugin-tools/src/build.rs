@@ -21,17 +21,17 @@ mod tests;
 /// A plugin that was built, and how to use it.
 #[derive(Debug, Serialize)]
 pub struct BuiltPlugin {
-    /// Absolute path of the file.
+    /// Absolute path of the built plugin's file.
     pub path: PathBuf,
-    /// SHA-256 digest of the file, in hexadecimal.
+    /// SHA-256 digest of the built plugin's file, in hexadecimal.
     pub sha256: String,
     /// Kinds of provider that the plugin contains: `storage`, `ha-lock`, `seal`.
     pub kinds: Vec<String>,
-    /// Name of the provider.
+    /// Name of the provider that the built plugin implements.
     pub name: String,
-    /// Loader that the server uses: `native` or `wasm`.
+    /// Loader that the server uses for the plugin: `native` or `wasm`.
     pub loader: &'static str,
-    /// Stanzas for the configuration of a server.
+    /// Stanzas that add the built plugin to a server's configuration.
     pub stanza: String,
 }
 
@@ -61,7 +61,7 @@ pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<Built
     })
 }
 
-/// Language of a project.
+/// Programming language of a plugin project.
 enum Language {
     Rust,
     C,

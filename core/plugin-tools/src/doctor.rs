@@ -10,21 +10,21 @@ use crate::{
     runtime, subject,
 };
 
-/// Result of one check.
+/// Result of one diagnostic check of a plugin's file.
 #[derive(Debug)]
 pub struct Finding {
-    /// Whether the finding prevents loading.
+    /// Whether the finding prevents loading the plugin.
     pub severity: Severity,
-    /// Description, with the remedy for a problem.
+    /// Description of the finding about the plugin, with the remedy for a problem.
     pub text: String,
 }
 
-/// Severity of a finding.
+/// Severity of a diagnostic finding about a plugin.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Severity {
-    /// The check succeeded.
+    /// The plugin passed the diagnostic check.
     Ok,
-    /// The plugin loads, but the author should know this.
+    /// The plugin loads, but the author should know about the finding.
     Note,
     /// The plugin cannot be loaded.
     Problem,
@@ -77,7 +77,7 @@ pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Fin
     Ok(findings)
 }
 
-/// Returns findings about the manifest and the exports.
+/// Returns findings about the plugin's manifest and the exports.
 fn described(file: &PluginFile) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Ok(manifest) = &file.manifest {

@@ -1,6 +1,6 @@
 //! The error type of this crate.
 
-/// The result of a function of this crate.
+/// Result of a plugin development tool, such as build, test or bench.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 /// Reason why a tool failed, in one sentence for the author of the plugin.
@@ -9,7 +9,6 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub struct Error(String);
 
 impl Error {
-    /// Creates an error from a message.
     pub(crate) fn new(message: impl Into<String>) -> Self {
         Self(message.into())
     }

@@ -52,7 +52,7 @@ impl Factory {
         Ok(opened.clone().unwrap_or_default())
     }
 
-    /// Closes the storage. Errors do not matter after the run.
+    /// Closes the storage under test. Errors do not matter after the run.
     pub(crate) async fn close(&self) {
         if let Some(storage) = self.opened.lock().await.take().and_then(|opened| opened.storage) {
             let _ = tokio::time::timeout(RELEASE_TIMEOUT, storage.close()).await;
@@ -88,7 +88,7 @@ impl Factory {
         }
     }
 
-    /// Replaces the shared handles by new ones.
+    /// Opens the provider under test again, and replaces its shared handles.
     async fn again(&self) -> Result<Opened> {
         *self.opened.lock().await = None;
         self.opened().await
@@ -101,8 +101,8 @@ impl Factory {
         self.subject.open_at(setting, proxy, more).await
     }
 
-    /// Opens the provider like `at`, with a wrong password. Returns `None` if no setting for a
-    /// password is known.
+    /// Opens the provider under test at `address`, with a wrong password. Returns `None` if no
+    /// setting for a password is known.
     async fn denied(&self, address: &str, password: &str) -> Option<Result<Opened>> {
         let setting = self.options.password_setting.clone()?;
         Some(self.at(address, &[(&setting, password)]).await)

@@ -18,18 +18,18 @@ pub(crate) use crate::file::{component::Component, library::Library};
 
 /// The file of a plugin.
 pub(crate) struct PluginFile {
-    /// Absolute path.
+    /// Absolute path of the plugin's file.
     pub(crate) path: PathBuf,
-    /// Size in bytes.
+    /// Size of the plugin's file in bytes.
     pub(crate) bytes: usize,
-    /// SHA-256 digest.
+    /// SHA-256 digest of the plugin's file.
     pub(crate) digest: [u8; 32],
     pub(crate) form: Form,
-    /// The manifest, or why it cannot be read.
+    /// The plugin's manifest, or why it cannot be read.
     pub(crate) manifest: Result<Manifest, String>,
 }
 
-/// Form of a plugin.
+/// File format of a plugin: native library or WASM component.
 pub(crate) enum Form {
     /// A native library with the C ABI.
     Library(Library),
@@ -38,7 +38,7 @@ pub(crate) enum Form {
 }
 
 impl PluginFile {
-    /// Reads and parses a file.
+    /// Reads and parses a plugin file.
     pub(crate) fn read(path: &str) -> Result<Self> {
         let failed = |why: String| Error::new(format!("{path}: {why}"));
         let shown = Path::new(path);
@@ -75,7 +75,7 @@ impl PluginFile {
         })
     }
 
-    /// Returns the digest in hexadecimal.
+    /// Returns the digest of the plugin's file in hexadecimal.
     pub(crate) fn sha256(&self) -> String {
         hex::encode(self.digest)
     }

@@ -14,31 +14,31 @@ use crate::{
 /// Description of the file of a plugin.
 #[derive(Debug, Serialize)]
 pub struct PluginInfo {
-    /// Absolute path.
+    /// Absolute path of the plugin's file.
     pub path: PathBuf,
-    /// Size in bytes.
+    /// Size of the plugin's file in bytes.
     pub bytes: usize,
-    /// SHA-256 digest in hexadecimal.
+    /// SHA-256 digest of the plugin's file in hexadecimal.
     pub sha256: String,
-    /// Loader that the server uses: `native` or `wasm`.
+    /// Loader that the server uses for the plugin: `native` or `wasm`.
     pub loader: &'static str,
-    /// Machine that a native library was built for.
+    /// Processor architecture that a native library was built for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine: Option<String>,
     /// Oldest version of the GNU C library that a native library runs with.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub glibc: Option<String>,
-    /// Exported symbols or interfaces.
+    /// Symbols or WASM interfaces that the plugin exports.
     pub exports: Vec<String>,
-    /// Imported symbols or interfaces.
+    /// Symbols or WASM interfaces that the plugin imports.
     pub imports: Vec<String>,
     /// Libraries that a native library is linked to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub libraries: Option<Vec<String>>,
-    /// Name, kinds, version and other entries of the manifest.
+    /// Name, kinds, version and other entries of the plugin's manifest.
     #[serde(flatten)]
     pub manifest: Map<String, Value>,
-    /// Why the manifest cannot be read.
+    /// Why the plugin's manifest cannot be read.
     #[serde(skip)]
     pub manifest_error: Option<String>,
 }

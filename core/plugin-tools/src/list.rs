@@ -10,13 +10,13 @@ use crate::{error::Result, file::PluginFile, subject};
 /// A provider that is bundled, or that a `plugin` stanza names.
 #[derive(Debug, Serialize)]
 pub struct ListedProvider {
-    /// Kind: `storage`, `ha-lock` or `seal`.
+    /// Kind of the provider: `storage`, `ha-lock` or `seal`.
     pub kind: String,
     /// Name, which is the label of the stanza that uses the provider.
     pub name: String,
     /// Loader of the provider: `bundled`, `native` or `wasm`; empty if the file cannot be read.
     pub loader: String,
-    /// File of a plugin.
+    /// Path of the listed plugin's file.
     pub path: String,
     /// `ready`, or why a server cannot load the plugin.
     pub state: String,

@@ -18,7 +18,7 @@ const NAME_MAX: usize = 64;
 pub struct NewPlugin {
     /// Kind of the provider: `storage`, `ha-lock` or `seal`.
     pub kind: String,
-    /// Language of the project: `rust`, `c`, `python` or `js`.
+    /// Language of the plugin project: `rust`, `c`, `python` or `js`.
     pub language: String,
     /// Name of the provider; that of the folder if not set.
     pub name: Option<String>,
@@ -29,14 +29,14 @@ pub struct NewPlugin {
     pub sdk: Option<PathBuf>,
 }
 
-/// A project that was created.
+/// A plugin project that was created.
 #[derive(Debug)]
 pub struct NewProject {
-    /// Folder of the project.
+    /// Folder of the plugin project.
     pub folder: PathBuf,
-    /// Source file with the provider.
+    /// Source file of the new plugin project that implements the provider.
     pub source: &'static str,
-    /// Commands that build and test the project.
+    /// Commands that build and test the plugin project.
     pub commands: Vec<String>,
 }
 

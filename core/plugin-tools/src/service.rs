@@ -5,11 +5,11 @@ use plugin_host::{PluginSpec, SandboxGrant};
 /// Address in a setting or a grant: `host:port`, or a URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct ServiceAddress<'a> {
-    /// Scheme and user, such as `https://`.
+    /// Part of the service's address before the host: scheme and user, such as `https://`.
     before: &'a str,
     host: &'a str,
     port: Option<&'a str>,
-    /// Path and query.
+    /// Part of the service's address after host and port: path and query.
     after: &'a str,
 }
 

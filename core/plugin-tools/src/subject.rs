@@ -24,15 +24,15 @@ pub struct Target {
     /// Configuration file of a server, with the settings of the provider and the grants of the
     /// plugin.
     pub config: Option<PathBuf>,
-    /// The bundled providers.
+    /// Catalog of the providers that are built into the server.
     pub bundled: Catalog,
 }
 
 /// A provider and the settings to open it with.
 pub(crate) struct Subject {
-    /// Description for the report of the conformance suite.
+    /// Description of the tested provider for the report of the conformance suite.
     pub(crate) about: conformance::Subject,
-    /// Settings from the configuration.
+    /// Settings of the tested provider from the configuration.
     pub(crate) settings: BTreeMap<String, String>,
     source: Source,
 }
@@ -85,7 +85,7 @@ impl LoadedFile {
 }
 
 impl Subject {
-    /// Loads the provider.
+    /// Loads the provider to test or benchmark.
     pub(crate) fn load(target: &Target) -> Result<Self> {
         let Target { name, bundled, .. } = target;
         let config = target.config.as_deref().map(load_config).transpose()?;
@@ -208,7 +208,7 @@ impl Subject {
     }
 }
 
-/// Returns the provider's own error if there is one.
+/// Converts an error of the plugin host to a provider error. Keeps the provider's own error.
 fn refused(error: plugin_host::Error) -> plugin_api::Error {
     match error {
         plugin_host::Error::Open { source, .. } => source,

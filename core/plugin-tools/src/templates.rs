@@ -5,7 +5,6 @@
 //! `strongroom-plugin-{{name}}`: a plugin for Redis uses a package called `redis`, and cannot have
 //! the same name.
 
-/// Kind of a plugin.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum PluginKind {
     Storage,
@@ -13,7 +12,7 @@ pub(crate) enum PluginKind {
     Seal,
 }
 
-/// Language of a project.
+/// Programming language of a plugin project.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Lang {
     Rust,
@@ -131,7 +130,7 @@ pub(crate) fn dependencies(kind: PluginKind) -> &'static str {
     }
 }
 
-/// Returns all files of a project.
+/// Returns all files of a plugin project.
 pub(crate) fn files(kind: PluginKind, lang: Lang) -> impl Iterator<Item = File> {
     let common: &[&[File]] = match lang {
         Lang::Rust => &[RUST],

@@ -12,12 +12,12 @@ use crate::{
     subject::{Subject, Target},
 };
 
-/// Options of a test run.
+/// Options of a test run of the conformance suite.
 #[derive(Clone, Debug, Default)]
 pub struct TestOptions {
-    /// Length of the run: `quick`, `full` or `soak`.
+    /// Length of the run of the conformance suite: `quick`, `full` or `soak`.
     pub class: Option<String>,
-    /// Seed for random numbers, to repeat a run.
+    /// Seed for random numbers, to repeat a run of the conformance suite.
     pub seed: Option<u64>,
     /// Cases (`S01`) or groups (`S`) to run; all if empty.
     pub only: Vec<String>,
@@ -25,11 +25,11 @@ pub struct TestOptions {
     pub exceptions: Vec<(String, String)>,
     /// Whether the provider loses its data when it is closed.
     pub volatile: bool,
-    /// Lease time for HA locks.
+    /// Lease time for HA locks in the conformance tests.
     pub ttl: Option<Duration>,
     /// Setting with the address of the provider's service, for tests of network faults.
     pub address_setting: Option<String>,
-    /// Setting with the password for the service.
+    /// Name of the provider setting that holds the password for its service.
     pub password_setting: Option<String>,
     /// Maximum number of connections that the provider opens.
     pub connections_max: Option<usize>,

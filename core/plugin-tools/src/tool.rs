@@ -8,7 +8,7 @@ use std::{
 
 use crate::error::{Error, Result};
 
-/// A program, and the command that installs it.
+/// An external build tool, and the command that installs it.
 pub(crate) struct Tool {
     pub(crate) program: &'static str,
     pub(crate) install: &'static str,

@@ -61,7 +61,8 @@ impl Acl {
         Self { table: Table::Rules(builder.finish()), expires }
     }
 
-    /// Returns the time when the next rule expires. The policies must then be compiled again.
+    /// Returns the time when the next policy rule expires. The policies must then be compiled
+    /// again.
     pub fn expires(&self) -> Option<Timestamp> {
         self.expires
     }
@@ -109,8 +110,8 @@ impl Acl {
         }
     }
 
-    /// Reports whether a filtered list contains a key. The caller must be allowed to read the
-    /// entry, or to list the folder.
+    /// Reports whether a filtered list response may show a key to the caller. The caller must be
+    /// allowed to read the entry, or to list the folder.
     pub fn shows(&self, filter: &ListFilter, listed: &str, key: &str) -> bool {
         let needed = if key.ends_with('/') { Capability::List } else { Capability::Read };
         match &self.table {
@@ -210,7 +211,6 @@ fn prefer_denial<'p>(
 
 // === impl RulesBuilder ===
 
-/// Builder of [`Rules`].
 #[derive(Default)]
 struct RulesBuilder {
     exact: HashMap<String, Permissions>,

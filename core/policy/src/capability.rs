@@ -6,26 +6,26 @@
 pub enum Capability {
     /// Forbids all access, even if another policy grants it.
     Deny,
-    /// Create a new entry.
+    /// Capability to create a new entry.
     Create,
-    /// Read an entry.
+    /// Capability to read an entry.
     Read,
-    /// Change an existing entry.
+    /// Capability to change an existing entry.
     Update,
-    /// Delete an entry.
+    /// Capability to delete an entry.
     Delete,
-    /// List the names in a folder.
+    /// Capability to list the names in a folder.
     List,
     /// List the names in a folder and in all folders below it.
     Scan,
-    /// Use endpoints that require [`PathAuth::Sudo`](crate::PathAuth::Sudo).
+    /// Capability to use endpoints that require [`PathAuth::Sudo`](crate::PathAuth::Sudo).
     Sudo,
-    /// Change some fields of an entry.
+    /// Capability to change some fields of an entry.
     Patch,
 }
 
 impl Capability {
-    /// All capabilities, sorted by name.
+    /// All policy capabilities, sorted by name.
     pub const ALL: [Self; 9] = [
         Self::Create,
         Self::Delete,
@@ -38,7 +38,7 @@ impl Capability {
         Self::Update,
     ];
 
-    /// Returns the name in policies and API responses.
+    /// Returns the capability's name in policies and API responses.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Deny => "deny",
@@ -63,7 +63,7 @@ impl Capability {
     }
 }
 
-/// A set of capabilities.
+/// A set of policy capabilities.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct CapabilitySet(u16);
 
@@ -71,7 +71,7 @@ impl CapabilitySet {
     /// The set that contains only [`Capability::Deny`].
     pub const DENY: Self = Self(Capability::Deny.bit());
 
-    /// Adds a capability.
+    /// Adds a policy capability to the set.
     pub fn insert(&mut self, capability: Capability) {
         self.0 |= capability.bit();
     }

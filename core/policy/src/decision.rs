@@ -2,7 +2,7 @@
 
 use crate::{AccessRequest, Acl, Grant, PathAuth};
 
-/// The result of [`decide`].
+/// Authorization decision about a request, as returned by [`decide`].
 #[derive(Clone, Debug)]
 pub enum Decision {
     /// The request is allowed. The grant proves it to the engine.

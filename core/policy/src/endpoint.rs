@@ -4,18 +4,20 @@ use std::fmt;
 
 use serde_json::Value;
 
-/// Converts the parameters of an endpoint.
+/// Converts request parameters to the form that an endpoint uses, for policy checks.
 pub trait ParameterConverter: Sync {
     /// Converts a parameter of a request, or a value that a rule allows or denies.
     fn convert(&self, name: &str, value: &Value) -> Parameter;
 }
 
-/// A parameter in the form that the endpoint uses.
+/// A request parameter in the form that the endpoint uses.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameter {
-    /// Name in lower case. A deprecated name is replaced by the current one.
+    /// Name of the request parameter in lower case. A deprecated name is replaced by the current
+    /// one.
     pub name: String,
-    /// Converted value. `None` if the endpoint ignores the parameter.
+    /// Value of the request parameter as the endpoint uses it. `None` if the endpoint ignores the
+    /// parameter.
     pub value: Option<Value>,
     /// Whether rules also check the fields of the value, as parameters of their own.
     pub nested: bool,

@@ -23,12 +23,12 @@ impl Grant {
         Self::new(None, None, None)
     }
 
-    /// Returns the grant of the root policy.
+    /// Returns the grant for a request that the root policy allows.
     pub(crate) fn root(policies: Arc<[String]>) -> Self {
         Self { root: true, ..Self::new(Some(policies), None, None) }
     }
 
-    /// Returns the grant of a rule.
+    /// Returns the grant for a request that a policy rule allows.
     pub(crate) fn new(
         policies: Option<Arc<[String]>>,
         page_limit: Option<u64>,

@@ -33,7 +33,7 @@ impl ListFilter {
         Some(Self { pieces })
     }
 
-    /// Reports whether the template contains `{{ .key }}`.
+    /// Reports whether the list filter's template contains `{{ .key }}`.
     pub(crate) fn has_key(&self) -> bool {
         self.pieces.contains(&Piece::Key)
     }

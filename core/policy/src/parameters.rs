@@ -20,18 +20,18 @@ const OTHERS: &str = "*";
 /// A parameter of a request.
 pub(crate) struct RequestParameter<'r> {
     name: String,
-    /// Value in the request.
+    /// Value of the parameter as the client sent it.
     raw: &'r Value,
-    /// Value in the form that the endpoint uses.
+    /// Value of the request parameter in the form that the endpoint uses.
     converted: Value,
-    /// Whether the endpoint uses the parameter.
+    /// Whether the endpoint uses the request parameter.
     is_used: bool,
     /// Fields of an object, if policies check each of them like a parameter.
     members: Vec<Self>,
 }
 
 impl<'r> RequestParameter<'r> {
-    /// Converts all parameters of a request.
+    /// Converts all parameters of a request to the form that the endpoint uses.
     pub(crate) fn all(
         parameters: &'r Map<String, Value>,
         endpoint: &dyn ParameterConverter,
@@ -101,8 +101,9 @@ impl Parameters {
         self.0.is_empty() || self.allow(all, endpoint, self.0.contains_key(OTHERS))
     }
 
-    /// Checks parameters and their fields. `others` allows parameters that are not listed. The
-    /// fields of a listed parameter are allowed unless they are listed with other values.
+    /// Checks request parameters and their fields against a rule's allowed parameters. `others`
+    /// allows parameters that are not listed. The fields of a listed parameter are allowed unless
+    /// they are listed with other values.
     fn allow(
         &self,
         all: &[RequestParameter<'_>],
@@ -144,7 +145,7 @@ struct RuleValue<'p> {
 }
 
 impl RuleValue<'_> {
-    /// Reports whether a parameter contains this denied value.
+    /// Reports whether a request parameter contains this denied value.
     fn denies(&self, parameter: &RequestParameter<'_>) -> bool {
         let matches = self.converted.as_ref().is_some_and(|denied| match denied {
             // A denied list matches if the parameter contains all of its items, in any order.
@@ -156,7 +157,7 @@ impl RuleValue<'_> {
         matches || is_untyped_match(self.raw, parameter.raw)
     }
 
-    /// Reports whether a parameter has this allowed value.
+    /// Reports whether a request parameter has this allowed value.
     fn allows(&self, parameter: &RequestParameter<'_>) -> bool {
         self.converted.as_ref().is_some_and(|allowed| is_typed_match(allowed, &parameter.converted))
             // If the endpoint splits a text into a list, a pattern must not match the whole text.
@@ -191,8 +192,8 @@ fn is_typed_match(allowed: &Value, sent: &Value) -> bool {
     }
 }
 
-/// Reports whether a value matches a denied value. Types are ignored, so that the text `"5"`
-/// matches the number 5. A list matches if one of its items does.
+/// Reports whether a parameter's value matches one that a policy denies. Types are ignored, so that
+/// the text `"5"` matches the number 5. A list matches if one of its items does.
 fn is_untyped_match(denied: &Value, sent: &Value) -> bool {
     if let Value::Array(elements) = sent {
         return elements.iter().any(|element| is_untyped_match(denied, element)) || denied == sent;

@@ -11,10 +11,10 @@ use crate::{
     template,
 };
 
-/// Keys of a policy. `name` is ignored, because the request path contains the name.
+/// Valid top-level keys of a policy. `name` is ignored, because the request path contains the name.
 const POLICY_KEYS: &[&str] = &["name", "path"];
 
-/// Keys of a rule. `comment` and `mfa_methods` have no effect.
+/// Keys of a policy rule. `comment` and `mfa_methods` have no effect.
 const RULE_KEYS: &[&str] = &[
     "allowed_parameters",
     "capabilities",
@@ -66,7 +66,7 @@ fn rule(block: &Block<'_>) -> Result<Rule> {
     Ok(Rule { path, capabilities, restrictions, expiration })
 }
 
-/// Returns an error that lists all unknown keys.
+/// Returns an error that lists all unknown keys of a policy or rule.
 fn check_keys(path: Option<&str>, body: &Body, known: &[&str]) -> Result<()> {
     let keys: Vec<_> = body
         .items
@@ -96,7 +96,8 @@ impl Source<'_> {
         self.body.items.iter().filter(move |item| item.key == key)
     }
 
-    /// Reads a list of strings. If the key occurs several times, the lists are joined.
+    /// Reads a list of strings from a policy rule. If the key occurs several times, the lists are
+    /// joined.
     fn strings(&self, key: &str) -> Result<Vec<String>> {
         let mut strings = Vec::new();
         for item in self.items(key) {

@@ -9,9 +9,9 @@ use crate::{Capability, ParameterConverter};
 /// Authorization that an endpoint requires.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum PathAuth {
-    /// No token: everybody may use the path.
+    /// The endpoint requires no token.
     None,
-    /// A token whose policies allow the request.
+    /// The endpoint requires a token whose policies allow the request.
     #[default]
     Token,
     /// A token whose policies allow the request and grant the `sudo` capability.
@@ -21,7 +21,7 @@ pub enum PathAuth {
 /// The parts of a request that policies check.
 #[derive(Clone, Copy, Debug)]
 pub struct AccessRequest<'a> {
-    /// The path below `/v1/`, such as `kv/a`. The path of a list ends in a slash.
+    /// The request path below `/v1/`, such as `kv/a`. The path of a list ends in a slash.
     pub path: &'a str,
     /// The capability that the operation needs.
     pub capability: Capability,

@@ -16,9 +16,9 @@ pub struct Restrictions {
     pub min_wrapping_ttl: Option<Duration>,
     /// Maximum lifetime of the wrapping token. The client must ask for response wrapping.
     pub max_wrapping_ttl: Option<Duration>,
-    /// Allowed parameters. If empty, all parameters are allowed.
+    /// Request parameters that the policy rule allows. If empty, all parameters are allowed.
     pub allowed_parameters: Parameters,
-    /// Denied parameters.
+    /// Request parameters that the policy rule denies.
     pub denied_parameters: Parameters,
     /// Parameters that the request must contain.
     pub required_parameters: Vec<String>,
@@ -50,7 +50,8 @@ impl Restrictions {
         }
     }
 
-    /// Checks a request. Returns the page size that replaces the `limit` of a list request, if any.
+    /// Checks a request against a policy rule's restrictions. Returns the page size that replaces
+    /// the `limit` of a list request, if any.
     pub(crate) fn check(&self, request: &AccessRequest<'_>) -> Result<Option<u64>, Violation> {
         self.check_wrapping(request.wrap_ttl)?;
         match request.capability {

@@ -4,32 +4,32 @@ use jiff::Timestamp;
 
 use crate::{CapabilitySet, Restrictions, TemplateOptions, template};
 
-/// A named set of rules.
+/// An ACL policy: a named set of path rules.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Policy {
     /// Name of the policy.
     pub name: String,
-    /// Rules in the order of the text.
+    /// Rules in the order of the policy text.
     pub rules: Vec<Rule>,
-    /// Whether a path contains a template such as `{{identity.entity.id}}`.
+    /// Whether a policy path contains a template such as `{{identity.entity.id}}`.
     pub templated: bool,
 }
 
 /// Capabilities and restrictions for the paths that match a pattern.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rule {
-    /// Path pattern without a leading slash.
+    /// Path pattern of the policy rule, without a leading slash.
     pub path: String,
-    /// Capabilities that the rule grants.
+    /// Capabilities that the policy rule grants.
     pub capabilities: CapabilitySet,
-    /// Restrictions of the allowed requests.
+    /// Restrictions on the requests that the policy rule allows.
     pub restrictions: Restrictions,
-    /// Time when the rule expires.
+    /// Time when the policy rule expires.
     pub expiration: Option<Timestamp>,
 }
 
 impl Policy {
-    /// Replaces the templates in the paths by their values.
+    /// Replaces the templates in the policy's paths by their values.
     ///
     /// `value` returns the value of a template, for example of `identity.entity.id`. If a value is
     /// missing, empty or contains characters that `options` do not allow, the rule is dropped. Its
@@ -50,7 +50,7 @@ impl Policy {
 }
 
 impl Rule {
-    /// Reports whether the path contains a template.
+    /// Reports whether the policy rule's path contains a template.
     pub fn is_templated(&self) -> bool {
         self.path.contains("{{")
     }

@@ -1,11 +1,11 @@
 //! Templates such as `{{identity.entity.id}}` in the paths of rules.
 
-/// Special characters that the values of templates may contain.
+/// Special characters that the values of policy path templates may contain.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TemplateOptions {
     /// Whether the value of a template may contain `*`, and segments that are `+`.
     pub wildcards: bool,
-    /// Whether the value of a template may contain `/`.
+    /// Whether the value of a policy path template may contain `/`.
     pub slashes: bool,
 }
 
@@ -21,7 +21,7 @@ pub(crate) fn is_balanced(path: &str) -> bool {
     !rest.contains("}}")
 }
 
-/// Replaces the templates in a path. Returns `None` if a value is missing or not allowed.
+/// Replaces the templates in a policy path. Returns `None` if a value is missing or not allowed.
 pub(crate) fn fill(
     path: &str,
     value: &dyn Fn(&str) -> Option<String>,

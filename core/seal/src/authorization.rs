@@ -10,13 +10,15 @@ use crate::{Entered, Error, Protection, Quorum, Result, SealConfig};
 #[derive(Clone)]
 pub struct Authorization {
     nonce: String,
-    /// Configuration of the keys that authorize the operation. `None` if there are no keys yet.
+    /// Configuration of the unseal or recovery keys that authorize the operation. `None` if there
+    /// are no keys yet.
     authority: Option<SealConfig>,
     quorum: Quorum,
 }
 
 impl Authorization {
-    /// Begins an operation. Fails if there are neither unseal keys nor recovery keys.
+    /// Begins an operation that key holders must authorize. Fails if there are neither unseal keys
+    /// nor recovery keys.
     pub fn begin(protection: &Protection) -> Result<Self> {
         let authority = protection.authority().ok_or(Error::NoRecoveryKey)?;
         let quorum = Quorum::new(authority.threshold);
@@ -34,22 +36,23 @@ impl Authorization {
         protection.authority() == self.authority
     }
 
-    /// Returns the ID of the operation. Key holders send it with each key.
+    /// Returns the nonce of the operation that key holders authorize. Key holders send it with each
+    /// key.
     pub fn nonce(&self) -> &str {
         &self.nonce
     }
 
-    /// Returns the number of keys that were entered.
+    /// Returns the number of unseal or recovery keys that were entered.
     pub fn progress(&self) -> usize {
         self.quorum.progress().given
     }
 
-    /// Returns the number of keys that are needed.
+    /// Returns the number of unseal or recovery keys that are needed.
     pub fn required(&self) -> usize {
         self.authority.as_ref().map_or(0, |authority| authority.threshold)
     }
 
-    /// Enters a key. Returns true if the keys are complete and correct.
+    /// Enters an unseal or recovery key. Returns true if the keys are complete and correct.
     ///
     /// If a key was wrong ([`Error::is_wrong_key`]), all keys must be entered again. After any
     /// other error, only this key must be entered again.

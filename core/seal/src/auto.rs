@@ -13,10 +13,12 @@ use crate::{
     stored::{self, op},
 };
 
-/// Method for wrapping new secrets. Stored secrets contain the method that they were wrapped with.
+/// Method with which an auto-unseal wraps new secrets. Stored secrets contain the method that they
+/// were wrapped with.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WrapMode {
-    /// The provider wraps the secret itself. A secret that is too long for it gets an envelope.
+    /// The seal provider wraps the secret itself. A secret that is too long for it gets an
+    /// envelope.
     Direct,
     /// A data key encrypts the secret, and the provider wraps the data key.
     Envelope,
@@ -34,7 +36,7 @@ pub struct Auto {
 pub(crate) type WithDataKey<T> = (T, Option<Secret<Vec<u8>>>);
 
 impl Auto {
-    /// Creates a seal. `kind` is the label of the seal stanza.
+    /// Creates a seal for auto-unseal. `kind` is the label of the seal stanza.
     pub fn new(kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
         Self::named(kind, kind, seal, wrapping)
     }
@@ -44,13 +46,13 @@ impl Auto {
         Self { kind: kind.to_owned(), seal: Arc::new(MonitoredSeal::new(name, seal)), wrapping }
     }
 
-    /// Returns the type of the provider.
+    /// Returns the type of the seal provider.
     pub fn kind(&self) -> &str {
         &self.kind
     }
 
-    /// Starts to check the provider regularly. The checks end when the last copy of this value is
-    /// dropped.
+    /// Starts to check the seal provider regularly. The checks end when the last copy of this value
+    /// is dropped.
     pub fn watch(&self, checks: HealthChecks) {
         self.seal.watch(checks);
     }
@@ -66,12 +68,13 @@ impl Auto {
         self.seal.wait_for_answer(at_most).await;
     }
 
-    /// Returns the provider's status.
+    /// Returns the seal provider's status.
     pub async fn status(&self) -> Result<SealStatus> {
         self.seal.status(op()).await.map_err(Error::Seal)
     }
 
-    /// Wraps and unwraps a test secret. Returns the provider's status if this works.
+    /// Wraps and unwraps a test secret to check the seal provider. Returns the provider's status if
+    /// this works.
     pub async fn probe(&self) -> Result<SealStatus> {
         self.wrap_checked(&random::secret(32), self.wrapping).await?;
         self.status().await
@@ -88,18 +91,19 @@ impl Auto {
         self.wrap_checked(&stored::encode(root_key), wrapping).await
     }
 
-    /// Wraps a secret.
+    /// Wraps a secret with the seal's key.
     pub(crate) async fn wrap(&self, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
         self.wrap_with(secret, self.wrapping).await.map(|(blob, _data_key)| blob)
     }
 
-    /// Unwraps a secret from the store. `key` is its storage key, for errors.
+    /// Uses the seal provider to unwrap a secret from the store. `key` is its storage key, for
+    /// errors.
     pub(crate) async fn unwrap(&self, key: &str, stored: &[u8]) -> Result<Secret<Vec<u8>>> {
         let blob = BlobInfo::decode_stored(key, stored)?;
         self.unwrap_blob(&blob).await.map(|(secret, _data_key)| secret)
     }
 
-    /// Unwraps a secret. Also returns the data key of an envelope.
+    /// Uses the seal provider to unwrap a secret. Also returns the data key of an envelope.
     pub(crate) async fn unwrap_blob(
         &self,
         blob: &BlobInfo,

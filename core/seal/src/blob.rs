@@ -9,10 +9,11 @@ use crate::{Error, Result};
 #[cfg(test)]
 mod tests;
 
-/// A wrapped secret. The nonce is in `iv` or at the start of `ciphertext`.
+/// A secret that a seal has wrapped, in its stored format. The nonce is in `iv` or at the start of
+/// `ciphertext`.
 #[derive(Clone, Eq, Hash, Message, PartialEq)]
 pub struct BlobInfo {
-    /// Encrypted secret.
+    /// Ciphertext of the secret that the seal has wrapped.
     #[prost(bytes = "vec", tag = "1")]
     pub ciphertext: Vec<u8>,
     /// Nonce, if it is not at the start of `ciphertext`.
@@ -24,21 +25,21 @@ pub struct BlobInfo {
     /// Field of Vault's format that this server does not use.
     #[prost(bool, tag = "4")]
     pub wrapped: bool,
-    /// Key that wrapped the secret.
+    /// Description of the seal's key that wrapped the secret.
     #[prost(message, optional, tag = "5")]
     pub key_info: Option<BlobKeyInfo>,
 }
 
-/// Key that wrapped a secret.
+/// Description of the seal's key that wrapped a secret.
 #[derive(Clone, Eq, Hash, Message, PartialEq)]
 pub struct BlobKeyInfo {
-    /// Number with which the provider identifies the encryption method.
+    /// Number with which the seal provider identifies the encryption method.
     #[prost(uint64, tag = "1")]
     pub mechanism: u64,
     /// Field of Vault's format that this server does not use.
     #[prost(uint64, tag = "2")]
     pub hmac_mechanism: u64,
-    /// Version of the key.
+    /// ID of the seal's key version that wrapped the secret.
     #[prost(string, tag = "3")]
     pub key_id: String,
     /// Field of Vault's format that this server does not use.
@@ -92,7 +93,7 @@ impl BlobInfo {
         }
     }
 
-    /// Parses a stored blob. `key` is its storage key, for errors.
+    /// Parses a seal-wrapped secret from storage. `key` is its storage key, for errors.
     pub fn decode_stored(key: &str, stored: &[u8]) -> Result<Self> {
         Self::decode(stored).map_err(|_| Error::corrupt(key, "not a wrapped secret"))
     }
@@ -109,7 +110,7 @@ impl BlobInfo {
         (!info.wrapped_key.is_empty()).then_some(&info.wrapped_key)
     }
 
-    /// Returns the nonce and the ciphertext.
+    /// Returns the nonce and the ciphertext of the seal-wrapped secret.
     pub fn nonce_and_ciphertext(&self) -> Option<([u8; NONCE_BYTES], &[u8])> {
         if self.iv.is_empty() {
             let (&nonce, rest) = self.ciphertext.split_first_chunk()?;
@@ -125,8 +126,8 @@ impl BlobInfo {
         Aead::new(key.expose()).ok()?.open_secret(nonce, &[], ciphertext).ok()
     }
 
-    /// Returns a blob with another secret. The seal decrypts it with the same key, so its provider
-    /// is not needed.
+    /// Returns a copy of this seal-wrapped blob with another secret. The seal decrypts it with the
+    /// same key, so its provider is not needed.
     pub(crate) fn with_secret(
         &self,
         key: &Secret<Vec<u8>>,

@@ -10,7 +10,7 @@ use crate::{Error, Result, SealName, Split};
 #[cfg(test)]
 mod tests;
 
-/// Type of the Shamir seal.
+/// Type name of the Shamir seal.
 pub const SHAMIR: &str = "shamir";
 /// Text that the verifier of a recovery key authenticates.
 const VERIFIER: &[u8] = b"strongroom recovery key";
@@ -24,16 +24,16 @@ pub struct SealConfig {
     /// Number of key shares. 1 for auto-unseal.
     #[serde(rename = "secret_shares")]
     pub shares: usize,
-    /// Number of shares that are needed. 1 for auto-unseal.
+    /// Number of key shares that are needed to reconstruct the key. 1 for auto-unseal.
     #[serde(rename = "secret_threshold")]
     pub threshold: usize,
-    /// PGP keys that the shares were encrypted with.
+    /// PGP keys that the key shares were encrypted with.
     #[serde(default)]
     pub pgp_keys: Option<Vec<String>>,
-    /// ID of the rekey that created this configuration. Empty after initialization.
+    /// ID of the rekey that created this seal configuration. Empty after initialization.
     #[serde(default)]
     pub nonce: String,
-    /// Whether the encrypted shares are stored as a backup.
+    /// Whether the encrypted key shares are stored as a backup.
     #[serde(default)]
     pub backup: bool,
     /// Name of the seal, if it differs from the type.
@@ -90,7 +90,7 @@ impl SealConfig {
         Some(Hmac::new(key.expose()).verify(VERIFIER, &expected))
     }
 
-    /// Checks the numbers of shares. `key` is the storage key, for the error.
+    /// Checks the numbers of key shares. `key` is the storage key, for the error.
     pub(crate) fn check(&self, key: &str) -> Result<()> {
         if self.threshold == 0 || self.threshold > self.shares || self.shares > 255 {
             return Err(Error::corrupt(key, "impossible numbers of shares"));

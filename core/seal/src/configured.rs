@@ -15,11 +15,11 @@ mod tests;
 pub struct ConfiguredSeal {
     /// Name of the seal. The default is its type.
     pub name: SealName,
-    /// Priority. Seals with lower numbers are tried first.
+    /// Priority of the seal. Seals with lower numbers are tried first.
     pub priority: u64,
     /// Whether another seal replaces this one. Until then, it still decrypts the root key.
     pub is_disabled: bool,
-    /// Provider, or `None` for a Shamir seal.
+    /// Auto-unseal provider, or `None` for a Shamir seal.
     pub provider: Option<Auto>,
 }
 

@@ -14,15 +14,15 @@ pub enum Error {
     /// The request has parameters for the other kind of seal.
     #[error("parameters {names} not applicable to seal type {kind}")]
     NotApplicable {
-        /// Names of the parameters, separated by commas.
+        /// Names of the parameters that do not apply to this seal type, separated by commas.
         names: String,
-        /// Type of this seal.
+        /// Type of the seal that the parameters do not apply to.
         kind: String,
     },
-    /// The numbers of shares are invalid.
+    /// The numbers of key shares are invalid.
     #[error("invalid {purpose} configuration: {fault}")]
     Split {
-        /// Purpose of the shares.
+        /// Purpose of the key shares whose number or threshold is invalid.
         purpose: Purpose,
         /// Reason why the settings for the key shares are invalid.
         fault: SplitError,
@@ -66,16 +66,16 @@ pub enum Error {
     /// A backup of new keys was requested, but they are not encrypted.
     #[error("cannot request a backup of the new keys without providing PGP keys for encryption")]
     PlainBackup,
-    /// The nonce of another operation was sent.
+    /// The nonce does not belong to the running rekey or root token generation.
     #[error("incorrect nonce supplied")]
     WrongNonce,
-    /// The same key was entered twice for one operation.
+    /// The same unseal or recovery key was entered twice for one operation.
     #[error("given key has already been provided during this generation operation")]
     RepeatedKey,
     /// The new keys were created and must be verified now.
     #[error("rekey operation already finished; verification must be performed")]
     VerificationPending,
-    /// There are no new keys to verify.
+    /// The rekey has no new keys to verify.
     #[error("no rekey verification in progress")]
     NoVerification,
     /// The keys that were entered are not the new ones.
@@ -102,7 +102,7 @@ pub enum Error {
     /// Only the configuration can remove the seal of a KMS.
     #[error("to remove the seal \"{0}\", remove its stanza from the configuration and reload it")]
     Configured(SealName),
-    /// Without this seal, nothing could open the store.
+    /// The seal cannot be removed, because no other seal could open the store.
     #[error("no other seal can replace the seal \"{0}\": first add one to the configuration")]
     OnlySeal(SealName),
     /// A seal is kept, because the seals that would remain do not work. Contains their error.
@@ -114,21 +114,21 @@ pub enum Error {
          operator unseal -migrate"
     )]
     Migration(SealName),
-    /// A stored entry cannot be parsed.
+    /// A stored entry of a seal cannot be parsed.
     #[error("the entry {key:?} is corrupt: {reason}")]
     Corrupt {
-        /// Storage key of the entry.
+        /// Storage key of the seal entry that cannot be parsed.
         key: String,
-        /// Description of the damage.
+        /// Reason why the seal's storage entry cannot be parsed.
         reason: &'static str,
     },
-    /// The provider returned an error.
+    /// The seal provider returned an error.
     #[error("seal: {0}")]
     Seal(plugin_api::Error),
-    /// The storage returned an error.
+    /// The storage returned an error during a seal operation.
     #[error("storage: {0}")]
     Storage(plugin_api::Error),
-    /// The barrier returned an error.
+    /// The barrier returned an error during a seal operation.
     #[error(transparent)]
     Barrier(#[from] barrier::Error),
     /// A cryptographic operation failed.
@@ -159,22 +159,22 @@ pub enum Purpose {
     Rekey,
 }
 
-/// Reason why numbers of shares are invalid.
+/// Reason why numbers of key shares are invalid.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum SplitError {
-    /// The number of shares is zero or negative.
+    /// The number of key shares is zero or negative.
     #[error("shares must be at least one")]
     NoShares,
-    /// The threshold is zero or negative.
+    /// The threshold of key shares is zero or negative.
     #[error("threshold must be at least one")]
     NoThreshold,
-    /// The threshold is one, although there are several shares.
+    /// The threshold is one, although there are several key shares.
     #[error("threshold must be greater than one for multiple shares")]
     ThresholdOfOne,
-    /// There are more than 255 shares.
+    /// There are more than 255 key shares.
     #[error("shares must be less than 256")]
     TooManyShares,
-    /// The threshold is larger than the number of shares.
+    /// The threshold is larger than the number of key shares.
     #[error("threshold cannot be larger than shares")]
     ThresholdAboveShares,
     /// The number of PGP keys differs from the number of shares.

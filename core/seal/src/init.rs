@@ -8,19 +8,21 @@ use crate::{Error, Result, SplitRequest};
 /// Numbers of key shares for an initialization.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct InitParams {
-    /// Unseal keys. Only for a Shamir seal.
+    /// Requested number and threshold of unseal keys. Only for a Shamir seal.
     pub secret: SplitRequest,
-    /// Recovery keys. Only for auto-unseal, where they are optional.
+    /// Requested number and threshold of recovery keys. Only for auto-unseal, where they are
+    /// optional.
     pub recovery: SplitRequest,
 }
 
-/// Result of an initialization. The caller writes `records` to the store.
+/// Keys and seal records that the initialization of a store creates. The caller writes `records` to
+/// the store.
 pub struct Initialized {
     /// Root key of the barrier.
     pub root_key: RootKey,
-    /// Unseal keys. Empty for auto-unseal.
+    /// Unseal keys that the initialization created. Empty for auto-unseal.
     pub unseal_keys: Vec<Secret<Vec<u8>>>,
-    /// Recovery keys. Empty for a Shamir seal.
+    /// Recovery keys that the initialization created. Empty for a Shamir seal.
     pub recovery_keys: Vec<Secret<Vec<u8>>>,
     /// Key of the seal, if the server knows it. When the barrier is open, the node stores it with
     /// [`store_seal_key`](crate::store_seal_key).
@@ -30,7 +32,7 @@ pub struct Initialized {
 }
 
 impl InitParams {
-    /// Refuses parameters for the other kind of seal. The error lists all of them.
+    /// Refuses initialization parameters for the other kind of seal. The error lists all of them.
     pub(crate) fn check_applicable(&self, kind: &str, auto: bool) -> Result<()> {
         let (other, prefix) =
             if auto { (&self.secret, "secret") } else { (&self.recovery, "recovery") };

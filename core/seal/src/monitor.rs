@@ -34,27 +34,27 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time between the end of an outage and the next check.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// When a provider is checked.
+/// Timing of a seal provider's health checks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HealthChecks {
-    /// Time between two checks.
+    /// Time between two health checks of a seal provider.
     pub interval: Duration,
     /// Time between two checks while the provider does not work.
     pub interval_unhealthy: Duration,
-    /// Time limit of a check.
+    /// Time limit of a seal provider's health check.
     pub timeout: Duration,
 }
 
-/// A provider whose health is known.
+/// A seal provider with health checks and call metrics.
 pub(crate) struct MonitoredSeal {
     /// Name of the seal, for log lines and metrics.
     name: String,
     provider: Arc<dyn Seal>,
-    /// The present outage, if the last check has failed.
+    /// The seal provider's current outage, if its last health check failed.
     outage: Mutex<Option<Outage>>,
-    /// Whether the last call got no answer.
+    /// Whether the last call to the seal provider got no answer.
     is_unreachable: AtomicBool,
-    /// Requests a check before the next one is due.
+    /// Signal that requests a health check of the seal before the next one is due.
     check_now: Arc<Notify>,
 }
 
@@ -79,7 +79,7 @@ impl MonitoredSeal {
         self.outage.lock().as_ref().map(|outage| outage.since)
     }
 
-    /// Checks the provider regularly, until it is dropped.
+    /// Checks the seal provider regularly, until it is dropped.
     pub(crate) fn watch(self: &Arc<Self>, checks: HealthChecks) {
         let (seal, check_now) = (Arc::downgrade(self), Arc::clone(&self.check_now));
         tokio::spawn(async move {
@@ -96,7 +96,7 @@ impl MonitoredSeal {
         });
     }
 
-    /// Wraps and unwraps a test secret.
+    /// Wraps and unwraps a test secret to check the seal provider.
     async fn check(&self, op: Op) -> Result<()> {
         let secret = random::secret(32);
         let blob = self.wrap(op, &secret, &[]).await?;
@@ -153,14 +153,14 @@ impl MonitoredSeal {
         let _ = timeout(at_most, answered).await;
     }
 
-    /// Notes whether a call got an answer.
+    /// Notes whether a call to the seal provider got an answer.
     fn note<T>(&self, result: Result<T>) -> Result<T> {
         let is_unreachable = result.as_ref().is_err_and(no_answer);
         self.is_unreachable.store(is_unreachable, Ordering::Relaxed);
         result
     }
 
-    /// Runs a call and records its metrics.
+    /// Runs a call to the seal provider and records its metrics.
     async fn measure<T>(&self, call: &str, running: impl Future<Output = Result<T>>) -> Result<T> {
         let start = Instant::now();
         let result = running.await;

@@ -18,7 +18,7 @@ const NAME_MAX: usize = 64;
 pub struct SealName(String);
 
 impl SealName {
-    /// Checks and creates a name. Valid names have 1 to 64 letters, digits, `-` and `_`.
+    /// Checks and creates a seal name. Valid names have 1 to 64 letters, digits, `-` and `_`.
     pub fn new(name: &str) -> Result<Self> {
         let is_valid = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
         if (1..=NAME_MAX).contains(&name.len()) && name.chars().all(is_valid) {
@@ -33,7 +33,7 @@ impl SealName {
         Self(kind.to_owned())
     }
 
-    /// Returns the name as text.
+    /// Returns the seal name as text.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -43,7 +43,7 @@ pub struct Protection {
 pub struct SealInfo {
     /// Name of the seal.
     pub name: SealName,
-    /// Type and number of unseal keys.
+    /// Type of the seal and number of its unseal keys.
     pub config: SealConfig,
     /// Whether the unseal keys or recovery keys of this seal authorize operations.
     pub is_main: bool,
@@ -61,7 +61,8 @@ struct State {
 /// Keys that operators have entered to unseal.
 #[derive(Default)]
 struct Attempt {
-    /// Configuration of the keys. Keys for another seal, or after a rekey, begin a new attempt.
+    /// Configuration of the unseal keys that are being entered. Keys for another seal, or after a
+    /// rekey, begin a new attempt.
     keys: Option<SealConfig>,
     quorum: Option<Quorum>,
 }
@@ -97,8 +98,8 @@ impl Protection {
         self.changed.notify_one();
     }
 
-    /// Loads the records from the store. Returns whether the store is initialized. Keys that were
-    /// already entered are kept, unless their configuration has changed.
+    /// Loads the seal records from the store. Returns whether the store is initialized. Keys that
+    /// were already entered are kept, unless their configuration has changed.
     pub async fn load(&self, storage: &dyn Storage) -> Result<bool> {
         let Some((records, _)) = Records::read(storage).await? else {
             self.state.lock().records = None;
@@ -199,7 +200,7 @@ impl Protection {
         self.unseal_keys(None).map(|(_, progress)| progress).unwrap_or_default()
     }
 
-    /// Discards the keys that were entered.
+    /// Discards the unseal keys that were entered.
     pub fn reset(&self) {
         self.state.lock().attempt = Attempt::default();
     }
@@ -277,7 +278,7 @@ impl Protection {
         Ok(UnsealOutcome::Unsealed(unsealed))
     }
 
-    /// Adds a key to those that were entered. Returns all of them when they are complete.
+    /// Adds an unseal key to those that were entered. Returns all of them when they are complete.
     fn collect(
         &self,
         seal: Option<&SealName>,

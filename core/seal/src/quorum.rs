@@ -20,29 +20,29 @@ pub struct Quorum {
 /// Progress in collecting the key shares that an operation needs.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct QuorumProgress {
-    /// Number of different shares.
+    /// Number of different key shares entered so far.
     pub given: usize,
-    /// ID of this attempt; empty before the first share.
+    /// ID of this attempt to collect key shares. Empty before the first share.
     pub nonce: String,
 }
 
-/// Result of entering a share.
+/// Result of entering a key share.
 pub enum Entered {
-    /// The share was entered before. Nothing changed.
+    /// The key share was entered before. Nothing changed.
     Repeated,
-    /// More shares are needed.
+    /// More key shares are needed.
     Incomplete,
-    /// The shares are complete. The collection is empty again.
+    /// Enough key shares were entered to reach the threshold. The collection is empty again.
     Complete(Vec<Secret<Vec<u8>>>),
 }
 
 impl Quorum {
-    /// Creates an empty collection that needs `threshold` shares.
+    /// Creates an empty collection that needs `threshold` key shares.
     pub fn new(threshold: usize) -> Self {
         Self { threshold, shares: Vec::new(), nonce: String::new() }
     }
 
-    /// Enters a share of 16 to 33 bytes. A wrong share is detected only when the collection is
+    /// Enters a key share of 16 to 33 bytes. A wrong share is detected only when the collection is
     /// complete.
     pub fn enter_key(&mut self, share: Secret<Vec<u8>>) -> Result<Entered> {
         crate::split::check_key(&share)?;
@@ -65,7 +65,7 @@ impl Quorum {
         QuorumProgress { given: self.shares.len(), nonce: self.nonce.clone() }
     }
 
-    /// Discards all shares.
+    /// Discards all key shares entered so far.
     pub fn reset(&mut self) {
         self.shares.clear();
         self.nonce.clear();

@@ -26,22 +26,23 @@ pub(crate) const RECOVERY_KEY: &str = "core/recovery-key";
 const RECOVERY_CONFIG: &str = "core/recovery-config";
 const OTHERS: &str = "core/seals";
 
-/// Records of all seals.
+/// Stored records of all seals.
 #[derive(Clone)]
 pub(crate) struct Records {
     /// Seal whose entries have Vault's storage keys. Its unseal keys or recovery keys authorize
     /// operations.
     pub(crate) main: Record,
     pub(crate) others: Vec<Record>,
-    /// Recovery keys. `None` if the main seal is a Shamir seal, or if nobody has created them yet.
+    /// Stored record of the recovery keys. `None` if the main seal is a Shamir seal, or if nobody
+    /// has created them yet.
     pub(crate) recovery: Option<Recovery>,
 }
 
-/// Record of a seal.
+/// Stored record of a seal: its configuration and its encrypted copy of the root key.
 #[derive(Clone, Deserialize, Serialize)]
 pub(crate) struct Record {
     pub(crate) config: SealConfig,
-    /// [`BlobInfo`] with the root key.
+    /// Root key as this seal has encrypted it: an encoded [`BlobInfo`].
     #[serde(serialize_with = "to_base64", deserialize_with = "from_base64")]
     pub(crate) root_key: Bytes,
     /// Whether this seal is about to replace the main seal.
@@ -53,7 +54,7 @@ pub(crate) struct Record {
 #[derive(Clone)]
 pub(crate) struct Recovery {
     pub(crate) config: SealConfig,
-    /// Encrypted combined key. `None` if only its verifier is left.
+    /// Encrypted combined recovery key. `None` if only its verifier is left.
     pub(crate) key: Option<Bytes>,
 }
 
@@ -79,8 +80,8 @@ impl Records {
         Self { main, others: Vec::new(), recovery: None }
     }
 
-    /// Reads the records. Returns `None` if the store is not initialized. The checks hold as long
-    /// as no record changes.
+    /// Reads the seal records. Returns `None` if the store is not initialized. The checks hold as
+    /// long as no record changes.
     pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<(Self, Vec<Check>)>> {
         let mut checks = Vec::new();
         let mut get = async |key: &str| -> Result<Option<Bytes>> {
@@ -110,7 +111,7 @@ impl Records {
         Ok(Some((records, checks)))
     }
 
-    /// Reads the records of an initialized store.
+    /// Reads the seal records of an initialized store.
     pub(crate) async fn require(storage: &dyn Storage) -> Result<Self> {
         let found = Self::read(storage).await?;
         found.map(|(records, _)| records).ok_or(Error::NotInitialized)
@@ -127,8 +128,8 @@ impl Records {
         Ok(())
     }
 
-    /// Returns all entries with their values. On a storage without atomic batches, they are written
-    /// in this order.
+    /// Returns all storage entries of the seals with their values. On a storage without atomic
+    /// batches, they are written in this order.
     pub(crate) fn entries(&self) -> Result<[(&'static str, Option<Bytes>); 5]> {
         let recovery = self.recovery.as_ref();
         let recovery_config = recovery.map(|it| it.config.encode(RECOVERY_CONFIG)).transpose()?;

@@ -32,8 +32,8 @@ pub enum RekeyTarget {
 /// Parameters of a rekey.
 #[derive(Clone, Debug, Default)]
 pub struct RekeyRequest {
-    /// Number and threshold of the new keys. Ignored if the root key of an auto-unseal is replaced,
-    /// because there are no unseal keys.
+    /// Number and threshold of the rekey's new keys. Ignored if the root key of an auto-unseal is
+    /// replaced, because there are no unseal keys.
     pub split: SplitRequest,
     /// Whether the server keeps a copy of the encrypted new keys.
     pub backup: bool,
@@ -59,7 +59,7 @@ enum Stage {
     Authorization,
     /// The rekey waits until the key holders have entered their new keys.
     Verification(Verification),
-    /// The new keys are in effect.
+    /// The rekey's new keys are in effect.
     Finished(Finished),
 }
 
@@ -83,8 +83,8 @@ pub struct NewKeys {
     /// Shares for the key holders, encrypted if the rekey has PGP keys. Empty if an auto-unseal has
     /// got a new root key.
     pub shares: Vec<Secret<Vec<u8>>>,
-    /// The change that puts the keys into effect. `None` if the keys must be verified first, or if
-    /// they are in effect already.
+    /// The change that puts the rekey's new keys into effect. `None` if the keys must be verified
+    /// first, or if they are in effect already.
     pub change: Option<KeyChange>,
 }
 
@@ -93,21 +93,21 @@ pub struct NewKeys {
 pub struct RekeyStatus {
     /// ID of the rekey.
     pub nonce: String,
-    /// Number of new keys.
+    /// Number of key shares that the rekey creates.
     pub shares: usize,
-    /// Number of new keys that will be needed.
+    /// Threshold of the key shares that the rekey creates.
     pub threshold: usize,
-    /// Number of present keys that were entered.
+    /// Number of current key shares entered so far to authorize the rekey.
     pub progress: usize,
-    /// Fingerprints of the PGP keys.
+    /// Fingerprints of the PGP keys that encrypt the rekey's new key shares.
     pub fingerprints: Vec<String>,
     /// Whether the server keeps a copy of the encrypted new keys.
     pub backup: bool,
-    /// Whether the new keys must be verified.
+    /// Whether the rekey's new keys must be verified.
     pub requires_verification: bool,
-    /// ID of the verification. Empty before the new keys exist.
+    /// Nonce of the rekey's verification. Empty before the new keys exist.
     pub verification_nonce: String,
-    /// Number of new keys that were entered.
+    /// Number of new key shares entered so far to verify the rekey.
     pub verification_progress: usize,
 }
 
@@ -173,7 +173,7 @@ impl Rekey {
         }
     }
 
-    /// Returns the parameters and the progress.
+    /// Returns the parameters and the progress of the rekey.
     pub fn status(&self) -> RekeyStatus {
         let split = self.split.as_ref();
         let keys = split.map_or(&[][..], |split| &split.pgp_keys);
@@ -194,7 +194,8 @@ impl Rekey {
         }
     }
 
-    /// Enters a present key. The last required key creates the new keys.
+    /// Enters a current key share to authorize the rekey. The last required key creates the new
+    /// keys.
     ///
     /// If the response with the new keys was lost, the same call returns them again for 10 minutes.
     /// Otherwise a broken connection could lock everybody out.
@@ -318,8 +319,8 @@ impl RekeyRequest {
         self.split.check(purpose)
     }
 
-    /// Refuses parameters that need new shares. The numbers are ignored, because existing clients
-    /// always send them.
+    /// Refuses rekey parameters that need new shares. The numbers are ignored, because existing
+    /// clients always send them.
     fn check_without_shares(&self, kind: &str) -> Result<()> {
         let names = [
             (!self.split.pgp_keys.is_empty(), "pgp_keys"),

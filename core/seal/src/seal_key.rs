@@ -51,7 +51,8 @@ fn secret(stored: Bytes) -> Secret<Vec<u8>> {
     Secret::new(Vec::from(stored))
 }
 
-/// Owner of the bytes of a write. The secret is wiped when the last reference is dropped.
+/// Secret that backs the value of a storage write. The secret is wiped when the last reference is
+/// dropped.
 struct SecretBytes(Secret<Vec<u8>>);
 
 impl AsRef<[u8]> for SecretBytes {

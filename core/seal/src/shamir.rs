@@ -7,10 +7,10 @@ use crypto::{Secret, random};
 
 use crate::{BlobInfo, Error, Result, split};
 
-/// Length of the combined key, in bytes.
+/// Length of the combined unseal key, in bytes.
 const KEK_BYTES: usize = 32;
 
-/// Creates a new combined key.
+/// Creates a new combined unseal key.
 pub(crate) fn fresh_kek() -> Secret<Vec<u8>> {
     random::secret(KEK_BYTES)
 }
@@ -21,12 +21,12 @@ pub(crate) fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     split::combine(shares).map_err(|_| Error::InvalidKey)
 }
 
-/// Encrypts a secret with the combined key.
+/// Encrypts a secret with the combined unseal key.
 pub(crate) fn wrap(kek: &Secret<Vec<u8>>, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
     BlobInfo::shamir(Vec::new()).with_secret(kek, secret)
 }
 
-/// Decrypts a secret with the combined key. `key` is its storage key, for errors.
+/// Decrypts a secret with the combined unseal key. `key` is its storage key, for errors.
 pub(crate) fn unwrap(kek: &Secret<Vec<u8>>, key: &str, wrapped: &[u8]) -> Result<Secret<Vec<u8>>> {
     let blob = BlobInfo::decode_stored(key, wrapped)?;
     blob.nonce_and_ciphertext().ok_or_else(|| Error::corrupt(key, "it has no nonce"))?;

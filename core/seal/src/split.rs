@@ -16,20 +16,21 @@ pub const KEY_BYTES_MAX: usize = 33;
 /// Requested number and threshold of key shares, not validated. Missing numbers are 0.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct SplitRequest {
-    /// Number of shares.
+    /// Requested number of key shares.
     pub shares: i64,
-    /// Number of shares that are needed.
+    /// Number of key shares that are needed to reconstruct the key.
     pub threshold: i64,
-    /// PGP keys, one for each share, or none.
+    /// PGP keys, one for each key share, or none.
     pub pgp_keys: Vec<String>,
 }
 
 /// Validated number and threshold of key shares.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Split {
-    /// Number of shares, from 1 to 255.
+    /// Number of key shares, from 1 to 255.
     pub shares: usize,
-    /// Number of shares that are needed. At least 2, unless there is only one share.
+    /// Number of key shares that are needed to reconstruct the key. At least 2, unless there is
+    /// only one share.
     pub threshold: usize,
     /// PGP keys that encrypt the shares, one for each share, or none.
     pub pgp_keys: Vec<PgpKey>,
@@ -91,7 +92,7 @@ impl Split {
         shares.iter().zip(&self.pgp_keys).map(encrypt).collect()
     }
 
-    /// Splits a key. If there is only one share, the share is the key itself.
+    /// Splits a key into Shamir shares. If there is only one share, the share is the key itself.
     pub(crate) fn split(&self, key: &Secret<Vec<u8>>) -> Result<Vec<Secret<Vec<u8>>>> {
         match self.shares {
             1 => Ok(vec![key.clone()]),
@@ -100,7 +101,7 @@ impl Split {
     }
 }
 
-/// Combines shares. A single share is the key itself.
+/// Combines Shamir shares into the key. A single share is the key itself.
 pub(crate) fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     match shares {
         [key] => Ok(key.clone()),

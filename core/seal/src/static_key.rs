@@ -14,7 +14,8 @@ use plugin_api::{
 #[cfg(test)]
 mod tests;
 
-/// Settings and the environment variables that override them. `config` applies these variables.
+/// Settings of the static seal and the environment variables that override them. `config` applies
+/// these variables.
 pub const STATIC_ENVIRONMENT: [(&str, &str); 4] = [
     ("current_key_id", "BAO_STATIC_SEAL_CURRENT_KEY_ID"),
     ("current_key", "BAO_STATIC_SEAL_CURRENT_KEY"),
@@ -51,8 +52,8 @@ impl StaticProvider {
         Self { environment }
     }
 
-    /// Reads a key and its ID from the settings. `which` is `current` or `previous`. Returns `None`
-    /// if both are missing.
+    /// Reads a static seal key and its ID from the settings. `which` is `current` or `previous`.
+    /// Returns `None` if both are missing.
     async fn key(&self, settings: &mut Settings, which: &str) -> Result<Option<NamedKey>> {
         let (id_name, key_name) = (format!("{which}_key_id"), format!("{which}_key"));
         let key = settings.take(&key_name).map(Secret::new);
@@ -68,7 +69,7 @@ impl StaticProvider {
         }
     }
 
-    /// Reads the 32 bytes of a key.
+    /// Reads the 32 bytes of a static seal key.
     async fn read(&self, name: &str, source: Secret<String>) -> Result<Secret<Vec<u8>>> {
         let text = source.expose();
         let raw = if let Some(variable) = text.strip_prefix("env://") {
@@ -102,8 +103,8 @@ impl Provider for StaticProvider {
 // === impl StaticKey ===
 
 impl StaticKey {
-    /// Returns the keys that may have wrapped a secret. If a key has the ID `key_id`, returns only
-    /// that key.
+    /// Returns the static seal's keys that may have wrapped a secret. If a key has the ID `key_id`,
+    /// returns only that key.
     fn candidates(&self, key_id: &str) -> Vec<&NamedKey> {
         let all = || [Some(&self.current), self.previous.as_ref()].into_iter().flatten();
         let named: Vec<_> = all().filter(|key| key.id == key_id).collect();

@@ -6,9 +6,9 @@ use crate::QuorumProgress;
 
 /// Result of entering an unseal key.
 pub enum UnsealOutcome {
-    /// More keys are needed.
+    /// More unseal keys are needed.
     Progress(QuorumProgress),
-    /// The keys are complete and correct.
+    /// The entered unseal keys are complete and correct.
     Unsealed(Unsealed),
 }
 

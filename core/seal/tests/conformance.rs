@@ -24,17 +24,17 @@ struct Static {
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Fault {
-    /// Returns the same blob for the same secret.
+    /// The faulty seal returns the same blob for the same secret.
     Repeats,
-    /// Returns the ciphertext if unwrapping fails.
+    /// The faulty seal returns the ciphertext if unwrapping fails.
     GivesGarbage,
-    /// Ignores short additional data.
+    /// The faulty seal ignores short additional data.
     BindsSometimes,
-    /// Returns a key ID that differs from the status.
+    /// The faulty seal returns a key ID that differs from the status.
     NamesAnotherKey,
-    /// Reveals the secret in an error message.
+    /// The faulty seal reveals the secret in an error message.
     Tells,
-    /// Truncates long secrets.
+    /// The faulty seal truncates long secrets.
     Cuts,
 }
 
@@ -98,7 +98,7 @@ impl Factory for Static {
     }
 }
 
-/// Blob of release 0.1.0. Do not change it.
+/// Ciphertext of a secret that release 0.1.0 wrapped. Do not change it.
 const CIPHERTEXT: &str = "b471c529ce34c681de97925cf47eda33e318390a45043a4497ca3e299e";
 const NONCE: &str = "000102030405060708090a0b";
 

@@ -18,13 +18,13 @@ use crate::{
 
 /// Address and keys of a development server that is ready for requests.
 pub struct DevServer {
-    /// URL of the HTTP API.
+    /// URL of the development server's HTTP API.
     pub url: String,
     /// PEM file of the certificate authority that clients must trust; `None` without TLS.
     pub ca_file: Option<PathBuf>,
-    /// The only unseal key.
+    /// The only unseal key of the development server.
     pub unseal_key: Secret<Vec<u8>>,
-    /// The root token.
+    /// The root token of the development server.
     pub root_token: Secret<String>,
 }
 

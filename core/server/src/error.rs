@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use config::Location;
 
-/// The result of a function of this crate.
+/// Result of starting or running the server.
 pub type Result<T = (), E = Error> = std::result::Result<T, E>;
 
 /// Reason why a server did not start or had to stop, in one sentence for the operator.
@@ -13,7 +13,6 @@ pub type Result<T = (), E = Error> = std::result::Result<T, E>;
 pub struct Error(String);
 
 impl Error {
-    /// Creates an error from a message.
     pub(crate) fn new(message: impl Into<String>) -> Self {
         Self(without_error_numbers(&message.into()))
     }

@@ -10,7 +10,7 @@ use plugin_api::{Candidate, async_trait};
 use serde_json::Value;
 use tokio::net::lookup_host;
 
-/// Time limit of a request to another node.
+/// Time limit of a join request to another node.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// JSON fields of a join request that have the same meaning as the key in a `retry_join` block. A
@@ -37,7 +37,7 @@ pub(crate) fn settings(config: &Config) -> JoinSettings {
     settings
 }
 
-/// Returns the cluster that a client describes.
+/// Returns the cluster to join, as a client's join request describes it.
 fn requested(request: &JoinRequest) -> Result<JoinTarget> {
     let host = request.cluster.get("auto_join").and_then(Value::as_str).unwrap_or_default();
     let search_keys = SEARCH_KEYS.iter().filter(|_| !host.is_empty());
@@ -56,8 +56,8 @@ fn target(block: RetryJoin, non_voter: bool) -> JoinTarget {
 struct Contact(RetryJoin);
 
 impl Contact {
-    /// Returns a client for one node. Reads the certificates again each time, because they may have
-    /// been replaced.
+    /// Returns an API client for one node of the cluster to join. Reads the certificates again each
+    /// time, because they may have been replaced.
     fn client(&self, node: &str) -> Result<Client> {
         let RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, .. } =
             &self.0;

@@ -43,7 +43,6 @@ impl Log {
         Ok(Self { level: handle })
     }
 
-    /// Changes the log level.
     pub(crate) fn set_level(&self, level: LogLevel) {
         if let Err(error) = self.level.reload(filter(level)) {
             tracing::error!(%error, "reload cannot change the log level; keeping the previous one");

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use config::{LogFormat, LogLevel};
 
-/// Options of [`run`](crate::run).
+/// Options for starting a server with [`run`](crate::run).
 pub struct ServerOptions {
     /// Configuration files, and folders of them. If there are none, `STRONGROOM_CONFIG_PATH` names
     /// one.
@@ -21,34 +21,34 @@ pub struct ServerOptions {
 
 /// Options of a development server.
 pub struct DevOptions {
-    /// ID of the root token; random if not set.
+    /// ID of the development server's root token; random if not set.
     pub root_token: Option<String>,
-    /// Host and port of the listener.
+    /// Host and port of the development server's listener.
     pub listen_address: String,
-    /// Secrets engine at `secret/`.
+    /// Secrets engine that the development server mounts at `secret/`.
     pub kv: DevKv,
-    /// TLS of the listener.
+    /// Whether the development server uses TLS, and where its certificate is.
     pub tls: DevTls,
 }
 
 /// TLS certificate of a development server.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum DevTls {
-    /// The listener speaks plain HTTP.
+    /// The development server's listener speaks plain HTTP.
     Off,
     /// The certificate is in a temporary folder, which is removed when the server stops.
     Temporary,
-    /// The certificate is in this folder.
+    /// The development server's TLS certificate is in this folder.
     Folder(PathBuf),
 }
 
 /// Secrets engine that a development server mounts at `secret/`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DevKv {
-    /// Nothing is mounted.
+    /// The development server mounts nothing at `secret/`.
     None,
-    /// Key-value secrets, version 1.
+    /// The development server mounts KV version 1 at `secret/`.
     Version1,
-    /// Key-value secrets, version 2.
+    /// The development server mounts KV version 2 at `secret/`.
     Version2,
 }

@@ -77,7 +77,7 @@ pub(crate) struct PidFile<'p> {
 }
 
 impl<'p> PidFile<'p> {
-    /// Creates the file, or overwrites it.
+    /// Creates the PID file, or overwrites it.
     pub(crate) fn create(path: &'p Path) -> Result<Self> {
         std::fs::write(path, std::process::id().to_string()).map_err(|error| {
             Error::new(format!("cannot write the pid_file {}: {error}", path.display()))

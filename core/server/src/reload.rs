@@ -27,7 +27,8 @@ pub(crate) struct Reload<'s> {
 }
 
 impl Reload<'_> {
-    /// Reloads everything. A part that fails keeps its previous state, and the log says why.
+    /// Reloads all reloadable parts of the running server. A part that fails keeps its previous
+    /// state, and the log says why.
     pub(crate) async fn run(&self) {
         for server in self.servers {
             if let Err(error) = server.reload() {

@@ -7,7 +7,7 @@ use crate::{
     reload::Reload,
 };
 
-/// Handlers of all signals.
+/// Handlers of all Unix signals that the server reacts to.
 pub(crate) struct Signals {
     hangup: Signal,
     pub(crate) stop: StopSignals,
@@ -30,7 +30,7 @@ impl StopSignals {
 }
 
 impl Signals {
-    /// Installs the handlers.
+    /// Installs the server's signal handlers.
     pub(crate) fn listen() -> Result<Self> {
         let on = |kind| {
             signal(kind)

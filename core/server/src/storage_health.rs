@@ -14,7 +14,7 @@ use crate::error::Error;
 mod tests;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Time limit for one health check.
+/// Time limit for one health check of the storage.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits until the storage reports damage, and returns the error to stop the server with.

@@ -7,8 +7,8 @@ use tokio::task::JoinHandle;
 
 use crate::error::{Error, Result};
 
-/// Interval at which recorded durations are aggregated. Without it, they fill the memory between
-/// two scrapes.
+/// Interval at which the durations recorded for metrics are aggregated. Without it, they fill the
+/// memory between two scrapes.
 const UPKEEP: Duration = Duration::from_secs(5);
 
 /// Handle to the metrics recorder; cheap to clone.

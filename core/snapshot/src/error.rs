@@ -2,10 +2,10 @@
 
 use std::io;
 
-/// Result of reading or writing an archive.
+/// Result of reading or writing a snapshot archive.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Error of reading or writing an archive.
+/// Error of reading or writing a snapshot archive.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The archive is damaged or incomplete, or is not a snapshot.

@@ -36,7 +36,7 @@ const STATE: &str = "state.bin";
 const CHECKSUMS: &str = "SHA256SUMS";
 const SEALED_CHECKSUMS: &str = "SHA256SUMS.sealed";
 
-/// An entry in `state.bin`.
+/// A storage entry in a snapshot's `state.bin`.
 #[derive(Clone, Message, PartialEq)]
 struct StoredEntry {
     #[prost(string, tag = "1")]
@@ -45,7 +45,7 @@ struct StoredEntry {
     value: Bytes,
 }
 
-/// Returns the lines of `SHA256SUMS`.
+/// Returns the lines of a snapshot's `SHA256SUMS`.
 fn checksums(meta: &[u8], state: &[u8]) -> [String; 2] {
     [(meta, META), (state, STATE)].map(|(hash, name)| format!("{}  {name}", hex::encode(hash)))
 }

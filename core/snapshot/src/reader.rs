@@ -14,12 +14,12 @@ use serde::Deserialize;
 
 use crate::{CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, checksums, tar};
 
-/// Maximum size of an entry.
+/// Maximum size of a storage entry in a snapshot, in bytes.
 const ENTRY_BYTES_MAX: u64 = 32 << 20;
 /// Maximum size of the files in the archive other than `state.bin`.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
-/// Maximum ratio of the sizes after and before decompression. Encrypted data hardly shrinks, so a
-/// larger ratio means that the archive is an attack on the disk of the server.
+/// Maximum ratio of a snapshot's sizes after and before decompression. Encrypted data hardly
+/// shrinks, so a larger ratio means that the archive is an attack on the disk of the server.
 const EXPANSION_MAX: u64 = 100;
 
 /// Information about a snapshot whose checksums are correct.
@@ -29,11 +29,11 @@ pub struct Summary {
     pub index: u64,
     /// Term of the last write in the snapshot.
     pub term: u64,
-    /// Size of all entries, in bytes.
+    /// Size of all storage entries in the snapshot, in bytes.
     pub bytes: u64,
-    /// Number of entries.
+    /// Number of storage entries in the snapshot.
     pub entries: u64,
-    /// The encrypted checksums. Empty if there are none.
+    /// The snapshot's checksums, encrypted by the seal. Empty if there are none.
     pub sealed: Vec<u8>,
     pub(crate) checksums: [String; 2],
 }
@@ -45,7 +45,7 @@ struct Meta {
     term: u64,
 }
 
-/// Computes the checksum of everything that is read.
+/// Reader that computes the checksum of everything that is read.
 struct Hashing<R> {
     input: Take<R>,
     hash: Sha256,

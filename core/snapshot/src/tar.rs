@@ -6,10 +6,10 @@ use crate::{Error, Result};
 
 /// Headers and contents begin at a multiple of this number of bytes.
 pub(crate) const BLOCK: usize = 512;
-/// Maximum size of an extended header.
+/// Maximum size of an extended tar header, in bytes.
 const EXTENSION_BYTES_MAX: u64 = 64 << 10;
 
-/// Returns the header of a file. `modified` is in seconds since 1970.
+/// Returns the tar header of a file. `modified` is in seconds since 1970.
 pub(crate) fn header(name: &str, size: u64, modified: u64) -> Vec<u8> {
     let octal = |number: u64| format!("{number:011o}\0").into_bytes();
     // 11 octal digits end at 8 GiB. A set first bit means that the number is binary.
@@ -52,7 +52,7 @@ pub(crate) fn padding(size: u64) -> u64 {
     size.next_multiple_of(BLOCK as u64) - size
 }
 
-/// Reads the next header. Returns the name and size of the file, or `None` at the end of the
+/// Reads the next tar header. Returns the name and size of the file, or `None` at the end of the
 /// archive.
 pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> {
     let mut extended_size = None;

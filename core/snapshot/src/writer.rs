@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::{CHECKSUMS, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, checksums, tar};
 
-/// Size of `meta.json`. Spaces fill it.
+/// Size of a snapshot's `meta.json`, in bytes. Spaces fill it.
 const META_BYTES: usize = tar::BLOCK;
 /// Uncompressed size of the first part: a header, `meta.json`, and the header of `state.bin`.
 const FRONT_BYTES: u16 = 3 * 512;
@@ -32,7 +32,7 @@ pub struct Writer {
     output: GzEncoder<BufWriter<File>>,
     index: u64,
     term: u64,
-    /// Current time in seconds since 1970.
+    /// Creation time of the snapshot, in seconds since 1970.
     now: u64,
     bytes: u64,
     hash: Sha256,
@@ -47,7 +47,7 @@ pub struct Ended {
 }
 
 impl Writer {
-    /// Begins an archive in an empty file. `index` and `term` are those of the last write.
+    /// Begins a snapshot archive in an empty file. `index` and `term` are those of the last write.
     pub fn new(file: File, index: u64, term: u64) -> Result<Self> {
         let mut output = BufWriter::new(file);
         output.write_all(&[0; GZIP_OVERHEAD + FRONT_BYTES as usize])?;
@@ -58,7 +58,7 @@ impl Writer {
         Ok(Self { output, index, term, now, bytes: 0, hash: Sha256::new() })
     }
 
-    /// Adds an entry. The keys must be in ascending order.
+    /// Adds a storage entry to the snapshot. The keys must be in ascending order.
     pub fn add(&mut self, key: String, value: Bytes) -> Result<()> {
         let message = StoredEntry { key, value }.encode_length_delimited_to_vec();
         self.hash.update(&message);
@@ -66,7 +66,7 @@ impl Writer {
         Ok(self.output.write_all(&message)?)
     }
 
-    /// Ends the list of entries, and computes the checksums.
+    /// Ends the snapshot's list of entries, and computes the checksums.
     pub fn end(self) -> Result<Ended> {
         let Self { mut output, index, term, now, bytes, hash } = self;
         fill(&mut output, bytes)?;
@@ -90,12 +90,13 @@ impl Writer {
 }
 
 impl Ended {
-    /// Returns the checksums that the seal must encrypt.
+    /// Returns the snapshot's checksums that the seal must encrypt.
     pub fn checksums(&self) -> &str {
         &self.checksums
     }
 
-    /// Completes the archive with the encrypted checksums. Returns the file at its beginning.
+    /// Completes the snapshot archive with the encrypted checksums. Returns the file at its
+    /// beginning.
     pub fn finish(self, sealed: &[u8]) -> Result<File> {
         let Self { mut output, now, front, checksums } = self;
         for (name, content) in [(CHECKSUMS, checksums.as_bytes()), (SEALED_CHECKSUMS, sealed)] {

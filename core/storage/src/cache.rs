@@ -27,19 +27,20 @@ mod shard;
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of shards. Each has its own limits, so a small cache has fewer.
+/// Maximum number of shards of the storage cache. Each has its own limits, so a small cache has
+/// fewer.
 const SHARDS_MAX: usize = 64;
-/// Minimum number of entries of a shard.
+/// Minimum number of entries of a shard of the storage cache.
 const SHARD_ENTRIES_MIN: usize = 64;
 
-/// Limits of the cache.
+/// Limits of the storage cache.
 #[derive(Clone, Debug)]
 pub struct CacheOptions {
-    /// Maximum number of entries.
+    /// Maximum number of entries in the storage cache.
     pub entries: usize,
     /// Maximum size in bytes, including the overhead of each entry.
     pub bytes: usize,
-    /// Prefixes of the keys that are never cached.
+    /// Prefixes of the storage keys that are never cached.
     pub excluded: Vec<String>,
 }
 
@@ -59,15 +60,15 @@ struct Counters {
     delete: Counter,
 }
 
-/// Writes that are under way. If this guard is dropped before [`settle`](Self::settle), their
-/// outcome is unknown.
+/// Guard for storage writes that the cache tracks while they run. If this guard is dropped before
+/// [`settle`](Self::settle), their outcome is unknown.
 struct Writing<'a> {
     cache: &'a Cache,
     keys: Vec<Written<'a>>,
     settled: bool,
 }
 
-/// A written key.
+/// A storage key whose running write the cache tracks.
 struct Written<'a> {
     shard: &'a Shard,
     hash: u64,
@@ -79,8 +80,8 @@ struct Written<'a> {
 // === impl CacheOptions ===
 
 impl Default for CacheOptions {
-    /// Returns limits of 131,072 entries and 64 MiB. Keys that several nodes write or watch are not
-    /// cached. Requests do not read the keys below `core/`.
+    /// Returns cache limits of 131,072 entries and 64 MiB. Keys that several nodes write or watch
+    /// are not cached. Requests do not read the keys below `core/`.
     fn default() -> Self {
         let excluded = ["core/", "sys/expire/"];
         Self { entries: 131_072, bytes: 64 << 20, excluded: excluded.map(str::to_owned).to_vec() }
@@ -90,7 +91,7 @@ impl Default for CacheOptions {
 // === impl Cache ===
 
 impl Cache {
-    /// Wraps a storage.
+    /// Adds a read cache to a storage.
     pub fn new(inner: Arc<dyn Storage>, options: &CacheOptions) -> Self {
         let wanted = (options.entries / SHARD_ENTRIES_MIN).clamp(1, SHARDS_MAX);
         let count = 1_usize << wanted.ilog2();
@@ -110,7 +111,7 @@ impl Cache {
         }
     }
 
-    /// Removes a key, because another node has changed it.
+    /// Removes a key from the storage cache, because another node has changed it.
     pub fn forget(&self, key: &str) {
         if let Some((shard, hash)) = self.shard(key) {
             shard.forget(hash, key);
@@ -127,7 +128,7 @@ impl Cache {
         self.shards.iter().map(Shard::entries).sum()
     }
 
-    /// Returns the size of the cache in bytes.
+    /// Returns the size of the storage cache in bytes.
     pub fn bytes(&self) -> usize {
         self.shards.iter().map(Shard::bytes).sum()
     }
@@ -143,7 +144,8 @@ impl Cache {
         !self.excluded.iter().any(|prefix| key.starts_with(prefix))
     }
 
-    /// Begins writes. Their keys are not cached until the writes have ended.
+    /// Registers the start of storage writes with the cache. Their keys are not cached until the
+    /// writes have ended.
     fn begin<'a>(&'a self, writes: &'a [Write]) -> Writing<'a> {
         let mut keys: Vec<_> = writes.iter().map(Write::key).zip(0..).collect();
         // If a key is written several times, the last write counts.
@@ -230,7 +232,7 @@ impl Storage for Cache {
 // === impl Writing ===
 
 impl Writing<'_> {
-    /// Ends the writes with the result of the storage.
+    /// Updates the cache with the result of the storage writes.
     fn settle(mut self, writes: &[Write], result: &Result<Vec<Version>>) {
         self.settled = true;
         for Written { shard, hash, key, index } in std::mem::take(&mut self.keys) {
@@ -247,8 +249,9 @@ impl Writing<'_> {
     }
 }
 
-/// Returns the new content of a written key. A deleted key is cached only after a read. Most deleted
-/// keys, such as old versions of secrets, are never read again, and would evict useful entries.
+/// Returns what the cache may keep for a written key. A deleted key is cached only after a read.
+/// Most deleted keys, such as old versions of secrets, are never read again, and would evict useful
+/// entries.
 fn outcome(write: Option<&Write>, version: Option<&Version>) -> Outcome {
     match (write, version) {
         (Some(Write::Put(_, value)), Some(&version)) => {

@@ -38,10 +38,10 @@ struct Shared {
 }
 
 struct Queue {
-    /// Number of running storage calls. New batches wait until these have ended.
+    /// Number of storage calls for which new batches wait. A call stops counting after `patience`.
     in_flight: usize,
     waiting: Vec<Batch>,
-    /// Maximum number of batches in the next group.
+    /// Maximum number of write batches in the next group commit.
     group_max: usize,
 }
 
@@ -51,7 +51,7 @@ struct InFlightGuard(Arc<Shared>);
 // === impl GroupCommit ===
 
 impl GroupCommit {
-    /// Wraps a storage. If it has no atomic batches, it gets each call at once.
+    /// Adds group commit to a storage. If it has no atomic batches, it gets each call at once.
     pub fn new(inner: Arc<dyn Storage>) -> Self {
         Self::with_patience(inner, PATIENCE)
     }
@@ -181,7 +181,7 @@ impl InFlightGuard {
         Self(Arc::clone(shared))
     }
 
-    /// Waits for a call. If it is slow, the next group starts before it has ended.
+    /// Waits for a storage call. If it is slow, the next group starts before it has ended.
     async fn run<T>(self, call: impl Future<Output = T>) -> (Self, T) {
         let mut call = pin!(call);
         if let Ok(result) = timeout(self.0.patience, call.as_mut()).await {

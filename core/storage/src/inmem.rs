@@ -15,7 +15,7 @@ use crate::InmemLock;
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of writes in one batch.
+/// Maximum number of writes in one batch of the in-memory storage.
 const BATCH_OPS_MAX: usize = 100_000;
 /// Maximum size of all keys and values in one batch, in bytes.
 const BATCH_BYTES_MAX: usize = 64 << 20;
@@ -31,7 +31,8 @@ pub struct Inmem {
 #[derive(Default)]
 struct Content {
     entries: BTreeMap<Box<str>, Entry>,
-    /// Number of batches so far. It is the version of the entries that the last batch wrote.
+    /// Number of batches that the in-memory storage has applied. It is the version of the entries
+    /// that the last batch wrote.
     revision: u64,
 }
 
@@ -42,7 +43,7 @@ pub struct InmemProvider;
 // === impl Inmem ===
 
 impl Inmem {
-    /// Creates an empty storage with the default limits.
+    /// Creates an empty in-memory storage with the default limits.
     pub fn new() -> Self {
         let capabilities =
             Capabilities::basic().with_batches(BATCH_OPS_MAX, BATCH_BYTES_MAX).with_checks();

@@ -35,7 +35,7 @@ struct Holder {
 // === impl InmemLock ===
 
 impl InmemLock {
-    /// Creates a service without any held lock.
+    /// Creates an in-memory HA lock service in which no lock is held.
     pub fn new() -> Self {
         Self::default()
     }

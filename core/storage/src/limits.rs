@@ -20,7 +20,7 @@ mod tests;
 /// Default maximum of concurrent calls of the storage.
 pub const PARALLEL_MAX: usize = 128;
 
-/// A storage with limits.
+/// Storage layer that enforces the limits on calls, such as their concurrency.
 pub struct Limits {
     inner: Arc<dyn Storage>,
     capabilities: Capabilities,
@@ -37,7 +37,8 @@ enum Effect {
 }
 
 impl Limits {
-    /// Wraps a storage. At most `parallel` calls run at the same time; 0 counts as 1.
+    /// Adds limits on calls to a storage. At most `parallel` calls run at the same time; 0 counts
+    /// as 1.
     pub fn new(inner: Arc<dyn Storage>, parallel: usize) -> Self {
         let capabilities = inner.capabilities();
         let permits = Semaphore::new(parallel.clamp(1, Semaphore::MAX_PERMITS));
@@ -115,7 +116,7 @@ impl Storage for Limits {
         answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))
     }
 
-    /// Refuses new calls. The storage completes the calls that are under way.
+    /// Refuses new storage calls. The storage completes the calls that are under way.
     async fn close(&self) -> Result<()> {
         self.permits.close();
         self.inner.close().await

@@ -24,14 +24,14 @@ use plugin_api::{
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of retries of one call.
+/// Maximum number of retries of one storage call.
 const RETRIES_MAX: u32 = 8;
-/// Pause before the first retry. Each further pause is twice as long.
+/// Pause before the first retry of a storage call. Each further pause is twice as long.
 const PAUSE_FIRST: Duration = Duration::from_millis(20);
 /// Longest pause between two attempts of a storage call.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// A storage with retries.
+/// Storage layer that retries failed calls.
 pub struct Retry {
     inner: Arc<dyn Storage>,
     jitter: AtomicU32,

@@ -9,7 +9,7 @@ use crate::{Cache, CacheOptions, GroupCommit, Limits, PARALLEL_MAX, Retry};
 /// Settings of the cache and the concurrency limit in front of a storage.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Settings of the cache; `None` for `disable_cache = true`.
+    /// Settings of the storage cache; `None` for `disable_cache = true`.
     pub cache: Option<CacheOptions>,
     /// Maximum number of concurrent calls of the storage.
     pub parallel: usize,
@@ -62,12 +62,12 @@ impl Default for Options {
 // === impl Stack ===
 
 impl Stack {
-    /// Returns the topmost layer, which the barrier uses.
+    /// Returns the topmost storage layer, which the barrier uses.
     pub fn storage(&self) -> Arc<dyn Storage> {
         self.top.clone()
     }
 
-    /// Returns the cache, if it is enabled.
+    /// Returns the storage cache, if it is enabled.
     pub fn cache(&self) -> Option<&Arc<Cache>> {
         self.cache.as_ref()
     }

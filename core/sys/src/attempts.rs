@@ -78,8 +78,8 @@ impl Api {
         Response { only_data: self == Self::Keys, ..Response::data(data) }
     }
 
-    /// Checks that a client may cancel an operation. Without a token, it needs the nonce as soon as
-    /// a key was entered.
+    /// Checks that a client may cancel a rekey or root token generation. Without a token, it needs
+    /// the nonce as soon as a key was entered.
     pub(crate) fn check_cancel(self, sent: &str, nonce: &str, has_keys: bool) -> Result<()> {
         let needs_nonce = self == Self::Keys && has_keys;
         if sent == nonce || (sent.is_empty() && !needs_nonce) {
@@ -139,8 +139,8 @@ impl<T: Clone + Send + 'static> AttemptChange<T> {
         Self { slot, next }
     }
 
-    /// Applies the change when the request is committed. After a conflict, the handler runs again
-    /// and finds the operation as it was.
+    /// Applies the change to the rekey or root token generation when the request is committed.
+    /// After a conflict, the handler runs again and finds the operation as it was.
     pub(crate) fn on_commit(self, view: &dyn View) {
         let Self { mut slot, next } = self;
         view.on_commit(Box::new(move || *slot = next));

@@ -42,18 +42,18 @@ const FIELDS: &[Field] = &[
     Field::new("disable_upgrade_migration", FieldType::Bool, "Accepted, but has no effect."),
 ];
 
-/// Settings for the automatic promotion and removal of members.
+/// Settings for the automatic promotion and removal of cluster members.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AutopilotConfig {
-    /// Whether to remove members that have failed.
+    /// Whether to remove cluster members that have failed.
     pub cleanup_dead_servers: bool,
-    /// Time without contact after which a member is unhealthy.
+    /// Time without contact after which a cluster member is unhealthy.
     pub last_contact_threshold: Duration,
-    /// Time without contact after which a member is removed.
+    /// Time without contact after which a cluster member is removed.
     pub dead_server_last_contact_threshold: Duration,
-    /// Number of writes that a healthy member may lack.
+    /// Number of writes by which a healthy cluster member may lag behind the leader.
     pub max_trailing_logs: u64,
-    /// Number of voters that always remain.
+    /// Minimum number of voters that autopilot keeps when it removes failed members.
     pub min_quorum: u64,
     /// Time for which a new member must be healthy before it gets a vote.
     pub server_stabilization_time: Duration,
@@ -73,7 +73,7 @@ impl Default for AutopilotConfig {
 }
 
 impl AutopilotConfig {
-    /// Reads the settings from the storage.
+    /// Reads the autopilot settings from the storage.
     pub async fn read(view: &dyn View) -> Result<Self> {
         let mut config = Self::default();
         let Some(stored) = view.get(KEY).await? else { return Ok(config) };
@@ -94,7 +94,7 @@ impl AutopilotConfig {
         view.put(KEY, serde_json::to_vec(&data).map_err(Error::internal)?.into())
     }
 
-    /// Takes over the given settings. Zero restores the default.
+    /// Applies the autopilot settings of a request. Zero restores the default.
     fn update(&mut self, fields: &Fields) {
         let default = Self::default();
         let duration = |name: &str, current: &mut Duration, default: Duration| {
@@ -129,7 +129,7 @@ impl AutopilotConfig {
         number("min_quorum", &mut self.min_quorum, default.min_quorum);
     }
 
-    /// Checks the settings that a request has changed.
+    /// Checks the autopilot settings that a request has changed.
     fn check(&self, fields: &Fields) -> Result<()> {
         if !self.cleanup_dead_servers {
             return Ok(());

@@ -29,7 +29,7 @@ pub trait Control: Send + Sync {
     /// Returns the seal of the node.
     fn seal(&self) -> Result<SealAccess>;
 
-    /// Returns the configuration without its secrets.
+    /// Returns the server's configuration without its secrets.
     fn config_state(&self) -> Data;
 
     /// Describes the plugins of this process. Each object contains at least `kind` and `name`.
@@ -54,24 +54,24 @@ pub struct SealAccess {
 /// A node of the cluster, as reported by `sys/ha-status`.
 #[derive(Clone, Debug)]
 pub struct HaNode {
-    /// Host name.
+    /// Host name of the cluster node.
     pub hostname: String,
-    /// Address for clients.
+    /// API address at which clients reach the node.
     pub api_address: String,
-    /// Address for other nodes.
+    /// Cluster address at which other nodes reach the node.
     pub cluster_address: String,
     /// Whether this is the active node.
     pub active: bool,
     /// Time of the node's last heartbeat. `None` for the node that handles the request.
     pub last_echo: Option<Timestamp>,
-    /// Version of the server.
+    /// Server version that the cluster node runs.
     pub version: String,
 }
 
-/// Result of a connection test.
+/// Result of testing the connection to another cluster node.
 #[derive(Clone, Debug)]
 pub struct NodeConnection {
-    /// The node at the other end.
+    /// The cluster node whose connection was tested.
     pub node: HaNode,
     /// Why the active node cannot connect to this node, and which setting to change. `None` if the
     /// connection works.
@@ -81,9 +81,9 @@ pub struct NodeConnection {
 /// Output format of the metrics.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum MetricsFormat {
-    /// JSON, as written by the in-memory sink of `go-metrics`.
+    /// Metrics as JSON, as written by the in-memory sink of `go-metrics`.
     Json,
-    /// The text format of Prometheus.
+    /// Metrics in the text format of Prometheus.
     Prometheus,
 }
 

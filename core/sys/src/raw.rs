@@ -19,8 +19,8 @@ const FIELDS: &[Field] = &[
     Field::new("limit", FieldType::Int, "Maximum number of names in a list."),
 ];
 
-/// Prefixes of the entries that the endpoint refuses. These entries contain keys, or a wrong value
-/// can make the store unusable.
+/// Prefixes of the storage entries that `sys/raw` refuses. These entries contain keys, or a wrong
+/// value can make the store unusable.
 const PROTECTED: &[&str] = &[
     "core/activation",
     "core/keyring",

@@ -116,8 +116,8 @@ impl<'s> RekeyEndpoint<'s> {
         format::status(self.api, rekey, required)
     }
 
-    /// Returns the response with new keys. The commit of the request puts them into effect, unless
-    /// they must be verified first.
+    /// Returns the response with a rekey's new keys. The commit of the request puts them into
+    /// effect, unless they must be verified first.
     async fn issue(&self, call: &Call<'_>, status: &RekeyStatus, new: NewKeys) -> Result<Response> {
         if let Some(change) = new.change {
             self.commit(call, status, &new.shares, change).await?;
@@ -251,8 +251,8 @@ async fn verify_key(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Re
     Ok(response)
 }
 
-/// Discards the new keys that were entered. The nonce is optional, because clients of Vault send
-/// none, and the keys can be entered again.
+/// Discards the new keys that were entered to verify a rekey. The nonce is optional, because
+/// clients of Vault send none, and the keys can be entered again.
 async fn restart_verification(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
     let endpoint = RekeyEndpoint::of(sys, call.path)?;
     let mut attempt = AttemptChange::begin(endpoint.slot).await;

@@ -28,7 +28,7 @@ const SKIPPED: &[(&str, &[u64], &str)] = &[
     ("wrapping", &[14, 17], "the request pipeline rejects the request before sys/ is called"),
 ];
 
-/// Paths that this crate does not implement.
+/// API paths in the recorded requests that this crate does not implement.
 const IMPLEMENTED_ELSEWHERE: &[&str] =
     &["sys/remount", "sys/locked-users", "sys/policies/password", "sys/seal-status", "sys/init"];
 
@@ -38,7 +38,8 @@ fn corpus(topic: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Converts a recorded request. The error is the reason for not sending the request.
+/// Converts a recorded request for replay on the test server. The error is the reason for not
+/// sending the request.
 fn request(server: &Server, topic: &str, row: &Value) -> Result<TestRequest, &'static str> {
     let n = row["n"].as_u64().unwrap();
     let skipped = |(of, numbers, why): &(&str, &[u64], &'static str)| {

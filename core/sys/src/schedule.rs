@@ -5,26 +5,26 @@ use std::path::Path;
 use logical::{Error, Fields, Result, View};
 use serde::{Deserialize, Serialize};
 
-/// Storage folder of the schedules.
+/// Storage folder of the snapshot schedules.
 pub(crate) const FOLDER: &str = "core/raft/snapshot-auto/";
 /// Entry that each change of a schedule reads and writes. Two concurrent changes then conflict,
 /// although commits do not check listings.
 const LAST_CHANGED: &str = "core/raft/snapshot-auto-changed";
-/// Minimum time between two snapshots, in seconds.
+/// Minimum time between two automatic snapshots, in seconds.
 const INTERVAL_MIN: u64 = 60;
 
 /// A schedule for automatic snapshots.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct SnapshotSchedule {
-    /// Time between two snapshots, in seconds.
+    /// Time between two automatic snapshots, in seconds.
     pub interval: u64,
-    /// Number of snapshots to keep.
+    /// Number of automatic snapshots to keep.
     pub retain: u64,
-    /// Folder of the files, on each node.
+    /// Folder of the automatic snapshots, on each node.
     pub path_prefix: String,
-    /// Beginning of the file names.
+    /// Prefix of the file names of the automatic snapshots.
     pub file_prefix: String,
-    /// Maximum size of all snapshots, in bytes. 0 means no maximum.
+    /// Maximum total size of the schedule's snapshots, in bytes. 0 means no maximum.
     pub local_max_space: u64,
 }
 
@@ -41,7 +41,7 @@ impl Default for SnapshotSchedule {
 }
 
 impl SnapshotSchedule {
-    /// Reads all schedules with their names.
+    /// Reads all snapshot schedules with their names.
     pub async fn read_all(view: &dyn View) -> Result<Vec<(String, Self)>> {
         let mut all = Vec::new();
         for name in view.list(FOLDER, "", 0).await?.keys {
@@ -52,14 +52,14 @@ impl SnapshotSchedule {
         Ok(all)
     }
 
-    /// Reads one schedule.
+    /// Reads one snapshot schedule.
     pub(crate) async fn read(view: &dyn View, name: &str) -> Result<Option<Self>> {
         let stored = view.get(&format!("{FOLDER}{name}")).await?;
         stored.map(|stored| serde_json::from_slice(&stored).map_err(Error::internal)).transpose()
     }
 
-    /// Stores the schedule. Fails if another schedule has the same file names, because each would
-    /// delete the snapshots of the other.
+    /// Stores the snapshot schedule. Fails if another schedule has the same file names, because
+    /// each would delete the snapshots of the other.
     pub(crate) async fn store(&self, view: &dyn View, name: &str) -> Result<()> {
         view.get(LAST_CHANGED).await?;
         for (other_name, other) in Self::read_all(view).await? {
@@ -76,7 +76,7 @@ impl SnapshotSchedule {
         view.put(&format!("{FOLDER}{name}"), stored.into())
     }
 
-    /// Changes the given settings, and checks all of them.
+    /// Changes the given settings of a snapshot schedule, and checks all of them.
     pub(crate) fn update(&mut self, fields: &Fields) -> Result<()> {
         let number = |name: &str, current: &mut u64| {
             if let Some(given) = fields.int(name) {

@@ -14,19 +14,19 @@ use crate::{Control, attempts::Attempts};
 pub struct Services {
     /// Mount table. The reference is weak because the table owns the `sys/` backend.
     pub mounts: Weak<MountTable>,
-    /// Token store.
+    /// Token store that the `sys/` endpoints use.
     pub tokens: Arc<Tokens>,
-    /// Lease service.
+    /// Lease service, through which the `sys/` endpoints renew and revoke leases.
     pub leases: Arc<Leases>,
-    /// Policy store.
+    /// Store of the ACL policies that the `sys/` endpoints manage.
     pub policies: Arc<Policies>,
-    /// Response wrapping.
+    /// Response wrapping service behind `sys/wrapping`.
     pub wrapping: Arc<Wrapping>,
-    /// Audit devices.
+    /// Broker of the audit devices that `sys/audit` manages.
     pub audit: Arc<Broker>,
     /// Barrier, whose encryption key can be rotated.
     pub barrier: Barrier,
-    /// Access to the node.
+    /// Operations of the node that the `sys/` endpoints call.
     pub control: Arc<dyn Control>,
     /// Operations in progress that need the consent of the key holders.
     pub(crate) attempts: Attempts,

@@ -25,8 +25,8 @@ async fn save(sys: &Services) -> Result<Response> {
     Ok(Response { archive: Some(archive), headers, ..Response::none() })
 }
 
-/// Receives and checks an archive. The node replaces its data only after the request is committed
-/// and audited, because the snapshot may contain other tokens and audit devices.
+/// Receives and checks a snapshot archive. The node replaces its data only after the request is
+/// committed and audited, because the snapshot may contain other tokens and audit devices.
 async fn restore(sys: &Services, call: Call<'_>, force: bool) -> Result<Response> {
     let cluster = sys.control.storage_cluster()?;
     let upload = call.request.upload.as_ref();

@@ -22,11 +22,11 @@ pub trait StorageCluster: Send + Sync {
     /// Changes or ends the membership of a node.
     async fn change_member(&self, id: &str, change: MemberChange) -> Result<()>;
 
-    /// Returns a file with an archive of all entries.
+    /// Returns a file with an archive of all storage entries.
     async fn create_snapshot(&self) -> Result<Arc<File>>;
 
-    /// Checks an archive completely. Unless `force` is set, it must come from a cluster with the
-    /// same seal.
+    /// Checks a snapshot archive completely. Unless `force` is set, it must come from a cluster
+    /// with the same seal.
     async fn check_snapshot(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
     /// Returns the snapshots of a schedule that this node has saved.
@@ -44,9 +44,9 @@ pub struct MemberState {
     pub member: Member,
     /// Whether the leader is in contact with the member, and the member has nearly all data.
     pub healthy: bool,
-    /// Time of the last change of `healthy`.
+    /// Time when the cluster member last became healthy or unhealthy.
     pub since: Timestamp,
-    /// Version of the server. Empty if it is unknown.
+    /// Server version that the cluster member runs. Empty if it is unknown.
     pub version: String,
 }
 
@@ -57,19 +57,19 @@ pub enum MemberChange {
     Promote,
     /// The node keeps the data, but does not vote.
     Demote,
-    /// The node is no member any more.
+    /// The node is removed from the storage cluster.
     Remove,
 }
 
 /// The snapshots that a node has saved for a schedule.
 #[derive(Clone, Debug, Default)]
 pub struct ScheduleStatus {
-    /// Path and time of the newest snapshot.
+    /// Path and time of the newest automatic snapshot.
     pub last: Option<(String, Timestamp)>,
-    /// Time of the next snapshot. `None` if it is due.
+    /// Time of the next automatic snapshot. `None` if it is due.
     pub next: Option<Timestamp>,
     /// Number of failed attempts since the newest snapshot.
     pub errors: u32,
-    /// Error of the last attempt. Empty if it has succeeded.
+    /// Error of the last attempt to take an automatic snapshot. Empty if it has succeeded.
     pub last_error: String,
 }

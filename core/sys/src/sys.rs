@@ -12,7 +12,7 @@ use crate::{
     snapshots, wrapping,
 };
 
-/// Settings from the configuration file.
+/// Settings of the `sys/` backend from the configuration file.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SysSettings {
     /// Enables `sys/raw`.
@@ -26,7 +26,7 @@ pub struct Sys {
 }
 
 impl Sys {
-    /// Creates the backend for these services.
+    /// Creates the `sys/` backend for these services.
     pub fn new(services: Services, settings: SysSettings) -> Self {
         Self { services, table: Table::new(paths(settings)) }
     }

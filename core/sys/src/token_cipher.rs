@@ -16,7 +16,8 @@ pub(crate) enum TokenCipher {
 }
 
 impl TokenCipher {
-    /// Returns the cipher that a client has chosen. A one-time password takes precedence.
+    /// Returns the cipher that a client has chosen for a new root token. A one-time password takes
+    /// precedence.
     pub(crate) fn choose(otp: &str, pgp_key: &str) -> Result<Self> {
         match (otp, pgp_key) {
             ("", key) => {
@@ -30,7 +31,7 @@ impl TokenCipher {
         }
     }
 
-    /// Encrypts a token, and encodes the result in base64.
+    /// Encrypts a new root token, and encodes the result in base64.
     pub(crate) fn encrypt(&self, token: &str) -> Result<String> {
         match self {
             Self::OneTimePassword(otp) => {

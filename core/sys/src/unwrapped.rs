@@ -11,7 +11,8 @@ use serde_json::Value;
 #[cfg(test)]
 mod tests;
 
-/// Parses the stored JSON text of a response. Any other text becomes the body without changes.
+/// Parses the stored JSON text of a wrapped response. Any other text becomes the body without
+/// changes.
 pub(crate) fn response(body: &Secret<String>) -> Response {
     match serde_json::from_str(body.expose()) {
         Ok(Value::Object(members)) if members.contains_key("lease_duration") => from_json(&members),

@@ -5,18 +5,17 @@ use plugin_api::{Error, ErrorKind, Result, Secret, Settings};
 #[cfg(test)]
 mod tests;
 
-/// The settings of the provider.
+/// The settings of the `awskms` seal.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Config {
     /// ID, ARN or alias of the KMS key.
     pub(crate) key_id: String,
-    /// AWS region of the key.
+    /// AWS region of the KMS key.
     pub(crate) region: Option<String>,
     /// URL of KMS, if it is not the one of the region.
     pub(crate) endpoint: Option<String>,
-    /// Source of the credentials.
     pub(crate) credentials: Credentials,
-    /// Role that the credentials are exchanged for.
+    /// AWS IAM role that the seal assumes with its credentials.
     pub(crate) role: Option<Role>,
 }
 
@@ -26,7 +25,7 @@ pub(crate) enum Credentials {
     /// The first source that has credentials: environment variables, the default profile, a token
     /// file, the container, or the instance.
     Default,
-    /// Access key in the stanza.
+    /// AWS access key that is set in the `seal` stanza.
     Key { id: Secret<String>, secret: Secret<String>, session_token: Option<Secret<String>> },
     /// Profile in a shared credentials file. A missing value means the default of AWS.
     Profile { file: Option<String>, name: Option<String> },
@@ -44,7 +43,7 @@ pub(crate) struct Role {
 }
 
 impl Config {
-    /// Reads the settings. Fails if one is missing, unknown or invalid.
+    /// Reads the seal's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,

@@ -33,8 +33,8 @@ const VARIABLES: [&str; 23] = [
     "HOME",
 ];
 
-/// Returns the variables for the SDK. The settings replace variables with the same meaning, so that
-/// the SDK finds the credentials in the configured source.
+/// Returns the environment variables for the AWS SDK. The settings replace variables with the same
+/// meaning, so that the SDK finds the credentials in the configured source.
 pub(crate) fn variables(
     config: &Config,
     environment: &EnvironmentLookup,

@@ -5,8 +5,8 @@ use std::{error::Error as StdError, iter::successors};
 use aws_sdk_kms::error::{ErrorMetadata, ProvideErrorMetadata, SdkError};
 use plugin_api::{Error, ErrorKind};
 
-/// Converts the error of a call. `task` is what KMS should do, for example `encrypt with the key
-/// "x"`.
+/// Converts the error of an AWS KMS call. `task` is what KMS should do, for example `encrypt with
+/// the key "x"`.
 pub(crate) fn convert<E>(task: &str, error: &SdkError<E>) -> Error
 where
     E: ProvideErrorMetadata + StdError + 'static,
@@ -89,8 +89,8 @@ fn summary(reason: &ErrorMetadata) -> Option<String> {
     }
 }
 
-/// Returns the first line without its full stop. If a signature is wrong, the other lines contain
-/// the session token.
+/// Returns the first line of an AWS error message without its full stop. If a signature is wrong,
+/// the other lines contain the session token.
 fn first_line(text: &str) -> &str {
     text.lines().next().unwrap_or_default().trim_end_matches('.')
 }

@@ -7,7 +7,7 @@ use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, seal::KmsSeal};
 
-/// The provider `awskms`.
+/// Provider of the `awskms` seal, which wraps secrets with a key in AWS KMS.
 pub struct AwsKmsProvider {
     environment: EnvironmentLookup,
 }

@@ -17,11 +17,11 @@ const PLAINTEXT_BYTES_MAX: usize = 4096;
 /// decrypt both.
 const ENVELOPE: u64 = 1;
 
-/// An open seal.
+/// A seal that wraps secrets with a key in AWS KMS.
 pub(crate) struct KmsSeal {
     config: Config,
     environment: EnvironmentLookup,
-    /// Client with the current credentials. The next call creates it if it is missing.
+    /// KMS client with the current credentials. The next call creates it if it is missing.
     client: Mutex<Option<Client>>,
 }
 
@@ -39,7 +39,7 @@ impl KmsSeal {
         Ok(current.insert(client).clone())
     }
 
-    /// Runs a call until its deadline.
+    /// Runs an AWS KMS call until its deadline.
     async fn run<T>(&self, op: Op, call: impl Future<Output = Result<T>>) -> Result<T> {
         let result = timeout(op.remaining(), call).await.unwrap_or_else(|_| {
             let key = &self.config.key_id;
@@ -55,7 +55,7 @@ impl KmsSeal {
         result
     }
 
-    /// Returns why the key cannot be used.
+    /// Returns why the KMS key cannot be used, or `None` if it is usable.
     fn problem(&self, metadata: &KeyMetadata) -> Option<String> {
         let problem = match metadata.key_state() {
             Some(KeyState::Disabled) => "is disabled; enable it".to_owned(),

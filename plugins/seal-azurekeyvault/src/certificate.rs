@@ -25,17 +25,17 @@ use sha2::{Digest, Sha256};
 
 use crate::config::{Application, CertificateLocation, CertificateSource};
 
-/// Time for which an assertion is valid, in seconds.
+/// Time for which a client assertion (JWT) is valid, in seconds.
 const LIFETIME: u64 = 300;
 
-/// Signs assertions with the private key of a certificate.
+/// Signs client assertions (JWTs) with the private key of a certificate.
 #[derive(Debug)]
 pub(crate) struct CertificateAssertion {
-    /// Encoded header of the assertions, which names the certificate.
+    /// Encoded JWT header of the client assertions, which names the certificate.
     header: String,
     key: Arc<dyn SigningKey>,
     client_id: String,
-    /// URL to which the assertions are sent.
+    /// URL to which the client assertions (JWTs) are sent.
     audience: String,
 }
 

@@ -3,12 +3,12 @@
 use plugin_api::{Error, ErrorKind, Result};
 use serde_json::Value;
 
-/// The addresses of a cloud.
+/// The login URL and Key Vault domain of an Azure cloud.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Cloud {
     /// URL of Microsoft Entra, which issues access tokens.
     pub(crate) authority: String,
-    /// Domain of the vaults.
+    /// DNS domain of the key vaults in this Azure cloud.
     pub(crate) vault_domain: String,
 }
 

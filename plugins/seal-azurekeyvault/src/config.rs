@@ -10,16 +10,16 @@ use crate::cloud::Cloud;
 #[cfg(test)]
 mod tests;
 
-/// The settings of the provider.
+/// The settings of the `azurekeyvault` seal.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Config {
-    /// URL of the vault.
+    /// URL of the Azure key vault.
     pub(crate) vault_url: String,
-    /// Name of the key in the vault.
+    /// Name of the seal's key in Azure Key Vault.
     pub(crate) key_name: String,
     /// URL of Microsoft Entra, which issues access tokens.
     pub(crate) authority: String,
-    /// Identity of the server.
+    /// Identity with which the server logs in to Azure.
     pub(crate) identity: Identity,
     /// Network settings for connections to Azure.
     pub(crate) network: Network,
@@ -28,9 +28,9 @@ pub(crate) struct Config {
 /// The identity with which the server asks for access tokens.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Identity {
-    /// An application with a client secret.
+    /// A Microsoft Entra application that logs in with a client secret.
     Secret(Application, Secret<String>),
-    /// An application with a client certificate.
+    /// A Microsoft Entra application that logs in with a client certificate.
     Certificate(Application, CertificateSource),
     /// An application that trusts the token in this file, for example of a Kubernetes pod.
     Workload(Application, PathBuf),
@@ -57,11 +57,11 @@ pub(crate) struct CertificateSource {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum CertificateLocation {
     File(PathBuf),
-    /// PEM text, or a PKCS#12 file in base64.
+    /// Inline client certificate: PEM text, or a PKCS#12 file in base64.
     Text(Secret<String>),
 }
 
-/// A managed identity.
+/// An Azure managed identity with which the seal logs in.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum ManagedIdentity {
     SystemAssigned,
@@ -72,7 +72,7 @@ pub(crate) enum ManagedIdentity {
 /// Network settings for connections to Azure.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Network {
-    /// Certificate authorities. Without a file, those of the system are trusted.
+    /// File with the trusted CA certificates. Without a file, those of the system are trusted.
     pub(crate) ca_file: Option<PathBuf>,
     /// URL of the HTTPS proxy. It may contain a password.
     pub(crate) proxy: Option<Secret<String>>,
@@ -91,7 +91,7 @@ struct Source<'a> {
 // === impl Config ===
 
 impl Config {
-    /// Reads the settings. Fails if one is unknown or invalid.
+    /// Reads the seal's settings. Fails if one is unknown or invalid.
     pub(crate) fn from_settings(
         settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
@@ -152,7 +152,7 @@ impl Source<'_> {
         }
     }
 
-    /// Chooses the identity in the same order as Vault.
+    /// Chooses the Azure identity in the same order as Vault.
     fn identity(&mut self) -> Result<Identity> {
         let secret = self.take("client_secret")?.map(Secret::new);
         let certificate = self.certificate()?;

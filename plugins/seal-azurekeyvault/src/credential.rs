@@ -72,7 +72,7 @@ fn credential(config: &Config, http: &HttpClients) -> azure_core::Result<Arc<dyn
     Ok(credential)
 }
 
-/// Returns the options of a client. The server itself repeats failed calls.
+/// Returns the options of an Azure SDK client. The server itself repeats failed calls.
 fn options(config: &Config, client: &Arc<dyn HttpClient>) -> ClientOptions {
     let mut cloud = CustomConfiguration::default();
     cloud.authority_host.clone_from(&config.authority);

@@ -3,8 +3,8 @@
 use azure_core::{error::ErrorKind as SdkErrorKind, http::headers::RETRY_AFTER};
 use plugin_api::{Error, ErrorKind};
 
-/// Converts an error of the SDK. `key` describes the key in the message. `bad_request` is the kind
-/// for status 400 of the vault.
+/// Converts an error of the Azure SDK. `key` describes the key in the message. `bad_request` is the
+/// kind for status 400 of the vault.
 pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Error) -> Error {
     // An error of Microsoft Entra or the managed-identity endpoint is inside a credential error.
     let is_login = *error.kind() == SdkErrorKind::Credential;

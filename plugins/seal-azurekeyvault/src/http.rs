@@ -36,7 +36,7 @@ pub(crate) struct HttpClients {
 #[derive(Debug)]
 struct IdentityClient {
     client: Client,
-    /// URL that replaces the address of the endpoint.
+    /// URL that replaces the address of the managed-identity endpoint.
     endpoint: Option<Url>,
 }
 
@@ -70,7 +70,8 @@ impl HttpClients {
     }
 }
 
-/// Returns the common options. The variables with proxies are in [`Network`].
+/// Returns a builder with the options of all HTTP clients. The variables with proxies are in
+/// [`Network`].
 fn builder() -> ClientBuilder {
     // A broken HTTP/2 connection would fail all requests until the system notices it.
     Client::builder()

@@ -7,7 +7,7 @@ use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, seal::AzureSeal};
 
-/// The provider `azurekeyvault`.
+/// Provider of the `azurekeyvault` seal, which wraps secrets with a key in Azure Key Vault.
 pub struct AzureKeyVaultProvider {
     environment: EnvironmentLookup,
 }

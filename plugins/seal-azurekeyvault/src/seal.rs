@@ -20,13 +20,13 @@ use crate::{config::Config, credential::connect, error::convert, http::HttpClien
 /// Length of the longest secret that RSA-OAEP-256 encrypts with a key of 2048 bits, in bytes.
 const SECRET_BYTES_MAX: usize = 190;
 
-/// An open seal.
+/// A seal that wraps secrets with a key in Azure Key Vault.
 pub(crate) struct AzureSeal {
     config: Config,
     http: HttpClients,
-    /// Description of the key, for messages.
+    /// Description of the Key Vault key, for error messages.
     key: String,
-    /// Client of the vault, which contains the access token.
+    /// Key Vault client, which contains the access token.
     client: RwLock<Arc<KeyClient>>,
 }
 
@@ -43,7 +43,8 @@ impl AzureSeal {
         self.client.read().clone()
     }
 
-    /// Waits for a response until the deadline. `bad_request` is the error kind for status 400.
+    /// Waits for a Key Vault response until the deadline. `bad_request` is the error kind for
+    /// status 400.
     async fn call<T>(
         &self,
         op: Op,

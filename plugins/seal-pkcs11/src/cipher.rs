@@ -22,7 +22,7 @@ const TAG_BITS: Ulong = Ulong::new(128);
 /// Maximum length of the modulus of an RSA key that encrypts outside of the HSM.
 const MODULUS_BITS_MAX: usize = 16_384;
 
-/// Encrypts a secret. RSA keys ignore `aad`.
+/// Encrypts a secret with an HSM key. RSA keys ignore `aad`.
 pub(crate) fn encrypt(
     session: &Session,
     config: &Config,
@@ -72,7 +72,7 @@ fn encrypt_with_rsa(
         })
 }
 
-/// Decrypts a blob with the key that it names.
+/// Decrypts a blob with the HSM key that it names.
 pub(crate) fn decrypt(
     session: &Session,
     config: &Config,

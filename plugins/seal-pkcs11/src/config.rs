@@ -13,7 +13,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// The settings of the provider.
+/// The settings of the `pkcs11` seal.
 #[derive(Debug)]
 pub(crate) struct Config {
     /// Path of the HSM's PKCS#11 library.
@@ -35,7 +35,7 @@ pub(crate) struct RsaOptions {
 }
 
 impl Config {
-    /// Reads the settings. Fails if one is missing, unknown or invalid.
+    /// Reads the seal's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,

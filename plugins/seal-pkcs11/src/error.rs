@@ -6,7 +6,7 @@ use cryptoki::{
 };
 use plugin_api::{Error, ErrorKind};
 
-/// Converts an error of a library.
+/// Converts an error of the PKCS#11 library to a plugin error.
 pub(crate) fn convert(error: Pkcs11Error) -> Error {
     let Pkcs11Error::Pkcs11(code, function) = error else {
         return Error::new(ErrorKind::Internal, format!("the PKCS#11 library failed: {error}"));

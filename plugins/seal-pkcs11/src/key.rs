@@ -10,10 +10,10 @@ use plugin_api::{Error, ErrorKind, Result};
 
 use crate::{error::convert, mechanism::Mechanism};
 
-/// Label and ID of a key. `Display` writes them in the form that OpenBao stores: `label:id`.
+/// Label and ID of an HSM key. `Display` writes them in the form that OpenBao stores: `label:id`.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct KeyName {
-    /// Label, or empty if the ID is enough.
+    /// Label of the HSM key, or empty if the ID is enough.
     label: String,
     /// Hexadecimal ID as in the configuration, or empty if the label is enough.
     hex: String,
@@ -46,7 +46,7 @@ impl fmt::Display for KeyName {
     }
 }
 
-/// Finds the key that decrypts, and its mechanism.
+/// Finds the decryption key in the HSM, and returns its PKCS#11 mechanism and handle.
 pub(crate) fn find(
     session: &Session,
     name: &KeyName,

@@ -20,19 +20,20 @@ use tokio::task::spawn_blocking;
 
 use crate::{error::convert, token::Token};
 
-/// The loaded libraries by their paths. They are never unloaded, because some do not support this.
+/// The loaded PKCS#11 libraries by their paths. They are never unloaded, because some do not
+/// support this.
 static LIBRARIES: Mutex<BTreeMap<PathBuf, SharedLibrary>> = Mutex::new(BTreeMap::new());
 
-/// A library that several seals may use.
+/// A PKCS#11 library that several seals may use.
 pub(crate) type SharedLibrary = Arc<tokio::sync::Mutex<Library>>;
 
-/// A loaded library.
+/// A loaded PKCS#11 library.
 pub(crate) struct Library {
     functions: Pkcs11,
     is_initialized: bool,
 }
 
-/// Loads a library, unless it is already loaded.
+/// Loads a PKCS#11 library, unless it is already loaded.
 pub(crate) fn load(path: &Path) -> Result<SharedLibrary> {
     let refused = |problem: String| {
         let message = format!("the setting \"lib\" names {}: {problem}", path.display());
@@ -59,7 +60,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 }
 
 impl Library {
-    /// Runs a task in a new session.
+    /// Runs a task in a new PKCS#11 session.
     ///
     /// If the HSM or the key is missing, initializes the library again and repeats the task. Many
     /// libraries notice only then that the HSM is back, or that it has a new key.

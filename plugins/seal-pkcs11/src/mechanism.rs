@@ -13,7 +13,7 @@ use rsa::{
 };
 use sha1::Sha1;
 
-/// Encryption mechanism. Each type of key supports only one of them.
+/// PKCS#11 encryption mechanism. Each type of key supports only one of them.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mechanism {
     AesGcm,
@@ -78,7 +78,7 @@ impl OaepHash {
         }
     }
 
-    /// Returns the mechanism with its parameters for the HSM.
+    /// Returns the RSA-OAEP mechanism with its parameters for the HSM.
     pub(crate) fn mechanism(self) -> cryptoki::mechanism::Mechanism<'static> {
         let (hash, mask) = match self {
             Self::Sha1 => (MechanismType::SHA1, PkcsMgfType::MGF1_SHA1),
@@ -90,7 +90,7 @@ impl OaepHash {
         PkcsOaepParams::new(hash, mask, PkcsOaepSource::empty()).into()
     }
 
-    /// Returns the padding for encryption outside of the HSM.
+    /// Returns the RSA-OAEP padding for encryption outside of the HSM.
     pub(crate) fn padding(self) -> Oaep {
         match self {
             Self::Sha1 => Oaep::new::<Sha1>(),

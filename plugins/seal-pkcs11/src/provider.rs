@@ -7,7 +7,7 @@ use plugin_api::{EnvironmentLookup, Opened, Provider, Result, Settings};
 
 use crate::{config::Config, library, seal::Pkcs11Seal};
 
-/// The provider `pkcs11`.
+/// Provider of the `pkcs11` seal, which wraps secrets with a key in an HSM.
 pub struct Pkcs11Provider {
     environment: EnvironmentLookup,
 }

@@ -14,7 +14,7 @@ use crate::{
     library::{SharedLibrary, blocking},
 };
 
-/// An open seal.
+/// A seal that wraps secrets with an HSM key through PKCS#11.
 pub(crate) struct Pkcs11Seal {
     config: Arc<Config>,
     library: SharedLibrary,
@@ -25,7 +25,7 @@ impl Pkcs11Seal {
         Self { config: Arc::new(config), library }
     }
 
-    /// Runs a task in a session with the token. `key` is the name of the key, for errors.
+    /// Runs a task in a session with the PKCS#11 token. `key` is the name of the key, for errors.
     async fn run<T: Send + 'static>(
         &self,
         op: Op,

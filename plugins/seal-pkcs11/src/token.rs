@@ -13,20 +13,20 @@ use plugin_api::{Error, ErrorKind, Result, Secret};
 
 use crate::error::convert;
 
-/// A token, and the PIN of its user.
+/// A PKCS#11 token, and the PIN of its user.
 #[derive(Debug)]
 pub(crate) struct Token {
     filter: TokenFilter,
     pub(crate) pin: Secret<String>,
-    /// Whether the token has refused the PIN. A token locks itself after a few wrong PINs, and the
-    /// server repeats its attempts to unseal.
+    /// Whether the PKCS#11 token has refused the PIN. A token locks itself after a few wrong PINs,
+    /// and the server repeats its attempts to unseal.
     is_pin_refused: AtomicBool,
 }
 
-/// Properties that select a token. `None` means any value.
+/// Properties that select a PKCS#11 token. `None` means any value.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct TokenFilter {
-    /// Number of the slot that contains the token.
+    /// Number of the slot that contains the PKCS#11 token.
     pub(crate) slot: Option<u64>,
     pub(crate) label: Option<String>,
     pub(crate) serial: Option<String>,
@@ -37,7 +37,7 @@ impl Token {
         Self { filter, pin, is_pin_refused: AtomicBool::new(false) }
     }
 
-    /// Opens a session and logs in. The end of the session is also the logout.
+    /// Opens a PKCS#11 session and logs in. The end of the session is also the logout.
     pub(crate) fn log_in(&self, library: &Pkcs11) -> Result<Session> {
         if self.is_pin_refused.load(Ordering::Relaxed) {
             return Err(pin_refused());

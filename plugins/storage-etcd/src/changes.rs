@@ -23,16 +23,17 @@ const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// is faster to read the entries again.
 const MISSED_MAX: i64 = 10_000;
 
-/// Reads the changes of all entries.
+/// Change feed that reports changed storage keys through an etcd watch.
 pub(crate) struct Feed {
     cluster: Cluster,
     keys: Keys,
-    /// The watch of the last call. The next call continues it if it has the right cursor.
+    /// The etcd watch that the last request for changes left open. The next call continues it if it
+    /// has the right cursor.
     kept: Mutex<Option<Watch>>,
 }
 
 struct Watch {
-    /// All changes up to this revision were reported.
+    /// The etcd revision up to which the watch has reported all changes.
     revision: i64,
     stream: WatchStream,
 }
@@ -120,7 +121,7 @@ impl Feed {
 }
 
 impl Watch {
-    /// Collects the changed keys of a message.
+    /// Collects the changed keys of an etcd watch response.
     fn read(&mut self, message: &WatchResponse, all: &Keys, keys: &mut BTreeSet<String>) {
         for changed in message.events().iter().filter_map(|event| event.kv()) {
             self.revision = self.revision.max(changed.mod_revision());

@@ -25,27 +25,27 @@ use crate::{
     version::has_stale_reads,
 };
 
-/// Timeout for a TCP connection.
+/// Timeout for opening a TCP connection to an etcd member.
 const CONNECT: Duration = Duration::from_secs(2);
 /// Interval of the pings that detect a dead connection. etcd permits one ping in 5 s.
 const PING_INTERVAL: Duration = Duration::from_secs(6);
-/// Maximum time until the response to a ping.
+/// Maximum time until an etcd member answers a keep-alive ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum size of a response: a page of keys, or a value.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Connections to the members of a cluster.
+/// Connections to the members of an etcd cluster.
 pub(crate) struct Cluster {
     shared: Arc<Shared>,
     members: RwLock<Arc<[Arc<Member>]>>,
-    /// Index of the member that is used.
+    /// Index of the etcd member that receives requests first.
     preferred: AtomicUsize,
 }
 
-/// State that all connections of a provider share.
+/// State that all etcd connections of a provider share.
 struct Shared {
     config: Config,
-    /// ID of the cluster, once it is known.
+    /// ID of the etcd cluster, once it is known.
     id: OnceLock<u64>,
     /// Whether the log contains the warning about stale reads.
     warned: AtomicBool,
@@ -53,7 +53,7 @@ struct Shared {
 
 struct Member {
     url: String,
-    /// Client that has connected to the member.
+    /// Client that has connected to the etcd member.
     client: Mutex<Option<Arc<Client>>>,
     /// Lock that lets only one task at a time connect to the member.
     connecting: tokio::sync::Mutex<()>,
@@ -64,14 +64,14 @@ struct Member {
 pub(crate) enum Repeat {
     /// The request only reads, or has the same effect if it is repeated.
     Allowed,
-    /// The request writes.
+    /// The etcd request writes, so it must not be sent twice.
     Forbidden,
 }
 
 // === impl Cluster ===
 
 impl Cluster {
-    /// Creates the connections. Nothing is sent before the first request.
+    /// Creates the connections to the etcd members. Nothing is sent before the first request.
     pub(crate) fn new(config: Config) -> Self {
         Self::of(Arc::new(Shared { config, id: OnceLock::new(), warned: AtomicBool::new(false) }))
     }
@@ -112,7 +112,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Closes all connections after their last request.
+    /// Closes all etcd connections after their last request.
     pub(crate) fn close(&self) {
         self.members.read().iter().for_each(|member| *member.client.lock() = None);
     }
@@ -158,7 +158,7 @@ impl Cluster {
         Err(last.unwrap_or_else(|| Error::new(ErrorKind::Unavailable, "etcd has no members")))
     }
 
-    /// Sends a request to one member. Leaves time to try `others` further members.
+    /// Sends a request to one etcd member. Leaves time to try `others` further members.
     async fn attempt<T, F>(
         &self,
         op: Op,
@@ -195,7 +195,7 @@ impl Cluster {
         Err(failure)
     }
 
-    /// Returns the client of a member. Connects it if necessary.
+    /// Returns the client of an etcd member. Connects it if necessary.
     async fn client(&self, member: &Member) -> Result<Arc<Client>, Failure> {
         if let Some(client) = member.connected() {
             return Ok(client);
@@ -286,7 +286,7 @@ impl Member {
     }
 }
 
-/// Returns the client for keys and values.
+/// Returns the client for etcd's key-value API.
 pub(crate) fn kv(client: &Client) -> KvClient {
     client.kv_client().max_decoding_message_size(RESPONSE_BYTES_MAX)
 }

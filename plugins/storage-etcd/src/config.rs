@@ -21,10 +21,10 @@ const WITHOUT_EFFECT: [(&str, &str); 5] = [
     ("discovery_srv_name", "\"address\" lists the members"),
 ];
 
-/// The settings of the provider.
+/// The settings of the `etcd` storage.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Config {
-    /// URLs of members of the cluster.
+    /// URLs of members of the etcd cluster.
     pub(crate) endpoints: Vec<String>,
     /// Prefix of all keys in etcd.
     pub(crate) path: String,
@@ -32,9 +32,9 @@ pub(crate) struct Config {
     pub(crate) ha_enabled: bool,
     /// Whether the provider also uses the other members that the cluster reports.
     pub(crate) sync: bool,
-    /// User name and password.
+    /// User name and password for etcd.
     pub(crate) credentials: Option<(String, Secret<String>)>,
-    /// Files for TLS.
+    /// Certificate and key files for TLS connections to etcd.
     pub(crate) tls: Tls,
     /// Time after which another member is asked, or a write fails.
     pub(crate) request_timeout: Duration,
@@ -47,14 +47,15 @@ pub(crate) struct Config {
 /// Files for TLS connections, in PEM format. They are read for each new connection.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Tls {
-    /// Certificate authorities. Without a file, the system's certificate authorities are trusted.
+    /// File with the trusted CA certificates. Without a file, the system's certificate authorities
+    /// are trusted.
     pub(crate) ca_file: Option<PathBuf>,
     /// Files of the client certificate with its chain, and of its private key.
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
 }
 
 impl Config {
-    /// Reads the settings. Fails if one is unknown or invalid.
+    /// Reads the storage's settings. Fails if one is unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
         let address = settings.take("address");
         if address.is_none() && settings.take("discovery_srv").is_some() {
@@ -118,7 +119,7 @@ fn invalid<T>(name: &str, problem: &str) -> Result<T> {
     Err(Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}")))
 }
 
-/// Splits a list of addresses. An address without a scheme gets the given one.
+/// Splits a list of etcd addresses. An address without a scheme gets the given one.
 fn endpoints(address: &str, scheme: &str) -> Result<Vec<String>> {
     let mut endpoints = Vec::new();
     for one in address.split(',').map(|one| one.trim().trim_end_matches('/')) {

@@ -5,7 +5,7 @@ use etcd_client::Error as ClientError;
 use plugin_api::{Error, ErrorKind};
 use tonic::{Code, ConnectError, Status};
 
-/// A failed request.
+/// A failed etcd request.
 #[derive(Debug)]
 pub(crate) struct Failure {
     /// Error for the caller. `maybe_applied` is set unless etcd certainly did nothing.

@@ -12,7 +12,8 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// Uses the setting `path`. Removes superfluous slashes, as Vault does.
+    /// Creates the mapping to etcd keys below the setting `path`. Removes superfluous slashes, as
+    /// Vault does.
     pub(crate) fn new(path: &str) -> Self {
         let segments = path.split('/').filter(|segment| !segment.is_empty());
         Self { root: segments.fold("/".to_owned(), |root, segment| root + segment + "/") }

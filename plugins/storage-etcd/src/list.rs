@@ -10,7 +10,7 @@ use plugin_api::{Op, Page, Result};
 
 use crate::cluster::{Cluster, Repeat, kv};
 
-/// Maximum number of names in a page.
+/// Maximum number of names in one page of a storage listing.
 const PAGE_MAX: usize = 10_000;
 /// Minimum and maximum number of keys that a request reads.
 const KEYS_MIN: usize = 16;
@@ -23,7 +23,7 @@ const RANGE_MAX: usize = 10_000;
 /// etcd before version 3.7 visits all keys of a range to count them, even if a request reads only
 /// some. So a large folder is read in parts. The names in a part have the same first bytes.
 struct Range<'a> {
-    /// Prefix of the folder, which ends in `/`.
+    /// etcd key prefix of the listed folder, which ends in `/`.
     folder: &'a str,
     from: Vec<u8>,
     to: Vec<u8>,
@@ -85,7 +85,7 @@ pub(crate) async fn list(
 }
 
 impl<'a> Range<'a> {
-    /// Returns the range of all names greater than `after`.
+    /// Returns the etcd key range of all names greater than `after`.
     fn new(folder: &'a str, after: &str) -> Self {
         Self { folder, from: first_key(folder, after), to: behind(folder.as_bytes()), depth: 0 }
     }
@@ -98,8 +98,8 @@ impl<'a> Range<'a> {
         self.advance_after(last.map(|last| last.key()), visited, count)
     }
 
-    /// Does the work of [`advance`](Self::advance). `last` is the last key of the response if the
-    /// range has more keys. `visited` is the number of keys in the range.
+    /// Moves the key range of a listing past an etcd response. `last` is the last key of the
+    /// response if the range has more keys. `visited` is the number of keys in the range.
     fn advance_after(&mut self, last: Option<&[u8]>, visited: usize, count: usize) -> bool {
         let own = self.from.len() - self.folder.len();
         if let Some(last) = last {

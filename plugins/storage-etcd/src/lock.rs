@@ -25,7 +25,7 @@ use crate::{
 const RESPONSE: Duration = Duration::from_millis(100);
 /// Interval at which `acquire` reads the lock while it waits, in case its watch has failed.
 const CHECK: Duration = Duration::from_secs(3);
-/// Pause before the next attempt if a watch fails.
+/// Pause before the next attempt to acquire the HA lock if the etcd watch fails.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// An HA lock on an etcd cluster.
@@ -34,7 +34,7 @@ pub(crate) struct EtcdLock {
     keys: Keys,
 }
 
-/// A held lock.
+/// An HA lock that an owner holds, as read from etcd.
 struct Held {
     owner: Vec<u8>,
     lease: i64,
@@ -53,7 +53,7 @@ impl EtcdLock {
         self.cluster.call(op, Repeat::Allowed, request).await
     }
 
-    /// Acquires the lock if it is free.
+    /// Acquires the HA lock if it is free.
     async fn take(
         &self,
         op: Op,
@@ -77,7 +77,7 @@ impl EtcdLock {
         self.cluster.call(op, Repeat::Allowed, request).await
     }
 
-    /// Renews the lock if the owner has it.
+    /// Renews the HA lock if the owner has it.
     async fn keep(
         &self,
         op: Op,
@@ -181,7 +181,7 @@ impl HaLock for EtcdLock {
     }
 }
 
-/// Reads a lock. Returns `None` if it is free.
+/// Reads an HA lock. Returns `None` if it is free.
 async fn read(client: &Client, name: &str) -> Result<Option<Held>, ClientError> {
     let mut response = kv(client).get(name, None).await?;
     let header = response.take_header();
@@ -194,12 +194,13 @@ async fn read(client: &Client, name: &str) -> Result<Option<Held>, ClientError> 
     }))
 }
 
-/// Reads a lock. Returns `None` if this owner does not hold it.
+/// Reads an HA lock. Returns `None` if this owner does not hold it.
 async fn read_own(client: &Client, name: &str, owner: &str) -> Result<Option<Held>, ClientError> {
     Ok(read(client, name).await?.filter(|held| held.owner == owner.as_bytes()))
 }
 
-/// Renews a lease. Returns its time to live in seconds, or `None` if the lease does not exist.
+/// Renews an etcd lease. Returns its time to live in seconds, or `None` if the lease does not
+/// exist.
 async fn keep_alive(client: &Client, lease: i64) -> Result<Option<i64>, ClientError> {
     let (mut keeper, mut responses) = match client.lease_client().keep_alive(lease).await {
         Err(error) if is_lease_missing(&error) => return Ok(None),
@@ -211,7 +212,7 @@ async fn keep_alive(client: &Client, lease: i64) -> Result<Option<i64>, ClientEr
     Ok(response.map(|response| response.ttl()).filter(|ttl| *ttl > 0))
 }
 
-/// Reads a watch until it reports a deletion. Returns `false` if the watch ends before.
+/// Reads an etcd watch until it reports a deletion. Returns `false` if the watch ends before.
 async fn deleted(mut stream: WatchStream) -> bool {
     while let Ok(Some(message)) = stream.message().await {
         if !message.events().is_empty() || message.canceled() {

@@ -7,7 +7,7 @@ use plugin_api::{Opened, Provider, Result, Settings};
 
 use crate::{cluster::Cluster, config::Config, keys::Keys, lock::EtcdLock, storage::EtcdStorage};
 
-/// The provider `etcd`.
+/// Provider of the `etcd` storage backend and its HA lock.
 pub struct EtcdProvider;
 
 #[async_trait]

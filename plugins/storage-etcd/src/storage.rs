@@ -20,7 +20,7 @@ use crate::{
     transaction::{last_writes, outcome, transaction, version, versions},
 };
 
-/// Maximum length of a key, in bytes.
+/// Maximum length of a storage key, in bytes.
 const KEY_BYTES_MAX: usize = 2_048;
 /// Part of a request that is reserved for checks and for the framing of its parts, in bytes.
 const OVERHEAD_BYTES: usize = 128 << 10;

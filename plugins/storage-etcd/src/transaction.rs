@@ -10,10 +10,10 @@ use plugin_api::{Check, Error, ErrorKind, Result, Version, Write};
 
 use crate::keys::Keys;
 
-/// Revision that no key has.
+/// An etcd revision that no key has, so a version check against it always fails.
 const NEVER: i64 = -1;
 
-/// Returns the transaction of a batch.
+/// Builds the etcd transaction for the checks and writes of a storage batch.
 pub(crate) fn transaction(keys: &Keys, checks: &[Check], writes: &[Write]) -> Txn {
     let compares = checks.iter().map(|check| {
         let revision = match check {

@@ -52,13 +52,13 @@ const GROUP_BYTES_MAX: usize = 8 << 20;
 /// Maximum number of names in a page of a listing.
 const PAGE_MAX: usize = 100_000;
 
-/// An open store.
+/// An open file storage: its locked folder and its journal.
 pub(crate) struct Engine {
     folder: Folder,
-    /// State of the store. Readers hold the read lock. Moving committed files into place needs the
-    /// write lock.
+    /// Health of the file storage. Readers hold the read lock. Moving committed files into place
+    /// needs the write lock.
     health: RwLock<Health>,
-    /// Locked while a group of batches is committed.
+    /// Commit state of the file storage, locked while a group of batches is committed.
     writer: Mutex<Writer>,
     queue: Mutex<VecDeque<PendingBatch>>,
 }
@@ -74,7 +74,7 @@ enum Health {
     Closed,
 }
 
-/// The state that only commits use.
+/// The part of the file storage's state that only commits use.
 struct Writer {
     journal: Journal,
     /// Files and folders that have changed since the last checkpoint.
@@ -84,7 +84,7 @@ struct Writer {
 /// The last value of each key in a group, or `None` if the key is deleted.
 type Changes = BTreeMap<String, Option<Bytes>>;
 
-/// A batch that waits for its commit.
+/// A batch of storage writes that waits for its commit.
 struct PendingBatch {
     op: Op,
     checks: Vec<Check>,
@@ -95,7 +95,8 @@ struct PendingBatch {
 // === impl Engine ===
 
 impl Engine {
-    /// Opens the folder at `path`. Applies the records of the journal that a crash has left.
+    /// Opens the storage folder at `path`. Applies the records of the journal that a crash has
+    /// left.
     pub(crate) fn open(path: &Path) -> Result<Self, FileError> {
         let folder = Folder::open(path)?;
         let (journal, records) = Journal::open(&folder.journal())?;
@@ -162,7 +163,7 @@ impl Engine {
         Ok(self.health.read().check_writable()?)
     }
 
-    /// Makes a checkpoint and unlocks the folder.
+    /// Makes a checkpoint and unlocks the storage folder.
     pub(crate) fn close(&self) -> Result<(), FileError> {
         let mut writer = self.writer.lock();
         let healthy = self.health.read().check_writable().is_ok();
@@ -212,7 +213,8 @@ impl Engine {
         }
     }
 
-    /// Evaluates the checks of a batch. `changes` contains the earlier batches of the group.
+    /// Evaluates the checks of a storage batch. `changes` contains the earlier batches of the
+    /// group.
     fn check(&self, batch: &PendingBatch, changes: &Changes) -> Result<()> {
         if batch.op.remaining().is_zero() {
             // The caller has already received a timeout and does not expect the write any more.

@@ -12,32 +12,32 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum FileError {
-    /// The configured path is not a folder.
+    /// The configured storage path is not a folder.
     #[error("the setting \"path\" names {}, which is not a folder; give a folder", .0.display())]
     NotAFolder(PathBuf),
     /// The configured path is too long for the files of the longest keys.
     #[error("the setting \"path\" is {length} bytes long, the limit is {limit}; use a shorter one")]
     PathTooLong {
-        /// Length of the absolute path, in bytes.
+        /// Length of the storage folder's absolute path, in bytes.
         length: usize,
-        /// Maximum length, in bytes.
+        /// Maximum length of the storage folder's path, in bytes.
         limit: usize,
     },
-    /// Another process uses the folder.
+    /// Another process uses the storage folder.
     #[error(
         "the folder {} is in use by another process; stop that process, or set another \"path\"",
         .0.display()
     )]
     InUse(PathBuf),
-    /// A newer version has written the folder.
+    /// The storage folder has an unknown layout, written by a newer server version.
     #[error(
         "the folder {} has the unknown layout {found:?}; use a newer version of the server",
         path.display()
     )]
     Layout {
-        /// Root folder.
+        /// Root folder of the storage whose layout is unknown.
         path: PathBuf,
-        /// Content of the layout file.
+        /// Unknown content found in the storage's layout file.
         found: String,
     },
     /// The file system is full.
@@ -50,35 +50,35 @@ pub enum FileError {
         path.display()
     )]
     Denied {
-        /// Operation that failed, as a verb.
+        /// File operation that was denied, as a verb.
         doing: &'static str,
-        /// File or folder.
+        /// File or folder to which access was denied.
         path: PathBuf,
     },
-    /// Another error of the file system.
+    /// A file system error that has no more specific variant.
     #[error("could not {doing} {}: {source}", path.display())]
     Io {
-        /// Operation that failed, as a verb.
+        /// File operation that failed, as a verb.
         doing: &'static str,
-        /// File or folder.
+        /// File or folder on which the I/O operation failed.
         path: PathBuf,
-        /// Error of the operating system.
+        /// Operating system error that made the file operation fail.
         source: io::Error,
     },
-    /// The file of a key cannot be decoded.
+    /// The file of a storage key cannot be decoded.
     #[error("the entry {key:?} is corrupt: {why}; restore it from a backup")]
     CorruptEntry {
-        /// Key of the entry.
+        /// Key of the corrupt storage entry.
         key: String,
-        /// Description of the damage.
+        /// Reason why the storage entry's file cannot be decoded.
         why: &'static str,
     },
-    /// The journal cannot be decoded.
+    /// The file storage's journal cannot be decoded.
     #[error("the journal {} is corrupt: {why}; restore the folder from a backup", path.display())]
     CorruptJournal {
-        /// File of the journal.
+        /// Path of the corrupt journal file.
         path: PathBuf,
-        /// Description of the damage.
+        /// Reason why the journal cannot be decoded.
         why: &'static str,
     },
     /// An fsync has failed, so data may be missing on the disk.

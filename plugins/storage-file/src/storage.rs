@@ -13,11 +13,11 @@ use crate::{
     engine::{Engine, KEY_BYTES_MAX},
 };
 
-/// Maximum number of writes in a batch.
+/// Maximum number of writes in a storage batch.
 const BATCH_OPS_MAX: usize = 10_000;
-/// Maximum size of a batch, in bytes.
+/// Maximum size of a storage batch, in bytes.
 const BATCH_BYTES_MAX: usize = 32 << 20;
-/// Maximum length of a value, in bytes.
+/// Maximum length of a storage entry's value, in bytes.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
 const CAPABILITIES: Capabilities = Capabilities::basic()
@@ -25,7 +25,7 @@ const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_checks()
     .with_entry_limits(KEY_BYTES_MAX, VALUE_BYTES_MAX);
 
-/// The provider `file`.
+/// Provider of the `file` storage backend, which keeps entries in a local folder.
 pub struct FileProvider;
 
 /// An open file storage.
@@ -50,13 +50,13 @@ impl Provider for FileProvider {
 // === impl FileStorage ===
 
 impl FileStorage {
-    /// Opens the folder. Completes the writes that a crash has interrupted.
+    /// Opens the storage folder. Completes the writes that a crash has interrupted.
     pub async fn open(config: Config) -> Result<Self> {
         let engine = blocking(move || Ok(Engine::open(&config.path)?)).await?;
         Ok(Self { engine: Arc::new(engine) })
     }
 
-    /// Calls the engine on a thread that may block.
+    /// Calls the file storage engine on a thread that may block.
     async fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&Engine) -> Result<T> + Send + 'static,
@@ -101,7 +101,7 @@ impl Storage for FileStorage {
     }
 }
 
-/// Runs a call on a thread that may block.
+/// Runs a storage call on a thread that may block.
 #[cfg(not(target_family = "wasm"))]
 async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T> + Send + 'static,
@@ -114,7 +114,7 @@ async fn blocking<T: Send + 'static>(
     }
 }
 
-/// Runs a call directly. A component has no threads and no other tasks.
+/// Runs a storage call directly. A component has no threads and no other tasks.
 #[cfg(target_family = "wasm")]
 async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T> + Send + 'static,

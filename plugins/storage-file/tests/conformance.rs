@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Provider, Result, Settings, Storage};
 use storage_file::{Config, FileProvider, FileStorage};
 
-/// Opens the storage for the suite. Only one instance can use the folder, so all cases share it.
+/// Factory that opens the storage for the conformance suite. Only one instance can use the folder,
+/// so all cases share it.
 struct Files {
     folder: tempfile::TempDir,
     opened: Mutex<Option<Arc<dyn Storage>>>,

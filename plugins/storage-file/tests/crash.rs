@@ -19,11 +19,11 @@ use conformance::{Random, seed};
 use plugin_api::{Op, Storage, Write};
 use storage_file::{Config, FileStorage};
 
-/// Environment variable with the folder for the child.
+/// Environment variable with the storage folder for the crash test's child process.
 const FOLDER: &str = "STORAGE_FILE_CRASH_FOLDER";
 /// Number of concurrent writers. Each has its own prefix.
 const WRITERS: u64 = 3;
-/// Maximum number of entries in a batch.
+/// Maximum number of entries in a storage batch.
 const ENTRIES: u64 = 24;
 const CRASHES: usize = 200;
 
@@ -81,7 +81,7 @@ async fn stored(storage: &FileStorage, writer: u64) -> u64 {
     number
 }
 
-/// The writing process. The test below starts it and kills it.
+/// Child process that writes to the storage. The test below starts it and kills it.
 #[test]
 #[ignore = "started by the test below"]
 fn child() {
@@ -111,9 +111,10 @@ fn child() {
 /// The time at which the child process is killed.
 #[derive(Clone, Copy)]
 enum Moment {
-    /// This long after the start of the process, while it opens the store and applies the journal.
+    /// Kill this long after the start of the process, while it opens the store and applies the
+    /// journal.
     Starting(Duration),
-    /// This long after the first acknowledged batch of the process.
+    /// Kill this long after the first acknowledged batch of the process.
     Writing(Duration),
 }
 

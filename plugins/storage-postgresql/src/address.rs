@@ -15,7 +15,7 @@ use crate::{
     tls::{self, Files, Trust},
 };
 
-/// Settings of all sessions.
+/// Settings of all PostgreSQL sessions.
 ///
 /// Reads must be serializable too: otherwise a new active node could read a value that a deposed
 /// node replaces at this moment. The planner's settings enforce index scans, because a sequential

@@ -20,7 +20,7 @@ fn parent(path: &str) -> &str {
     folder.rfind('/').and_then(|at| folder.get(..=at)).unwrap_or_default()
 }
 
-/// A batch as columns, one array for each.
+/// A storage batch as SQL arguments, with one array for each column.
 #[derive(Default)]
 pub(crate) struct Batch<'a> {
     check_paths: Vec<String>,
@@ -70,7 +70,7 @@ impl<'a> Batch<'a> {
         batch
     }
 
-    /// Returns the statement for the batch, and its arguments.
+    /// Returns the SQL statement for the storage batch, and its arguments.
     pub(crate) fn statement<'b>(
         &'b self,
         version: &'b &[u8],
@@ -98,7 +98,7 @@ impl<'a> Batch<'a> {
 mod tests {
     use super::{parent, split};
 
-    /// The columns must be equal to those that Vault writes.
+    /// Keys must be split into the same table columns as in Vault.
     #[test]
     fn keys_are_split_as_in_vault() {
         for (key, parent_path, path, name) in [

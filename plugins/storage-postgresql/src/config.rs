@@ -17,21 +17,21 @@ const WITHOUT_EFFECT: [(&str, &str); 2] = [
     ("transaction_max_parallel", "max_parallel limits all connections"),
 ];
 
-/// The settings of the provider.
+/// The settings of the `postgresql` storage.
 pub(crate) struct Config {
     pub(crate) address: Address,
     pub(crate) tables: Tables,
     pub(crate) ha_enabled: bool,
-    /// Maximum number of connections for the storage.
+    /// Maximum number of database connections for the storage.
     pub(crate) connections_max: u32,
-    /// Number of unused connections that are kept open.
+    /// Number of unused database connections that are kept open.
     pub(crate) idle_max: usize,
-    /// Whether missing tables are created.
+    /// Whether the storage creates missing PostgreSQL tables.
     pub(crate) creates_tables: bool,
 }
 
 impl Config {
-    /// Reads the settings. Fails if one is missing, unknown or invalid.
+    /// Reads the storage's settings. Fails if one is missing, unknown or invalid.
     pub(crate) fn from_settings(mut settings: Settings) -> Result<Self> {
         let address = Address::parse(&settings.require("connection_url")?)?;
         let entries = take_table(&mut settings, "table", "openbao_kv_store")?;

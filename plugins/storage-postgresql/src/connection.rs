@@ -16,7 +16,7 @@ use crate::{
 
 /// Time after which a statement is cancelled whose caller has gone.
 const FINISH_TIME: Duration = Duration::from_millis(500);
-/// Maximum time for cancelling a statement.
+/// Maximum time for cancelling an SQL statement.
 const CANCEL_TIME: Duration = Duration::from_secs(1);
 /// Returns the reason why a session cannot be used, or null. A standby refuses the statement
 /// itself, because the session's transactions are serializable.
@@ -36,7 +36,7 @@ const CHECK_SESSION: &str = "
             'synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), false
         )";
 
-/// Message for a server that only answers reads.
+/// Error message for a PostgreSQL server that only answers reads.
 const STANDBY: &str = "the database server is a standby; connect to the primary server, or name all \
      servers in \"connection_url\": postgres://HOST1,HOST2/DATABASE";
 
@@ -46,7 +46,7 @@ pub(crate) struct Server {
     tables: Tables,
 }
 
-/// An open connection. Dropping it closes it.
+/// An open database connection. Dropping it closes it.
 pub(crate) struct Connection {
     client: Client,
     server: Arc<Server>,
@@ -62,7 +62,7 @@ impl Server {
         Self { address: config.address.clone(), tables: config.tables.clone() }
     }
 
-    /// Connects and checks that the server can be used.
+    /// Connects and checks that the PostgreSQL server can be used.
     pub(crate) async fn connect(self: &Arc<Self>) -> Result<Connection> {
         let Address { config, tls } = &self.address;
         let (client, socket) =
@@ -103,12 +103,12 @@ impl Connection {
         }
     }
 
-    /// Returns the client, for statements that are not prepared.
+    /// Returns the PostgreSQL client, for statements that are not prepared.
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
 
-    /// Reports whether the connection is lost.
+    /// Reports whether the database connection is lost.
     pub(crate) fn is_closed(&self) -> bool {
         self.client.is_closed()
     }
@@ -124,7 +124,7 @@ impl Connection {
         Ok(statement)
     }
 
-    /// Runs a statement as a transaction of its own. Returns after the commit.
+    /// Runs an SQL statement as a transaction of its own. Returns after the commit.
     pub(crate) async fn run(
         &self,
         statement: &Statement,
@@ -133,8 +133,8 @@ impl Connection {
         self.client.query(statement, arguments).await
     }
 
-    /// Waits for a statement whose caller has gone. Cancels it if it does not end soon. Reports
-    /// whether the connection can be used again.
+    /// Waits for an SQL statement whose caller has gone. Cancels it if it does not end soon.
+    /// Reports whether the connection can be used again.
     pub(crate) async fn finish(&self) -> bool {
         // The server answers in order, so this answer comes after that of the statement.
         match timeout(FINISH_TIME, self.client.check_connection()).await {

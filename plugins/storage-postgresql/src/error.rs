@@ -23,7 +23,7 @@ pub(crate) fn outcome_is_unknown(error: &tokio_postgres::Error) -> bool {
     error.as_db_error().is_none_or(|error| error.parsed_severity() != Some(Severity::Error))
 }
 
-/// Converts an error. Its message contains no details, because they can contain values.
+/// Converts a PostgreSQL error. Its message contains no details, because they can contain values.
 pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
     let Some(reported) = error.as_db_error() else {
         let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();

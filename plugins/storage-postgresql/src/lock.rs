@@ -11,12 +11,12 @@ use tokio::time::sleep;
 
 use crate::{connection::Server, pool::Pool, query::Query};
 
-/// Time between two attempts to acquire the lock.
+/// Time between two attempts to acquire the HA lock.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(100);
 /// Number of connections: one for acquiring or renewing, and one for releasing.
 const CONNECTIONS_MAX: u32 = 2;
 
-/// An open HA lock.
+/// An HA lock that is stored in a PostgreSQL table.
 pub(crate) struct PostgresqlLock {
     /// Database connections that only the HA lock uses, so that a busy storage does not delay a
     /// renewal.
@@ -28,7 +28,7 @@ impl PostgresqlLock {
         Self { pool: Pool::new(server, CONNECTIONS_MAX, CONNECTIONS_MAX as usize) }
     }
 
-    /// Runs a statement that extends the lock. Returns `ttl` if it did.
+    /// Runs a statement that extends the HA lock. Returns `ttl` if it did.
     async fn extend(
         &self,
         op: Op,

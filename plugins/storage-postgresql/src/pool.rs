@@ -17,28 +17,28 @@ use crate::{
     query::Query,
 };
 
-/// Maximum time for opening a connection.
+/// Maximum time for opening a database connection.
 const CONNECT_TIME: Duration = Duration::from_secs(5);
 
-/// A pool of connections to one server.
+/// A pool of connections to one PostgreSQL server.
 pub(crate) struct Pool {
     server: Arc<Server>,
     /// One permit for each connection that may be in use.
     permits: Semaphore,
     connections_max: u32,
-    /// Unused connections.
+    /// Open database connections that no call uses now.
     idle: Mutex<Vec<Arc<Connection>>>,
     idle_max: usize,
 }
 
-/// A connection in use, with its permit. Dropping it returns both to the pool.
+/// A database connection in use, with its permit. Dropping it returns both to the pool.
 struct PooledConnection {
     pool: Arc<Pool>,
     connection: Arc<Connection>,
     state: State,
 }
 
-/// State of a connection in use. It decides whether the connection returns to the pool.
+/// State of a database connection in use. It decides whether the connection returns to the pool.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum State {
     Usable,
@@ -114,7 +114,7 @@ impl Pool {
         }
     }
 
-    /// Takes an unused connection or opens a new one.
+    /// Takes an unused database connection or opens a new one.
     async fn connection(self: &Arc<Self>) -> Result<PooledConnection> {
         let permit = self.permits.acquire().await.map_err(|_closed| {
             Error::new(ErrorKind::Cancelled, "the PostgreSQL storage is closed")
@@ -155,7 +155,7 @@ impl Pool {
         std::iter::from_fn(|| idle.pop()).find(|connection| !connection.is_closed())
     }
 
-    /// Keeps an open connection for later calls.
+    /// Keeps an open database connection for later calls.
     pub(crate) fn put_back(&self, connection: Arc<Connection>) {
         let mut idle = self.idle.lock();
         if idle.len() < self.idle_max && !self.permits.is_closed() {
@@ -163,7 +163,7 @@ impl Pool {
         }
     }
 
-    /// Waits for running calls and closes all connections. Later calls fail.
+    /// Waits for running calls and closes all database connections. Later calls fail.
     pub(crate) async fn close(&self) {
         // This fails if the pool is already closed.
         let all = self.permits.acquire_many(self.connections_max).await;

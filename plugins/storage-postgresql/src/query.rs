@@ -2,10 +2,10 @@
 
 /// Number of transactions whose changed keys are kept for [`Query::Changes`].
 const CHANGES_KEPT: u32 = 100_000;
-/// Maximum number of keys that one call reports.
+/// Maximum number of keys that one call of the change feed reports.
 pub(crate) const CHANGED_KEYS_MAX: usize = 10_000;
 
-/// The names of the tables.
+/// The names of the PostgreSQL tables.
 #[derive(Clone)]
 pub(crate) struct Tables {
     /// Name of the table with the keys and values.
@@ -17,7 +17,7 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Returns the names of all tables. The settings contain `entries` and `locks`.
+    /// Returns the names of all PostgreSQL tables. The settings contain `entries` and `locks`.
     pub(crate) fn new(entries: &str, locks: &str) -> Self {
         let quoted = |name: &str| format!("\"{name}\"");
         let changes = quoted(&format!("{entries}_changes"));
@@ -28,23 +28,23 @@ impl Tables {
 /// An SQL statement that the provider sends to PostgreSQL.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Query {
-    /// Reads the entry `$2` in the folder `$1`.
+    /// SQL query that reads the storage entry `$2` in the folder `$1`.
     Get,
-    /// Lists a folder. `batch.rs` and `storage.rs` explain the arguments.
+    /// SQL query that lists a storage folder. `batch.rs` and `storage.rs` explain the arguments.
     List,
     /// Applies a batch without deletions, which is the most frequent one.
     Put,
-    /// Applies a batch.
+    /// SQL statement that applies a storage batch, including deletions.
     Apply,
     /// Reports the keys that were changed after the snapshot `$1`.
     Changes,
-    /// Deletes old changes.
+    /// SQL statement that deletes old rows from the table of changed keys.
     TrimChanges,
     /// Acquires the lock `$1` for the owner `$2` and `$3` milliseconds, if it is free.
     Acquire,
-    /// Extends the lock, if the owner holds it.
+    /// Extends the HA lock, if the owner holds it.
     Renew,
-    /// Deletes the lock, if the owner holds it.
+    /// Deletes the HA lock, if the owner holds it.
     Release,
 }
 
@@ -54,7 +54,6 @@ impl Query {
         matches!(self, Self::Put | Self::Apply | Self::Acquire | Self::Renew | Self::Release)
     }
 
-    /// Returns the SQL text.
     pub(crate) fn sql(self, tables: &Tables) -> String {
         let Tables { entries, locks, .. } = tables;
         match self {
@@ -79,8 +78,8 @@ impl Query {
     }
 }
 
-/// Lists the folder `$1`. Reads one index entry for each child, because it continues after the last
-/// descendant of each subfolder. (`0` follows `/` in ASCII.)
+/// Returns the SQL that lists the folder `$1`. Reads one index entry for each child, because it
+/// continues after the last descendant of each subfolder. (`0` follows `/` in ASCII.)
 ///
 /// The subfolders are searched in the paths between `$2` and `$3`. Only names after `$4` are
 /// returned, and at most `$5`.
@@ -109,8 +108,8 @@ fn list(entries: &str) -> String {
     )
 }
 
-/// Applies a batch if its checks hold. Returns the number of the first failed check, counted from
-/// 1.
+/// Returns the SQL that applies a batch if its checks hold. Returns the number of the first failed
+/// check, counted from 1.
 ///
 /// - `$1`, `$2`, `$3`: folder, name and version of each check. The version of an absent key is
 ///   null.

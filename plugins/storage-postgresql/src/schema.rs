@@ -12,7 +12,7 @@ use crate::{
     query::Tables,
 };
 
-/// Maximum time for connecting and looking for the tables.
+/// Maximum time for connecting and looking for the PostgreSQL tables.
 const OPEN_TIME: Duration = Duration::from_secs(10);
 
 /// Connects and checks that the tables exist. Creates them if the settings allow it. Returns the

@@ -27,21 +27,21 @@ use crate::{
     schema,
 };
 
-/// Maximum number of writes in a batch.
+/// Maximum number of writes in a storage batch.
 const BATCH_OPS_MAX: usize = 10_000;
-/// Maximum size of a batch, in bytes.
+/// Maximum size of a storage batch, in bytes.
 const BATCH_BYTES_MAX: usize = 32 << 20;
-/// Maximum length of a key, in bytes. An index entry of PostgreSQL has at most 2,704 bytes.
+/// Maximum length of a storage key, in bytes. An index entry of PostgreSQL has at most 2,704 bytes.
 const KEY_BYTES_MAX: usize = 2_048;
-/// Maximum length of a value, in bytes.
+/// Maximum length of a storage entry's value, in bytes.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of names in a page of a listing.
 const PAGE_MAX: usize = 10_000;
-/// Time between two searches for changes.
+/// Interval at which the storage polls PostgreSQL for changed keys.
 const CHANGES_INTERVAL: Duration = Duration::from_millis(250);
-/// Number of commits after which old changes are deleted.
+/// Number of commits after which old rows of the change table are deleted.
 const TRIM_INTERVAL: u64 = 10_000;
-/// Maximum time for deleting old changes.
+/// Maximum time for deleting old rows of the change table.
 const TRIM_TIME: Duration = Duration::from_secs(60);
 
 const CAPABILITIES: Capabilities = {
@@ -53,15 +53,16 @@ const CAPABILITIES: Capabilities = {
     capabilities
 };
 
-/// The provider `postgresql`.
+/// Provider of the `postgresql` storage backend and its HA lock.
 pub struct PostgresqlProvider;
 
 /// An open PostgreSQL storage.
 struct PostgresqlStorage {
     pool: Arc<Pool>,
-    /// Random ID of this instance. Each version that the instance writes begins with this ID.
+    /// Random ID of this storage instance. Each version that the instance writes begins with this
+    /// ID.
     id: Vec<u8>,
-    /// Number of batches that this instance has applied.
+    /// Number of batches that this storage instance has applied.
     batches: AtomicU64,
 }
 
@@ -199,7 +200,6 @@ impl Storage for PostgresqlStorage {
     }
 }
 
-/// Returns a column of a row.
 fn column<T: FromSqlOwned>(row: &Row, index: usize) -> Result<T> {
     row.try_get(index).map_err(|_wrong_type| unexpected("a column"))
 }

@@ -18,28 +18,29 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::error::invalid;
 
-/// The certificates that a client accepts.
+/// The server certificates that the PostgreSQL client accepts.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Trust {
-    /// Every certificate. The connection is encrypted, but anybody can pretend to be the server.
+    /// Accepts all certificates. The connection is encrypted, but anybody can pretend to be the
+    /// server.
     Everyone,
-    /// Certificates of a trusted authority, for any host name.
+    /// Accepts server certificates of a trusted authority, for any host name.
     AnyName,
     /// Certificates of a trusted authority for the name of the host.
     SameName,
 }
 
-/// Paths of PEM files.
+/// Paths of the PEM files for TLS connections to PostgreSQL.
 pub(crate) struct Files {
-    /// Trusted certificate authorities. Those of the system are used if this is `None`.
+    /// File with the trusted CA certificates. Those of the system are used if this is `None`.
     pub(crate) authorities: Option<String>,
-    /// Certificate of the client, with its chain.
+    /// Path of the TLS client certificate for PostgreSQL, with its chain.
     pub(crate) certificate: Option<String>,
-    /// Private key of the client.
+    /// Path of the private key of the TLS client certificate.
     pub(crate) key: Option<String>,
 }
 
-/// Returns a connector with these settings.
+/// Returns a TLS connector for PostgreSQL with these certificate settings.
 pub(crate) fn connector(trust: Trust, files: &Files) -> Result<MakeRustlsConnect> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier = Verifier {

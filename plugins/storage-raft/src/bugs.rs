@@ -31,26 +31,26 @@ thread_local! {
     pub(crate) static ACTIVE: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-/// A deliberate bug.
+/// A deliberate bug in the Raft storage, which the tests must detect.
 #[cfg(test)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Bug {
     // Found by `log::tests::the_tests_find_deliberate_bugs`.
-    /// `save_vote` returns before the vote is synced.
+    /// Deliberate bug: `save_vote` returns before the vote is synced.
     VoteNotSynced,
-    /// Entries are acknowledged before they are synced.
+    /// Deliberate bug: Raft log entries are acknowledged before they are synced.
     EarlyAcknowledgement,
-    /// Records with a wrong checksum are accepted.
+    /// Deliberate bug: Raft log records with a wrong checksum are accepted.
     NoChecksum,
-    /// The name of a new segment is not synced.
+    /// Deliberate bug: the file name of a new Raft log segment is not synced.
     FolderNotSynced,
     /// The log does not store up to which entry it was purged.
     PurgeNotStored,
-    /// Segments are deleted before the purge is synced.
+    /// Deliberate bug: Raft log segments are deleted before the purge is synced.
     EarlyDeletion,
     /// Recovery uses a group that it has read from the page cache, without syncing it.
     TailNotSynced,
-    /// Recovery leaves an incomplete group in the file.
+    /// Deliberate bug: recovery leaves an incomplete group of records in the Raft log file.
     TailNotCleared,
 
     // Found by `state::tests::the_deliberate_bug_in_checks_is_found`.

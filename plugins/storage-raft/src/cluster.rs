@@ -18,7 +18,7 @@ use crate::{
 /// Time for which an import may wait for each part.
 const IMPORT_STEP_MAX: Duration = Duration::from_secs(60);
 
-/// The cluster management of a node.
+/// Management of the Raft cluster's members through this node.
 pub(crate) struct RaftCluster(pub(crate) Arc<Node>);
 
 #[async_trait]
@@ -215,7 +215,7 @@ impl RaftCluster {
         Err(Error::new(ErrorKind::InvalidArgument, problem))
     }
 
-    /// Records whether a member may be promoted automatically.
+    /// Records whether a Raft member may be promoted automatically.
     async fn set_candidate(&self, op: Op, id: &str, candidate: Candidate) -> Result<NodeId> {
         let Some((id, member)) = self.0.member_with_name(id) else {
             let problem = format!("the cluster has no member with the ID \"{id}\"");
@@ -232,7 +232,7 @@ impl RaftCluster {
 }
 
 impl Node {
-    /// Changes the address of a member. Only the leader can do this.
+    /// Changes the address of a Raft member. Only the leader can do this.
     pub(crate) async fn update_address(&self, id: &NodeId, address: &str) -> Result<()> {
         let Some(member) = self.members().get_node(id).cloned() else { return Ok(()) };
         if member.address == address {
@@ -243,7 +243,7 @@ impl Node {
         self.change_members(Op::within(IMPORT_STEP_MAX), change, true).await
     }
 
-    /// Changes the members. If `retain` is set, removed voters stay as members without a vote.
+    /// Changes the Raft members. If `retain` is set, removed voters stay as members without a vote.
     pub(crate) async fn change_members(
         &self,
         op: Op,

@@ -13,7 +13,7 @@ use crate::{
     types::{self, NodeId, NodeInfo},
 };
 
-/// Term and index of a log entry.
+/// Term and index of a Raft log entry.
 #[derive(Clone, Copy, Eq, PartialEq, Message)]
 pub(crate) struct LogId {
     #[prost(uint64, tag = "1")]
@@ -61,7 +61,7 @@ impl From<Vote> for types::Vote {
     }
 }
 
-/// A log entry. An entry without command and membership marks the begin of a term.
+/// A Raft log entry. An entry without command and membership marks the begin of a term.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Entry {
     #[prost(uint64, tag = "1")]
@@ -97,7 +97,7 @@ impl From<Entry> for types::Entry {
     }
 }
 
-/// The members of a cluster. While the voters change, there are two groups of them.
+/// The members of a Raft cluster. While the voters change, there are two groups of them.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Membership {
     #[prost(message, repeated, tag = "1")]
@@ -106,14 +106,14 @@ pub(crate) struct Membership {
     pub(crate) members: Vec<Member>,
 }
 
-/// IDs of nodes whose majority decides.
+/// IDs of the Raft voters whose majority forms a quorum.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Voters {
     #[prost(string, repeated, tag = "1")]
     pub(crate) ids: Vec<String>,
 }
 
-/// A member of a cluster.
+/// A member of a Raft cluster.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Member {
     #[prost(string, tag = "1")]
@@ -144,8 +144,8 @@ impl From<types::Membership> for Membership {
 }
 
 impl From<Membership> for types::Membership {
-    /// Converts a decoded membership. An invalid membership, which only a bug can write, becomes an
-    /// empty one.
+    /// Converts a decoded Raft membership. An invalid membership, which only a bug can write,
+    /// becomes an empty one.
     fn from(Membership { voters, members }: Membership) -> Self {
         let voters: Vec<BTreeSet<_>> = voters
             .into_iter()

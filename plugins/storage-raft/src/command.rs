@@ -6,23 +6,23 @@ use bytes::Bytes;
 use plugin_api::{Check, Version, Write};
 use prost::{DecodeError, Message};
 
-/// A command for the state machine, in encoded form. So it is encoded only once, and copying it is
-/// cheap.
+/// A command for the Raft state machine, in encoded form. So it is encoded only once, and copying
+/// it is cheap.
 #[derive(Clone, Eq, PartialEq)]
 pub(crate) struct Command(pub(crate) Bytes);
 
-/// A decoded [`Command`].
+/// A change of the Raft state machine: the decoded form of a [`Command`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Change {
-    /// Applies all writes if all checks hold.
+    /// Raft command that applies all writes if all checks hold.
     Apply { checks: Vec<Check>, writes: Vec<Write> },
     /// Stores entries of a snapshot that an operator restores, without showing them yet. The
     /// number distinguishes an import from earlier ones.
     Stage { import: u64, entries: Vec<(String, Bytes)> },
-    /// Replaces all entries by those of an import. Fails if not exactly `entries` of them are staged,
-    /// for example because another import has begun.
+    /// Replaces all storage entries by those of a snapshot import. Fails if not exactly `entries`
+    /// of them are staged, for example because another import has begun.
     Import { import: u64, entries: u64 },
-    /// Deletes the staged entries of all imports.
+    /// Raft command that deletes the staged entries of all snapshot imports.
     Discard,
 }
 
@@ -53,7 +53,7 @@ enum CommandKind {
 struct CheckMessage {
     #[prost(string, tag = "1")]
     key: String,
-    /// Expected version of the key. Missing if the key must not exist.
+    /// Expected version of the storage key. Missing if the key must not exist.
     #[prost(bytes = "bytes", optional, tag = "2")]
     version: Option<Bytes>,
 }
@@ -62,13 +62,12 @@ struct CheckMessage {
 struct WriteMessage {
     #[prost(string, tag = "1")]
     key: String,
-    /// New value of the key. Missing if the key is deleted.
+    /// New value of the storage key. Missing if the key is deleted.
     #[prost(bytes = "bytes", optional, tag = "2")]
     value: Option<Bytes>,
 }
 
 impl Command {
-    /// Encodes a change.
     pub(crate) fn encode(change: Change) -> Self {
         let put = |(key, value)| WriteMessage { key, value: Some(value) };
         let message = match change {
@@ -97,12 +96,11 @@ impl Command {
         Self(message.encode_to_vec().into())
     }
 
-    /// Returns the size of the encoded change.
     pub(crate) fn size(&self) -> usize {
         self.0.len()
     }
 
-    /// Decodes the change. The values share the memory of the command.
+    /// Decodes the Raft command. The values share the memory of the command.
     pub(crate) fn decode(&self) -> Result<Change, DecodeError> {
         let CommandMessage { kind, checks, writes, import, entries } =
             CommandMessage::decode(self.0.clone())?;

@@ -12,12 +12,12 @@ use rustix::fs::{FallocateFlags, fallocate};
 #[cfg(test)]
 pub(crate) mod simulated;
 
-/// A folder of files.
+/// The folder with the Raft log's files, either real or simulated for tests.
 pub(crate) trait Disk: Send + Sync + 'static {
     /// Returns the path of a file, for error messages.
     fn path(&self, name: &str) -> PathBuf;
 
-    /// Returns the names of all files.
+    /// Returns the names of all files in the Raft log's folder.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Opens an existing file for reading and writing.
@@ -26,36 +26,35 @@ pub(crate) trait Disk: Send + Sync + 'static {
     /// Creates an empty file, or replaces an existing one.
     fn create(&self, name: &str) -> io::Result<Box<dyn File>>;
 
-    /// Deletes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes the creation and deletion of files durable.
     fn sync(&self) -> io::Result<()>;
 
-    /// Returns the free space for this process, in bytes.
+    /// Returns the free disk space for this process, in bytes.
     fn free_space(&self) -> io::Result<u64>;
 }
 
-/// An open file.
+/// An open file of the Raft log, either real or simulated for tests.
 pub(crate) trait File: Send + Sync + 'static {
-    /// Returns the length in bytes.
+    /// Returns the file's length in bytes.
     fn size(&self) -> io::Result<u64>;
 
-    /// Reads exactly `length` bytes.
+    /// Reads exactly `length` bytes of the file at `offset`.
     fn read(&self, offset: u64, length: usize) -> io::Result<Vec<u8>>;
 
-    /// Writes all bytes. The file grows if necessary.
+    /// Writes all bytes to the file at `offset`. The file grows if necessary.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Reserves disk space for a file of this length, if that is possible. The length of the file
     /// does not change.
     fn reserve(&self, _length: u64) {}
 
-    /// Makes all writes durable.
+    /// Makes all writes to the file durable.
     fn sync(&self) -> io::Result<()>;
 }
 
-/// A folder of the file system.
+/// The Raft log's folder on the real file system.
 pub(crate) struct Folder(PathBuf);
 
 impl Folder {

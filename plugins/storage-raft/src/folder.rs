@@ -23,8 +23,8 @@ pub(crate) struct NodeFolder {
 impl NodeFolder {
     pub(crate) const NAME: &str = "raft";
 
-    /// Opens the folder, or creates it. Also returns a lock: until it is dropped, no other process
-    /// can open the folder.
+    /// Opens the Raft folder, or creates it. Also returns a lock: until it is dropped, no other
+    /// process can open the folder.
     pub(crate) fn open(configured: &Path) -> Result<(Self, File)> {
         let path = configured.join(Self::NAME);
         let failed = |error: io::Error| {
@@ -48,8 +48,9 @@ impl NodeFolder {
         &self.path
     }
 
-    /// Returns the folder of the log. Fails if the log was deleted, because the node would then
-    /// forget its vote and acknowledged writes. A node has a log file before it gets its identity.
+    /// Returns the folder of the Raft log. Fails if the log was deleted, because the node would
+    /// then forget its vote and acknowledged writes. A node has a log file before it gets its
+    /// identity.
     pub(crate) fn log_path(&self) -> Result<PathBuf> {
         let path = self.path.join("log");
         let is_empty = match fs::read_dir(&path) {
@@ -63,7 +64,7 @@ impl NodeFolder {
         Ok(path)
     }
 
-    /// Returns the stored key of the node.
+    /// Returns the stored private key of the Raft node.
     pub(crate) fn key(&self) -> Result<Option<Secret<Vec<u8>>>> {
         Ok(self.read(KEY_FILE)?.map(Secret::new))
     }

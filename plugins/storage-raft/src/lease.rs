@@ -10,11 +10,11 @@ use rustix::time::{ClockId, clock_gettime};
 /// suspended.
 const SUSPENSION_MIN: Duration = Duration::from_millis(10);
 
-/// The leadership of this node.
+/// This node's state as Raft leader, with the remaining time of its lease.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leadership {
     pub(crate) term: u64,
-    /// Time until the leader's lease expires.
+    /// Time until the Raft leader's lease expires.
     pub(crate) remaining: Duration,
 }
 
@@ -33,7 +33,7 @@ struct Suspension {
 }
 
 impl SuspensionWatch {
-    /// Returns when the last suspension has ended.
+    /// Returns when the machine last resumed from a suspension.
     pub(crate) fn last_end(&self) -> Option<TokioInstant> {
         let total = clock(ClockId::Boottime).saturating_sub(clock(ClockId::Monotonic));
         let mut suspension = self.0.lock();

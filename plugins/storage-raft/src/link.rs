@@ -12,10 +12,10 @@ use crate::{
     types::NodeId,
 };
 
-/// Time to open a connection.
+/// Timeout for opening a connection to another Raft member.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// A connection to one member.
+/// A connection to one Raft member.
 pub(crate) struct Link {
     transport: Arc<dyn Transport>,
     peer: NodeId,
@@ -25,12 +25,12 @@ pub(crate) struct Link {
 
 enum LinkState {
     Closed,
-    /// The connection is being opened. This continues if the caller gives up.
+    /// The peer connection is being opened. This continues if the caller gives up.
     Opening(JoinHandle<Result<Connection>>),
     Open(OpenLink),
 }
 
-/// An open connection.
+/// An open connection to another Raft member.
 pub(crate) struct OpenLink {
     connection: Connection,
     /// Number of requests whose replies nobody waits for any more.
@@ -46,12 +46,12 @@ impl Link {
         matches!(self.state, LinkState::Closed)
     }
 
-    /// Sets the address for the next connection.
+    /// Sets the address for the next peer connection.
     pub(crate) fn set_address(&mut self, address: String) {
         self.address = address;
     }
 
-    /// Takes the connection. Opens it first if necessary, and waits up to `wait` for this.
+    /// Takes the peer connection. Opens it first if necessary, and waits up to `wait` for this.
     pub(crate) async fn take(&mut self, wait: Duration) -> Result<OpenLink> {
         if self.is_closed() {
             let transport = self.transport.clone();
@@ -78,12 +78,12 @@ impl Link {
         }
     }
 
-    /// Keeps a connection for the next call of [`take`](Self::take).
+    /// Keeps a peer connection for the next call of [`take`](Self::take).
     pub(crate) fn restore(&mut self, open: OpenLink) {
         self.state = LinkState::Open(open);
     }
 
-    /// Sends a request and returns the answer.
+    /// Sends a request to the Raft member and returns the answer.
     pub(crate) async fn call(&mut self, call: RequestBody, wait: Duration) -> Result<ReplyBody> {
         let mut open = self.take(wait).await?;
         let answer = async {
@@ -103,7 +103,7 @@ impl OpenLink {
         self.connection.sender.send(message).await
     }
 
-    /// Returns the next answer. No answer is lost if the future is dropped.
+    /// Returns the Raft member's next answer. No answer is lost if the future is dropped.
     pub(crate) async fn receive(&mut self) -> Result<ReplyBody> {
         loop {
             let closed = || Error::new(ErrorKind::Unavailable, "the other node has disconnected");

@@ -26,13 +26,13 @@ use crate::{
 const READY_PERIOD: Duration = Duration::from_secs(1);
 /// Time after its last message at which a waiting node counts as unavailable.
 const READY_MAX: Duration = Duration::from_secs(3);
-/// Time to transfer the leadership.
+/// Timeout for transferring the Raft leadership to another node.
 const TRANSFER_MAX: Duration = Duration::from_secs(1);
 
-/// The HA lock of a node.
+/// The HA lock of a Raft node.
 pub(crate) struct RaftLock(pub(crate) Arc<Node>);
 
-/// Counts a call that waits for the lock.
+/// Counts a call that waits for the HA lock.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {

@@ -16,9 +16,9 @@ use crate::{
 /// The state of the HA lock on this node.
 #[derive(Default)]
 pub(crate) struct LockState {
-    /// The owners of the locks, by their keys. A server uses only one key.
+    /// The owners of the HA locks, by their keys. A server uses only one key.
     holders: Mutex<Holders>,
-    /// Number of calls that wait for the lock.
+    /// Number of calls that wait for the HA lock.
     pub(crate) waiting: AtomicUsize,
     /// Nodes that can be active, and when they have said so.
     pub(crate) ready: Mutex<BTreeMap<NodeId, Instant>>,
@@ -33,8 +33,8 @@ struct Holders {
     transferred: u64,
 }
 
-/// The owner of a lock. It loses the lock when another term begins, or when it does not renew the
-/// lock in time.
+/// The owner of an HA lock. It loses the lock when another term begins, or when it does not renew
+/// the lock in time.
 struct Holder {
     owner: String,
     term: u64,
@@ -66,7 +66,7 @@ impl LockState {
         (holder.owner == owner && holder.is_valid(holder.term)).then_some(holder.term)
     }
 
-    /// Releases a lock. Returns `false` if the lock does not belong to this owner.
+    /// Releases an HA lock. Returns `false` if the lock does not belong to this owner.
     pub(crate) fn release(&self, key: &str, owner: &str) -> bool {
         let holders = &mut self.holders.lock().by_key;
         let is_owner = holders.get(key).is_some_and(|holder| holder.owner == owner);
@@ -89,8 +89,8 @@ impl LockState {
         is_free
     }
 
-    /// Gives a lock to an owner, or extends it. Returns for how long, or `None` if another owner has
-    /// the lock.
+    /// Gives an HA lock to an owner, or extends it. Returns for how long, or `None` if another
+    /// owner has the lock.
     pub(crate) fn take(
         &self,
         key: &str,

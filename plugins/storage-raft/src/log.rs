@@ -52,13 +52,13 @@ struct Sizes {
     /// Space at the end of each segment that commands do not use. If the disk is full, a node can
     /// still write its vote and the entries that Raft itself creates.
     reserve: usize,
-    /// Size of the newest entries that stay in memory.
+    /// Total size of the newest Raft log entries that stay in memory, in bytes.
     cache: usize,
 }
 
 const SIZES: Sizes = Sizes { segment: 16 << 20, reserve: 64 << 10, cache: 4 << 20 };
 
-/// The log of this node. A clone uses the same log.
+/// The Raft log of this node. A clone uses the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore(Arc<Handle>);
 
@@ -110,7 +110,7 @@ impl LogStore {
         Ok(store)
     }
 
-    /// Opens the log on a disk. The caller runs the writer.
+    /// Opens the Raft log on a disk. The caller runs the writer.
     fn open_on(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<(Self, Writer), LogError> {
         let log = recovery::recover(&*disk, sizes)?;
         let shared = Arc::new(Shared::new(disk, sizes, log));
@@ -119,7 +119,7 @@ impl LogStore {
         Ok((Self(Arc::new(handle)), writer))
     }
 
-    /// Closes the log. Returns when everything is written and the files are not used any more.
+    /// Closes the Raft log. Returns when everything is written and the files are not used any more.
     pub(crate) async fn close(&self) {
         self.0.shared.close();
         let writer = self.0.writer.lock().take();
@@ -128,7 +128,7 @@ impl LogStore {
         }
     }
 
-    /// Returns the ID of the last entry.
+    /// Returns the ID of the last Raft log entry.
     pub(crate) fn last_log_id(&self) -> Option<LogId> {
         self.0.shared.with(|log| log.contents.last()).map(Into::into)
     }
@@ -138,8 +138,8 @@ impl LogStore {
         self.0.new_members.get_or_init(|| NewMembers { last, members });
     }
 
-    /// Returns the error that has stopped the writer. The log then refuses all changes, and the
-    /// server must be restarted.
+    /// Returns the error that has stopped the Raft log writer. The log then refuses all changes,
+    /// and the server must be restarted.
     pub(crate) fn failure(&self) -> Option<LogError> {
         self.0.shared.failure()
     }

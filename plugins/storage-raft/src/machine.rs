@@ -27,19 +27,19 @@ const ENTRIES_MAX: usize = 256;
 /// reach twice this size. Larger checkpoints write fewer pages per change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
 
-/// openraft with the state machine of this crate.
+/// Handle of an openraft node that uses this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
-/// The state machine of a node.
+/// The Raft state machine of a node.
 pub(crate) struct StateMachine {
     state: State,
-    /// Members that replace the stored ones during a recovery.
+    /// Raft members that replace the stored ones during a recovery.
     members: Option<Membership>,
     /// The last checkpoint that was started because the unsaved changes had grown too large.
     checkpoint: Option<JoinHandle<Result<(), StateError>>>,
 }
 
-/// Makes checkpoints for openraft.
+/// Builds snapshots for openraft by making checkpoints of the state machine.
 pub(crate) struct SnapshotBuilder(State);
 
 impl StateMachine {

@@ -21,7 +21,7 @@ use crate::{
 /// than the one that this node knows.
 #[derive(Default)]
 pub(crate) struct Members {
-    /// The state of this node. It exists after openraft was started.
+    /// Raft metrics of this node. They exist after openraft was started.
     metrics: OnceLock<Metrics>,
     /// The newest members that another member has reported. They count only while the log of this
     /// node has older ones, and never for a majority.
@@ -34,7 +34,7 @@ impl Members {
         self.metrics.get_or_init(|| metrics);
     }
 
-    /// Returns the present address of a member.
+    /// Returns the present address of a Raft member.
     pub(crate) fn address(&self, id: &NodeId) -> Option<String> {
         Some(self.newest().get_node(id)?.address.clone())
     }

@@ -23,27 +23,27 @@ pub(crate) struct Request {
 
 #[derive(Clone, PartialEq, Oneof)]
 pub(crate) enum RequestBody {
-    /// Log entries, or a heartbeat.
+    /// Raft AppendEntries request: log entries, or a heartbeat.
     #[prost(message, tag = "1")]
     Append(Append),
     #[prost(message, tag = "2")]
     Vote(Candidacy),
-    /// Asks whether the node would vote for the sender.
+    /// Asks whether the Raft node would vote for the sender.
     #[prost(message, tag = "3")]
     PreVote(Candidacy),
     /// Asks the node to start an election, because the leader steps down.
     #[prost(message, tag = "4")]
     Transfer(Transfer),
-    /// Begins a snapshot.
+    /// Request that begins the transfer of a Raft snapshot.
     #[prost(message, tag = "5")]
     Snapshot(Vote),
-    /// Tells the leader that the sender can be active.
+    /// Tells the Raft leader that the sender can be active.
     #[prost(message, tag = "6")]
     Ready(Ready),
-    /// Tells the leader the new address of the sender.
+    /// Tells the Raft leader the new address of the sender.
     #[prost(message, tag = "7")]
     Moved(Moved),
-    /// Asks for the members of the cluster.
+    /// Asks for the members of the Raft cluster.
     #[prost(message, tag = "8")]
     ListMembers(ListMembers),
 }
@@ -66,7 +66,7 @@ pub(crate) struct Candidacy {
     pub(crate) vote: Vote,
     #[prost(message, optional, tag = "2")]
     pub(crate) last: Option<LogId>,
-    /// Whether the leader has asked for the election.
+    /// Whether the Raft leader has asked for the election.
     #[prost(bool, tag = "3")]
     pub(crate) is_transfer: bool,
 }
@@ -107,7 +107,7 @@ pub(crate) enum ReplyBody {
     /// The log of the node has another entry at this position. The connection ends.
     #[prost(message, tag = "2")]
     Conflict(LogId),
-    /// The node has voted for another leader. The connection ends.
+    /// The node has voted for another Raft leader. The connection ends.
     #[prost(message, tag = "3")]
     HigherVote(Vote),
     #[prost(message, tag = "4")]
@@ -117,17 +117,17 @@ pub(crate) enum ReplyBody {
     Installed(Vote),
     #[prost(message, tag = "6")]
     Done(Done),
-    /// The node does not serve the sender. The connection ends.
+    /// The Raft node does not serve the sender. The connection ends.
     #[prost(message, tag = "7")]
     Refused(Refused),
     #[prost(message, tag = "8")]
     Members(MemberList),
 }
 
-/// The last committed members that a node knows.
+/// The last committed Raft members that a node knows.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct MemberList {
-    /// The log entry that contains these members.
+    /// ID of the Raft log entry that contains the reported membership.
     #[prost(message, optional, tag = "1")]
     pub(crate) log_id: Option<LogId>,
     #[prost(message, required, tag = "2")]

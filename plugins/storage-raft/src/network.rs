@@ -42,7 +42,7 @@ pub(crate) struct Network {
     pub(crate) members: Arc<Members>,
 }
 
-/// Sends requests to one member.
+/// Sends requests to one Raft member.
 pub(crate) struct PeerClient {
     target: NodeId,
     link: Link,
@@ -94,11 +94,11 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
 /// Sends the requests of a stream without waiting for each reply.
 struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
-    /// Connection to the member. `None` after an error.
+    /// Connection to the Raft member. `None` after an error.
     open: Option<OpenLink>,
-    /// Requests that are still to be sent. `None` when all are sent.
+    /// Append requests that are still to be sent. `None` when all are sent.
     input: Option<S>,
-    /// Number of requests without reply.
+    /// Number of append requests that the Raft member has not answered yet.
     sent: usize,
 }
 
@@ -211,7 +211,8 @@ impl NetSnapshot<TypeConfig> for PeerClient {
 }
 
 impl PeerClient {
-    /// Returns the connection. If it must be opened, it goes to the present address of the member.
+    /// Returns the peer connection. If it must be opened, it goes to the present address of the
+    /// member.
     fn link(&mut self) -> &mut Link {
         if self.link.is_closed()
             && let Some(address) = self.members.address(&self.target)
@@ -276,7 +277,7 @@ impl PeerClient {
     }
 }
 
-/// Converts an error of a connection. After [`NetworkError`], openraft soon tries again.
+/// Converts an error of a peer connection. After [`NetworkError`], openraft soon tries again.
 fn failed(error: &plugin_api::Error) -> RpcError {
     match error.kind {
         ErrorKind::Timeout => NetworkError::new(error).into(),

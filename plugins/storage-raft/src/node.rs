@@ -35,7 +35,7 @@ use crate::{
 /// entries.
 const RESERVE: u64 = 128 << 20;
 
-/// A node of the cluster.
+/// A node of the Raft cluster.
 pub(crate) struct Node {
     pub(crate) id: NodeId,
     /// Name of the node (`node_id` in the configuration).
@@ -55,7 +55,7 @@ pub(crate) struct Node {
     /// before it was restarted.
     pub(crate) votes_from: Instant,
     pub(crate) is_seeking_election: AtomicBool,
-    /// Locked while the members are changed.
+    /// Mutex that allows only one change of the Raft membership at a time.
     pub(crate) member_change: tokio::sync::Mutex<()>,
     pub(crate) recovery: Mutex<Option<Recovery>>,
     /// Time at which this node last accepted entries or a heartbeat, or was started.
@@ -165,7 +165,7 @@ impl Node {
             .map_err(|_| Error::new(ErrorKind::Timeout, "the storage cluster has no leader yet"))
     }
 
-    /// Returns this node as the other members know it.
+    /// Returns this Raft node as the other members know it.
     pub(crate) fn identity(&self) -> NodeIdentity {
         NodeIdentity {
             id: self.name.clone(),
@@ -179,14 +179,14 @@ impl Node {
         self.metrics.borrow_watched().membership_config.membership().clone()
     }
 
-    /// Returns the member with this name.
+    /// Returns the Raft member with this name.
     pub(crate) fn member_with_name(&self, name: &str) -> Option<(NodeId, NodeInfo)> {
         let metrics = self.metrics.borrow_watched();
         let mut found = metrics.membership_config.nodes().filter(|(_, info)| info.name == name);
         found.next().map(|(id, info)| (id.clone(), info.clone()))
     }
 
-    /// Returns the name of a member.
+    /// Returns the name of a Raft member.
     pub(crate) fn name_of(&self, id: &NodeId) -> String {
         let metrics = self.metrics.borrow_watched();
         metrics
@@ -237,7 +237,7 @@ impl Node {
         }
     }
 
-    /// Stops the node and closes its files.
+    /// Stops the Raft node and closes its files.
     pub(crate) async fn stop(&self) -> Result<()> {
         if let Some(upkeep) = self.upkeep.lock().take() {
             upkeep.abort();
@@ -257,7 +257,7 @@ impl Node {
     }
 }
 
-/// Converts an error of the log. After it, only a restart can help.
+/// Converts an error of the Raft log. After it, only a restart can help.
 pub(crate) fn damaged(error: LogError) -> Error {
     Error::new(ErrorKind::Corrupt, error.to_string())
 }

@@ -6,7 +6,7 @@ use plugin_api::{Error, ErrorKind, Opened, Provider, Result, Settings, Transport
 
 use crate::{lock::RaftLock, node::Node, settings::RaftSettings, storage::RaftStorage};
 
-/// The provider `raft`. It needs a transport, so only a server can open it.
+/// Provider of the `raft` storage. It needs a transport, so only a server can open it.
 pub struct RaftProvider;
 
 #[async_trait]

@@ -25,14 +25,14 @@ use crate::{
 
 const FILE: &str = "peers.json";
 
-/// A recovery that has begun.
+/// A recovery of the Raft cluster from `peers.json` that is in progress.
 pub(crate) struct Recovery {
     pub(crate) file: PathBuf,
     /// The last log entry when the node was started. The new members are in a later one.
     pub(crate) last: Option<LogId>,
 }
 
-/// A member in the file.
+/// A Raft member as listed in the recovery file `peers.json`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Peer {
@@ -76,7 +76,7 @@ impl Recovery {
     }
 }
 
-/// Returns the members in the file. The error completes the sentence "cannot use the file: …".
+/// Returns the members in `peers.json`. The error completes the sentence "cannot use the file: …".
 fn new_members(peers: Vec<Peer>, stored: &Membership, own: &NodeId) -> Result<Membership, String> {
     let Some(this_node) = stored.get_node(own) else {
         return Err("this node has no data of a cluster; delete the file".to_owned());

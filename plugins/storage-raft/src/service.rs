@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Node {
-    /// Serves a connection until one side closes it.
+    /// Serves a peer connection until one side closes it.
     pub(crate) async fn serve(&self, connection: Connection) {
         let Connection { peer, mut sender, receiver } = connection;
         let peer = NodeId::new(peer);

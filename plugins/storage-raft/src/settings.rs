@@ -17,11 +17,11 @@ const WITHOUT_EFFECT: [&str; 9] = [
     "max_mount_and_namespace_table_entry_size",
 ];
 
-/// Maximum size of a command for the state machine. The leader must be able to send it in a message,
-/// together with its position in the log.
+/// Maximum size of a command for the Raft state machine. The leader must be able to send it in a
+/// message, together with its position in the log.
 pub(crate) const COMMAND_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (64 << 10);
 
-/// The settings of a node.
+/// The settings of a Raft node.
 #[derive(Clone, Debug)]
 pub(crate) struct RaftSettings {
     pub(crate) path: PathBuf,

@@ -40,27 +40,27 @@ const MESSAGES_PER_SYNC: u64 = 64;
 /// A snapshot as openraft handles it.
 pub(crate) type Snapshot = openraft::Snapshot<LeaderTerm, NodeId, NodeInfo, SnapshotData>;
 
-/// The content of a snapshot.
+/// The content of a Raft snapshot, either local or received from another node.
 pub(crate) enum SnapshotData {
-    /// The state of this node at a checkpoint.
+    /// A local snapshot: this node's Raft state machine at a checkpoint.
     Local(View),
     /// The state of another node, which is not installed yet.
     Received(Received),
 }
 
-/// A complete snapshot of another node.
+/// A complete snapshot of another Raft node.
 pub(crate) struct Received {
     position: Position,
-    /// Prevents that another transfer replaces the received entries.
+    /// Lock guard that keeps another snapshot transfer from replacing the received entries.
     _receiving: OwnedMutexGuard<()>,
 }
 
-/// The messages of a snapshot.
+/// Stream of the encoded messages that transfer a Raft snapshot.
 pub(crate) struct Messages(Receiver<Result<Bytes, StateError>>);
 
 #[derive(Clone, Eq, PartialEq, Message)]
 struct SnapshotMessage {
-    /// Position in the log. Only the first message has it.
+    /// Position of the snapshot in the Raft log. Only the first message has it.
     #[prost(message, optional, tag = "1")]
     position: Option<Position>,
     /// Whether the records belong to a snapshot that an operator is still restoring.
@@ -68,7 +68,7 @@ struct SnapshotMessage {
     staged: bool,
     #[prost(message, repeated, tag = "3")]
     records: Vec<Record>,
-    /// Number of entries, and checksum. Only the last message has them.
+    /// Entry count and checksum of the snapshot. Only the last message has them.
     #[prost(message, optional, tag = "4")]
     end: Option<End>,
 }
@@ -77,13 +77,13 @@ struct SnapshotMessage {
 struct End {
     #[prost(uint64, tag = "1")]
     records: u64,
-    /// CRC-32 of all earlier messages.
+    /// CRC-32 of all earlier messages of the snapshot transfer.
     #[prost(fixed32, tag = "2")]
     checksum: u32,
 }
 
 impl SnapshotData {
-    /// Adds the metadata that openraft needs.
+    /// Converts the snapshot data to an openraft snapshot with its metadata.
     pub(crate) fn into_snapshot(self) -> Snapshot {
         let position = match &self {
             Self::Local(view) => &view.position,
@@ -157,7 +157,7 @@ impl State {
         Err(unusable("it is too long"))
     }
 
-    /// Stores the entries of the message with this number.
+    /// Stores the entries of the received snapshot message with this number.
     fn store_received(
         &self,
         number: u64,

@@ -121,7 +121,7 @@ async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
     opened.await.map_err(|_| Error::new(ErrorKind::Cancelled, "the server stops"))?
 }
 
-/// Returns the key of the node. Only a node without data gets a new key.
+/// Returns the private key of the Raft node. Only a node without data gets a new key.
 async fn load_key(
     folder: &NodeFolder,
     log: &LogStore,

@@ -56,7 +56,7 @@ mod view;
 /// A table of entries: from keys to versions and values.
 pub(crate) type Table = TableDefinition<'static, &'static str, &'static [u8]>;
 
-/// Table of the entries that reads return.
+/// Database table of the storage entries that reads return.
 pub(crate) const ENTRIES: Table = TableDefinition::new("entries");
 /// The entries of an operator's snapshot, until all of them have arrived.
 pub(crate) const STAGED: Table = TableDefinition::new("staged");
@@ -71,12 +71,12 @@ const CACHE_BYTES: usize = 8 << 20;
 /// busy processor waits several times for the whole time slice of the checkpoint.
 const CHANGES_PER_YIELD: usize = 32;
 
-/// The state of a node. Cloning it is cheap.
+/// The data of a node's Raft state machine. Cloning it is cheap.
 #[derive(Clone)]
 pub(crate) struct State(Arc<Inner>);
 
 struct Inner {
-    /// The state at the last checkpoint.
+    /// Database that contains the Raft state machine as of the last checkpoint.
     db: Arc<Database>,
     unsaved: RwLock<Unsaved>,
     /// Locked while the database gets a later position in the log.
@@ -89,7 +89,7 @@ struct Inner {
 }
 
 impl State {
-    /// Opens the database in a folder, or creates it. Only one process may do this at a time.
+    /// Opens the state database in a folder, or creates it. Only one process may do this at a time.
     pub(crate) fn open(folder: &Path) -> Result<Self, StateError> {
         let path = folder.join("state.redb");
         let mut options = File::options();
@@ -134,7 +134,7 @@ impl State {
         })
     }
 
-    /// Returns the value of a key and its version.
+    /// Returns the value of a storage key and its version.
     pub(crate) fn get(&self, key: &str) -> Result<Option<Entry>, StateError> {
         if let Some(change) = self.0.unsaved.read().get(key) {
             let entry = |(version, value): &(u64, Bytes)| Entry {
@@ -172,7 +172,7 @@ impl State {
         self.0.read_failure.message()
     }
 
-    /// Returns how far the log is applied.
+    /// Returns how far the Raft log is applied.
     pub(crate) fn position(&self) -> Position {
         self.0.unsaved.read().position.clone()
     }
@@ -182,7 +182,7 @@ impl State {
         self.0.unsaved.read().bytes
     }
 
-    /// Makes everything durable that is applied now.
+    /// Makes all applied Raft log entries durable in the state database.
     pub(crate) fn checkpoint(&self) -> Result<View, StateError> {
         let _saving = self.0.saving.lock();
         self.save()?;
@@ -212,7 +212,7 @@ impl State {
         Ok(())
     }
 
-    /// Runs a durable write transaction.
+    /// Runs a durable write transaction on the state database.
     fn write<T>(
         &self,
         change: impl FnOnce(&WriteTransaction) -> Result<T, StateError>,
@@ -220,7 +220,8 @@ impl State {
         self.write_with(Durability::Immediate, change)
     }
 
-    /// Runs a write transaction. If it is not durable, the next durable one makes it so.
+    /// Runs a write transaction on the state database. If it is not durable, the next durable one
+    /// makes it so.
     pub(crate) fn write_with<T>(
         &self,
         durability: Durability,
@@ -240,7 +241,7 @@ impl State {
         Ok(result)
     }
 
-    /// Returns the state at the last checkpoint.
+    /// Returns a read-only view of the Raft state machine at the last checkpoint.
     pub(crate) fn view(&self) -> Result<View, StateError> {
         catch(|| {
             let read = self.0.db.begin_read()?;

@@ -14,7 +14,7 @@ use crate::{cluster::RaftCluster, command::Change, node::Node, types::Outcome};
 /// Maximum number of writes in a batch, and of checks.
 const BATCH_OPS_MAX: usize = 4096;
 
-/// The storage of a node.
+/// The storage of a Raft node.
 pub(crate) struct RaftStorage {
     node: Arc<Node>,
     cluster: RaftCluster,

@@ -35,8 +35,8 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, NodeId, NodeIn
 /// same ID it would find itself in the old lists of members, and could elect itself.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct NodeId(
-    /// Text of the fingerprint. openraft clones IDs many times for each log entry, so the clones
-    /// share the text.
+    /// Text of the node's key fingerprint. openraft clones IDs many times for each log entry, so
+    /// the clones share the text.
     Arc<str>,
 );
 
@@ -69,7 +69,7 @@ impl From<u64> for NodeId {
 pub(crate) struct NodeInfo {
     /// Name of the node (`node_id` in the configuration).
     pub(crate) name: String,
-    /// Address for connections of other members, as `host:port`.
+    /// Address for connections of other Raft members, as `host:port`.
     pub(crate) address: String,
     /// Whether the node must not be promoted to a voter automatically.
     pub(crate) is_non_voter: bool,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, str::FromStr};
 
 use crate::{Error, Result};
 
-/// Parsed command line.
+/// Parsed command-line options of a benchmark program.
 #[derive(Debug, Default)]
 pub struct Args(BTreeMap<String, String>);
 
@@ -25,17 +25,17 @@ impl Args {
         Ok(Self(parsed))
     }
 
-    /// Returns a value, if it was given.
+    /// Returns the value of a command-line option, if it was given.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Returns a value, or an error if it is missing.
+    /// Returns the value of a command-line option, or an error if it is missing.
     pub fn required(&self, name: &str) -> Result<&str> {
         self.text(name).ok_or_else(|| Error::Usage(format!("--{name} is required")))
     }
 
-    /// Returns a number, or `default` if it is missing.
+    /// Returns a numeric command-line option, or `default` if it is missing.
     pub fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T> {
         let fault = |_| Error::Usage(format!("--{name} must be a number"));
         self.text(name).map_or(Ok(default), |text| text.parse().map_err(fault))

@@ -12,29 +12,29 @@ use tokio_rustls::TlsConnector;
 
 use crate::{Error, Result, Target, tls};
 
-/// Maximum size of a response, in bytes.
+/// Maximum size of an HTTP response, in bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 trait Stream: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
 
-/// A connection to a server.
+/// An HTTP connection to the benchmarked server.
 pub struct Connection {
     stream: Pin<Box<dyn Stream>>,
     buffer: Vec<u8>,
 }
 
-/// An HTTP response.
+/// An HTTP response of the benchmarked server.
 #[derive(Debug)]
 pub struct Reply {
-    /// HTTP status.
+    /// HTTP status of the benchmarked server's response.
     pub status: u16,
-    /// Response body.
+    /// Body of the benchmarked server's HTTP response.
     pub body: Vec<u8>,
 }
 
 impl Connection {
-    /// Connects to a server.
+    /// Opens an HTTP connection to the benchmarked server.
     pub async fn open(target: &Target) -> Result<Self> {
         let stream = TcpStream::connect(target.address).await.map_err(Error::io("connecting"))?;
         stream.set_nodelay(true).map_err(Error::io("connecting"))?;
@@ -50,14 +50,14 @@ impl Connection {
         Ok(Self { stream, buffer: Vec::with_capacity(16 << 10) })
     }
 
-    /// Sends a request and returns the response.
+    /// Sends an HTTP request and returns the response.
     pub async fn call(&mut self, request: &[u8]) -> Result<Reply> {
         let (status, head, all) = self.exchange(request).await?;
         let body = self.buffer.get(head..all).unwrap_or_default().to_vec();
         Ok(Reply { status, body })
     }
 
-    /// Sends a request and returns the status of the response.
+    /// Sends an HTTP request and returns the status of the response.
     pub async fn status(&mut self, request: &[u8]) -> Result<u16> {
         Ok(self.exchange(request).await?.0)
     }
@@ -83,8 +83,8 @@ impl Connection {
     }
 }
 
-/// Parses the head of a response. Returns the status, the length of the head, and the length of the
-/// body.
+/// Parses the head of an HTTP response. Returns the status, the length of the head, and the length
+/// of the body.
 fn head(bytes: &[u8]) -> Option<(u16, usize, usize)> {
     let end = bytes.windows(4).position(|four| four == b"\r\n\r\n")?;
     let text = std::str::from_utf8(bytes.get(..end)?).ok()?;

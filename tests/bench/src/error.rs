@@ -2,22 +2,22 @@
 
 use std::fmt;
 
-/// Result of a measurement.
+/// Result type of the benchmark's fallible functions.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Reason why a measurement failed.
+/// Reason why a benchmark failed.
 #[derive(thiserror::Error)]
 pub enum Error {
-    /// A socket, a file or a process failed.
+    /// The benchmark failed with an I/O error of a socket, a file or a process.
     #[error("{0}: {1}")]
     Io(String, std::io::Error),
-    /// A response or an output is not the expected one.
+    /// The benchmark got an unexpected response or program output.
     #[error("{0}")]
     Unexpected(String),
-    /// A certificate is invalid.
+    /// A TLS certificate of the benchmark is invalid.
     #[error("TLS: {0}")]
     Tls(String),
-    /// The command line is invalid.
+    /// The benchmark's command line is invalid.
     #[error("usage: {0}")]
     Usage(String),
 }
@@ -28,7 +28,7 @@ impl Error {
         move |error| Self::Io(doing.to_owned(), error)
     }
 
-    /// Converts an error of a library.
+    /// Converts a library's error to a benchmark error.
     pub fn unexpected(error: impl fmt::Display) -> Self {
         Self::Unexpected(error.to_string())
     }

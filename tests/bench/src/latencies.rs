@@ -10,33 +10,33 @@ use crate::{Error, Result};
 /// Maximum latency that is recorded, in nanoseconds.
 const LATENCY_MAX: u64 = 60_000_000_000;
 
-/// Latencies of requests.
+/// Histogram of request latencies in a load test.
 pub struct Latencies(Histogram<u64>);
 
-/// Results of a load. Latencies are in microseconds.
+/// Results of a load test. Latencies are in microseconds.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Outcome {
-    /// Number of responses.
+    /// Number of responses received during the load test.
     pub answers: u64,
-    /// Responses per second.
+    /// Throughput of the load test, in responses per second.
     pub per_second: f64,
-    /// Median latency.
+    /// Median request latency, in microseconds.
     pub p50: f64,
-    /// 90th percentile of the latency.
+    /// 90th percentile of the request latency, in microseconds.
     pub p90: f64,
-    /// 99th percentile of the latency.
+    /// 99th percentile of the request latency, in microseconds.
     pub p99: f64,
-    /// Maximum latency.
+    /// Maximum request latency, in microseconds.
     pub max: f64,
 }
 
 impl Latencies {
-    /// Creates an empty histogram.
+    /// Creates an empty latency histogram.
     pub fn new() -> Result<Self> {
         Histogram::new_with_bounds(1, LATENCY_MAX, 3).map(Self).map_err(Error::unexpected)
     }
 
-    /// Adds the latency of a request.
+    /// Adds the latency of a request to the histogram.
     pub fn record(&mut self, latency: Duration) {
         self.0.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(LATENCY_MAX));
     }

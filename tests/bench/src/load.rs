@@ -9,40 +9,40 @@ use tokio::{
 
 use crate::{Connection, Error, Latencies, Outcome, Result, Target};
 
-/// Settings of a load.
+/// Settings of a load test.
 #[derive(Clone, Debug)]
 pub struct Load {
-    /// Server that receives the requests.
+    /// Server that receives the load test's requests.
     pub target: Target,
-    /// Requests, which are sent in turn.
+    /// Encoded HTTP requests that the load test sends in turn.
     pub requests: Arc<Vec<Vec<u8>>>,
-    /// Expected status of each response.
+    /// HTTP status that each response in the load test must have.
     pub status: u16,
-    /// Number of connections. Each sends one request at a time.
+    /// Number of connections in the load test. Each sends one request at a time.
     pub connections: usize,
-    /// Duration of the measurement. A warm-up of a tenth of it comes first.
+    /// Duration of the load test. A warm-up of a tenth of it comes first.
     pub duration: Duration,
     /// Requests per second on all connections together. `None` means as fast as possible.
     pub rate: Option<f64>,
 }
 
-/// A connection that sends requests, one at a time.
+/// A load test connection that sends requests, one at a time.
 pub trait Sender: Send + 'static {
     /// Sends the next request and waits for its response.
     fn send(&mut self) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// An HTTP connection that sends the requests of a load.
+/// An HTTP connection that sends the requests of a load test.
 struct HttpSender {
     connection: Connection,
     requests: Arc<Vec<Vec<u8>>>,
-    /// Position of the next request.
+    /// Index of the next request to send in the load test's list.
     next: usize,
     status: u16,
 }
 
 impl Load {
-    /// Sends the requests and returns the results.
+    /// Runs the load test and returns its throughput and latencies.
     pub async fn run(&self) -> Result<Outcome> {
         let mut senders = Vec::new();
         for number in 0..self.connections {

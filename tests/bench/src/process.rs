@@ -21,7 +21,7 @@ const START_MAX: Duration = Duration::from_secs(20);
 const HEALTH_MAX: Duration = Duration::from_secs(1);
 /// Clock ticks per second in `/proc/<pid>/stat`.
 const TICKS: f64 = 100.0;
-/// Number of log lines in an error.
+/// Number of server log lines that a benchmark error includes.
 const LOG_LINES: usize = 20;
 /// Stanza of a seal with which a server unseals itself.
 pub const STATIC_SEAL: &str = "seal \"static\" {\n current_key_id = \"k\"\n \
@@ -31,7 +31,7 @@ pub const STATIC_SEAL: &str = "seal \"static\" {\n current_key_id = \"k\"\n \
 pub struct Running {
     command: Command,
     child: Child,
-    /// Address of the server.
+    /// Address at which the server process accepts requests.
     pub target: Target,
     log: PathBuf,
 }
@@ -61,7 +61,7 @@ impl Running {
         Ok(running)
     }
 
-    /// Starts the same command again after the end of the process.
+    /// Starts the server process again after it has ended.
     pub async fn restart(&mut self) -> Result<()> {
         self.child = self.command.spawn().map_err(Error::io("starting a server"))?;
         self.wait_for_port().await
@@ -86,20 +86,20 @@ impl Running {
         Error::Unexpected(format!("{problem}; the end of its log:\n{}", lines.join("\n")))
     }
 
-    /// Sends a signal to the process.
+    /// Sends a signal to the server process.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         let sent = kill_process(Pid::from_child(&self.child), signal);
         sent.map_err(|error| Error::io("sending a signal")(error.into()))
     }
 
-    /// Ends the process with a signal. Blocks the thread until the process has ended.
+    /// Ends the server process with a signal. Blocks the thread until the process has ended.
     pub fn end(&mut self, signal: Signal) -> Result<()> {
         self.signal(signal)?;
         self.child.wait().map_err(Error::io("waiting for the end of a server"))?;
         Ok(())
     }
 
-    /// Makes a request. Returns the body if the status is 200 or 204.
+    /// Makes an HTTP request. Returns the body if the status is 200 or 204.
     pub async fn request(
         &self,
         method: &str,
@@ -118,7 +118,7 @@ impl Running {
         }
     }
 
-    /// Makes a request and parses the response.
+    /// Makes an HTTP request and parses the response.
     pub async fn json(&self, method: &str, path: &str, token: &str, body: &str) -> Result<Value> {
         let answer = self.request(method, path, token, body).await?;
         serde_json::from_slice(&answer)
@@ -147,7 +147,7 @@ impl Running {
         Err(self.failure("a server did not become active"))
     }
 
-    /// Returns the resident memory, in MiB.
+    /// Returns the server's resident memory, in MiB.
     pub fn resident(&self) -> Result<f64> {
         let status = self.proc("status")?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -155,7 +155,7 @@ impl Running {
         kib.map(|kib| kib / 1024.0).ok_or_else(|| Error::Unexpected("no VmRSS".to_owned()))
     }
 
-    /// Returns the processor time since the start, in seconds.
+    /// Returns the server's processor time since the start, in seconds.
     pub fn processor_time(&self) -> Result<f64> {
         let stat = self.proc("stat")?;
         // The process name in parentheses may contain spaces. User and system time are the 12th and

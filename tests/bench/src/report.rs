@@ -4,10 +4,10 @@ use std::{fmt::Write, io};
 
 use crate::Outcome;
 
-/// Results of one load on one server.
+/// Results of one load test on one server.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// Name of the measurement.
+    /// Name of the measurement in the benchmark report.
     pub name: String,
     /// Throughput and latencies of each round.
     pub rounds: Vec<Outcome>,
@@ -15,17 +15,17 @@ pub struct Row {
     pub processor: f64,
 }
 
-/// All results of a run.
+/// All results of a benchmark run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Groups of rows that were measured in turns. The first row of a group is the baseline.
+    /// Groups of result rows that were measured in turns. The first row of a group is the baseline.
     pub comparisons: Vec<Vec<Row>>,
-    /// Other results: name, value and unit.
+    /// Benchmark results that are single numbers: name, value and unit.
     pub figures: Vec<(String, f64, &'static str)>,
 }
 
 impl Report {
-    /// Prints the tables to standard output.
+    /// Prints the benchmark's result tables to standard output.
     pub fn show(&self) -> io::Result<()> {
         use io::Write as _;
         io::stdout().lock().write_all(self.text().as_bytes())

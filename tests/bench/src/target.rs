@@ -4,24 +4,24 @@ use std::{net::SocketAddr, path::PathBuf};
 
 use crate::{Error, Result};
 
-/// Address of a server.
+/// Address and trusted TLS certificate of the benchmarked server.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// IP address and port.
+    /// IP address and port of the benchmarked server.
     pub address: SocketAddr,
     /// PEM file with the certificate to trust. `None` means plain HTTP.
     pub ca: Option<PathBuf>,
 }
 
 impl Target {
-    /// Parses an address.
+    /// Parses the `ip:port` address of the benchmarked server.
     pub fn new(address: &str, ca: Option<PathBuf>) -> Result<Self> {
         let fault = |_| Error::Usage(format!("{address} is not an address"));
         Ok(Self { address: address.parse().map_err(fault)?, ca })
     }
 }
 
-/// Formats a request, so that it can be sent many times.
+/// Formats an HTTP request, so that it can be sent many times.
 pub fn request(method: &str, path: &str, token: &str, body: &str) -> Vec<u8> {
     let mut head = format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n");
     if !token.is_empty() {

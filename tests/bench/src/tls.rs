@@ -48,7 +48,7 @@ pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerConfig>> {
     Ok(Arc::new(config))
 }
 
-/// Returns a provider with one cipher suite, so that both servers do the same cryptography.
+/// Returns a rustls provider with one cipher suite, so that both servers do the same cryptography.
 fn provider() -> Arc<CryptoProvider> {
     let mut provider = aws_lc_rs::default_provider();
     provider.cipher_suites.retain(|suite| suite.suite() == CipherSuite::TLS13_AES_128_GCM_SHA256);

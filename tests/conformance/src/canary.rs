@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-/// The canary that the suite writes into values and plaintexts.
+/// Marker text for detecting leaks, which the suite writes into values and plaintexts.
 pub(crate) const CANARY: &str = "canary-yellow-4c1d9b70";
 
 /// Texts that must not appear in errors and log lines.
@@ -11,15 +11,15 @@ pub(crate) struct Canaries {
     secrets: Vec<Planted>,
 }
 
-/// A secret text.
+/// A secret text that must not appear in a provider's errors and log lines.
 struct Planted {
-    /// Name for reports, which does not contain the secret.
+    /// Name of the secret in leak reports, which does not reveal its value.
     name: String,
     encodings: [String; 3],
 }
 
 impl Canaries {
-    /// Returns the canary of the suite and the secrets of the settings.
+    /// Collects the texts that must not leak: the suite's marker and the secret settings.
     pub(crate) fn new(secrets: Vec<String>) -> Self {
         let settings = secrets.into_iter().filter(|secret| !secret.is_empty()).enumerate();
         let settings = settings.map(|(n, secret)| (format!("secret {n} of the settings"), secret));

@@ -5,16 +5,16 @@ use std::fmt::Debug;
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::task::{JoinError, JoinSet};
 
-/// The reason why a case ended early.
+/// The reason why a conformance case ended early.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// The case does not apply to this provider.
+    /// The conformance case does not apply to this provider.
     Skip(String),
     /// The provider violates the contract.
     Fail(String),
 }
 
-/// The result of a case.
+/// The result of a conformance case.
 pub(crate) type Verdict<T = ()> = Result<T, Stop>;
 
 impl From<Error> for Stop {
@@ -23,27 +23,27 @@ impl From<Error> for Stop {
     }
 }
 
-/// Skips the case.
+/// Skips the conformance case.
 pub(crate) fn skip<T>(why: &str) -> Verdict<T> {
     Err(Stop::Skip(why.to_owned()))
 }
 
-/// Fails the case.
+/// Fails the conformance case.
 pub(crate) fn fail<T>(why: impl Into<String>) -> Verdict<T> {
     Err(Stop::Fail(why.into()))
 }
 
-/// Fails the case if a condition is false.
+/// Fails the conformance case if a condition is false.
 pub(crate) fn ensure(holds: bool, why: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { fail(why()) }
 }
 
-/// Fails the case if two values differ.
+/// Fails the conformance case if two values differ.
 pub(crate) fn equal<T: Debug + PartialEq>(what: &str, got: T, want: T) -> Verdict {
     ensure(got == want, || format!("{what}: got {}, want {}", shown(&got), shown(&want)))
 }
 
-/// Fails the case if a call did not return an error of this kind.
+/// Fails the conformance case if a call did not return an error of this kind.
 pub(crate) fn refused<T: Debug>(what: &str, result: Result<T>, kind: ErrorKind) -> Verdict {
     match result {
         Ok(value) => fail(format!("{what}: got {}, want the error {kind:?}", shown(&value))),
@@ -81,7 +81,7 @@ pub(crate) fn finished<T>(ended: Result<Verdict<T>, JoinError>) -> Verdict<T> {
     ended.unwrap_or_else(|error| fail(format!("a client panicked: {error}")))
 }
 
-/// Formats a value for a message. Truncates long values.
+/// Formats a value for a failure message. Truncates long values.
 pub(crate) fn shown(value: &impl Debug) -> String {
     const SHOWN_MAX: usize = 300;
     let text = format!("{value:?}");

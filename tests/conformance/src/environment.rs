@@ -33,7 +33,7 @@ pub trait Environment: Send + Sync {
     }
 }
 
-/// An environment without any of these functions.
+/// A test environment without access to the provider's log, service or clock.
 impl Environment for () {}
 
 /// Access to the TCP service of a provider. `T` is `dyn Storage`, `dyn HaLock` or `dyn Seal`.
@@ -42,7 +42,7 @@ impl Environment for () {}
 /// errors.
 #[async_trait]
 pub trait Network<T: ?Sized + Send + Sync>: Send + Sync {
-    /// Returns the address of the service, as `host:port`.
+    /// Returns the address of the provider's backend service, as `host:port`.
     fn upstream(&self) -> String;
 
     /// Opens the provider with another address for its service.

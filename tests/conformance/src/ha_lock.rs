@@ -17,19 +17,19 @@ mod factory;
 mod faults;
 mod holding;
 
-/// Timeout of a call.
+/// Timeout of one call to the HA lock under test.
 const CALL: Duration = Duration::from_secs(10);
-/// Maximum time until an expired lock is free.
+/// Maximum time until an expired HA lock is free.
 const EXPIRY_LATE_MAX: Duration = Duration::from_secs(5);
-/// Pause before an attempt is repeated, because a provider may return before the deadline.
+/// Pause before the next lock attempt, because a provider may return before the deadline.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Runs all cases, with the options of the environment ([`Options::from_environment`]).
+/// Runs all HA lock conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
     run(factory, &Options::from_environment()).await
 }
 
-/// Runs the selected cases.
+/// Runs the selected HA lock conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("ha-lock", options, factory.environment().secrets());
     let mut suite = Suite { factory, runner };
@@ -39,7 +39,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     suite.runner.finish()
 }
 
-/// A run of the suite.
+/// A run of the HA lock conformance suite.
 struct Suite<'a> {
     factory: &'a dyn Factory,
     runner: Runner<'a>,
@@ -50,32 +50,32 @@ struct Context<'a> {
     factory: &'a dyn Factory,
     class: Class,
     seed: u64,
-    /// Key of the lock.
+    /// Key of the HA lock.
     key: String,
-    /// Time to live for a lock that must expire in the case.
+    /// Time to live for an HA lock that must expire in the case.
     ttl: Duration,
-    /// Time to live for a lock that must not expire in the case.
+    /// Time to live for an HA lock that must not expire in the case.
     long_ttl: Duration,
     lock: Arc<dyn HaLock>,
     /// The lock as seen by another node. The same instance if the factory cannot open a second one.
     other: Arc<dyn HaLock>,
 }
 
-/// A successful call of `acquire` or `renew`.
+/// A successful acquisition or renewal of the HA lock.
 #[derive(Clone, Copy, Debug)]
 struct Grant {
-    /// End of the call.
+    /// Time at which the call that granted the HA lock returned.
     answered: Instant,
-    /// Time until which the lock excludes all other owners.
+    /// Time until which the HA lock excludes all other owners.
     until: Instant,
-    /// Whether the lock promises any time at all.
+    /// Whether the HA lock was granted for a guaranteed, non-zero time.
     is_promise: bool,
 }
 
 // === impl Suite ===
 
 impl Suite<'_> {
-    /// Runs a case with its own lock.
+    /// Runs a conformance case with its own HA lock.
     async fn case(
         &mut self,
         id: &'static str,
@@ -97,7 +97,7 @@ impl Suite<'_> {
 }
 
 impl Context<'_> {
-    /// Tries to acquire the lock. Waits this long for its release.
+    /// Tries to acquire the HA lock. Waits this long for its release.
     async fn try_acquire(
         &self,
         lock: &Arc<dyn HaLock>,
@@ -108,7 +108,7 @@ impl Context<'_> {
         try_acquire(lock, &self.key, owner, ttl, wait).await
     }
 
-    /// Acquires the lock. Waits until its holder has released it or it has expired.
+    /// Acquires the HA lock. Waits until its holder has released it or it has expired.
     async fn acquire(&self, lock: &Arc<dyn HaLock>, owner: &str, ttl: Duration) -> Verdict<Grant> {
         let patience = self.ttl + EXPIRY_LATE_MAX;
         let end = Instant::now() + patience;
@@ -124,7 +124,7 @@ impl Context<'_> {
         }
     }
 
-    /// Fails the case if the lock can be acquired now.
+    /// Fails the case if the HA lock can be acquired now.
     async fn ensure_held(&self, lock: &Arc<dyn HaLock>, owner: &str, when: &str) -> Verdict {
         let grant = self.try_acquire(lock, owner, self.ttl, self.ttl / 8).await?;
         ensure(grant.is_none(), || format!("{owner:?} acquired a lock {when}"))
@@ -134,7 +134,7 @@ impl Context<'_> {
         renew(lock, &self.key, owner, self.ttl).await
     }
 
-    /// Fails the case if the lock can be renewed.
+    /// Fails the case if the HA lock can be renewed.
     async fn ensure_lost(&self, lock: &Arc<dyn HaLock>, owner: &str, when: &str) -> Verdict {
         let renewed = self.renew(lock, owner).await?;
         ensure(renewed.is_none(), || format!("{owner:?} renewed a lock {when}"))
@@ -146,7 +146,7 @@ impl Context<'_> {
 }
 
 impl Grant {
-    /// Fails the case if another owner got the lock in the granted time.
+    /// Fails the case if another owner got the HA lock in the granted time.
     fn excludes(&self, other: &Self) -> Verdict {
         ensure(other.answered >= self.until, || {
             let early = self.until - other.answered;
@@ -155,7 +155,7 @@ impl Grant {
     }
 }
 
-/// Tries to acquire a lock. Waits this long for its release.
+/// Tries to acquire an HA lock. Waits this long for its release.
 async fn try_acquire(
     lock: &Arc<dyn HaLock>,
     key: &str,
@@ -185,7 +185,7 @@ async fn renew(
     grant(asked, ttl, lock.renew(op(), key, owner, ttl).await)
 }
 
-/// Converts the result of a call that began at `asked`.
+/// Checks the result of a lock call that began at `asked`, and returns the granted period.
 fn grant(
     asked: Instant,
     ttl: Duration,
@@ -197,7 +197,7 @@ fn grant(
     Ok(Some(Grant { answered, until: asked + granted, is_promise: !granted.is_zero() }))
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the HA lock.
 fn op() -> Op {
     Op::within(CALL)
 }

@@ -30,23 +30,23 @@ pub trait Factory: Send + Sync {
     async fn copy(&self, host: Host) -> Option<Result<Opened>>;
 }
 
-/// The version of the server that loads a file.
+/// The simulated version of the server that loads a plugin file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Host {
-    /// The current version.
+    /// The plugin is loaded by the current server version.
     Same,
-    /// An older version with fewer functions.
+    /// The plugin is loaded by an older server version with fewer functions.
     Older,
-    /// A newer version with more functions.
+    /// The plugin is loaded by a newer server version with more functions.
     Newer,
 }
 
-/// Runs all cases, with the options of the environment ([`Options::from_environment`]).
+/// Runs all plugin file conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
     run(factory, &Options::from_environment()).await
 }
 
-/// Runs the selected cases.
+/// Runs the selected plugin file conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let mut runner = Runner::new("", options, Vec::new());
     let prefix = runner.prefix("A");

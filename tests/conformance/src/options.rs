@@ -4,46 +4,46 @@ use std::{fmt, str::FromStr};
 
 use crate::random;
 
-/// The size of a run.
+/// Size of a conformance run, which sets the amount of data and repetitions.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Class {
-    /// Takes less than a minute with a local provider.
+    /// A conformance run that takes less than a minute with a local provider.
     #[default]
     Quick,
-    /// Takes minutes, with more data and more repetitions.
+    /// A conformance run that takes minutes, with more data and more repetitions.
     Full,
-    /// Takes hours, with ten times as many repetitions as `Full`.
+    /// A conformance run that takes hours, with ten times as many repetitions as `Full`.
     Soak,
 }
 
-/// A known failure. The case runs, and the report shows the reason.
+/// A known failure of a conformance case. The case runs, and the report shows the reason.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Exception {
-    /// ID of the case (`L07`) or group (`L`).
+    /// ID of the conformance case (`L07`) or group (`L`) that may fail.
     pub id: String,
-    /// Reason why the case may fail.
+    /// Reason why the conformance case may fail.
     pub reason: String,
 }
 
-/// The options of a run.
+/// The options of a conformance run.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Size of the run.
+    /// Size of a conformance run, which sets the amount of data and repetitions.
     pub class: Class,
-    /// Seed of all random numbers.
+    /// Seed of all random numbers in the conformance run.
     pub seed: u64,
     /// IDs of the cases (`S01`) and groups (`S`) to run. If empty, all cases run.
     pub only: Vec<String>,
-    /// Known failures.
+    /// Conformance cases that are known to fail, with their reasons.
     pub exceptions: Vec<Exception>,
 }
 
-/// The error for a class other than `quick`, `full` and `soak`.
+/// The error for a conformance run size other than `quick`, `full` and `soak`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct UnknownClass;
 
 impl Options {
-    /// Returns options for all cases, with a new seed.
+    /// Returns options that run all conformance cases, with a new random seed.
     pub fn of(class: Class) -> Self {
         Self { class, seed: random::seed(), only: Vec::new(), exceptions: Vec::new() }
     }
@@ -62,12 +62,12 @@ impl Options {
         options
     }
 
-    /// Reports whether a case is selected.
+    /// Reports whether a conformance case is selected.
     pub(crate) fn selects(&self, id: &str) -> bool {
         self.only.is_empty() || self.only.iter().any(|name| matches(name, id))
     }
 
-    /// Returns the reason why a case may fail, if it is a known failure.
+    /// Returns the reason why a conformance case may fail, if it is a known failure.
     pub(crate) fn exception(&self, id: &str) -> Option<&str> {
         let found = self.exceptions.iter().find(|exception| matches(&exception.id, id));
         found.map(|exception| exception.reason.as_str())
@@ -80,7 +80,7 @@ fn matches(name: &str, id: &str) -> bool {
 }
 
 impl Class {
-    /// Returns `quick`, `full` or ten times `full`, depending on the class.
+    /// Returns a count for this run size: `quick`, `full` or ten times `full`.
     pub(crate) fn sized(self, quick: usize, full: usize) -> usize {
         match self {
             Self::Quick => quick,

@@ -12,7 +12,7 @@ pub struct ProcessState {
 }
 
 impl ProcessState {
-    /// Takes a snapshot.
+    /// Records the process's signal handlers, environment variables and working directory.
     pub fn now() -> Self {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let is_mask = |line: &&str| line.starts_with("SigIgn:") || line.starts_with("SigCgt:");

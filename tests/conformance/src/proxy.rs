@@ -24,22 +24,22 @@ use tokio::{
 #[cfg(test)]
 mod tests;
 
-/// Size of the read buffer.
+/// Size of the proxy's read buffer, in bytes.
 const CHUNK_BYTES: usize = 4096;
 
-/// A TCP proxy. Dropping it closes all connections.
+/// A TCP proxy that injects network faults. Dropping it closes all connections.
 pub struct Proxy {
     address: SocketAddr,
     shared: Arc<Shared>,
     accepting: AbortHandle,
 }
 
-/// The direction of a transfer.
+/// The direction in which data flows through the test proxy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Direction {
-    /// From the provider to its service.
+    /// Proxied traffic from the provider to its service.
     Up,
-    /// From the service to the provider.
+    /// Proxied traffic from the service to the provider.
     Down,
 }
 
@@ -47,21 +47,21 @@ pub enum Direction {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Mode {
     Pass,
-    /// Keeps data until the mode changes.
+    /// The proxy holds back data until the mode changes.
     Hold,
-    /// Keeps the data of one direction until the mode changes.
+    /// The proxy holds back the data of one direction until the mode changes.
     HoldOne(Direction),
-    /// Discards data but keeps connections open.
+    /// The proxy discards data but keeps connections open.
     Discard,
-    /// Forwards single bytes, with a pause before each.
+    /// The proxy forwards single bytes, with a pause before each.
     Slow(Duration),
-    /// Refuses connections.
+    /// The proxy refuses connections.
     Down,
 }
 
 struct State {
     mode: Mode,
-    /// Increases when all connections must be closed.
+    /// Counter that increases when the proxy must close all connections.
     generation: u64,
     /// Addresses of clients whose connections transmit nothing.
     cut_off: Vec<IpAddr>,
@@ -77,9 +77,9 @@ struct Limit {
 
 #[derive(Clone, Copy)]
 enum AfterLimit {
-    /// Closes all connections.
+    /// At the byte limit, the proxy closes all connections.
     Cut,
-    /// Holds the data of this direction.
+    /// At the byte limit, the proxy holds back further data of the limited direction.
     Hold,
 }
 
@@ -87,7 +87,7 @@ struct Shared {
     upstream: String,
     state: watch::Sender<State>,
     limit: Mutex<Option<Limit>>,
-    /// Number of received bytes, from the provider and from its service.
+    /// Number of bytes that the proxy has received from the provider and from its service.
     received: [AtomicUsize; 2],
     open: AtomicUsize,
     peak: AtomicUsize,
@@ -122,7 +122,7 @@ impl Proxy {
         self.address.to_string()
     }
 
-    /// Forwards all data, including held data.
+    /// Makes the proxy forward all data, including held data.
     pub fn pass(&self) {
         self.shared.unlimited(|state| {
             state.mode = Mode::Pass;
@@ -130,7 +130,7 @@ impl Proxy {
         });
     }
 
-    /// Closes all connections. Discards held data, and forwards the data of new connections.
+    /// Closes all proxy connections. Discards held data, and forwards the data of new connections.
     pub fn reset(&self) {
         self.shared.unlimited(|state| {
             state.mode = Mode::Pass;
@@ -139,7 +139,7 @@ impl Proxy {
         });
     }
 
-    /// Holds all data until [`pass`](Self::pass) is called.
+    /// Makes the proxy hold back all data until [`pass`](Self::pass) is called.
     pub fn hold(&self) {
         self.shared.set(Mode::Hold);
     }
@@ -151,29 +151,29 @@ impl Proxy {
         self.shared.state.send_modify(|state| state.cut_off = clients);
     }
 
-    /// Discards all data but keeps connections open.
+    /// Makes the proxy discard all data but keep connections open.
     pub fn black_hole(&self) {
         self.shared.set(Mode::Discard);
     }
 
-    /// Forwards single bytes, with a pause before each.
+    /// Makes the proxy forward single bytes, with a pause before each.
     pub fn slow(&self, pause: Duration) {
         self.shared.set(Mode::Slow(pause));
     }
 
-    /// Closes all connections and refuses new ones.
+    /// Closes all proxy connections and refuses new ones.
     pub fn down(&self) {
         self.shared.set(Mode::Down);
         self.shared.end_all();
     }
 
-    /// Closes all connections once, after this number of bytes in a direction.
+    /// Closes all proxy connections once, after this number of bytes in a direction.
     pub fn cut_after(&self, direction: Direction, bytes: usize) {
         self.shared.limit_to(Limit { direction, bytes_left: bytes, then: AfterLimit::Cut });
     }
 
-    /// Holds the data of a direction after this number of bytes, until [`pass`](Self::pass) or
-    /// [`reset`](Self::reset) is called.
+    /// Makes the proxy hold back the data of a direction after this number of bytes, until
+    /// [`pass`](Self::pass) or [`reset`](Self::reset) is called.
     pub fn hold_after(&self, direction: Direction, bytes: usize) {
         self.shared.limit_to(Limit { direction, bytes_left: bytes, then: AfterLimit::Hold });
     }
@@ -183,12 +183,12 @@ impl Proxy {
         self.shared.received(direction).load(Ordering::SeqCst)
     }
 
-    /// Returns the number of open connections.
+    /// Returns the number of open proxy connections.
     pub fn connections(&self) -> usize {
         self.shared.open.load(Ordering::SeqCst)
     }
 
-    /// Returns the maximum number of simultaneous connections so far.
+    /// Returns the maximum number of simultaneous proxy connections so far.
     pub fn peak(&self) -> usize {
         self.shared.peak.load(Ordering::SeqCst)
     }
@@ -284,11 +284,11 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
     }
 }
 
-/// Forwards data in one direction.
+/// Forwards the data of a proxy connection in one direction.
 struct Pump<'a> {
     shared: &'a Shared,
     generation: u64,
-    /// Address of the provider.
+    /// IP address of the provider that has connected to the proxy.
     client: IpAddr,
     direction: Direction,
 }
@@ -312,7 +312,7 @@ impl Pump<'_> {
         }
     }
 
-    /// Waits while the client is cut off.
+    /// Waits while the proxy's client is cut off.
     async fn until_reachable(&self) -> io::Result<()> {
         let mut state = self.shared.state.subscribe();
         let is_over = |state: &State| {
@@ -351,7 +351,7 @@ impl Pump<'_> {
         Ok(known.mode)
     }
 
-    /// Forwards data up to the limit. Returns the rest, which must be held.
+    /// Forwards data up to the proxy's byte limit. Returns the rest, which must be held.
     async fn pass<'b>(&self, bytes: &'b [u8], to: &mut OwnedWriteHalf) -> io::Result<&'b [u8]> {
         let Some((allowed, then)) = self.shared.reached(self.direction, bytes.len()) else {
             to.write_all(bytes).await?;

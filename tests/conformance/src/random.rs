@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The generator SplitMix64.
+/// A seeded pseudo-random number generator (SplitMix64) for repeatable tests.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
@@ -16,12 +16,12 @@ pub fn seed() -> u64 {
 }
 
 impl Random {
-    /// Creates a generator with a seed.
+    /// Creates a pseudo-random number generator with a seed.
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// Returns the next number.
+    /// Returns the next pseudo-random number.
     pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
@@ -30,7 +30,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Returns a number less than `bound`, or 0 if `bound` is 0.
+    /// Returns a pseudo-random number less than `bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: usize) -> usize {
         (self.next_u64() % bound.max(1) as u64) as usize
     }

@@ -17,10 +17,10 @@ mod storage;
 
 /// Maximum number of recorded latencies per function.
 const SAMPLES_MAX: usize = 100_000;
-/// Maximum number of reported leaks.
+/// Maximum number of leaked secrets that the conformance suite reports.
 const LEAKS_MAX: usize = 10;
 
-/// Records latencies and leaked secrets.
+/// Records the latencies of provider calls, and the secrets that their errors leak.
 pub(crate) struct Recorder {
     canaries: Canaries,
     samples: Mutex<BTreeMap<&'static str, Vec<Duration>>>,
@@ -44,7 +44,7 @@ impl Recorder {
         Arc::new(Recorded { inner, recorder: self.clone() })
     }
 
-    /// Returns a lock whose calls are recorded.
+    /// Returns an HA lock whose calls are recorded.
     pub(crate) fn lock(self: &Arc<Self>, inner: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
         Arc::new(Recorded { inner, recorder: self.clone() })
     }
@@ -54,7 +54,7 @@ impl Recorder {
         Arc::new(Recorded { inner, recorder: self.clone() })
     }
 
-    /// Returns the secrets of this run.
+    /// Returns the secret texts that must not leak in this conformance run.
     pub(crate) fn canaries(&self) -> &Canaries {
         &self.canaries
     }
@@ -64,13 +64,13 @@ impl Recorder {
         self.leaks.lock().clone()
     }
 
-    /// Returns the latencies of all functions.
+    /// Returns the latencies of all called provider functions.
     pub(crate) fn latencies(&self) -> Vec<Latency> {
         let mut samples = self.samples.lock();
         samples.iter_mut().map(|(call, times)| latency(call, times)).collect()
     }
 
-    /// Makes a call and records it.
+    /// Calls the provider, and records the latency and any leaked secret.
     async fn record<T, F>(&self, call: &'static str, start: impl FnOnce() -> F) -> Result<T>
     where
         F: Future<Output = Result<T>>,
@@ -81,7 +81,7 @@ impl Recorder {
         result
     }
 
-    /// Records a call.
+    /// Records the latency of a finished provider call, and any secret in its error.
     fn note<T>(&self, call: &'static str, begun: Instant, result: &Result<T>) {
         let time = begun.elapsed();
         {

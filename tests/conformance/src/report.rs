@@ -11,82 +11,82 @@ mod junit;
 #[cfg(test)]
 mod tests;
 
-/// Version of the suite.
+/// Version of the conformance suite.
 pub const SUITE_VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// The result of a case.
+/// The result of a conformance case.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Outcome {
-    /// The provider fulfils the requirement.
+    /// The provider fulfils the conformance case's requirement.
     Pass,
-    /// The case does not apply, with the reason.
+    /// The conformance case does not apply, with the reason.
     Skip(String),
-    /// The provider violates the requirement, with a description.
+    /// The provider violates the conformance case's requirement, with a description.
     Fail(String),
-    /// The case is a known failure.
+    /// The conformance case is a known failure.
     Excused {
-        /// Description of the violation.
+        /// Description of how the provider failed the conformance case.
         why: String,
-        /// Reason of the exception.
+        /// Reason why the conformance case is allowed to fail.
         reason: String,
     },
 }
 
-/// A case and its result.
+/// A conformance case and its result.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// ID, for example `S01`.
+    /// ID of the conformance case, for example `S01`.
     pub id: &'static str,
-    /// Requirement that the case tests.
+    /// Requirement that the conformance case tests.
     pub title: &'static str,
-    /// Whether the case has passed.
+    /// Whether the conformance case has passed.
     pub outcome: Outcome,
-    /// Duration of the case.
+    /// Duration of the conformance case.
     pub time: Duration,
 }
 
-/// The latency of a function in the whole run.
+/// The latency of one provider function over the whole conformance run.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Latency {
-    /// Name of the function, for example `get`.
+    /// Name of the measured provider function, for example `get`.
     pub call: &'static str,
-    /// Number of calls.
+    /// Number of calls to the provider function in the conformance run.
     pub count: u64,
-    /// Median duration of the calls.
+    /// Median latency of the provider function.
     pub p50: Duration,
-    /// 99th percentile.
+    /// 99th percentile of the provider function's latency.
     pub p99: Duration,
 }
 
 /// The tested provider. Unknown fields are empty.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Subject {
-    /// Name, for example `file`.
+    /// Name of the tested provider, for example `file`.
     pub name: String,
     /// Version of the tested provider.
     pub version: String,
     /// Form of the provider: `bundled`, `native` or `wasm`.
     pub loader: String,
-    /// SHA-256 digest of the file, in hexadecimal.
+    /// SHA-256 digest of the tested plugin file, in hexadecimal.
     pub sha256: String,
 }
 
-/// The report of a run.
+/// The report of a conformance run.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// Tested provider.
+    /// The provider that the conformance run has tested.
     pub subject: Subject,
     /// Tested contracts, separated by commas: `storage`, `ha-lock`, `seal`.
     pub contract: String,
-    /// Size of the run: `quick`, `full` or `soak`.
+    /// Size of the conformance run: `quick`, `full` or `soak`.
     pub class: Class,
     /// Seed of all random numbers. Set `CONFORMANCE_SEED` to this value to repeat the run.
     pub seed: u64,
     /// Capabilities that the storage declares.
     pub capabilities: Option<Capabilities>,
-    /// Cases in the order of their execution.
+    /// Results of the conformance cases in the order of their execution.
     pub cases: Vec<Case>,
-    /// Latencies by function.
+    /// Latencies of the tested provider, one entry for each function.
     pub latencies: Vec<Latency>,
 }
 
@@ -103,7 +103,7 @@ impl Report {
         }
     }
 
-    /// Returns the failed cases, without known failures.
+    /// Returns the failed conformance cases, without known failures.
     pub fn failures(&self) -> impl Iterator<Item = &Case> {
         self.cases.iter().filter(|case| matches!(case.outcome, Outcome::Fail(_)))
     }
@@ -131,7 +131,7 @@ impl Report {
         self.latencies.extend(other.latencies);
     }
 
-    /// Panics with the report if a case failed.
+    /// Panics with the conformance report if a case failed.
     #[track_caller]
     pub fn assert_ok(&self) {
         assert!(self.failures().next().is_none(), "the provider does not conform\n{self}");
@@ -139,7 +139,7 @@ impl Report {
 }
 
 impl Outcome {
-    /// Returns the name of the outcome and its description.
+    /// Returns the name of a conformance case's outcome and its description.
     fn parts(&self) -> (&'static str, String) {
         match self {
             Self::Pass => ("pass", String::new()),

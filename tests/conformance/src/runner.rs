@@ -15,12 +15,12 @@ use crate::{
     recorder::Recorder,
 };
 
-/// Maximum time of a case.
+/// Maximum time of a conformance case.
 const CASE_TIME: Duration = Duration::from_secs(600);
-/// Maximum time of a case in the class `soak`.
+/// Maximum time of a conformance case in the class `soak`.
 const SOAK_TIME: Duration = Duration::from_secs(6 * 3600);
 
-/// A run of the suite.
+/// A run of the conformance suite.
 pub(crate) struct Runner<'a> {
     pub(crate) options: &'a Options,
     pub(crate) report: Report,
@@ -34,23 +34,23 @@ impl<'a> Runner<'a> {
         Self { options, report, recorder: Arc::new(Recorder::new(secrets)) }
     }
 
-    /// Returns the seed of a case.
+    /// Returns the random seed of a conformance case.
     pub(crate) fn seed(&self, id: &str) -> u64 {
         let mix = |seed, byte| Random::new(seed ^ u64::from(byte)).next_u64();
         id.bytes().fold(self.options.seed, mix)
     }
 
-    /// Returns the key prefix of a case, which ends in `/`.
+    /// Returns the key prefix of a conformance case, which ends in `/`.
     pub(crate) fn prefix(&self, id: &str) -> String {
         format!("{}{id}/", self.all())
     }
 
-    /// Returns the key prefix of the run, which ends in `/`.
+    /// Returns the key prefix of the conformance run, which ends in `/`.
     pub(crate) fn all(&self) -> String {
         format!("conformance/{:08x}/", self.options.seed as u32)
     }
 
-    /// Runs a case if it is selected, and adds its result to the report.
+    /// Runs a conformance case if it is selected, and adds its result to the report.
     pub(crate) async fn case(
         &mut self,
         id: &'static str,
@@ -79,7 +79,7 @@ impl<'a> Runner<'a> {
         self.report.cases.push(Case { id, title, outcome, time: start.elapsed() });
     }
 
-    /// Returns the report.
+    /// Ends the conformance run and returns its report.
     pub(crate) fn finish(mut self) -> Report {
         self.report.latencies = self.recorder.latencies();
         self.report

@@ -17,15 +17,15 @@ mod secrecy;
 mod service;
 mod wrapping;
 
-/// Timeout of a call.
+/// Timeout of one call to the seal under test.
 const CALL: Duration = Duration::from_secs(30);
 
-/// Runs all cases, with the options of the environment ([`Options::from_environment`]).
+/// Runs all seal conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
     run(factory, &Options::from_environment()).await
 }
 
-/// Runs the selected cases.
+/// Runs the selected seal conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("seal", options, factory.environment().secrets());
     let mut suite = Suite { factory, runner };
@@ -36,13 +36,13 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     suite.runner.finish()
 }
 
-/// A run of the suite.
+/// A run of the seal conformance suite.
 struct Suite<'a> {
     factory: &'a dyn Factory,
     runner: Runner<'a>,
 }
 
-/// The context of a case.
+/// The context of a seal conformance case.
 struct Context<'a> {
     factory: &'a dyn Factory,
     class: Class,
@@ -85,7 +85,7 @@ async fn opens(seal: &Arc<dyn Seal>, blob: &Blob, aad: &[u8], want: &[u8], what:
     ensure(plaintext.expose().as_slice() == want, || format!("{what} decrypts to a wrong value"))
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the seal.
 fn op() -> Op {
     Op::within(CALL)
 }

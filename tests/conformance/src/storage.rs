@@ -32,15 +32,15 @@ mod model;
 mod undeclared;
 mod versions;
 
-/// Timeout of a call.
+/// Timeout of one call to the storage under test.
 const CALL: Duration = Duration::from_secs(30);
 
-/// Runs all groups, with the options of the environment ([`Options::from_environment`]).
+/// Runs all storage conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
     run(factory, &Options::from_environment()).await
 }
 
-/// Runs the selected cases.
+/// Runs the selected storage conformance cases.
 pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("storage", options, factory.environment().secrets());
     let mut suite = Suite { factory, runner };
@@ -59,13 +59,13 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     suite.runner.finish()
 }
 
-/// A run of the suite.
+/// A run of the storage conformance suite.
 struct Suite<'a> {
     factory: &'a dyn Factory,
     runner: Runner<'a>,
 }
 
-/// Parameters of a case.
+/// Parameters of a conformance case.
 struct Setup<'a> {
     factory: &'a dyn Factory,
     class: Class,
@@ -84,7 +84,7 @@ struct Context<'a> {
 // === impl Suite ===
 
 impl Suite<'_> {
-    /// Runs a case and deletes its keys.
+    /// Runs a conformance case and deletes its keys.
     async fn case(
         &mut self,
         id: &'static str,
@@ -153,12 +153,12 @@ async fn clean(storage: &dyn Storage, prefix: &str) -> Verdict {
     }
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the storage.
 fn op() -> Op {
     Op::within(CALL)
 }
 
-/// Returns the value of a key without its version.
+/// Returns the value of a storage key without its version.
 async fn read(storage: &Arc<dyn Storage>, key: &str) -> Result<Option<Bytes>> {
     Ok(storage.get(op(), key).await?.map(|entry| entry.value))
 }
@@ -202,7 +202,7 @@ fn children<'a>(keys: impl Iterator<Item = &'a str>, prefix: &str) -> Vec<String
 // === impl Setup ===
 
 impl Setup<'_> {
-    /// Returns a key below the prefix of the case.
+    /// Returns a key below the prefix of the conformance case.
     fn key(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
@@ -211,18 +211,18 @@ impl Setup<'_> {
         Random::new(self.seed)
     }
 
-    /// Returns `quick` or `full`, depending on the class of the run.
+    /// Returns the count `quick` or `full`, depending on the size of the conformance run.
     fn sized(&self, quick: usize, full: usize) -> usize {
         self.class.sized(quick, full)
     }
 
-    /// Skips the case unless batches can have this many writes.
+    /// Skips the conformance case unless batches can have this many writes.
     fn needs_batches_of(&self, writes: usize) -> Verdict {
         let limit = self.caps.max_batch_ops;
         if limit >= writes { Ok(()) } else { skip(&format!("max_batch_ops is {limit}")) }
     }
 
-    /// Skips the case unless batches can have checks.
+    /// Skips the conformance case unless batches can have checks.
     fn needs_checks(&self) -> Verdict {
         if self.caps.checks { Ok(()) } else { skip("checks is not declared") }
     }
@@ -239,12 +239,12 @@ impl<'a> Deref for Context<'a> {
 }
 
 impl Context<'_> {
-    /// Returns a value without its version.
+    /// Reads a value below the test case's key prefix, without its version.
     async fn get(&self, name: &str) -> Result<Option<Bytes>> {
         read(&self.storage, &self.key(name)).await
     }
 
-    /// Returns a value with its version.
+    /// Reads a value below the test case's key prefix, with its version.
     async fn entry(&self, name: &str) -> Result<Option<Entry>> {
         self.storage.get(op(), &self.key(name)).await
     }
@@ -261,7 +261,7 @@ impl Context<'_> {
         self.storage.apply(op(), checks, writes).await
     }
 
-    /// Returns a write for [`apply`](Self::apply).
+    /// Returns a storage write below the case's key prefix, for [`apply`](Self::apply).
     fn write(&self, name: &str, value: &str) -> Write {
         Write::Put(self.key(name), Bytes::copy_from_slice(value.as_bytes()))
     }

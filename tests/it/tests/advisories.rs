@@ -56,11 +56,11 @@ impl Deref for Shared {
     }
 }
 
-/// The answer to a request that was sent byte by byte.
+/// The HTTP response to a request that was sent as raw bytes.
 #[derive(Debug)]
 struct RawReply {
     status: u16,
-    /// Head and body.
+    /// Status line, headers and body of the raw HTTP response.
     text: String,
 }
 
@@ -80,7 +80,7 @@ impl Shared {
         Self { running, root }
     }
 
-    /// Mounts key-value secrets of a version.
+    /// Mounts a KV secrets engine of the given version.
     async fn mount_kv(&self, path: &str, version: &str) {
         let mount = json!({"type": "kv", "options": {"version": version}});
         self.root.write(&format!("sys/mounts/{path}"), &mount).await.unwrap();

@@ -31,12 +31,12 @@ struct Case {
     err: &'static [&'static str],
 }
 
-/// Returns a case that succeeds and prints these texts.
+/// Returns a CLI test case that succeeds and prints these texts.
 const fn ok(line: &'static str, out: &'static [&'static str]) -> Case {
     Case { line, stdin: "", code: 0, out, err: &[] }
 }
 
-/// Returns a case that fails and prints these texts to standard error.
+/// Returns a CLI test case that fails and prints these texts to standard error.
 const fn fails(code: i32, line: &'static str, err: &'static [&'static str]) -> Case {
     Case { line, stdin: "", code, out: &[], err }
 }
@@ -101,7 +101,7 @@ impl Terminal {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Runs the command lines of a table in order.
+    /// Runs CLI test cases in order and checks their results.
     fn check(&self, cases: &[Case]) {
         for case in cases {
             let output = self.run(case.line, case.stdin);

@@ -56,7 +56,7 @@ async fn mounted(version: &str) -> (TestServer, VaultClient) {
     (server, root)
 }
 
-/// Returns the HTTP status of a result.
+/// Returns the HTTP status of an API client's result.
 fn status<T>(result: Result<T, ClientError>) -> u16 {
     match result {
         Err(ClientError::APIError { code, .. }) => code,

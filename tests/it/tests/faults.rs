@@ -20,13 +20,13 @@ use serde_json::{Value, json};
 
 use crate::support::mount_kv;
 
-/// Reads a path. Returns the status and the data.
+/// Reads an API path. Returns the status and the data.
 async fn read(client: &Client, path: &str) -> (u16, Value) {
     let reply = client.send(&Request::get(path)).await.unwrap();
     (reply.status.as_u16(), reply.data().cloned().unwrap_or_default())
 }
 
-/// Writes to a path. Returns the status.
+/// Writes to an API path. Returns the status.
 async fn write(client: &Client, path: &str, body: Value) -> u16 {
     client.send(&Request::put(path, body)).await.unwrap().status.as_u16()
 }

@@ -31,19 +31,18 @@ async fn restart(server: &mut TestServer, keys: &InitResult) {
     server.unseal(keys).await;
 }
 
-/// Returns the data at a path, which must exist.
+/// Returns the data at an API path, which must exist.
 async fn data(client: &Client, path: &str) -> Value {
     let reply = client.read(path).await.unwrap_or_else(|error| panic!("{path}: {error}"));
     let reply: Reply = reply.unwrap_or_else(|| panic!("{path} is lost"));
     reply.data().cloned().unwrap_or_else(|| panic!("{path}: {}", reply.text))
 }
 
-/// Reads a path and returns the status.
+/// Reads an API path and returns the status.
 async fn status(client: &Client, path: &str) -> u16 {
     client.send(&client::Request::get(path)).await.unwrap().status.as_u16()
 }
 
-/// Creates a token.
 async fn token(root: &Client, ask: Value) -> String {
     let reply = root.write("auth/token/create", &ask).await.unwrap();
     reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()

@@ -17,7 +17,8 @@ use crate::{
     support::{TestServer, repository},
 };
 
-/// Creates and builds a project, runs the conformance suite on it, and starts a server with it.
+/// Creates and builds a plugin project, runs the conformance suite on it, and starts a server with
+/// it.
 async fn check(kind: &str, lang: Lang) {
     if !lang.is_installed() {
         return;

@@ -36,11 +36,11 @@ pub(crate) struct TestServer {
     address: String,
     config: PathBuf,
     scheme: Scheme,
-    /// Environment variables that the process gets at its next start.
+    /// Environment variables that the server process gets at its next start.
     pub(crate) variables: Variables,
 }
 
-/// Scheme of the listener.
+/// URL scheme of the test server's listener: HTTP or HTTPS.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Scheme {
     Http,
@@ -91,7 +91,7 @@ impl TestServer {
         Self::with_listener(text, "").await
     }
 
-    /// Like [`with_config`](Self::with_config), with further settings in the stanza of the listener.
+    /// Starts a server with this configuration and further settings for its HTTP listener.
     pub(crate) async fn with_listener(text: &str, listener: &str) -> Self {
         Self::start(TempDir::new().unwrap(), text, listener, Scheme::Http).await
     }
@@ -114,7 +114,7 @@ impl TestServer {
         Self::start(folder, text, "", Scheme::Https).await
     }
 
-    /// Like [`secured`](Self::secured), with further settings in the stanza of the listener.
+    /// Starts a server with a TLS listener that has further settings in its stanza.
     pub(crate) async fn secured_with_listener(folder: TempDir, text: &str, listener: &str) -> Self {
         Self::start(folder, text, listener, Scheme::Https).await
     }
@@ -129,8 +129,8 @@ impl TestServer {
         Self::create(TempDir::new().unwrap(), address, text, listener, Scheme::Http, variables)
     }
 
-    /// Like [`launch_at`](Self::launch_at), with a TLS listener. The folder contains `cert.pem` and
-    /// `key.pem`.
+    /// Starts a server with a TLS listener at this address, without waiting for it. The folder
+    /// contains `cert.pem` and `key.pem`.
     pub(crate) fn launch_secured(
         folder: TempDir,
         address: String,
@@ -180,7 +180,7 @@ impl TestServer {
         Self::unsealed_with_listener(text, "").await
     }
 
-    /// Like [`unsealed`](Self::unsealed), with further settings in the stanza of the listener.
+    /// Starts, initializes and unseals a server with further settings for its listener.
     pub(crate) async fn unsealed_with_listener(
         text: &str,
         listener: &str,
@@ -200,7 +200,6 @@ impl TestServer {
         self.active().await;
     }
 
-    /// Returns the URL of the server.
     pub(crate) fn url(&self) -> String {
         match self.scheme {
             Scheme::Http => format!("http://{}", self.address),
@@ -213,22 +212,22 @@ impl TestServer {
         Path::new("/proc").join(self.child.id().to_string())
     }
 
-    /// Returns the address of the listener.
+    /// Returns the address of the test server's listener.
     pub(crate) fn address(&self) -> &str {
         &self.address
     }
 
-    /// Returns the server's folder.
+    /// Returns the test server's temporary folder.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Returns the path of the configuration file.
+    /// Returns the path of the test server's configuration file.
     pub(crate) fn config(&self) -> &Path {
         &self.config
     }
 
-    /// Creates a client that trusts the current certificate.
+    /// Creates an API client that trusts the test server's current certificate.
     pub(crate) fn client(&self, token: Option<&str>) -> Client {
         let ca_cert = (self.scheme == Scheme::Https).then(|| self.folder.path().join("cert.pem"));
         let settings = ClientSettings { max_retries: 0, ca_cert, ..ClientSettings::at(self.url()) };
@@ -239,33 +238,33 @@ impl TestServer {
         .unwrap()
     }
 
-    /// Kills the process and starts it again.
+    /// Kills the server process and starts it again.
     pub(crate) async fn kill_and_restart(&mut self) {
         self.child.kill().unwrap();
         self.child.wait().unwrap();
         self.start_again().await;
     }
 
-    /// Stops the process with SIGTERM and starts it again.
+    /// Stops the server process with SIGTERM and starts it again.
     pub(crate) async fn restart(&mut self) {
         let status = self.stop();
         assert!(status.success(), "{status}\n{}", self.log_tail());
         self.start_again().await;
     }
 
-    /// Starts the process again after its end.
+    /// Starts the server process again after its end.
     pub(crate) async fn start_again(&mut self) {
         self.launch();
         self.ready().await;
     }
 
-    /// Starts the process again without waiting until it responds.
+    /// Starts the server process again without waiting until it responds.
     pub(crate) fn launch(&mut self) {
         self.child = spawn(serve(&self.config), self.folder.path(), &self.variables);
     }
 
-    /// Starts the process again. Returns whether it responds; otherwise it has ended with exit code
-    /// 1.
+    /// Starts the server process again. Returns whether it responds; otherwise it has ended with
+    /// exit code 1.
     pub(crate) async fn starts(&mut self) -> bool {
         self.launch();
         let start = Instant::now();
@@ -282,13 +281,13 @@ impl TestServer {
         panic!("the server neither serves nor ends\n{}", self.log_tail());
     }
 
-    /// Sends SIGTERM and waits for the end of the process.
+    /// Sends SIGTERM and waits for the end of the server process.
     pub(crate) fn stop(&mut self) -> ExitStatus {
         self.signal("TERM");
         self.ended()
     }
 
-    /// Waits for the end of the process.
+    /// Waits for the end of the server process.
     pub(crate) fn ended(&mut self) -> ExitStatus {
         let start = Instant::now();
         while start.elapsed() < TIMEOUT {
@@ -300,7 +299,7 @@ impl TestServer {
         panic!("the server did not end\n{}", self.log_tail());
     }
 
-    /// Sends a signal to the process.
+    /// Sends a signal to the server process.
     pub(crate) fn signal(&self, name: &str) {
         let id = self.child.id().to_string();
         let sent = Command::new("kill").args([&format!("-{name}"), &id]).status().unwrap();
@@ -315,19 +314,19 @@ impl TestServer {
         self.until("reload", async |_| self.log().matches(DONE).count() > count).await;
     }
 
-    /// Returns the log.
+    /// Returns the test server's log.
     pub(crate) fn log(&self) -> String {
         let bytes = fs::read(self.folder.path().join("log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// Waits until the log contains a text.
+    /// Waits until the test server's log contains a text.
     pub(crate) async fn logged(&self, piece: &str) {
         let what = format!("log {piece:?}");
         self.until(&what, async |_| self.log().contains(piece)).await;
     }
 
-    /// Returns the last lines of the log.
+    /// Returns the last lines of the test server's log.
     pub(crate) fn log_tail(&self) -> String {
         let log = self.log();
         let lines: Vec<_> = log.lines().collect();

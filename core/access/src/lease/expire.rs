@@ -18,7 +18,7 @@ use crate::{
 /// Number of failed revocations after which a lease is irrevocable.
 pub(crate) const TRIES_MAX: u32 = 6;
 
-/// Pause before the first retry. Each further pause is twice as long.
+/// Pause before the first retry of a failed lease revocation. Each further pause is twice as long.
 const PAUSE: Duration = Duration::from_secs(10);
 
 /// Maximum length of the error in the record of a lease, in bytes.

@@ -31,39 +31,39 @@ pub struct Leases {
 /// A response that may need a lease.
 #[derive(Clone)]
 pub struct Registration<'a> {
-    /// Token of the request.
+    /// Token of the request that creates the lease.
     pub identity: &'a Identity,
-    /// Path of the request.
+    /// Path of the request that creates the lease.
     pub path: &'a str,
-    /// Data prefix of the mount.
+    /// Data prefix of the mount that issues the lease.
     pub mount: &'a str,
-    /// Default and maximum TTL of the mount.
+    /// Default and maximum TTL of the mount that issues the lease.
     pub limits: TtlLimits,
-    /// Lease terms of the backend.
+    /// Lease terms, such as the TTL, that the backend has returned with the secret.
     pub terms: LeaseTerms,
-    /// Time of the request.
+    /// Time of the request that creates the lease.
     pub now: Timestamp,
 }
 
-/// Result of [`Leases::register`].
+/// ID and effective terms of a newly registered lease.
 #[derive(Clone, Debug)]
 pub struct Registered {
     /// Lease ID; empty if the response needs no lease.
     pub lease_id: String,
     /// Effective lease terms for the response.
     pub terms: LeaseTerms,
-    /// Warnings for the client.
+    /// Warnings for the client about the TTL of the new lease.
     pub warnings: Vec<String>,
 }
 
-/// Result of [`Leases::renew`].
+/// Result of a lease renewal.
 #[derive(Clone, Debug)]
 pub struct Renewed {
     /// Lifetime of the lease, counted from the renewal.
     pub ttl: Duration,
     /// Whether the lease can be renewed again.
     pub renewable: bool,
-    /// Warnings for the client.
+    /// Warnings for the client about the TTL of the renewed lease.
     pub warnings: Vec<String>,
 }
 
@@ -72,7 +72,8 @@ pub struct Renewed {
 pub enum RevokeMode {
     /// The background worker calls the backend soon after the request.
     Queued,
-    /// The request calls the backend. If the backend fails, the request fails too.
+    /// The request calls the backend to revoke the lease. If the backend fails, the request fails
+    /// too.
     Inline,
     /// The background worker calls the backend, and deletes the lease even if the backend fails.
     Forced,

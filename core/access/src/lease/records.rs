@@ -19,8 +19,8 @@ use crate::{
 /// Folder of the lease records. The rest of a key is the lease ID.
 pub(crate) const LEASES: &str = "sys/expire/id/";
 
-/// Folder of the index by token. `<token>/<hash>` has the ID of a lease of the token. `<token>` is
-/// a marker that each new lease changes.
+/// Storage folder of the index of leases by token. `<token>/<hash>` has the ID of a lease of the
+/// token. `<token>` is a marker that each new lease changes.
 const BY_TOKEN: &str = "sys/expire/token/";
 
 /// Number of writes to end one lease of a revoked token.
@@ -44,7 +44,6 @@ impl LeaseRecords {
         Ok(records)
     }
 
-    /// Reads a lease.
     pub(crate) async fn get(&self, view: &dyn View, id: &str) -> Result<Option<Lease>> {
         match is_id(id) {
             true => json::get(view, &key(id)).await,
@@ -75,14 +74,12 @@ impl LeaseRecords {
         Ok(())
     }
 
-    /// Replaces a lease.
     pub(crate) fn update(&self, view: &dyn View, id: &str, old: &Lease, new: &Lease) -> Result<()> {
         json::put(view, &key(id), new)?;
         self.set_timer(view, id, timer_state(old), timer_state(new));
         Ok(())
     }
 
-    /// Deletes a lease.
     pub(crate) fn remove(&self, view: &dyn View, id: &str, lease: &Lease) -> Result<()> {
         view.delete(&key(id))?;
         if matches!(lease.subject, LeaseSubject::Secret(_)) && !lease.owner.is_empty() {
@@ -141,7 +138,6 @@ impl LeaseRecords {
     }
 }
 
-/// Returns the timer state of a lease.
 pub(crate) fn timer_state(lease: &Lease) -> TimerState {
     match lease.state {
         LeaseState::Irrevocable { .. } => TimerState::Irrevocable,

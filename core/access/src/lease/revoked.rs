@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 
 use crate::intent::PrefixIntent;
 
-/// All unfinished revocations by prefix.
+/// All unfinished revocations of lease prefixes.
 #[derive(Debug, Default)]
 pub(crate) struct RevokedPrefixes(RwLock<Vec<Revoked>>);
 
@@ -17,12 +17,12 @@ pub(crate) struct RevokedPrefixes(RwLock<Vec<Revoked>>);
 struct Revoked {
     /// Prefix of lease IDs with a trailing `/`.
     prefix: String,
-    /// Time of the revocation. Later leases are not revoked.
+    /// Time at which the lease prefix was revoked. Later leases are not revoked.
     before: Timestamp,
 }
 
 impl RevokedPrefixes {
-    /// Adds a revocation. Reports whether it was new.
+    /// Records that a lease prefix is revoked. Reports whether it was new.
     pub(crate) fn add(&self, intent: &PrefixIntent) -> bool {
         let mut revoked = self.0.write();
         let before = intent.before.unwrap_or(Timestamp::MAX);

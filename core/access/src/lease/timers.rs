@@ -18,7 +18,7 @@ mod tests;
 /// Lease ID: the path of the request and a random name.
 pub type LeaseId = Arc<str>;
 
-/// Timers of all leases.
+/// Expiry timers of all leases.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     state: Mutex<Set>,
@@ -37,7 +37,7 @@ struct Set {
 /// Timer state of a lease.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum TimerState {
-    /// The lease has no timer.
+    /// The lease has no expiry timer.
     Unset,
     /// The lease expires at this time.
     At(Timestamp),
@@ -86,7 +86,7 @@ impl Timers {
         self.changed.notified().await;
     }
 
-    /// Wakes the task that waits in [`changed`](Self::changed).
+    /// Wakes the task that waits for a change of the lease expiry timers.
     pub(crate) fn wake(&self) {
         self.changed.notify_one();
     }

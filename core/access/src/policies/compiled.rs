@@ -21,14 +21,13 @@ const ACLS_MAX: usize = 1024;
 /// A compiled access control list.
 #[derive(Clone, Debug)]
 pub(crate) struct Compiled {
-    /// Generation of the cache when the policies were read.
+    /// Generation of the policy cache when the policies were read.
     pub generation: u64,
     /// Earliest expiry time of the policies and their rules.
     pub expires: Option<Timestamp>,
     pub acl: Arc<Acl>,
 }
 
-/// A parsed policy.
 #[derive(Clone, Debug)]
 pub(crate) struct Parsed {
     pub policy: Arc<Policy>,

@@ -11,20 +11,20 @@ pub struct PolicyRecord {
     pub name: String,
     /// Text of the policy, in HCL or JSON.
     pub text: String,
-    /// Version, which grows with each change; 0 for `root`.
+    /// Version of the policy, which grows with each change; 0 for `root`.
     pub version: i64,
-    /// Time of the last change.
+    /// Time of the last change of the policy.
     pub modified: Option<Timestamp>,
-    /// Expiry time.
+    /// Expiry time of the policy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expiration: Option<Timestamp>,
-    /// Whether each change must name the present version.
+    /// Whether each change of the policy must name the present version.
     #[serde(default)]
     pub cas_required: bool,
-    /// Whether values of templates may contain wildcards.
+    /// Whether values inserted into the policy's templates may contain wildcards.
     #[serde(default)]
     pub wildcards: bool,
-    /// Whether values of templates may contain slashes.
+    /// Whether values inserted into the policy's templates may contain slashes.
     #[serde(default)]
     pub slashes: bool,
 }
@@ -32,17 +32,17 @@ pub struct PolicyRecord {
 /// Parameters of a new or changed policy.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PolicyWrite<'a> {
-    /// Text in HCL or JSON, optionally encoded in base64.
+    /// Text of the policy in HCL or JSON, optionally encoded in base64.
     pub text: &'a str,
     /// Expected version; -1 or 0 if the policy must not exist.
     pub cas: Option<i64>,
     /// Whether later changes must name the present version; `None` keeps the setting.
     pub cas_required: Option<bool>,
-    /// Expiry time.
+    /// Expiry time of the policy.
     pub expiration: Option<Timestamp>,
-    /// Whether values of templates may contain wildcards.
+    /// Whether values inserted into the policy's templates may contain wildcards.
     pub wildcards: bool,
-    /// Whether values of templates may contain slashes.
+    /// Whether values inserted into the policy's templates may contain slashes.
     pub slashes: bool,
 }
 
@@ -72,8 +72,8 @@ impl PolicyRecord {
         self.expiration.is_none_or(|end| end > now)
     }
 
-    /// Returns the response data. `text` is the field name of the text: `policy`, or `rules` for
-    /// old endpoints.
+    /// Returns the response data for a read of the policy. `text` is the field name of the text:
+    /// `policy`, or `rules` for old endpoints.
     pub fn data(&self, text: &str) -> Data {
         let mut data = Data::new();
         let mut add = |name: &str, value| drop(data.insert(name.to_owned(), value));

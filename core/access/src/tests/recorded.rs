@@ -6,7 +6,7 @@ use logical::{Code, Envelope, Error, Response, Result};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// A recorded call.
+/// An API call and its response in a recorded OpenBao session.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Line {
     pub(crate) n: u32,
@@ -35,7 +35,7 @@ impl Names {
         self.0.insert(name.to_owned(), value.to_owned());
     }
 
-    /// Replaces the placeholders in a text.
+    /// Replaces the placeholders in a text of a recorded session.
     pub(crate) fn fill(&self, text: &str) -> String {
         let mut names: Vec<_> = self.0.keys().collect();
         names.sort_by_key(|name| std::cmp::Reverse(name.len()));

@@ -53,7 +53,7 @@ impl Family {
         Ok(live)
     }
 
-    /// Checks that no endpoint accepts a descendant.
+    /// Checks that no endpoint accepts a descendant of the revoked token.
     async fn check_ended(&self, server: &TestServer, way: &str) -> Result<()> {
         assert_eq!(self.count_live(server).await?, 0, "{way}");
         for token in self.descendants.iter().chain([&self.batch]) {

@@ -22,7 +22,6 @@ pub(crate) const HOUR: Duration = Duration::from_secs(3600);
 pub(crate) const LIMITS: TtlLimits =
     TtlLimits { default: Duration::from_secs(768 * 3600), max: Duration::from_secs(768 * 3600) };
 
-/// A test server.
 pub(crate) struct TestServer {
     pub(crate) store: Store,
     pub(crate) access: Access,
@@ -40,7 +39,7 @@ pub(crate) struct TestMounts {
     pub(crate) refuses: Mutex<bool>,
 }
 
-/// Test replacement of the encryption.
+/// Test double that leaves batch tokens unencrypted.
 pub(crate) struct NoEncryption;
 
 #[async_trait]
@@ -145,12 +144,11 @@ impl TestServer {
         answer
     }
 
-    /// Sends an update request.
+    /// Sends an update request to the test server.
     pub(crate) async fn write(&self, token: &str, path: &str, body: Value) -> Result<Response> {
         self.request(token, Operation::Update, path, object(body)).await
     }
 
-    /// Creates a token.
     pub(crate) async fn create(&self, parent: &str, body: Value) -> Result<(String, String)> {
         let auth = self.write(parent, "auth/token/create", body).await?.auth;
         let auth = auth.ok_or_else(Error::unsupported_path)?;

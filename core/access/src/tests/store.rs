@@ -47,18 +47,18 @@ impl Store {
         Transaction { store: self.clone(), state: Mutex::default(), other: Mutex::default() }
     }
 
-    /// Returns the keys below a prefix.
+    /// Returns the test store's keys below a prefix.
     pub(crate) fn keys(&self, prefix: &str) -> Vec<String> {
         let shared = self.shared.lock();
         shared.keys.keys().filter(|key| key.starts_with(prefix)).cloned().collect()
     }
 
-    /// Returns the number of reads.
+    /// Returns the number of reads from the test store.
     pub(crate) fn reads(&self) -> u64 {
         self.shared.lock().reads
     }
 
-    /// Reports whether any value contains this text.
+    /// Reports whether any value in the test store contains this text.
     pub(crate) fn tells(&self, text: &str) -> bool {
         let shared = self.shared.lock();
         shared.keys.iter().any(|(key, (_, value))| {

@@ -22,7 +22,6 @@ pub(crate) struct ValidToken {
     pub entry: TokenEntry,
     /// Earliest expiry time of the token and its ancestors; `None` for never.
     pub until: Option<Timestamp>,
-    /// Number of ancestors.
     pub ancestors: usize,
 }
 

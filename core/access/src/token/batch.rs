@@ -7,7 +7,6 @@ use logical::{Result, TokenType, View};
 
 use crate::{TokenEntry, Tokens, time::whole};
 
-/// Prefix of batch tokens.
 pub(crate) const PREFIX: &str = "b.";
 
 impl Tokens {

@@ -25,10 +25,10 @@ use crate::Identity;
 #[cfg(test)]
 mod tests;
 
-/// Number of shards; a power of two.
+/// Number of shards of the token cache; a power of two.
 const SHARDS: u64 = 32;
 
-/// Maximum number of identities in a shard. A full shard is emptied.
+/// Maximum number of tokens in a shard of the token cache. A full shard is emptied.
 pub(crate) const SHARD_ENTRIES_MAX: usize = 1024;
 
 /// Cache of token entries.
@@ -65,7 +65,7 @@ impl Default for TokenCache {
 }
 
 impl TokenCache {
-    /// Returns the identity of a token.
+    /// Returns the cached identity of a token.
     pub(crate) fn find(&self, token: &str) -> Option<Arc<Identity>> {
         let hash = self.hasher.hash_one(token);
         let shard = self.shard(hash)?.read();
@@ -103,7 +103,7 @@ impl TokenCache {
         index.hashes.insert(Arc::clone(&identity.caller.token_id), hash);
     }
 
-    /// Removes the identity of a changed token.
+    /// Removes the cached identity of a changed token.
     pub(crate) fn forget(&self, id: &str) {
         let mut index = self.index.lock();
         index.generation += 1;
@@ -120,7 +120,7 @@ impl TokenCache {
         self.ended_parents.fetch_add(1, Ordering::Release);
     }
 
-    /// Removes all identities.
+    /// Empties the token cache.
     pub(crate) fn clear(&self) {
         let mut index = self.index.lock();
         index.generation += 1;

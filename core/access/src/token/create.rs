@@ -74,19 +74,15 @@ pub(crate) struct CreateRequest {
 /// Parent of a new token, and the context of the request.
 #[derive(Clone, Debug)]
 pub(crate) struct Parent<'a> {
-    /// Token ID of the parent.
     pub id: &'a str,
-    /// Token entry of the parent.
     pub entry: &'a TokenEntry,
     /// Whether the parent has the root policy, or `sudo` on the path of the request.
     pub sudo: bool,
     /// Whether the endpoint creates orphan tokens.
     pub orphan: bool,
-    /// Path of the request.
     pub path: &'a str,
     /// Default and maximum TTL of the token store.
     pub limits: TtlLimits,
-    /// Time of the request.
     pub now: Timestamp,
 }
 
@@ -254,7 +250,8 @@ impl CreateRequest {
         }
     }
 
-    /// Calculates the lifetime. Root tokens do not expire unless the request sets a lifetime.
+    /// Calculates the TTL of a new token. Root tokens do not expire unless the request sets a
+    /// lifetime.
     fn lifetime(&self, policies: &[String], parent: &Parent<'_>) -> Result<Lifetime> {
         if is_root(policies) && self.ttl.is_zero() && self.period.is_zero() {
             return Ok(Lifetime { ttl: self.explicit_max_ttl, warnings: Vec::new() });

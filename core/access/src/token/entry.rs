@@ -19,10 +19,10 @@ pub(crate) const ROOT_PATH: &str = "auth/token/root";
 /// Record of a token.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct TokenEntry {
-    /// Service or batch token.
+    /// Whether the token is a service token or a batch token.
     #[serde(rename = "type")]
     pub kind: TokenType,
-    /// Accessor; empty for batch tokens.
+    /// Accessor of the token; empty for batch tokens.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub accessor: String,
     /// Token ID of the parent; empty for orphan tokens.
@@ -37,12 +37,12 @@ pub struct TokenEntry {
     /// Key-value pairs that the creator has attached to the token.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub meta: BTreeMap<String, String>,
-    /// Creation time.
+    /// Creation time of the token.
     pub created: Timestamp,
-    /// Expiry time; `None` for never.
+    /// Expiry time of the token; `None` for never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<Timestamp>,
-    /// Time of the last renewal.
+    /// Time of the last renewal of the token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed: Option<Timestamp>,
     /// Initial lifetime, and the default of renewals; zero for no expiry.
@@ -63,13 +63,13 @@ pub struct TokenEntry {
     /// Remaining uses; 0 for no limit, -1 during the last use.
     #[serde(default, skip_serializing_if = "is_default")]
     pub num_uses: i64,
-    /// Initial number of uses; 0 for no limit.
+    /// Initial number of uses of the token; 0 for no limit.
     #[serde(default, skip_serializing_if = "is_default")]
     pub given_uses: i64,
     /// Folder name of the cubbyhole; empty for batch tokens.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub cubbyhole_id: String,
-    /// Entity ID, or empty.
+    /// ID of the token's identity entity, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub entity_id: String,
     /// Networks from which the token may be used, in CIDR notation; empty for all.
@@ -119,7 +119,7 @@ impl TokenEntry {
         self.expires.map_or(Duration::ZERO, |end| until(now, end))
     }
 
-    /// Returns the response data of a lookup. `token` is empty if the request named only the
+    /// Returns the response data of a token lookup. `token` is empty if the request named only the
     /// accessor.
     pub fn data(&self, token: &str, now: Timestamp) -> Data {
         let shown = json!({
@@ -181,7 +181,7 @@ impl TokenEntry {
         }
     }
 
-    /// Returns the caller, as backends see it. `id` is the token ID.
+    /// Returns the details of the token holder that backends receive. `id` is the token ID.
     pub fn caller(&self, id: &str) -> Caller {
         Caller {
             accessor: self.accessor.clone(),

@@ -13,9 +13,9 @@ use crate::{TokenEntry, policies::compiled::Compiled};
 /// Caller of a request, with the entry of its token.
 pub struct Identity {
     token: Secret<String>,
-    /// Entry of the token.
+    /// Record of the token, with its policies and lifetime.
     pub entry: TokenEntry,
-    /// Caller, as backends see it.
+    /// Details of the token holder that backends receive.
     pub caller: Caller,
     /// When the token or the first of its ancestors expires unless renewed; `None` means never.
     until: Option<Timestamp>,

@@ -19,7 +19,6 @@ use crate::{
     ttl::TtlRequest,
 };
 
-/// Prefix of service tokens.
 pub(crate) const SERVICE_PREFIX: &str = "s.";
 
 /// Length of the random part of tokens and accessors, in characters.
@@ -35,18 +34,18 @@ pub struct Issued {
     pub token: Secret<String>,
     /// Token ID; empty for batch tokens.
     pub id: String,
-    /// Entry of the token.
+    /// Record of the token, with its policies and lifetime.
     pub entry: TokenEntry,
 }
 
-/// Context of a login.
+/// Details of a login request that are needed to issue its token.
 #[derive(Clone, Copy, Debug)]
 pub struct LoginContext<'a> {
-    /// Path of the request.
+    /// Path of the login request.
     pub path: &'a str,
     /// Default and maximum TTL of the auth method.
     pub limits: TtlLimits,
-    /// Time of the request.
+    /// Time of the login request.
     pub now: Timestamp,
 }
 
@@ -170,7 +169,7 @@ impl Tokens {
 }
 
 impl TokenEntry {
-    /// Sets the lifetime, which begins at the creation time. Zero means no expiry.
+    /// Sets the token's lifetime, which begins at the creation time. Zero means no expiry.
     pub(crate) fn lives(&mut self, ttl: Duration) {
         self.ttl = ttl;
         self.expires = (!ttl.is_zero()).then(|| after(self.created, ttl));

@@ -30,7 +30,7 @@ pub struct TokenBackend {
     table: Table<Handlers>,
 }
 
-/// State of the handlers.
+/// State shared by the handlers of `auth/token`.
 struct Handlers {
     tokens: Arc<Tokens>,
     policies: Arc<Policies>,
@@ -56,7 +56,7 @@ struct Found {
 }
 
 impl TokenBackend {
-    /// Creates the backend.
+    /// Creates the backend of `auth/token`.
     pub fn new(tokens: Arc<Tokens>, policies: Arc<Policies>) -> Self {
         Self { handlers: Handlers { tokens, policies }, table: Table::new(paths()) }
     }
@@ -310,8 +310,8 @@ fn unknown_role(fields: &Fields) -> Fault {
     Error::UnknownRole(fields.str("role_name").to_owned()).into()
 }
 
-/// Returns the response of `tidy`. There is nothing to do, because intents delete all records of
-/// revoked tokens.
+/// Returns the response of `auth/token/tidy`. There is nothing to do, because intents delete all
+/// records of revoked tokens.
 fn tidy() -> Response {
     Response::warning(
         "Tidy operation successfully started. Any information from the operation will be printed \

@@ -11,11 +11,11 @@ use crate::{
     ttl::{Lifetime, TtlRequest},
 };
 
-/// Result of a renewal.
+/// Result of a token renewal.
 #[derive(Clone, Debug)]
 pub(crate) struct RenewedToken {
     pub entry: TokenEntry,
-    /// Lifetime from now on.
+    /// TTL of the token, counted from the renewal.
     pub ttl: Duration,
     pub warnings: Vec<String>,
 }

@@ -8,12 +8,12 @@ use crate::{Error, Identity, Tokens};
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[must_use]
 pub enum Use {
-    /// The number of uses is not limited.
+    /// The token's number of uses is not limited.
     Unlimited,
     /// The token can be used again.
     Counted,
-    /// This was the last use. The caller must revoke the token at the end of the request, in the
-    /// same transaction.
+    /// This was the last use of the token. The caller must revoke the token at the end of the
+    /// request, in the same transaction.
     Last,
 }
 

@@ -16,21 +16,22 @@ pub struct WrapDetails {
     pub creation_ttl: Duration,
     /// Time at which the response was wrapped.
     pub creation_time: Timestamp,
-    /// Path of the request.
+    /// Path of the request whose response is wrapped.
     pub creation_path: String,
-    /// Accessor of the token in the response, or empty.
+    /// Accessor of the token in the wrapped response, or empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub wrapped_accessor: String,
 }
 
-/// Stored response. Clients can also read this record as a secret of the cubbyhole.
+/// Stored form of a wrapped response. Clients can also read this record as a secret of the
+/// cubbyhole.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct StoredResponse {
     pub response: String,
 }
 
 impl WrapDetails {
-    /// Returns the response data of a lookup.
+    /// Returns the response data of `sys/wrapping/lookup`.
     pub fn data(&self) -> Data {
         let mut data = Data::new();
         let mut add = |name: &str, value| drop(data.insert(name.to_owned(), value));

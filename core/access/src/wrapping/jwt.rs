@@ -16,19 +16,19 @@ use crate::{json, token::TOKEN_BYTES_MAX};
 #[cfg(test)]
 mod tests;
 
-/// Storage key of the signing key.
+/// Storage key of the key that signs wrapping tokens in JWT format.
 const KEY: &str = "core/wrapping/jwtkey";
 
-/// Header of the JWTs.
+/// Header of wrapping tokens in JWT format.
 const HEADER: &str = r#"{"alg":"ES512","typ":"JWT"}"#;
 
-/// Value of the claim `type`.
+/// Value of the JWT claim `type` in a wrapping token.
 const TYPE: &str = "wrapping";
 
 /// Base of the groups in [`decimal`]: nine decimal digits.
 const GROUP: u64 = 1_000_000_000;
 
-/// Creates and verifies JWTs.
+/// Creates and verifies wrapping tokens in JWT format.
 pub(crate) struct Jwts {
     key: SigningKey,
 }
@@ -44,12 +44,12 @@ struct Claims {
     /// Accessor of the token in the wrapped response.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     accessor: String,
-    /// Address of the server.
+    /// Address of the server that has issued the wrapping token.
     #[serde(default)]
     addr: String,
     exp: i64,
     iat: i64,
-    /// Wrapping token.
+    /// JWT ID claim, which holds the wrapping token.
     jti: String,
     #[serde(rename = "type")]
     kind: String,
@@ -58,9 +58,9 @@ struct Claims {
 /// Public key: a point on the curve P-521, with decimal coordinates.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PublicPoint {
-    /// X coordinate.
+    /// X coordinate of the public key that verifies wrapping JWTs.
     pub x: String,
-    /// Y coordinate.
+    /// Y coordinate of the public key that verifies wrapping JWTs.
     pub y: String,
 }
 
@@ -116,7 +116,6 @@ impl Jwts {
         (claims.kind == TYPE).then(|| Secret::new(claims.jti))
     }
 
-    /// Returns the public key.
     pub(crate) fn public_point(&self) -> PublicPoint {
         let (x, y) = self.key.public_point();
         PublicPoint { x: decimal(x), y: decimal(y) }

@@ -18,7 +18,6 @@ fn check(response: Response, operation: Operation, status: u16, body: &str) {
     assert_eq!(String::from_utf8_lossy(&got.body), body);
 }
 
-/// Encodes the response to a request with this ID.
 fn encode(response: Response, id: &str, operation: Operation) -> HttpResponse {
     super::response(response, &RequestInfo { id: id.to_owned(), operation })
 }

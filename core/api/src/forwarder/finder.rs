@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Forwarder, Link, Target};
 
-/// Time between two heartbeats.
+/// Time between two heartbeats from a standby to the active node.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 /// Minimum pause between two searches for the active node. It limits the load during a failover.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -34,9 +34,10 @@ pub(crate) enum Sent {
     /// Response of the node, or an error if the node may have acted on the request without a
     /// response.
     Done(HttpResponse),
-    /// The node is not active and has done nothing. A part of the body may already be sent.
+    /// The node that got the forwarded request is not active and has done nothing. A part of the
+    /// body may already be sent.
     Refused,
-    /// There is no connection, and nothing was sent.
+    /// There is no connection to the active node, and nothing was sent.
     Unsent(RequestBody),
 }
 

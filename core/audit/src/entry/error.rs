@@ -13,7 +13,8 @@ use crate::{
 /// Maximum length of a text that is searched, in bytes. Longer texts are hashed as a whole.
 const TEXT_BYTES_MAX: usize = 1024;
 
-/// Maximum number of sent values in a text. A text with more of them is hashed as a whole.
+/// Maximum number of request values that are hashed one by one in an audited error text. A text
+/// with more of them is hashed as a whole.
 const REPEATED_MAX: usize = 64;
 
 /// Maximum size of the sent values that quoted parts are compared with. With more data, all quoted
@@ -24,11 +25,11 @@ const SENT_BYTES_MAX: usize = 16 * 1024;
 /// match ordinary words.
 const WORD_BYTES_MIN: usize = 3;
 
-/// Values that the client sent.
+/// Search for request values that an audited error text repeats.
 struct Sent<'t> {
     /// Error text in lower case.
     text: &'t str,
-    /// Values that occur in the error text.
+    /// Request values that occur in the error text.
     repeated: Vec<String>,
     /// All values that the client sent, in lower case, up to [`SENT_BYTES_MAX`].
     all: Vec<String>,

@@ -6,24 +6,24 @@ use serde_json::Value;
 
 use crate::json::{self, ObjectWriter};
 
-/// Format of a device's entries.
+/// Format of an audit device's entries.
 pub(crate) struct EntryFormat {
     /// HMAC key that hashes the secrets in audit entries.
     pub hmac: Hmac,
-    /// Whether secrets are in plain text.
+    /// Whether secrets are in plain text in audit entries.
     pub raw: bool,
-    /// Whether accessors are hashed.
+    /// Whether accessors are hashed in audit entries.
     pub hmac_accessor: bool,
     /// Whether a list response is replaced by the number of its keys.
     pub elide_lists: bool,
 }
 
-/// Values in data that are not hashed.
+/// Selection of the request or response values that audit entries do not hash.
 #[derive(Clone, Copy, Default)]
 pub(super) struct PlainText<'a> {
-    /// Top-level keys whose values are in plain text.
+    /// Top-level keys whose values audit entries show in plain text.
     pub keys: &'a [String],
-    /// Keys without secret values, at any depth.
+    /// Keys, at any depth, whose values are not secret and are not hashed in audit entries.
     pub plain: &'a [&'a str],
     /// Keys with data that clients have written, at any depth. All values below them are hashed.
     pub written: &'a [&'a str],
@@ -53,7 +53,8 @@ impl EntryFormat {
         }
     }
 
-    /// Writes a value. Hashes all scalars in it, unless they are in plain text.
+    /// Writes a JSON value to an audit entry. Hashes all scalars in it, unless they are in plain
+    /// text.
     fn value(&self, out: &mut Vec<u8>, value: &Value, is_plain: bool, clear: PlainText<'_>) {
         match value {
             Value::String(text) if !is_plain => json::hashed(out, &self.hmac, text),

@@ -32,7 +32,7 @@ const TOKEN_PREFIXES: &[&str] = &["s.", "b.", "r.", "hvs.", "hvb.", "hvr."];
 /// Minimum length of a token's random part, in bytes.
 const TOKEN_BYTES_MIN: usize = 20;
 
-/// Part of a path that must be hashed.
+/// Part of a request path that audit entries must hash.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Hidden<'p> {
     Secret(&'p str),

@@ -48,7 +48,7 @@ impl Machine {
         broker
     }
 
-    /// Enables a device. Returns the error message, or an empty string.
+    /// Enables an audit device. Returns the error message, or an empty string.
     async fn enable(&self, broker: &Broker, path: &str, more: &[(&str, &str)]) -> String {
         let path = [("file_path", path)];
         let options = path.iter().chain(more);

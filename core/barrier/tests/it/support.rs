@@ -49,15 +49,15 @@ struct State {
 /// Power supply of the storage, which decides the outcome of the next calls.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Power {
-    /// All calls succeed.
+    /// All calls of the test storage succeed.
     #[default]
     On,
-    /// This number of writes succeed. All later calls fail and have no effect.
+    /// This number of writes to the test storage succeed. All later calls fail and have no effect.
     CutAfter(usize),
-    /// This number of writes succeed. The next write takes effect, but returns an error. All later
-    /// calls fail and have no effect.
+    /// This number of writes to the test storage succeed. The next write takes effect, but returns
+    /// an error. All later calls fail and have no effect.
     LostAfter(usize),
-    /// All calls fail.
+    /// All calls of the test storage fail.
     Off,
 }
 

@@ -176,7 +176,8 @@ pub(super) fn deleted(args: &Args, path: &str, reply: &Reply) -> Outcome {
     }
 }
 
-/// Adds words to a request as query parameters. A list becomes several parameters of the same name.
+/// Adds `key=value` arguments to a request as query parameters. A list becomes several parameters
+/// of the same name.
 fn with_parameters(mut request: Request, words: &[String]) -> Outcome<Request> {
     for (name, value) in pairs::parse(words)? {
         let values = match value {

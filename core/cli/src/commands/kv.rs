@@ -203,9 +203,9 @@ pub(super) const COMMANDS: &[Command] = &[
 struct SecretPath {
     /// Path of the mount without surrounding slashes; empty if the mount is not known.
     mount: String,
-    /// Path below the mount.
+    /// Path of the secret below the mount.
     rest: String,
-    /// Whether the mount has version 2 of the engine.
+    /// Whether the mount has version 2 of the KV engine.
     versioned: bool,
 }
 

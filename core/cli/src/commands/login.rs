@@ -56,7 +56,7 @@ pub(super) const COMMANDS: &[Command] = &[Command {
 enum LoginForm {
     /// The path ends with the username, and the body contains the password.
     Password,
-    /// The body contains all given fields.
+    /// The body of the login request contains all given fields.
     Fields,
 }
 

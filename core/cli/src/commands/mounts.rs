@@ -19,7 +19,7 @@ use crate::{
 const MOVE_STEPS_MAX: usize = 600;
 const MOVE_STEP: Duration = Duration::from_secs(1);
 
-/// Flags for settings that can be changed later.
+/// Flags for mount settings that can be changed later.
 pub(super) const TUNE: &[Flag] = &[
     Flag::new(
         &["allowed-response-headers"],
@@ -109,7 +109,7 @@ const CONFIG: [&str; 10] = [
     "user_lockout_config",
 ];
 
-/// Returns the settings for a request, from the flags.
+/// Returns the mount settings for a request, from the flags.
 pub(super) fn settings(args: &Args) -> Map<String, Value> {
     let flags = &args.flags;
     let mut config = Map::new();
@@ -209,7 +209,8 @@ pub(super) fn list(args: &Args, path: &str, what: &str, auth: bool) -> Outcome {
     Ok(())
 }
 
-/// Returns all columns. Secrets engines and auth methods differ only in `setting`.
+/// Returns all columns of the detailed table of mounts. Secrets engines and auth methods differ
+/// only in `setting`.
 const fn detailed_columns(setting: &'static str) -> [&'static str; 16] {
     [
         "Path",

@@ -32,7 +32,7 @@ pub(super) const COMMANDS: &[Command] = &[Command {
     run: status,
 }];
 
-/// Order of the members in the JSON output.
+/// Order of the fields in the JSON output of the seal status.
 const ORDER: [&str; 24] = [
     "type",
     "initialized",

@@ -1,25 +1,23 @@
 //! Splits a policy file into tokens.
 
-/// A token of a policy file.
+/// A lexical token of a policy file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Token<'a> {
-    /// `{` or `[`.
+    /// An opening bracket in a policy: `{` or `[`.
     Open(&'a str),
-    /// `}` or `]`.
+    /// A closing bracket in a policy: `}` or `]`.
     Close(&'a str),
-    /// A comma.
     Comma,
-    /// `=` or `:`.
+    /// An assignment sign in a policy: `=` or `:`.
     Equals(&'a str),
     /// A name, number, string or here-document, with its quotes.
     Text(&'a str),
     /// A comment to the end of its line, or between `/*` and `*/`.
     Comment(&'a str),
-    /// A line end.
     LineEnd,
 }
 
-/// Splits a text into tokens.
+/// Splits the text of a policy into lexical tokens.
 pub(super) fn split(text: &str) -> Result<Vec<Token<'_>>, String> {
     let mut tokens = Vec::new();
     let mut rest = text;

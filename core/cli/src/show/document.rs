@@ -9,9 +9,9 @@ use serde_json::{Map, Value};
 /// A JSON document.
 #[derive(Clone, Debug)]
 pub(crate) enum Document {
-    /// Any value. Members of objects are sorted by name.
+    /// Any JSON value to print. Members of objects are sorted by name.
     Leaf(Value),
-    /// An object with its members in this order.
+    /// A JSON object whose fields are printed in the given order.
     Members(Vec<(String, Self)>),
     /// A JSON array.
     List(Vec<Self>),

@@ -27,7 +27,7 @@ pub(crate) struct Secret {
 }
 
 impl Secret {
-    /// Reads a response. Returns `None` if it has no JSON body.
+    /// Parses an API response for printing. Returns `None` if it has no JSON body.
     ///
     /// Some endpoints respond without the envelope; then the whole body is the data.
     pub(crate) fn of(reply: &Reply) -> Option<Self> {
@@ -47,7 +47,7 @@ impl Secret {
         Self { envelope, raw: String::new() }
     }
 
-    /// Returns the data; null if there is none.
+    /// Returns the `data` of the response; null if there is none.
     pub(crate) fn data(&self) -> &Value {
         self.envelope.get("data").unwrap_or(&Value::Null)
     }
@@ -98,7 +98,7 @@ impl Secret {
         own.or_else(|| self.data().get(name).cloned())
     }
 
-    /// Returns the names and values for a table.
+    /// Returns the response's fields as table rows of name and value.
     pub(crate) fn rows(&self) -> Vec<(String, String)> {
         if let Some(wrap) = self.wrap_info() {
             return wrap_rows(wrap);

@@ -1,6 +1,6 @@
 //! Formats tables. Empty cells read `n/a`.
 
-/// Number of spaces between two columns.
+/// Number of spaces between two table columns.
 const GAP: usize = 4;
 
 /// Formats names and values under the header `Key    Value`.
@@ -15,7 +15,7 @@ pub(crate) fn plain_pairs(rows: &[(&str, String)]) -> String {
     plain(&rows.collect::<Vec<_>>())
 }
 
-/// Formats rows under a header and a dashed line.
+/// Formats table rows under a header and a dashed line.
 pub(crate) fn with_header(header: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let titles = header.iter().map(|title| (*title).to_owned()).collect();
     let dashes = header.iter().map(|title| "-".repeat(width(title))).collect();
@@ -23,7 +23,7 @@ pub(crate) fn with_header(header: &[&str], rows: impl IntoIterator<Item = Vec<St
     plain(&all)
 }
 
-/// Formats rows without a header.
+/// Formats table rows without a header.
 fn plain(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let widest = |column: usize| {

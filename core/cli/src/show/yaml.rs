@@ -6,7 +6,7 @@
 
 use serde_json::Value;
 
-/// Words that some parsers do not read as text.
+/// Words that some YAML parsers do not read as text.
 const NOT_TEXTS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "none"];
 
 /// Formats a value in block style, with a line end.
@@ -54,7 +54,7 @@ fn block(text: &mut String, value: &Value, indent: usize) {
     }
 }
 
-/// Appends the value of a member after its name.
+/// Appends the value of a YAML field after its name.
 fn member(text: &mut String, value: &Value, indent: usize) {
     if !filled(value) {
         line(text, value);

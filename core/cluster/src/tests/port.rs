@@ -89,7 +89,7 @@ async fn silent_clients_do_not_keep_nodes_out() {
     assert!(matches!(read, Ok(0) | Err(_)));
 }
 
-/// Keeps all connections open.
+/// Test service that keeps all connections from other nodes open.
 struct Patient;
 
 #[async_trait]

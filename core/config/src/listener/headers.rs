@@ -10,20 +10,21 @@ use crate::{
 /// Headers for responses with certain status codes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ResponseHeaders {
-    /// Status codes of the responses.
+    /// Status codes of the responses that get the custom headers.
     pub status: StatusPattern,
-    /// Names and values. Several values of a name are joined with `; `.
+    /// Names and values of the custom response headers. Several values of a name are joined with `;
+    /// `.
     pub headers: Vec<(String, String)>,
 }
 
 /// Set of HTTP status codes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum StatusPattern {
-    /// All status codes.
+    /// Matches all HTTP status codes.
     Default,
-    /// A class, such as `4xx`.
+    /// Matches a class of HTTP status codes, such as `4xx`.
     Class(u16),
-    /// A single code, such as `404`.
+    /// Matches a single HTTP status code, such as `404`.
     Exact(u16),
 }
 

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use crate::{error::Result, section::Section};
 
-/// Limits of a request. `u64::MAX` means no limit.
+/// Size and duration limits of an HTTP request. `u64::MAX` means no limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct RequestLimits {
-    /// Maximum size of the body in bytes.
+    /// Maximum size of a request body in bytes.
     pub max_request_size: u64,
     /// Maximum time from the first byte of the request to the last byte of the response.
     pub max_request_duration: Duration,
     /// Maximum memory for the parsed JSON body, in estimated bytes.
     pub max_request_json_memory: u64,
-    /// Maximum number of strings in the JSON body.
+    /// Maximum number of strings in the JSON body of a request.
     pub max_request_json_strings: u64,
 }
 
@@ -31,7 +31,7 @@ pub struct HttpTimeouts {
 }
 
 impl RequestLimits {
-    /// Default limits.
+    /// Default size and duration limits of an HTTP request.
     pub const DEFAULT: Self = Self {
         max_request_size: 33_554_432,
         max_request_duration: Duration::from_secs(90),
@@ -40,7 +40,8 @@ impl RequestLimits {
     };
 }
 
-/// Reads the `max_request_*` keys. `duration` is the default of `max_request_duration`.
+/// Reads the `max_request_*` settings of a listener. `duration` is the default of
+/// `max_request_duration`.
 pub(super) fn requests(section: &mut Section<'_>, duration: Duration) -> Result<RequestLimits> {
     let default = RequestLimits::DEFAULT;
     let max_request_duration = section.duration("max_request_duration")?;
@@ -56,7 +57,7 @@ pub(super) fn requests(section: &mut Section<'_>, duration: Duration) -> Result<
     })
 }
 
-/// Reads the `http_*` keys.
+/// Reads the `http_*` settings of a listener.
 pub(super) fn timeouts(section: &mut Section<'_>) -> Result<HttpTimeouts> {
     let mut timeout = |key, default: u64| -> Result<Option<Duration>> {
         let timeout = section.duration(key)?.unwrap_or(Duration::from_secs(default));

@@ -10,7 +10,7 @@ use crate::{
 /// TLS settings of a listener.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TlsSettings {
-    /// Files with the certificate and its private key.
+    /// Files with the listener's TLS certificate and its private key.
     pub certificate: CertificateFiles,
     /// Oldest accepted TLS version.
     pub min_version: TlsVersion,
@@ -18,7 +18,7 @@ pub struct TlsSettings {
     pub max_version: TlsVersion,
     /// Names of the cipher suites for TLS 1.2. If empty, a secure default.
     pub cipher_suites: Vec<String>,
-    /// Whether clients send certificates.
+    /// Whether the listener ignores, requests or requires TLS client certificates.
     pub client_certificates: ClientCertificates,
     /// PEM file with the certificate authorities for client certificates. Default: those of the
     /// system.
@@ -30,18 +30,18 @@ pub struct TlsSettings {
 /// Files with the certificate of the server, its chain, and its private key.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum CertificateFiles {
-    /// Two PEM files.
+    /// The TLS certificate and its private key are in two PEM files.
     Pem {
-        /// File with the certificate and its chain.
+        /// File with the listener's TLS certificate and its chain.
         cert_file: PathBuf,
-        /// File with the private key.
+        /// File with the private key of the listener's TLS certificate.
         key_file: PathBuf,
     },
-    /// One PKCS#12 file.
+    /// The TLS certificate and its private key are in one PKCS#12 file.
     Pkcs12 {
-        /// Path of the file.
+        /// Path of the PKCS#12 file with the TLS certificate.
         file: PathBuf,
-        /// Password of the file.
+        /// Password of the PKCS#12 file with the TLS certificate.
         password: Password,
     },
 }
@@ -58,7 +58,7 @@ impl fmt::Debug for Password {
 }
 
 impl CertificateFiles {
-    /// Returns the paths of the files.
+    /// Returns the paths of the TLS certificate and key files.
     pub fn paths(&self) -> Vec<&PathBuf> {
         match self {
             Self::Pem { cert_file, key_file } => vec![cert_file, key_file],
@@ -79,11 +79,11 @@ pub enum TlsVersion {
 /// Whether the server requests certificates from clients.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ClientCertificates {
-    /// Clients send no certificate.
+    /// Clients send no TLS certificate.
     Ignored,
-    /// Clients may send a certificate. The listener does not verify it; the auth method does.
+    /// Clients may send a TLS certificate. The listener does not verify it; the auth method does.
     Requested,
-    /// Clients must send a valid certificate.
+    /// Clients must send a valid TLS certificate.
     Required,
 }
 

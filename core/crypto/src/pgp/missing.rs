@@ -2,7 +2,7 @@
 
 use crate::{Error, Result};
 
-/// The subkey of an operator. No value exists in this build.
+/// The PGP subkey of an operator. No value exists in this build.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Recipient {}
 

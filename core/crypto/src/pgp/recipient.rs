@@ -10,10 +10,10 @@ use rand_core::{CryptoRng, RngCore};
 
 use crate::{Error, Result, random};
 
-/// The subkey of an operator that can decrypt messages.
+/// The PGP subkey of an operator that can decrypt messages.
 #[derive(Clone, Debug)]
 pub(super) struct Recipient {
-    /// Fingerprint of the primary key.
+    /// Fingerprint of the primary PGP key.
     fingerprint: String,
     subkey: PublicSubkey,
 }
@@ -82,7 +82,7 @@ fn newest<'s>(signatures: impl Iterator<Item = &'s Signature>) -> Option<&'s Sig
     signatures.max_by_key(|signature| signature.created())
 }
 
-/// Reports whether a key has expired. `signature` contains its lifetime; zero means no limit.
+/// Reports whether a PGP key has expired. `signature` contains its lifetime; zero means no limit.
 fn is_expired(key: &impl KeyDetails, signature: &Signature, now: Timestamp) -> bool {
     let lifetime = signature.key_expiration_time().map_or(0, |lifetime| lifetime.as_secs());
     let end = u64::from(key.created_at().as_secs()) + u64::from(lifetime);

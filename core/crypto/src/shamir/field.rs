@@ -1,6 +1,6 @@
 //! Arithmetic in GF(2⁸) modulo x⁸+x⁴+x³+x+1, in constant time: no table and no branch on a value.
 
-/// Returns the product of two elements.
+/// Returns the product of two elements of GF(2^8).
 pub(super) fn multiply(a: u8, b: u8) -> u8 {
     let mut product = 0;
     let mut shifted = a;

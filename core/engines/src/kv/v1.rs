@@ -11,20 +11,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::{entry, path, scan};
 
-/// Prefix of the keys of secrets.
+/// Prefix of the storage keys of KV version 1 secrets.
 pub(super) const PREFIX: &str = "kv1/";
 
-/// Stored entry of a secret.
+/// Stored entry of a KV secret.
 #[derive(Deserialize, Serialize)]
 pub(super) struct Stored<D> {
-    /// Time of the write. Used after an upgrade to version 2.
+    /// Time at which the secret was written. Used after an upgrade to version 2.
     #[serde(with = "crate::time::required")]
     pub(super) written: Timestamp,
     /// The secret, a JSON object.
     pub(super) data: D,
 }
 
-/// Creates the engine of a version 1 mount.
+/// Creates the engine of a KV version 1 mount.
 pub fn open() -> Arc<dyn Backend> {
     let path = Path::new(":path*")
         .help("Stores secrets. A write replaces the whole secret.")
@@ -37,7 +37,7 @@ pub fn open() -> Arc<dyn Backend> {
     Arc::new(Table::new(vec![path]))
 }
 
-/// Returns the key of a secret.
+/// Returns the storage key of a KV version 1 secret.
 pub(super) fn key(path: &str) -> String {
     format!("{PREFIX}{path}")
 }

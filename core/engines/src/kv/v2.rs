@@ -27,14 +27,14 @@ pub use crate::kv::v2::custom::{
 };
 use crate::kv::v2::store::Store;
 
-/// Engine of a version 2 mount.
+/// Engine of a KV version 2 mount.
 pub struct Kv2 {
     table: Table<Store>,
     store: Store,
 }
 
 impl Kv2 {
-    /// Creates the engine.
+    /// Creates the KV version 2 engine.
     pub fn new() -> Self {
         let paths = vec![
             config::path(),
@@ -109,7 +109,8 @@ fn unprefixed(mut error: Error) -> Error {
     error
 }
 
-/// Handles all unknown paths. Usually the client treats the mount as version 1.
+/// Handles all unknown paths of a KV version 2 mount. Usually the client treats the mount as
+/// version 1.
 fn path_unknown() -> Path<Store> {
     Path::new(":path*")
         .help("Unknown path. Secrets are below data/ and metadata/.")

@@ -16,12 +16,12 @@ pub(crate) struct Memory {
 }
 
 impl Memory {
-    /// Returns all keys, sorted.
+    /// Returns all keys of the in-memory storage, sorted.
     pub(crate) fn keys(&self) -> Vec<String> {
         self.inner.keys()
     }
 
-    /// Returns the number of reads since the last call.
+    /// Returns the number of storage reads since the last call.
     pub(crate) fn take_reads(&self) -> usize {
         self.reads.swap(0, Ordering::Relaxed)
     }

@@ -25,7 +25,7 @@ pub(crate) struct Mount {
 #[derive(Debug)]
 pub(crate) struct Reply {
     pub(crate) status: u16,
-    /// `None` if the response has no body.
+    /// JSON body of the response, if there is one.
     pub(crate) body: Option<Value>,
 }
 

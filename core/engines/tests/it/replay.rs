@@ -34,7 +34,7 @@ const DEVIATIONS: &[(&str, u32, u16, &str)] = &[
     ("cubbyhole", 9, 400, "a write without data is the client's mistake"),
 ];
 
-/// Errors with a different text.
+/// Recorded calls whose error text differs from OpenBao's.
 const OTHER_WORDS: &[(&str, u32)] = &[("kv2", 73)];
 
 #[derive(Deserialize)]
@@ -54,7 +54,7 @@ struct Line {
     response_empty: bool,
 }
 
-/// Repeats all calls of a topic in order.
+/// Replays all recorded API calls of a topic in order.
 async fn replay(topic: &str, text: &str, mut server: Server) {
     let mut ran = 0;
     for line in text.lines() {

@@ -12,10 +12,11 @@ const TTL: Duration = Duration::from_secs(3600);
 /// Maximum time that a test waits for an expected event.
 const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A lock service. Its locks never expire, like those of a service that was down for a long time.
+/// A test double of an HA lock service. Its locks never expire, like those of a service that was
+/// down for a long time.
 #[derive(Default)]
 struct Service {
-    /// Time that each call grants.
+    /// Time for which each call grants the HA lock.
     granted: Duration,
     owner: Mutex<Option<String>>,
     is_down: AtomicBool,

@@ -6,24 +6,24 @@ mod steps;
 
 pub(crate) use search::Search;
 
-/// Parameters of a run of the model.
+/// Parameters of a run of the HA model checker.
 #[derive(Clone, Copy)]
 pub(crate) struct Model {
-    /// Time for which the lock excludes other nodes. With 0 it excludes nobody.
+    /// Time for which the HA lock excludes other nodes. With 0 it excludes nobody.
     pub(crate) grant: u8,
     pub(crate) bounds: Bounds,
     /// The rule that the nodes or the services break.
     pub(crate) mistake: Option<Mistake>,
 }
 
-/// Limits that keep the number of states finite.
+/// Limits that keep the number of HA model states finite.
 #[derive(Clone, Copy)]
 pub(crate) struct Bounds {
-    /// Last point in time.
+    /// Last point in time that the HA model explores.
     pub(crate) time: u8,
-    /// Acquisitions of the lock by each node.
+    /// Maximum number of times that each node acquires the HA lock.
     pub(crate) acquisitions: u8,
-    /// Claims by each node.
+    /// Maximum number of claims (fencing tokens) that each node writes.
     pub(crate) claims: u8,
     pub(crate) writes: u8,
     pub(crate) reads: u8,
@@ -35,9 +35,9 @@ pub(crate) struct Bounds {
 pub(crate) enum Mistake {
     /// The deadline of a node counts from the answer of `acquire`, not from the start of the call.
     DeadlineFromAnswer,
-    /// A node claims without a look at its deadline.
+    /// A node writes its fencing token without checking the deadline of its HA lock.
     ClaimAfterDeadline,
-    /// A node releases the lock and still answers.
+    /// A node releases the HA lock and still answers requests.
     ReleaseWhileActive,
     /// All acquisitions of a node have the same owner ID.
     SharedOwnerId,
@@ -63,14 +63,14 @@ pub(crate) enum Mistake {
     AnswerWithoutLook,
 }
 
-/// Complete state at one moment.
+/// Complete state of the HA model at one moment.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct World {
     now: u8,
     lock: Option<Lock>,
     /// Content of the entry `core/activation`.
     claim: Option<Id>,
-    /// The stored value. It counts the commits.
+    /// The only value in the storage of the HA model. It counts the commits.
     value: u8,
     /// Highest value that any client has seen.
     seen: u8,
@@ -81,7 +81,8 @@ struct World {
     wrong: Option<Wrong>,
 }
 
-/// The lock as its service sees it. An expired lock keeps its owner until another one acquires it.
+/// The HA lock as its service sees it. An expired lock keeps its owner until another one acquires
+/// it.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Lock {
     owner: Id,
@@ -108,9 +109,9 @@ struct Node {
     deadline: u8,
     /// The value in memory, while the node is active.
     memory: u8,
-    /// Number of acquisitions of the lock. The last one is the current owner ID.
+    /// Number of acquisitions of the HA lock. The last one is the current owner ID.
     acquisitions: u8,
-    /// Number of claims that the node has sent. The last one is its current claim.
+    /// Number of claims (fencing tokens) that the node has sent. The last one is its current claim.
     claims: u8,
     /// Number of the commit whose answer the node waits for.
     commit: Option<u8>,
@@ -121,13 +122,13 @@ struct Node {
 enum Phase {
     #[default]
     Standby,
-    /// The lock is acquired. The node does not know it yet.
+    /// The HA lock is acquired. The node does not know it yet.
     Acquired,
     /// The node has the lock, and has read which claim it must replace.
     ClaimRead(Option<Id>),
-    /// The node's claim is under way.
+    /// The node's claim (fencing token) is under way.
     Claiming,
-    /// The node's claim has taken effect. It must load its state.
+    /// The node's claim (fencing token) has taken effect. It must load its state.
     Claimed,
     Active,
     /// The outcome of a commit is unknown. The node answers nothing.
@@ -156,7 +157,8 @@ enum Message {
         number: u8,
         based_on: u8,
     },
-    /// A commit whose claim is already checked. Only [`Mistake::CheckBeforeWrite`] has this.
+    /// A commit whose claim (fencing token) is already checked. Only [`Mistake::CheckBeforeWrite`]
+    /// has this.
     CheckedCommit {
         claim: Id,
         number: u8,

@@ -25,11 +25,11 @@ use crate::{
 
 const TTL: Duration = Duration::from_millis(300);
 
-/// The lock service as one node reaches it.
+/// The HA lock service as one node reaches it.
 #[derive(Default)]
 struct NodeLock {
     service: InmemLock,
-    /// The node cannot reach the service.
+    /// The node cannot reach the HA lock service.
     is_cut_off: AtomicBool,
     /// The lock promises nothing, like one that a broken connection releases.
     promises_nothing: bool,

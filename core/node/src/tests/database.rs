@@ -23,20 +23,20 @@ use tokio::{sync::Notify, time::sleep};
 
 use crate::tests::server::{Server, TestRequest};
 
-/// The databases, by the UUID of their mount. All nodes of a cluster use the same one.
+/// The simulated databases, by the UUID of their mount. All nodes of a cluster use the same one.
 static DATABASES: Mutex<BTreeMap<String, Arc<Database>>> = Mutex::new(BTreeMap::new());
 
-/// A database outside the server.
+/// A simulated database outside the server.
 #[derive(Default)]
 pub(super) struct Database {
     pub(super) users: Mutex<BTreeSet<String>>,
-    /// The database is unreachable.
+    /// The simulated database is unreachable.
     is_away: AtomicBool,
     /// Each call ends with a conflict, as if another request had changed data that it has read.
     has_conflicts: AtomicBool,
-    /// Number of further calls that are never answered.
+    /// Number of further database calls that are never answered.
     unanswered: AtomicUsize,
-    /// Notified by a call that is never answered.
+    /// Notified by a database call that is never answered.
     pub(super) is_called: Notify,
 }
 
@@ -61,7 +61,7 @@ impl Database {
         DATABASES.lock()[&uuid].clone()
     }
 
-    /// Does not answer the next call.
+    /// Makes the simulated database leave the next call unanswered.
     pub(super) fn ignore_next_call(&self) {
         self.unanswered.store(1, SeqCst);
     }

@@ -10,7 +10,7 @@ use crate::tests::{
     server::{FlakyStorage, Server, TestRequest},
 };
 
-/// Begins to create a new unseal key. Returns the nonce.
+/// Starts a rekey that creates a new unseal key. Returns the nonce.
 async fn begin(server: &Server) -> String {
     let one = json!({"secret_shares": 1, "secret_threshold": 1});
     let request = TestRequest::new(WRITE, "sys/rotate/root/init").with(one);

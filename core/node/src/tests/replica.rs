@@ -85,7 +85,7 @@ impl Replica {
     }
 }
 
-/// Entries that are returned in one batch.
+/// Snapshot entries that are returned in one batch.
 struct OneBatch(Vec<(String, Bytes)>);
 
 #[async_trait]

@@ -41,7 +41,7 @@ pub(super) struct FlakyStorage {
     deleted_next: Mutex<Option<String>>,
     /// Reading a key with this ending panics.
     panics: Mutex<Option<String>>,
-    /// Number of batches so far.
+    /// Number of write batches that the test storage has received.
     batches: AtomicUsize,
     /// Maximum number of checks and of writes per batch; 0 for the default limit.
     batch_max: AtomicUsize,
@@ -276,7 +276,7 @@ impl FlakyStorage {
         self.disconnects.store(true, Ordering::SeqCst);
     }
 
-    /// All further batches fail with a conflict.
+    /// Makes all further write batches of the test storage fail with a conflict.
     pub(super) fn conflict(&self) {
         self.conflicts.store(true, Ordering::SeqCst);
     }
@@ -328,7 +328,7 @@ impl FlakyStorage {
         *self.blocked_return.lock() = Some(ending.to_owned());
     }
 
-    /// Waits until a call is blocked.
+    /// Waits until a storage call is blocked.
     pub(super) async fn call_blocked(&self) {
         self.arrived.notified().await;
     }

@@ -23,7 +23,7 @@ const NOTHING: SrAnswer = SrAnswer {
 
 /// A result of a storage, HA lock or seal function that can be sent to the server.
 pub(super) trait CallOutput {
-    /// Completes the call with this result.
+    /// Completes the server's call to the plugin with this result.
     fn send(&self, responder: &Responder);
 }
 
@@ -39,7 +39,7 @@ impl Responder {
         self.done(&SrAnswer { out: ptr::from_ref(out).cast(), ..NOTHING });
     }
 
-    /// Completes the call with an error.
+    /// Completes the server's call to the plugin with an error.
     pub(super) fn fail(&self, error: &Error) {
         let retryable = if error.retryable { abi::RETRYABLE } else { 0 };
         let maybe_applied = if error.maybe_applied { abi::MAYBE_APPLIED } else { 0 };
@@ -160,7 +160,8 @@ impl CallOutput for Secret<Vec<u8>> {
 }
 
 impl CallOutput for Arc<Instance> {
-    /// Passes one reference to the server as the handle. `close` takes it back.
+    /// Passes a reference to the opened provider to the server as the handle. `close` takes it
+    /// back.
     fn send(&self, responder: &Responder) {
         let (opened, capabilities) = (&self.opened, &self.capabilities);
         let flags = |flags: &[(bool, u32)]| {

@@ -7,7 +7,7 @@ use crate::{
     abi::{self, SrBatch, SrBlob, SrBytes, SrSetting},
 };
 
-/// Copies a struct of the ABI. Fields that the server does not know become zero.
+/// Copies a struct of the C ABI. Fields that the server does not know become zero.
 ///
 /// # Safety
 ///

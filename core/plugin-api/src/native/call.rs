@@ -23,14 +23,15 @@ use crate::{
 /// calls whose cancellation arrived before they had begun.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Whether a call can change data. A write that ends with a panic may have taken effect.
+/// Whether a call to the plugin can change data. A write that ends with a panic may have taken
+/// effect.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Effect {
     Reads,
     Writes,
 }
 
-/// A call that must be completed.
+/// A call from the server that the native plugin must complete.
 pub(super) struct IncomingCall {
     pub(super) plugin: &'static Plugin,
     op_id: u64,
@@ -68,7 +69,7 @@ impl IncomingCall {
         if self.effect == Effect::Writes { error.maybe_applied() } else { error }
     }
 
-    /// Sends the result to the server. Must be called exactly once.
+    /// Sends the result of the plugin call to the server. Must be called exactly once.
     pub(super) fn complete<T: CallOutput>(&self, result: &Result<T>) {
         let responder = Responder { host: &self.plugin.host, op_id: self.op_id };
         match result {

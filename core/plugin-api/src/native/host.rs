@@ -2,7 +2,7 @@
 
 use crate::abi::{self, SrAnswer, SrBytes, SrHost, SrSetting};
 
-/// The server that loaded this library.
+/// Handle through which a native plugin calls the server that loaded it.
 pub struct Host(SrHost);
 
 // SAFETY: R2 of the header, the server's functions may be called from any thread.
@@ -35,12 +35,12 @@ impl Host {
         self.metric(abi::COUNTER, name, labels, delta as f64);
     }
 
-    /// Sets a gauge.
+    /// Sets a gauge in the server's metrics.
     pub fn set(&self, name: &str, labels: &[(&str, &str)], value: f64) {
         self.metric(abi::GAUGE, name, labels, value);
     }
 
-    /// Adds a value to a histogram.
+    /// Adds a value to a histogram in the server's metrics.
     pub fn observe(&self, name: &str, labels: &[(&str, &str)], value: f64) {
         self.metric(abi::HISTOGRAM, name, labels, value);
     }
@@ -67,7 +67,7 @@ impl Host {
         unsafe { metric(self.0.ctx, kind, name, labels.as_ptr(), labels.len(), value) };
     }
 
-    /// Completes a call.
+    /// Passes the plugin's answer to the server, which completes the call `op_id`.
     pub(super) fn done(&self, op_id: u64, answer: &SrAnswer) {
         if let Some(done) = self.0.done {
             // SAFETY: the server's function with its `ctx`, and an answer that is valid until it

@@ -14,7 +14,7 @@ pub(super) struct Instance {
     pub(super) opened: Opened,
     /// The capabilities of the storage, or the basic ones if there is no storage.
     pub(super) capabilities: Capabilities,
-    /// Cancels each running call by its `op_id`.
+    /// Channels that cancel the provider's running calls, by `op_id`.
     running: Mutex<HashMap<u64, oneshot::Sender<()>>>,
 }
 
@@ -27,19 +27,20 @@ impl Instance {
         Self { opened, capabilities, running: Mutex::default() }
     }
 
-    /// Registers a running call. The returned receiver completes when the call is cancelled.
+    /// Registers a running call to the provider. The returned receiver completes when the call is
+    /// cancelled.
     pub(super) fn begin(&self, op_id: u64) -> oneshot::Receiver<()> {
         let (cancel, cancelled) = oneshot::channel();
         self.running().insert(op_id, cancel);
         cancelled
     }
 
-    /// Removes a call that has ended.
+    /// Unregisters a call to the provider that has ended.
     pub(super) fn end(&self, op_id: u64) {
         self.running().remove(&op_id);
     }
 
-    /// Cancels a call if it is running.
+    /// Cancels a call to the provider if it is running.
     pub(super) fn cancel(&self, op_id: u64) {
         if let Some(cancel) = self.running().remove(&op_id) {
             // The call may have ended in the meantime.

@@ -10,7 +10,7 @@ use tracing::{
 
 use crate::{abi, native::host};
 
-/// Sends events to the server. Spans are ignored.
+/// Subscriber that sends the plugin's log events to the server. Spans are ignored.
 struct HostLog;
 
 /// Installs the subscriber and the panic hook of this library. A library has its own copies of the

@@ -20,7 +20,7 @@ pub mod host {
     pub use self::strongroom::plugin::{log, metrics, types};
 }
 
-/// Export of the interface `provider`.
+/// Bindings that export the WIT interface `provider`.
 pub mod provider {
     wit_bindgen::generate!({
         inline: "
@@ -37,7 +37,7 @@ pub mod provider {
     pub use self::exports::strongroom::plugin::provider::{Guest, Opened};
 }
 
-/// Export of the interface `storage`.
+/// Bindings that export the WIT interface `storage`.
 pub mod storage {
     wit_bindgen::generate!({
         inline: "
@@ -54,7 +54,7 @@ pub mod storage {
     pub use self::exports::strongroom::plugin::storage::{Check, Entry, Guest, Page, Write};
 }
 
-/// Export of the interface `storage-changes`.
+/// Bindings that export the WIT interface `storage-changes`.
 pub mod storage_changes {
     wit_bindgen::generate!({
         inline: "
@@ -71,7 +71,7 @@ pub mod storage_changes {
     pub use self::exports::strongroom::plugin::storage_changes::{Changes, Guest};
 }
 
-/// Export of the interface `ha-lock`.
+/// Bindings that export the WIT interface `ha-lock`.
 pub mod ha_lock {
     wit_bindgen::generate!({
         inline: "
@@ -88,7 +88,7 @@ pub mod ha_lock {
     pub use self::exports::strongroom::plugin::ha_lock::Guest;
 }
 
-/// Export of the interface `seal`.
+/// Bindings that export the WIT interface `seal`.
 pub mod seal {
     wit_bindgen::generate!({
         inline: "

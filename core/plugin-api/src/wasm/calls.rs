@@ -21,10 +21,10 @@ use crate::{
     },
 };
 
-/// Result of an exported function.
+/// Result of a function that the WASM component exports.
 type ExportResult<T> = std::result::Result<T, types::Error>;
 
-/// The open provider of this component instance.
+/// The open provider of this WASM component instance.
 static OPENED: OnceLock<Opened> = OnceLock::new();
 
 fn opened<T>(contract: impl FnOnce(&Opened) -> Option<T>) -> Result<T> {

@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// Converts the answer of a call.
+/// Converts the answer of a call to a native plugin.
 ///
 /// # Safety
 ///
@@ -45,7 +45,7 @@ pub(super) unsafe fn decode(
     output.map_err(|error| if call.writes() { error.maybe_applied() } else { error })
 }
 
-/// Converts the result of a successful call.
+/// Converts the result of a successful call to a native plugin.
 ///
 /// # Safety
 ///
@@ -137,7 +137,7 @@ fn granted_time(it: &SrGranted, ttl_ms: u64) -> Result<Option<Duration>> {
     Ok(time.map(Duration::from_millis))
 }
 
-/// Converts the error of a failed call.
+/// Converts the error of a failed call to a native plugin.
 ///
 /// # Safety
 ///

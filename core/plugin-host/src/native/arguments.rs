@@ -9,14 +9,14 @@ use plugin_api::{
 
 use crate::native::{call::NativeCall, instance::OpenInstance, tables::Handle};
 
-/// The arguments of a call. The structs of the ABI contain pointers into `call` and into the
-/// vectors.
+/// The arguments of a call to a native plugin. The structs of the ABI contain pointers into `call`
+/// and into the vectors.
 pub(super) struct Arguments {
     pub(super) call: NativeCall,
     pub(super) context: SrCall,
     /// Handle of the plugin instance. Null in the call that opens the instance.
     pub(super) handle: Handle,
-    /// Keeps the instance open. `None` when an instance is opened or closed.
+    /// Guard that keeps the plugin instance open. `None` when an instance is opened or closed.
     pub(super) instance: Option<OpenInstance>,
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,

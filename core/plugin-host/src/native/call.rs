@@ -8,8 +8,8 @@ use plugin_api::{
 
 use crate::native::instance::Instance;
 
-/// A function and its arguments. The arguments are owned, because the plugin may use them until it
-/// has completed the call, even if the caller no longer waits.
+/// A function of a native plugin and its arguments. The arguments are owned, because the plugin may
+/// use them until it has completed the call, even if the caller no longer waits.
 pub(super) enum NativeCall {
     Open { settings: Vec<(String, String)> },
     Close,
@@ -27,7 +27,7 @@ pub(super) enum NativeCall {
     Random { length: u64 },
 }
 
-/// The result of a successful call.
+/// The result of a successful call to a native plugin.
 pub(super) enum Output {
     Nothing,
     Opened(Opening),
@@ -60,7 +60,7 @@ impl NativeCall {
         )
     }
 
-    /// Returns the name of the function.
+    /// Returns the name of the plugin function that is called.
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Open { .. } => "open",

@@ -11,7 +11,7 @@ use crate::native::{
     storage::{milliseconds, unexpected},
 };
 
-/// The HA lock of an opened instance.
+/// The HA lock of an opened native plugin instance.
 pub(super) struct NativeHaLock {
     instance: Instance,
 }
@@ -21,7 +21,7 @@ impl NativeHaLock {
         Self { instance }
     }
 
-    /// Calls `acquire` or `renew`.
+    /// Calls `acquire` or `renew` of the plugin's HA lock.
     async fn granted(&self, op: Op, call: NativeCall) -> Result<Option<Duration>> {
         match self.instance.call(op, call).await? {
             Output::Granted(time) => Ok(time),

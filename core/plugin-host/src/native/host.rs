@@ -27,7 +27,7 @@ struct HostTable {
     _newer: [u8; HostVersion::MORE],
 }
 
-/// Creates the table of server functions for a library. It is never freed.
+/// Creates the table of server functions for a native plugin. It is never freed.
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
     let table = SrHost {
@@ -48,7 +48,8 @@ pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHo
     ptr::from_ref(table).cast()
 }
 
-/// Runs a function of the server. A panic must not reach the plugin (R6 of the header).
+/// Runs a server function that a plugin has called. A panic must not reach the plugin (R6 of the
+/// header).
 fn guarded<T: Default>(body: impl FnOnce() -> T) -> T {
     catch_unwind(AssertUnwindSafe(body)).unwrap_or_default()
 }

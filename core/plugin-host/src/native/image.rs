@@ -64,7 +64,8 @@ fn check_machine(file: &ElfFile64<'_, Endianness>) -> Result<(), LoadError> {
     Err(LoadError::Machine { found, wanted: ours() })
 }
 
-/// Checks the ABI version. While the major version is 0, the minor version must be equal too.
+/// Checks the ABI version in a plugin's manifest. While the major version is 0, the minor version
+/// must be equal too.
 fn check_abi(manifest: &Manifest) -> Result<(), LoadError> {
     let unclear = || LoadError::BadManifest(format!("\"abi\" must be like \"{ABI}\""));
     let text = manifest.abi.as_deref().ok_or_else(unclear)?;

@@ -17,20 +17,20 @@ use crate::native::{
     tables::Handle,
 };
 
-/// The longest time that closing waits for running calls. A server that stops must not wait long for a
-/// call that never ends.
+/// The longest time that closing a plugin instance waits for running calls. A server that stops
+/// must not wait long for a call that never ends.
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(10);
 
-/// An opened instance. The last clone closes it.
+/// An opened native plugin instance. The last clone closes it.
 #[derive(Clone)]
 pub(super) struct Instance {
     library: &'static Library,
-    /// The open instance, or `None` once it is closed. Each call holds a read lock until it has
-    /// been completed and its function has returned.
+    /// The open plugin instance, or `None` once it is closed. Each call holds a read lock until it
+    /// has been completed and its function has returned.
     state: Arc<RwLock<Option<Open>>>,
 }
 
-/// A read lock on an open instance.
+/// A read lock on an open native plugin instance.
 pub(super) type OpenInstance = OwnedRwLockReadGuard<Option<Open>, Open>;
 
 /// An open instance, which is closed when this value is dropped.
@@ -45,7 +45,7 @@ impl Instance {
         Self { library, state: Arc::new(RwLock::new(Some(Open { library, handle }))) }
     }
 
-    /// Calls a function of the instance.
+    /// Calls a function of the native plugin instance.
     pub(super) async fn call(&self, op: Op, call: NativeCall) -> Result<Output> {
         let state = Arc::clone(&self.state).try_read_owned().ok();
         let open = state.and_then(|it| OwnedRwLockReadGuard::try_map(it, Option::as_ref).ok());
@@ -56,8 +56,8 @@ impl Instance {
         self.library.call(op, Some(open), call).await
     }
 
-    /// Closes the instance after its running calls. New calls fail from now on. If a running call does
-    /// not end, the instance stays open.
+    /// Closes the native plugin instance after its running calls. New calls fail from now on. If a
+    /// running call does not end, the instance stays open.
     pub(super) async fn close(&self) -> Result<()> {
         let (plugin, call_time) = (&self.library.name, self.library.call_time);
         let late = |reason: &str, time: Duration| {

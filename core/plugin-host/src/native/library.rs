@@ -48,19 +48,19 @@ static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 type NativeResult = Result<Output>;
 
-/// A loaded plugin.
+/// The loaded shared library of a native plugin, with its threads and pending calls.
 pub(super) struct Library {
     pub(super) name: String,
     pub(super) kind: ProviderKind,
-    /// The longest time that a call may take.
+    /// The longest time that a call to the plugin may take.
     pub(super) call_time: Duration,
     pub(super) telemetry: PluginTelemetry,
     /// The threads that run the plugin's functions.
     threads: Runtime,
-    /// Limits the calls on `threads`.
+    /// Limits the number of concurrent calls on the plugin's threads.
     permits: Semaphore,
     calls: Mutex<PendingCalls>,
-    /// The number of open instances.
+    /// The number of open plugin instances.
     pub(super) open: AtomicUsize,
     /// Function tables of the plugin. Set once its entry point has returned.
     pub(super) tables: OnceLock<Tables>,
@@ -185,8 +185,8 @@ impl Library {
         }
     }
 
-    /// Closes an instance. This does not wait for a permit, so that an instance can be closed while
-    /// other calls block.
+    /// Closes a plugin instance. This does not wait for a permit, so that an instance can be closed
+    /// while other calls block.
     pub(super) fn close(&'static self, handle: Handle) -> oneshot::Receiver<NativeResult> {
         self.open.fetch_sub(1, Ordering::Relaxed);
         let deadline = Instant::now() + self.call_time;
@@ -262,7 +262,7 @@ impl Library {
         self.calls.lock().by_id.remove(&op_id)
     }
 
-    /// Runs the function of a call on this thread.
+    /// Runs the plugin function of a call on this thread.
     fn run(&self, arguments: &Arguments) {
         let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
         if !is_called && let Some(call) = self.take_call(arguments.context.op_id) {

@@ -11,7 +11,7 @@ pub(super) fn versions(packed: &[u8], count: u32, writes: &[Write]) -> Result<Ve
     check::versions(&split(packed, count)?, writes)
 }
 
-/// Decodes a list of `count` names.
+/// Decodes a packed list of `count` names from a native plugin's answer.
 pub(super) fn unpack(packed: &[u8], count: u32) -> Result<Vec<String>> {
     let is_short = count as usize <= LIST_MAX;
     ensure(is_short, &format!("a list has {count} names, the limit is {LIST_MAX}"))?;

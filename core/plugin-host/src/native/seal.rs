@@ -15,7 +15,7 @@ use crate::{
 /// The largest secret that a seal wraps, in bytes. The server builds envelopes for larger data.
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
 
-/// The seal of an opened instance.
+/// The seal of an opened native plugin instance.
 pub(super) struct NativeSeal {
     instance: Instance,
 }

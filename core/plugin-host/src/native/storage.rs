@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// The storage of an opened instance.
+/// The storage of an opened native plugin instance.
 pub(super) struct NativeStorage {
     instance: Instance,
     capabilities: Capabilities,
@@ -97,7 +97,8 @@ pub(super) fn milliseconds(time: Duration) -> u64 {
     u64::try_from(time.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX)
 }
 
-/// Returns the error for a result of another function. The conversion of answers prevents this.
+/// Returns the error for a plugin result whose type does not fit the call. The conversion of
+/// answers prevents this.
 pub(super) fn unexpected() -> Error {
     violation("it returned the result of another function")
 }

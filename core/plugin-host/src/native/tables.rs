@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// The longest slice in an answer, in bytes.
+/// The longest slice in a native plugin's answer, in bytes.
 const SLICE_BYTES_MAX: usize = 64 << 20;
 
 /// The functions of a plugin that both the plugin and this server know.
@@ -125,7 +125,7 @@ impl Tables {
 
     /// Calls the plugin's function. Returns `false` if the plugin does not have it.
     pub(super) fn call(&self, arguments: &Arguments) -> bool {
-        /// Calls a function if the table has it.
+        /// Calls a plugin function if the plugin's function table has it.
         macro_rules! call {
             ($table:expr, $function:ident, $($argument:expr),*) => {
                 match $table.and_then(|table| table.$function) {
@@ -178,7 +178,7 @@ impl Tables {
     }
 }
 
-/// Copies a struct of the ABI. Fields that the plugin does not know become zero.
+/// Copies a struct of the C ABI. Fields that the plugin does not know become zero.
 ///
 /// # Safety
 ///

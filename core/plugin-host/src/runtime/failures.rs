@@ -12,17 +12,17 @@ use crate::ProviderKind;
 
 /// The minimum time between two log lines about the same operation.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// The longest error message in a line, in characters.
+/// Maximum length of a provider's error message in a log line, in characters.
 const MESSAGE_CHARS_MAX: usize = 500;
 
-/// Whether an operation can change stored data.
+/// Whether a provider operation can change stored data.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Access {
     Reads,
     Writes,
 }
 
-/// The log lines about one operation of one provider.
+/// Log of the failures of one operation of one provider.
 pub(super) struct FailureLog {
     access: Access,
     state: Mutex<State>,
@@ -31,7 +31,7 @@ pub(super) struct FailureLog {
 #[derive(Default)]
 struct State {
     last_line: Option<Instant>,
-    /// Number of failures since the last log line.
+    /// Number of failed provider calls since the last log line.
     skipped: u64,
 }
 

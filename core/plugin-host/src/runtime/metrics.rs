@@ -25,7 +25,7 @@ const LATENCY_DIGITS: u8 = 2;
 pub(super) struct ProviderMetrics {
     kind: ProviderKind,
     provider: String,
-    /// The references are weak, because each operation refers to these statistics.
+    /// Statistics of each kind of call to the provider. The references are weak to avoid a cycle.
     operations: Mutex<Vec<Weak<OperationMetrics>>>,
     last_error: Mutex<Option<LastError>>,
 }
@@ -34,15 +34,16 @@ pub(super) struct ProviderMetrics {
 pub(super) struct OperationMetrics {
     name: &'static str,
     provider: Arc<ProviderMetrics>,
-    /// Latencies in nanoseconds.
+    /// Latencies of the provider operation, in nanoseconds.
     latencies: Mutex<Histogram<u64>>,
-    /// Exported metric with the latencies in milliseconds.
+    /// Exported metric with the latencies of the provider operation, in milliseconds.
     milliseconds: metrics::Histogram,
     errors: AtomicU64,
     failures: FailureLog,
 }
 
-/// Measures one call. If the timer is dropped before `end`, the call counts as a timeout.
+/// Timer for one call to a provider. If the timer is dropped before `end`, the call counts as a
+/// timeout.
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,
@@ -58,15 +59,15 @@ pub(super) struct LastError {
     pub(super) time: Timestamp,
 }
 
-/// A summary of the calls of one operation.
+/// A summary of the calls of one provider operation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CallSummary {
     pub(super) operation: &'static str,
     pub(super) count: u64,
     pub(super) errors: u64,
-    /// Median latency.
+    /// Median latency of the provider operation.
     pub(super) p50: Duration,
-    /// 99th percentile of the latency.
+    /// 99th percentile of the latency of the provider operation.
     pub(super) p99: Duration,
 }
 
@@ -82,7 +83,7 @@ impl ProviderMetrics {
         })
     }
 
-    /// Adds an operation to the statistics.
+    /// Adds an operation to the provider's statistics.
     pub(super) fn operation(
         self: &Arc<Self>,
         name: &'static str,
@@ -102,7 +103,7 @@ impl ProviderMetrics {
         operation
     }
 
-    /// Returns a summary of each operation that was called.
+    /// Returns a summary of each provider operation that was called.
     pub(super) fn calls(&self) -> Vec<CallSummary> {
         let operations = self.operations.lock();
         operations
@@ -117,7 +118,8 @@ impl ProviderMetrics {
         self.last_error.lock().clone()
     }
 
-    /// Returns the name of a metric. Storages have the names that Vault uses, such as `vault.file.get`.
+    /// Returns the name of the metric for a provider operation. Storages have the names that Vault
+    /// uses, such as `vault.file.get`.
     fn metric(&self, operation: &str) -> String {
         match self.kind {
             ProviderKind::Storage if operation == "apply" => {
@@ -142,7 +144,7 @@ impl ProviderMetrics {
 // === impl OperationMetrics ===
 
 impl OperationMetrics {
-    /// Starts to measure a call.
+    /// Starts to measure a provider call.
     pub(super) fn start(&self) -> CallTimer<'_> {
         CallTimer { operation: self, start: Instant::now(), expects_result: true }
     }
@@ -182,7 +184,7 @@ impl OperationMetrics {
 // === impl CallTimer ===
 
 impl CallTimer<'_> {
-    /// Records the result of the call and returns it.
+    /// Records the result of the provider call and returns it.
     pub(super) fn end<T>(mut self, result: Result<T>) -> Result<T> {
         self.expects_result = false;
         self.operation.record(self.start.elapsed(), result.as_ref().err());
@@ -200,7 +202,8 @@ impl Drop for CallTimer<'_> {
     }
 }
 
-/// Reports whether an error is a failure. Conflicts and unsupported calls are normal results.
+/// Reports whether a provider's error counts as a failure. Conflicts and unsupported calls are
+/// normal results.
 const fn is_failure(kind: ErrorKind) -> bool {
     !matches!(kind, ErrorKind::Conflict | ErrorKind::Unsupported)
 }

@@ -22,11 +22,12 @@ use crate::{
 
 /// The longest wait for running calls of the old version.
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
-/// The deadline of each call that checks a version.
+/// Time limit of each call that checks the old or new plugin during a reload.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
 /// The key of an entry that the old version writes and the new one must read. It is then deleted.
 const PROBE_KEY: &str = "core/plugin-reload-probe";
-/// Number of attempts to open the old version again. Its lock may be released late.
+/// Number of attempts to open the old plugin again after a failed reload. Its lock may be released
+/// late.
 const REOPEN_TRIES: u32 = 50;
 /// The pause between two attempts to open the old version again.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
@@ -35,7 +36,7 @@ const SEAL_PROBE: &[u8; 32] = b"strongroom: one key, two readers";
 
 /// The current configuration of a plugin.
 pub struct ReloadRequest {
-    /// The `plugin` stanza.
+    /// The `plugin` stanza of the plugin to reload.
     pub spec: PluginSpec,
     /// Settings of the stanza that uses the plugin, if there is one. If the plugin is open for
     /// several stanzas, each of them keeps its settings.
@@ -45,9 +46,9 @@ pub struct ReloadRequest {
 /// The result of reloading one plugin.
 #[derive(Debug)]
 pub struct ReloadResult {
-    /// Kind of the plugin.
+    /// Kind of the plugin that the reload result is about.
     pub kind: ProviderKind,
-    /// Name of the plugin.
+    /// Name of the plugin that the reload result is about.
     pub name: String,
     /// The change, or why the old version is still used.
     pub outcome: Result<Change, Error>,
@@ -56,11 +57,11 @@ pub struct ReloadResult {
 /// The effect of reloading one plugin.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Change {
-    /// The configuration has not changed.
+    /// The plugin's configuration has not changed.
     None,
     /// The new version is loaded, but no stanza uses it.
     Loaded,
-    /// The new version has replaced the old one.
+    /// The new version of the plugin has replaced the old one.
     Replaced {
         /// Number of the new plugin version. It starts at 1 and grows with each replacement.
         generation: u64,
@@ -173,7 +174,7 @@ type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
 /// The replacement of one plugin. Errors are texts that say why the old version stays.
 struct Replacement<'r> {
     provider: &'r OpenProvider,
-    /// Opens the old version again. `None` if the provider is bundled.
+    /// Provider that can open the old plugin version again. `None` if the provider is bundled.
     old: Option<&'r Arc<dyn Provider>>,
     new: &'r Loaded,
     settings: &'r Settings,

@@ -19,7 +19,7 @@ pub(super) struct Slot<T: ?Sized> {
 /// One loaded version of a plugin. Each running call holds a reference.
 pub(super) struct Generation<T: ?Sized> {
     pub(super) plugin: Arc<T>,
-    /// Dropped with the generation, which completes [`Slot::released`].
+    /// Sender that is dropped with this plugin version, which completes [`Slot::released`].
     _alive: oneshot::Sender<()>,
 }
 
@@ -91,7 +91,7 @@ impl<T: ?Sized> Slot<T> {
         None
     }
 
-    /// Puts a plugin into the empty slot.
+    /// Makes a plugin the current one, after its old version was closed.
     pub(super) fn fill(&self, plugin: Arc<T>) {
         let (generation, released) = Generation::new(plugin);
         *self.released.lock() = released;

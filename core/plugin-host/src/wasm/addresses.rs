@@ -8,11 +8,11 @@ use std::{
 
 use tokio::sync::Semaphore;
 
-/// The most simultaneous name lookups of a plugin.
+/// Maximum number of concurrent DNS lookups of a plugin.
 pub(crate) const LOOKUPS_MAX: usize = 8;
 
-/// Name lookups of one plugin. A lookup occupies one of the server's threads until the system
-/// answers, even if its caller gives up, so their number is limited.
+/// Limit on the concurrent DNS lookups of one plugin. A lookup occupies one of the server's threads
+/// until the system answers, even if its caller gives up, so their number is limited.
 #[derive(Clone)]
 pub(crate) struct Lookups(Arc<Semaphore>);
 
@@ -23,7 +23,7 @@ impl Default for Lookups {
 }
 
 impl Lookups {
-    /// Returns the addresses of a host.
+    /// Resolves a host name to its IP addresses.
     pub(crate) async fn of(self, host: String) -> io::Result<Vec<IpAddr>> {
         let turn = self.0.acquire_owned().await.map_err(io::Error::other)?;
         // A task of its own, which holds the permit until the system answers.
@@ -45,7 +45,7 @@ pub(crate) fn literal(host: &str) -> Option<IpAddr> {
 /// Reports whether an address is closed to all plugins. These are link-local, multicast and
 /// unspecified addresses, and metadata services of clouds, which hand out credentials.
 pub(crate) fn is_denied(address: IpAddr) -> bool {
-    /// Metadata services outside the link-local range.
+    /// IPv4 addresses of cloud metadata services outside the link-local range.
     const METADATA_V4: [Ipv4Addr; 3] = [
         Ipv4Addr::new(100, 100, 100, 200),
         Ipv4Addr::new(168, 63, 129, 16),

@@ -25,10 +25,11 @@ use std::{
 use plugin_api::digest::sha256;
 use wasmtime::{Cache, CacheConfig, Engine};
 
-/// The most components whose code is kept. Beyond it, the one that was not used for longest is deleted.
+/// The most WASM components whose code is kept. Beyond it, the one that was not used for longest is
+/// deleted.
 const ENTRIES_MAX: usize = 16;
 
-/// The compiled code of one component.
+/// The compiled code of one WASM component.
 pub(crate) struct Entry {
     folder: PathBuf,
     digest: PathBuf,
@@ -86,7 +87,8 @@ fn files(entry: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Returns the digests of the code in an entry. Files with an extension are notes about it.
+/// Returns the digests of the compiled WASM code in a cache entry. Files with an extension are
+/// notes about it.
 fn code_digest(entry: &Path) -> io::Result<Vec<u8>> {
     let mut code = files(entry)?;
     code.retain(|path| path.extension().is_none());
@@ -95,7 +97,8 @@ fn code_digest(entry: &Path) -> io::Result<Vec<u8>> {
     Ok(digests.collect::<io::Result<Vec<_>>>()?.concat())
 }
 
-/// Deletes the least recently used cache entries. Nothing else in the folder is touched.
+/// Deletes the least recently used entries of the WASM code cache. Nothing else in the folder is
+/// touched.
 fn delete_oldest(root: &Path) -> io::Result<()> {
     let mut entries = Vec::new();
     for file in fs::read_dir(root)? {

@@ -1,6 +1,6 @@
 //! The reasons why a component cannot be loaded. Each message says what to do.
 
-/// Why a component cannot be loaded.
+/// Why a WASM component cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ComponentError {
@@ -10,19 +10,19 @@ pub enum ComponentError {
          with a tool that makes components"
     )]
     CoreModule,
-    /// The file cannot be parsed or compiled.
+    /// The plugin file cannot be parsed or compiled.
     #[error("the component cannot be read ({0}); it may be cut off: copy or build it again")]
     Broken(String),
-    /// The component exports none of the plugin interfaces.
+    /// The WASM component exports none of the plugin interfaces.
     #[error(
         "the component exports no interface of strongroom:plugin (it exports {found}); build it \
          for a WIT world in this server's wit/ folder"
     )]
     NoContract {
-        /// The names of the exports of the component.
+        /// The names of the exports of the WASM component.
         found: String,
     },
-    /// The component was built for another kind of plugin.
+    /// The WASM component was built for another kind of plugin.
     #[error(
         "the component was built for a {found} plugin and cannot be a {wanted}: it does not export \
          {missing}; correct the stanza's first label, or build it for the world {world}"
@@ -32,7 +32,7 @@ pub enum ComponentError {
         found: String,
         /// The provider kind that the `plugin` stanza declares, for example `seal`.
         wanted: String,
-        /// The missing export.
+        /// Name of the export that the WASM component lacks.
         missing: String,
         /// The WIT world that contains the missing export.
         world: &'static str,
@@ -54,25 +54,25 @@ pub enum ComponentError {
          its stanza"
     )]
     NotGranted {
-        /// The name of the import.
+        /// Name of the WASM component's import that no grant allows.
         import: String,
-        /// A grant that allows the import, with example values.
+        /// Example of a sandbox grant that would allow the WASM component's import.
         grant: &'static str,
     },
     /// The component imports something that this server does not have.
     #[error("the component imports {import}, which this server does not provide; {advice}")]
     NotProvided {
-        /// The name of the import.
+        /// Name of the WASM component's import that the server does not provide.
         import: String,
         /// An alternative that the author of the plugin can use instead.
         advice: &'static str,
     },
-    /// A grant of the stanza cannot be used.
+    /// A grant of the `plugin` stanza cannot be used.
     #[error("in the plugin stanza, the grant {grant} cannot be used: {why}")]
     Grant {
-        /// The kind and name of the grant.
+        /// The kind and name of the sandbox grant that cannot be used.
         grant: String,
-        /// Reason why the grant cannot be used.
+        /// Reason why the plugin's sandbox grant cannot be used.
         why: String,
     },
     /// An import or export has other types than the plugin interfaces.

@@ -112,8 +112,8 @@ pub(crate) fn batch_error(mut error: Error, checks: usize) -> Error {
     error
 }
 
-/// Checks a page of a listing. Its names must be sorted, follow `after`, be at most `limit`, and
-/// form valid keys together with the prefix.
+/// Checks a page of storage keys that a WASM plugin returned. Its names must be sorted, follow
+/// `after`, be at most `limit`, and form valid keys together with the prefix.
 pub(crate) fn page(page: storage::Page, prefix: &str, after: &str, limit: usize) -> Result<Page> {
     let page = Page { keys: page.keys, more: page.more };
     check::page(&page, prefix, after, limit)?;

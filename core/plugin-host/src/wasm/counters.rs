@@ -7,7 +7,7 @@ use std::sync::{
 
 use crate::instances::{InstanceCounts, Instances};
 
-/// Counters of instances and calls.
+/// Counters of a WASM plugin's instances and calls.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     open: AtomicUsize,
@@ -15,7 +15,7 @@ pub(crate) struct Counters {
     restarts: AtomicU64,
 }
 
-/// Adds one to a counter until it is dropped.
+/// Guard that adds one to a counter until it is dropped.
 #[derive(Debug)]
 pub(crate) struct CountGuard {
     count: Arc<Counters>,
@@ -31,17 +31,17 @@ enum Counter {
 // === impl Counters ===
 
 impl Counters {
-    /// Counts an instance until the guard is dropped.
+    /// Counts a WASM instance until the guard is dropped.
     pub(crate) fn open(self: &Arc<Self>) -> CountGuard {
         CountGuard::new(self, Counter::Open)
     }
 
-    /// Counts a call until the guard is dropped.
+    /// Counts a call to a WASM plugin until the guard is dropped.
     pub(crate) fn busy(self: &Arc<Self>) -> CountGuard {
         CountGuard::new(self, Counter::Busy)
     }
 
-    /// Counts an instance that had to be replaced.
+    /// Counts a WASM instance that had to be replaced.
     pub(crate) fn restart(&self) {
         self.restarts.fetch_add(1, Ordering::Relaxed);
     }

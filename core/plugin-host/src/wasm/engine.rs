@@ -12,7 +12,7 @@ const STACK_BYTES: usize = 1 << 20;
 /// The stack size of a call, in bytes: the WASM code and the host functions that it calls.
 const CALL_STACK_BYTES: usize = 2 << 20;
 
-/// The engines that the timer thread interrupts.
+/// The WASM engines that the timer thread interrupts.
 static ENGINES: OnceLock<Mutex<Vec<EngineWeak>>> = OnceLock::new();
 
 /// Creates an engine, which keeps compiled code in the cache if there is one. Every plugin has an
@@ -33,7 +33,8 @@ pub(crate) fn engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
     Ok(engine)
 }
 
-/// Returns [`ENGINES`]. The first call starts the timer thread.
+/// Returns the WASM engines that the timer thread interrupts. The first call starts the timer
+/// thread.
 fn clock() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
     if let Some(engines) = ENGINES.get() {
         return Ok(engines);
@@ -42,7 +43,7 @@ fn clock() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
     Ok(ENGINES.get_or_init(Mutex::default))
 }
 
-/// Runs the timer thread. At each tick, all running guests yield.
+/// Runs the timer thread that interrupts WASM code. At each tick, all running guests yield.
 fn tick() {
     loop {
         thread::sleep(TICK);

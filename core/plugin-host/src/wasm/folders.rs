@@ -16,12 +16,12 @@ use tracing::Level;
 
 use crate::telemetry::PluginTelemetry;
 
-/// Number of attempts to lock a folder. A plugin that was just closed may hold its lock for a
-/// moment.
+/// Number of attempts to lock a folder that a plugin writes to. A plugin that was just closed may
+/// hold its lock for a moment.
 const TRIES: u32 = 25;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Locked folders. They are unlocked when this value is dropped.
+/// Locks on the folders that a plugin may write to. They are released when this value is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct FolderLocks {
     _files: Vec<File>,
@@ -35,7 +35,8 @@ pub(crate) struct Writable<'a> {
 }
 
 impl FolderLocks {
-    /// Locks all folders or none. The error `Conflict` means that a folder is in use.
+    /// Locks all writable folders of a plugin, or none. The error `Conflict` means that a folder is
+    /// in use.
     pub(crate) async fn acquire(
         folders: &[Writable<'_>],
         telemetry: &PluginTelemetry,

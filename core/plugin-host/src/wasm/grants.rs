@@ -15,8 +15,8 @@ use crate::{
     },
 };
 
-/// Interfaces that every component may import. Without a grant they give access to nothing outside the
-/// instance.
+/// Interfaces that every WASM component may import. Without a grant they give access to nothing
+/// outside the instance.
 const FREE: &[&str] = &[
     "strongroom:plugin/types",
     "strongroom:plugin/log",
@@ -47,7 +47,7 @@ const FREE: &[&str] = &[
 /// Interfaces for sockets, which every component may import too: the runtimes of some languages, such
 /// as Python, always do. Without a grant "tcp" no socket can be opened (`tcp.rs`).
 const SOCKETS: &str = "wasi:sockets/";
-/// Interfaces that need a grant "http".
+/// WASI interfaces that a plugin may import only with an `http` grant.
 const HTTP: &[&str] = &["wasi:http/types", "wasi:http/outgoing-handler"];
 /// The most random bytes that a guest may request at once.
 const RANDOM_BYTES_MAX: u64 = 64 << 10;
@@ -66,7 +66,7 @@ struct Folder {
     permissions: FsPerms,
 }
 
-/// Whether an instance may write to its granted folders.
+/// Whether a WASM instance may write to its granted folders.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Writing {
     Granted,
@@ -143,7 +143,7 @@ impl Grants {
         Ok(grants)
     }
 
-    /// Returns the folders that are granted for writing.
+    /// Returns the folders that the plugin may write to.
     pub(crate) fn writable(&self) -> Vec<Writable<'_>> {
         let writable = self.folders.iter().filter(|it| it.permissions == FsPerms::ReadWrite);
         writable.map(|it| Writable { name: &it.name, path: &it.path }).collect()

@@ -11,7 +11,7 @@ use crate::wasm::{
     pool::{Effect, Pool},
 };
 
-/// An HA lock whose provider is a component.
+/// An HA lock whose provider is a WASM component.
 pub(crate) struct WasmHaLock {
     pool: Arc<Pool>,
 }

@@ -23,7 +23,7 @@ use crate::{
 /// The start of the monotonic clock that plugins see.
 static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// The host's state for one instance.
+/// The host's state for one WASM instance.
 pub(crate) struct HostState {
     pub(crate) wasi: WasiCtx,
     pub(crate) http: WasiHttpCtx,

@@ -36,17 +36,17 @@ use crate::{
 
 /// The largest body of a request or response, in bytes.
 const BODY_BYTES_MAX: usize = 16 << 20;
-/// The most idle connections for each origin.
+/// Maximum number of a plugin's idle HTTP connections for each origin.
 const IDLE_CONNECTIONS_MAX: usize = 8;
-/// Time after which an idle connection is closed.
+/// Time after which a plugin's idle HTTP connection is closed.
 const IDLE: Duration = Duration::from_secs(60);
-/// The longest time for opening a connection.
+/// Time limit for opening a plugin's HTTP connection.
 const CONNECT: Duration = Duration::from_secs(10);
 
 /// The granted origins of a plugin and the connections to them, shared by its instances.
 pub(crate) struct HttpGrants {
     clients: Vec<GrantedClient>,
-    /// The longest time for a request.
+    /// Time limit for a plugin's HTTP request.
     timeout: Duration,
     /// The memory for the bodies of all instances, in bytes.
     memory: Arc<Semaphore>,
@@ -71,16 +71,16 @@ struct Origin {
     scheme: Scheme,
     host: String,
     port: u16,
-    /// The allowed methods; empty allows all.
+    /// HTTP methods that the plugin may use at this origin. Empty allows all.
     methods: Vec<Method>,
 }
 
-/// The HTTP access of one instance. Without a grant all requests are refused.
+/// The HTTP access of one WASM instance. Without a grant all requests are refused.
 pub(crate) struct HttpHooks {
     http: Option<Arc<HttpGrants>>,
     /// The options of the request that the guest is sending.
     pub(crate) options: Option<RequestOptions>,
-    /// The deadline of the current call.
+    /// The deadline of the current call to the WASM plugin.
     pub(crate) deadline: Instant,
 }
 
@@ -90,7 +90,7 @@ struct Resolver(Lookups);
 // === impl HttpGrants ===
 
 impl HttpGrants {
-    /// Reads the grants "http" of a stanza. Returns `None` if there are none.
+    /// Reads the grants "http" of a `plugin` stanza. Returns `None` if there are none.
     pub(crate) fn new(
         spec: &PluginSpec,
         telemetry: Arc<PluginTelemetry>,
@@ -252,7 +252,7 @@ impl Origin {
     }
 }
 
-/// Creates the client settings that all grants share.
+/// Creates the HTTP client settings that all grants of a plugin share.
 fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
     Client::builder()
         .redirect(Policy::none())

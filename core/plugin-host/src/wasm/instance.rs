@@ -22,8 +22,8 @@ use crate::{
     },
 };
 
-/// An instance of a component. It is dropped after a call that trapped or timed out, because its
-/// state is then unknown.
+/// An instance of a WASM component. It is dropped after a call that trapped or timed out, because
+/// its state is then unknown.
 pub(crate) struct Instance {
     pub(crate) store: Store<HostState>,
     pub(crate) exports: Exports,
@@ -31,7 +31,7 @@ pub(crate) struct Instance {
     _counted: CountGuard,
 }
 
-/// The exported interfaces of an instance.
+/// The exported interfaces of a WASM instance.
 pub(crate) struct Exports {
     provider: provider::Guest,
     storage: Option<storage::Guest>,
@@ -43,7 +43,7 @@ pub(crate) struct Exports {
 /// The result of a call: an error of the engine, or the guest's own answer.
 pub(crate) type GuestResult<T> = wasmtime::Result<Result<T, types::Error>>;
 
-/// A function that calls an export of an instance.
+/// A function that calls an export of a WASM instance.
 pub(crate) type GuestCall<T> =
     Box<dyn for<'a> FnOnce(&'a mut Instance, types::Op) -> BoxFuture<'a, GuestResult<T>> + Send>;
 
@@ -58,11 +58,11 @@ where
     Box::new(call)
 }
 
-/// Why a call failed.
+/// Why a call to a WASM plugin failed.
 pub(crate) enum CallError {
-    /// The guest returned an error. The instance can be used again.
+    /// The WASM guest returned an error. The instance can be used again.
     Refused(Error),
-    /// The guest trapped or was stopped. The instance must be dropped.
+    /// The WASM guest trapped or was stopped. The instance must be dropped.
     Fatal(Error),
 }
 
@@ -96,7 +96,8 @@ impl Instance {
         }
     }
 
-    /// Creates an instance. The code that the component runs at its start must end before `limit`.
+    /// Creates a WASM instance. The code that the component runs at its start must end before
+    /// `limit`.
     async fn start(
         component: &Arc<CompiledComponent>,
         writing: Writing,
@@ -134,8 +135,8 @@ impl Instance {
         Ok(Self { store, exports, component: Arc::clone(component), _counted: counted })
     }
 
-    /// Makes one call. The guest is told to answer before `deadline`, when its caller stops waiting,
-    /// and is stopped at `limit`.
+    /// Makes one call to the WASM instance. The guest is told to answer before `deadline`, when its
+    /// caller stops waiting, and is stopped at `limit`.
     pub(crate) async fn run<T>(
         &mut self,
         deadline: Instant,

@@ -2,17 +2,17 @@
 
 use wasmtime::ResourceLimiter;
 
-/// The most resources (files, streams, requests) of an instance. Each may hold a file descriptor or
-/// a whole directory listing.
+/// The most resources (files, streams, requests) of a WASM instance. Each may hold a file
+/// descriptor or a whole directory listing.
 pub(crate) const RESOURCES_MAX: usize = 128;
-/// The most elements in all tables of an instance.
+/// The most elements in all tables of a WASM instance.
 const TABLE_ELEMENTS_MAX: usize = 1_000_000;
 /// The most core instances, and the most tables, of a component.
 const PARTS_MAX: usize = 1_000;
 /// Maximum number of WASM linear memories of an instance.
 const MEMORIES_MAX: usize = 64;
 
-/// Counts and limits the memory of one instance.
+/// Counts and limits the memory of one WASM instance.
 #[derive(Debug)]
 pub(crate) struct MemoryLimiter {
     limit: usize,

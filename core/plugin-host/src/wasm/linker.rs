@@ -22,8 +22,8 @@ use crate::wasm::{
     tcp::NameLookup,
 };
 
-/// Creates a linker with all functions of the host. The imports of a component are checked against
-/// its grants before it is linked.
+/// Creates a WASM linker with all functions of the host. The imports of a component are checked
+/// against its grants before it is linked.
 pub(crate) fn linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<HostState>> {
     let mut linker = Linker::new(engine);
     wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
@@ -52,7 +52,7 @@ impl HasData for HasNameLookup {
     type Data<'a> = NameLookup<'a>;
 }
 
-/// Sends an HTTP request of a guest.
+/// Sends an HTTP request of a WASM guest.
 ///
 /// The handler of wasmtime-wasi-http 48 never removes the options of a request from the resource
 /// table, so that an instance traps after about a hundred requests. This function removes them first.

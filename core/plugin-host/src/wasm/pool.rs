@@ -31,7 +31,7 @@ use crate::wasm::{
     worker,
 };
 
-/// Idle time after which an instance is closed. The last instance is kept.
+/// Idle time after which a WASM instance is closed. The last instance is kept.
 const IDLE: Duration = Duration::from_secs(60);
 /// The longest time for which a long poll may occupy an instance.
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -39,32 +39,34 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 const CALLS_MAX: u64 = 100_000;
 /// The number of consecutive failures after which new instances are delayed.
 const FAILURES_MAX: u32 = 3;
-/// The first delay before a new instance. It doubles with each further failure.
+/// The first delay before a failed WASM instance is replaced. It doubles with each further failure.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
-/// The longest delay that a call waits for. During a longer one it is refused.
+/// The longest restart delay of a WASM instance that a call waits for. During a longer one it is
+/// refused.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
-/// The longest delay before a new instance.
+/// The longest delay before a failed WASM instance is replaced.
 const BACKOFF_MAX: Duration = Duration::from_secs(10);
 
-/// The instances of one opened provider. They are closed in the background when the pool is
+/// The WASM instances of one opened provider. They are closed in the background when the pool is
 /// dropped.
 pub(crate) struct Pool {
     shared: Arc<Shared>,
 }
 
-/// The state that the calls of a pool share.
+/// The state that the calls to a pool of WASM instances share.
 struct Shared {
     component: Arc<CompiledComponent>,
     settings: Vec<(String, String)>,
     shareable: bool,
-    /// The largest number of instances.
+    /// Maximum number of WASM instances in the pool.
     max: usize,
-    /// One permit for each instance. Closed with the pool.
+    /// One permit for each WASM instance. Closed with the pool.
     permits: Arc<Semaphore>,
-    /// Idle instances. The one used last is at the end.
+    /// Idle WASM instances. The one used last is at the end.
     idle: Mutex<Vec<PooledInstance>>,
     failures: Mutex<Failures>,
-    /// Locks on the folders that the instances write to. Released when the last instance is closed.
+    /// Locks on the folders that the WASM instances write to. Released when the last instance is
+    /// closed.
     folders: Mutex<Option<FolderLocks>>,
 }
 
@@ -75,14 +77,14 @@ struct PooledInstance {
     used: Instant,
 }
 
-/// Consecutive failures of instances.
+/// Consecutive failures of WASM instances.
 #[derive(Default)]
 struct Failures {
     in_a_row: u32,
     not_before: Option<Instant>,
 }
 
-/// Whether a call can change something. If its answer is lost, the error says so.
+/// Whether a call to a WASM plugin can change something. If its answer is lost, the error says so.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Effect {
     Read,
@@ -92,15 +94,15 @@ pub(crate) enum Effect {
 /// A call that holds a semaphore permit, and so may use an instance of the pool.
 struct PermittedCall {
     shared: Arc<Shared>,
-    /// Semaphore permit of the call. Released after the instance is idle again, so that the next
-    /// call finds it.
+    /// Permit of the call to use a WASM instance. Released after the instance is idle again, so
+    /// that the next call finds it.
     permit: OwnedSemaphorePermit,
 }
 
 // === impl Pool ===
 
 impl Pool {
-    /// Opens the first instance, whose answer describes the provider.
+    /// Opens the first WASM instance, whose answer describes the provider.
     pub(crate) async fn open(
         component: Arc<CompiledComponent>,
         settings: Vec<(String, String)>,
@@ -127,7 +129,7 @@ impl Pool {
         Ok((Self { shared: Arc::new(shared) }, opened))
     }
 
-    /// Makes a call on a free instance.
+    /// Makes a call on a free WASM instance.
     pub(crate) async fn call<T: Send + 'static>(
         &self,
         op: Op,
@@ -168,7 +170,7 @@ impl Pool {
         }
     }
 
-    /// Closes all instances after their current calls. Later calls are refused.
+    /// Closes all WASM instances after their current calls. Later calls are refused.
     pub(crate) async fn close(&self) -> Result<()> {
         self.shared.close().await
     }
@@ -197,7 +199,7 @@ async fn wrong_setting(
     (refused.kind == ErrorKind::ConfigInvalid).then_some(refused)
 }
 
-/// Opens an instance. Its code may compute for as long as the limit `call_time` allows.
+/// Opens a WASM instance. Its code may compute for as long as the limit `call_time` allows.
 async fn open(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
@@ -273,8 +275,8 @@ impl Shared {
         }
     }
 
-    /// Returns an idle instance or starts one. After repeated failures it waits before it starts
-    /// one; if the delay is long, it returns an error.
+    /// Returns an idle WASM instance or starts one. After repeated failures it waits before it
+    /// starts one; if the delay is long, it returns an error.
     async fn instance(&self) -> Result<PooledInstance> {
         loop {
             if let Some(instance) = self.idle.lock().pop() {

@@ -13,7 +13,7 @@ use crate::{
     },
 };
 
-/// A loaded component as a provider.
+/// A loaded WASM component as a provider.
 pub(crate) struct WasmProvider {
     component: Arc<CompiledComponent>,
 }

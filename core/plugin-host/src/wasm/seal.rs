@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// A seal whose provider is a component.
+/// A seal whose provider is a WASM component.
 pub(crate) struct WasmSeal {
     pool: Arc<Pool>,
 }

@@ -19,7 +19,7 @@ use crate::wasm::{
 /// The shortest time between two polls of a guest for changes.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
 
-/// A storage whose provider is a component.
+/// A storage whose provider is a WASM component.
 pub(crate) struct WasmStorage {
     pool: Arc<Pool>,
     capabilities: Capabilities,
@@ -30,7 +30,7 @@ impl WasmStorage {
         Self { pool, capabilities }
     }
 
-    /// Asks the guest once for changes.
+    /// Asks the WASM plugin once for changed storage keys.
     async fn poll(&self, op: Op, cursor: Option<String>, wait: Duration) -> Result<Changes> {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move {

@@ -46,13 +46,13 @@ const LOOKUP: Duration = Duration::from_secs(30);
 /// The granted hosts and ports of a plugin.
 pub(crate) struct TcpGrants {
     targets: Vec<Target>,
-    /// Permits for name lookups. Each occupies one of the server's threads until the system
-    /// answers.
+    /// Permits for the plugin's DNS lookups. Each occupies one of the server's threads until the
+    /// system answers.
     lookups: Arc<Semaphore>,
     telemetry: Arc<PluginTelemetry>,
 }
 
-/// The host and port of one grant.
+/// The host and port of one TCP grant of a plugin.
 #[derive(Debug)]
 struct Target {
     /// The name of the grant, which the guest can use in place of the host's name.
@@ -61,11 +61,11 @@ struct Target {
     port: u16,
 }
 
-/// The TCP access of one instance. Without a grant all connections are refused.
+/// The TCP access of one WASM instance. Without a grant all connections are refused.
 pub(crate) struct TcpAccess {
     tcp: Arc<TcpGrants>,
     found: Arc<Mutex<Resolved>>,
-    /// The current lookups, by the number of their resource.
+    /// The WASM instance's current DNS lookups, by the number of their resource.
     lookups: BTreeMap<u32, Lookup>,
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct TcpAccess {
 #[derive(Debug, Default)]
 struct Resolved(BTreeMap<usize, Vec<IpAddr>>);
 
-/// A name lookup. The guest reads its addresses one by one.
+/// A DNS lookup of a WASM guest. The guest reads its addresses one by one.
 struct Lookup {
     host: String,
     targets: Vec<usize>,
@@ -97,7 +97,7 @@ impl Drop for Lookup {
 // === impl TcpGrants ===
 
 impl TcpGrants {
-    /// Reads the grants "tcp" of a stanza.
+    /// Reads the grants "tcp" of a `plugin` stanza.
     pub(crate) fn new(
         spec: &PluginSpec,
         telemetry: Arc<PluginTelemetry>,
@@ -218,7 +218,7 @@ impl TcpAccess {
 
 // === impl NameLookup ===
 
-/// The name lookups of an instance. Granted names are passed on to WASI.
+/// The name lookups of a WASM instance. Granted names are passed on to WASI.
 pub(crate) struct NameLookup<'a> {
     pub(crate) wasi: WasiSocketsCtxView<'a>,
     pub(crate) tcp_access: &'a mut TcpAccess,

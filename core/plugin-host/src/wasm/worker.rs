@@ -14,8 +14,8 @@ use tokio::{runtime::Handle, task::spawn_blocking};
 /// interrupted, and can be moved, at each tick of its engine.
 const COMPUTING_MAX: Duration = Duration::from_millis(5);
 
-/// Runs a call of a guest to its end. A guest that waits takes no thread. One that computes gets a
-/// thread of its own: a few of them would otherwise occupy all threads of the server.
+/// Runs a call of a WASM guest to its end. A guest that waits takes no thread. One that computes
+/// gets a thread of its own: a few of them would otherwise occupy all threads of the server.
 pub(crate) async fn finish<T: Send + 'static>(
     mut call: Pin<Box<dyn Future<Output = T> + Send>>,
 ) -> T {

@@ -58,7 +58,7 @@ pub(crate) fn everything() -> PathBuf {
     rust(folder, &["build", "--quiet"], "libeverything.so")
 }
 
-/// Returns a stanza for a file, with its digest.
+/// Returns a `plugin` stanza for a file, with its digest.
 pub(crate) fn spec(kind: ProviderKind, path: &Path) -> PluginSpec {
     let bytes = std::fs::read(path).unwrap();
     PluginSpec {

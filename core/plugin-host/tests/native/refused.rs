@@ -18,7 +18,7 @@ fn refuses(spec: &PluginSpec, words: &str) {
     }
 }
 
-/// Returns a changed copy of a stanza.
+/// Returns a changed copy of a `plugin` stanza.
 fn with(spec: &PluginSpec, change: impl FnOnce(&mut PluginSpec)) -> PluginSpec {
     let mut spec = spec.clone();
     change(&mut spec);

@@ -22,8 +22,8 @@ fn runtime(spec: &PluginSpec) -> Runtime {
     Runtime::new(catalog)
 }
 
-/// Returns a stanza for a copy with another digest. Bytes after the last ELF section have no
-/// effect.
+/// Returns a stanza for a copy of a native plugin with another digest. Bytes after the last ELF
+/// section have no effect.
 fn again(kind: ProviderKind, library: &Path, folder: &Path, text: &str) -> PluginSpec {
     let mut bytes = std::fs::read(library).unwrap();
     bytes.extend_from_slice(text.as_bytes());

@@ -138,7 +138,6 @@ async fn acquire_waits_for_the_lock() {
     assert_eq!(lock.renew(op(), "lock", "first", ttl).await.unwrap(), None);
 }
 
-/// Many concurrent calls from several threads.
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_calls() {
     let storage = fresh().await;

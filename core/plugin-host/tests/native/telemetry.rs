@@ -14,7 +14,7 @@ use crate::fixtures::{everything, faulty, op, open, spec, with_call_time};
 
 static LINES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// Adds all log events to `LINES`.
+/// Subscriber that adds all log events to `LINES`.
 struct Recorder;
 
 struct Text(String);

@@ -23,10 +23,10 @@ use plugin_host::{Loaded, ProviderKind, load};
 
 use crate::build::{c, everything, rust, spec};
 
-/// Held while a suite runs.
+/// Lock that lets only one conformance suite run at a time.
 static RUNNING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-/// An instance that all test cases share.
+/// An opened provider that all test cases share.
 struct Shared(Opened);
 
 #[async_trait]

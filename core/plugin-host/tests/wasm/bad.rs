@@ -89,7 +89,7 @@ async fn time() {
 async fn answers() {
     check("value/2000000", ErrorKind::Internal, "a value has 2000000 bytes, more than").await;
     check("error/1000000", ErrorKind::Internal, "xxxxx").await;
-    check("unversioned", ErrorKind::Internal, "the version of a value has 0 bytes").await;
+    check("unversioned", ErrorKind::Internal, "a value has no version").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

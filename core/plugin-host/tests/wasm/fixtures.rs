@@ -15,8 +15,8 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 
-/// Returns the folder in which tests build components. It is not Cargo's default folder, which the
-/// running `cargo test` may have locked.
+/// Returns the folder in which tests build WASM components. It is not Cargo's default folder, which
+/// the running `cargo test` may have locked.
 pub(crate) fn target_folder() -> PathBuf {
     let folder = std::env::var_os("COMPONENTS_TARGET_DIR").map(PathBuf::from);
     folder.unwrap_or_else(|| root().join("target/components"))
@@ -68,7 +68,7 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(10))
 }
 
-/// The files have the digests in `SHA256SUMS`.
+/// The test fixtures have the digests in `SHA256SUMS`.
 #[test]
 fn digests() {
     let sums = std::fs::read_to_string(component("SHA256SUMS")).unwrap();

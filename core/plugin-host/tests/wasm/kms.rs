@@ -19,19 +19,18 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-/// Token that the KMS accepts.
+/// Token that the test KMS accepts.
 pub(crate) const TOKEN: &str = "the-token-of-the-test";
 
-/// A running KMS. It stops at the end of the test.
+/// A running test KMS. It stops at the end of the test.
 pub(crate) struct Kms {
     pub(crate) address: String,
     pub(crate) state: Arc<State>,
 }
 
-/// State of the KMS.
 #[derive(Default)]
 pub(crate) struct State {
-    /// Plaintext and associated data, by ciphertext.
+    /// Plaintext and associated data of each secret that the test KMS has wrapped, by ciphertext.
     wrapped: Mutex<BTreeMap<String, (Value, Value)>>,
     pub(crate) version: AtomicU64,
     pub(crate) disabled: AtomicBool,

@@ -19,8 +19,8 @@ fn runtime(spec: &PluginSpec) -> Runtime {
     Runtime::new(catalog)
 }
 
-/// Writes a copy of a component with another digest. The copy has one more custom section, which has
-/// no effect.
+/// Writes a copy of a WASM component with another digest. The copy has one more custom section,
+/// which has no effect.
 fn again(first: &PluginSpec, folder: &Path) -> PluginSpec {
     let mut bytes = std::fs::read(&first.path).unwrap();
     bytes.extend_from_slice(b"\0\x0b\x0ageneration");

@@ -10,7 +10,8 @@ use plugin_host::{Loaded, Loader, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, root, spec, storage, target_folder};
 
-/// Opens a component for the conformance suite. All cases share one instance until it is reopened.
+/// Opens a WASM component for the conformance suite. All cases share one instance until it is
+/// reopened.
 pub(crate) struct Components {
     loaded: Loaded,
     settings: Vec<(&'static str, &'static str)>,
@@ -74,8 +75,8 @@ async fn in_memory() {
     report.assert_ok();
 }
 
-/// Builds the file storage as a component. Returns the compiled one of the repository if the target
-/// `wasm32-wasip2` is not installed.
+/// Builds the file storage as a WASM component. Returns the compiled one of the repository if the
+/// target `wasm32-wasip2` is not installed.
 fn storage_file() -> PathBuf {
     let target = target_folder();
     let built = Command::new(env!("CARGO"))

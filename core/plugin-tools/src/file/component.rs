@@ -11,15 +11,15 @@ const PACKAGE: &str = "strongroom:plugin/";
 /// Properties of a WASM component.
 #[derive(Default)]
 pub(crate) struct Component {
-    /// Imported interfaces.
+    /// Interfaces that the WASM component imports.
     pub(crate) imports: Vec<String>,
-    /// Exported interfaces.
+    /// Interfaces that the WASM component exports.
     pub(crate) exports: Vec<String>,
     pub(super) manifest_is_absent: bool,
 }
 
 impl Component {
-    /// Parses a component. Also returns the section that holds the manifest.
+    /// Parses a WASM component. Also returns the section that holds the manifest.
     pub(super) fn read(bytes: &[u8]) -> Result<(Self, Option<Vec<u8>>), String> {
         let core = "this is a core WASM module, not a component; build it for the target \
                     wasm32-wasip2, or with a tool that makes components";

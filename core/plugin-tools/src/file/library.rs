@@ -12,9 +12,9 @@ use crate::file::ENTRY;
 pub(crate) struct Library {
     /// Machine that the library was built for, such as `x86_64`.
     pub(crate) machine: String,
-    /// Exported symbols.
+    /// Symbols that the native library exports.
     pub(crate) exports: Vec<String>,
-    /// Symbols that other libraries must define.
+    /// Symbols that the native library imports from other libraries.
     pub(crate) imports: Vec<String>,
     /// Names of the libraries that the plugin is linked to.
     pub(crate) needed: Vec<String>,
@@ -25,7 +25,7 @@ pub(crate) struct Library {
 type Sections<'data> = SectionTable<'data, elf::FileHeader64<Endianness>>;
 
 impl Library {
-    /// Parses a library. Also returns the section that holds the manifest.
+    /// Parses a plugin's native library. Also returns the section that holds the manifest.
     pub(super) fn read(bytes: &[u8]) -> Result<(Self, Option<Vec<u8>>), String> {
         let broken =
             |error: object::Error| format!("the library cannot be read ({error}); build it again");

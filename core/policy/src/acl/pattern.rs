@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 /// A path pattern such as `kv/+/config/*`. A segment `+` matches any one segment of a path.
 #[derive(Clone, Debug)]
 pub(super) struct Pattern {
-    /// Pattern without the `*` at the end.
+    /// Path pattern of the policy rule, without the `*` at the end.
     text: String,
     segments: Vec<Segment>,
     glob: bool,
@@ -19,7 +19,7 @@ enum Segment {
     Literal(String),
 }
 
-/// Sort key of a pattern. Of the patterns that match a path, only the greatest applies.
+/// Sort key of a policy path pattern. Of the patterns that match a path, only the greatest applies.
 ///
 /// The fields are the position of the first wildcard, whether the pattern has no `*` at the end,
 /// the number of `+` segments (fewer are greater), the length, and the text.
@@ -61,7 +61,7 @@ impl Pattern {
         (self.first_wildcard, !self.glob, Reverse(self.wildcards), self.text.len(), &self.text)
     }
 
-    /// Reports whether the pattern matches a path.
+    /// Reports whether the policy path pattern matches a path.
     pub(super) fn matches(&self, path: &str) -> bool {
         let mut parts = path.split('/');
         let mut segments = self.segments.iter().peekable();

@@ -19,7 +19,7 @@ impl Permissions {
         Self { set: CapabilitySet::DENY, ..Self::default() }
     }
 
-    /// Adds a rule. If any of the rules denies, the permissions deny everything.
+    /// Adds a policy rule. If any of the rules denies, the permissions deny everything.
     pub(super) fn add(&mut self, policy: &str, rule: &Rule) {
         self.set = self.set.union(rule.capabilities);
         if self.set.denies() {

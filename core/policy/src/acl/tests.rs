@@ -51,8 +51,8 @@ fn object(value: Value) -> Map<String, Value> {
     }
 }
 
-/// Decides a request. `access` is a capability, after `sudo ` for an endpoint that requires sudo.
-/// `wrap` is the lifetime of the wrapping token in seconds.
+/// Decides whether an ACL allows a request. `access` is a capability, after `sudo ` for an endpoint
+/// that requires sudo. `wrap` is the lifetime of the wrapping token in seconds.
 fn decide(acl: &Acl, access: &str, path: &str, parameters: Value, wrap: Option<u64>) -> Decision {
     let (auth, capability) = match access.strip_prefix("sudo ") {
         Some(capability) => (PathAuth::Sudo, capability),
@@ -376,7 +376,7 @@ fn resultant_acl_as_json() {
     );
 }
 
-/// Finds the longest prefix with a linear search.
+/// Finds the longest rule path that is a prefix of `path`, with a linear search.
 fn slow_longest(rules: &[String], path: &str) -> Option<String> {
     let fits = rules.iter().filter(|rule| path.starts_with(rule.as_str()));
     fits.max_by_key(|rule| rule.len()).cloned()

@@ -11,7 +11,7 @@ use crate::{
     records::{Record, Records},
 };
 
-/// A provider that is never called.
+/// A seal provider that is never called.
 struct Unused;
 
 #[async_trait::async_trait]

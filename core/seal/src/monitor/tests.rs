@@ -7,7 +7,7 @@ use super::*;
 /// A provider whose calls fail as long as there is an error. Blobs contain the secret.
 struct Kms {
     error: Mutex<Option<ErrorKind>>,
-    /// Has a permit for each call of `status`.
+    /// Semaphore that gains a permit for each `status` call to the test KMS.
     status_calls: Semaphore,
 }
 

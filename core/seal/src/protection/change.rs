@@ -13,29 +13,29 @@ use crate::{
     shamir,
 };
 
-/// New keys for a store.
+/// A replacement of a store's root key, unseal keys or recovery keys.
 pub enum KeyChange {
     /// A new root key. The unseal keys and recovery keys remain valid.
     RootKey,
     /// New unseal keys of the main seal, and a new root key.
     UnsealKeys {
-        /// Combined unseal key.
+        /// New unseal key, before it is split into shares.
         key: Secret<Vec<u8>>,
-        /// Configuration of the unseal keys.
+        /// Share count, threshold and other settings of the new unseal keys.
         config: SealConfig,
     },
     /// New recovery keys.
     RecoveryKeys {
-        /// Combined recovery key.
+        /// New recovery key, before it is split into shares.
         key: Secret<Vec<u8>>,
-        /// Configuration of the recovery keys.
+        /// Share count, threshold and other settings of the new recovery keys.
         config: SealConfig,
     },
 }
 
 impl Protection {
-    /// Adds new keys to a transaction. A new root key is encrypted for all seals, also for those
-    /// whose KMS is down.
+    /// Adds new root, unseal or recovery keys to a transaction. A new root key is encrypted for all
+    /// seals, also for those whose KMS is down.
     pub async fn change_keys(
         &self,
         storage: &dyn Storage,

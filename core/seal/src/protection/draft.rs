@@ -34,7 +34,7 @@ pub(super) struct Draft<'t> {
     /// Keys of the seals, as far as the server knows them.
     pub(super) keys: Keys,
     verifier_before: Option<String>,
-    /// Value of the entry [`VERIFIER`].
+    /// Verifier of the recovery key, as stored in the entry [`VERIFIER`].
     verifier: Option<String>,
     /// Whether the storage has atomic batches.
     is_atomic: bool,

@@ -15,16 +15,17 @@ use tokio::time::timeout;
 use super::{Protection, open::HEAD_START};
 use crate::{Auto, BlobInfo, Error, Result, SealConfig, records::Records, shamir};
 
-/// Name of the wrapped secret in errors.
+/// Name that errors use for the seal-wrapped challenge of a joining node.
 const CHALLENGE: &str = "challenge";
 /// Maximum number of blobs that are tried: three enabled seals and a main seal. The sender is not
 /// authenticated, and each blob causes calls of the KMSs.
 const BLOBS_MAX: usize = 4;
-/// Maximum size of all blobs. Many empty blobs would need much more memory after parsing.
+/// Maximum total size of the blobs in which the seals wrap one secret, in bytes. Many empty blobs
+/// would need much more memory after parsing.
 const WRAPPED_BYTES_MAX: usize = 64 << 10;
 
-/// Blobs of further seals. This message follows the first blob. Readers of Vault's format skip it as
-/// an unknown field.
+/// Copies of a secret that the seals after the first one have wrapped. This message follows the
+/// first blob. Readers of Vault's format skip it as an unknown field.
 #[derive(Message)]
 struct FurtherBlobs {
     #[prost(message, repeated, tag = "1000")]

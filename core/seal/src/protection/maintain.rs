@@ -16,11 +16,11 @@ use crate::{
 /// it, so the root key is replaced even after a crash.
 const RETIRED_ROOT_KEY: &str = "core/retired-root-key";
 
-/// Result of [`Protection::maintain`].
+/// Result of updating the seal records with [`Protection::maintain`].
 pub struct Maintained {
     /// Seals that could not be updated or removed. Their records are unchanged.
     pub failures: Vec<(SealName, Error)>,
-    /// Step that the caller must take after the commit.
+    /// Step that the caller must take after it commits the updated seal records.
     pub next: NextStep,
 }
 

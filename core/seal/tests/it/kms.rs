@@ -33,7 +33,7 @@ impl Kms {
         self.is_down.store(is_down, SeqCst);
     }
 
-    /// Disables the key. The KMS still reports its status, but unwraps nothing.
+    /// Disables the key of the test KMS. The KMS still reports its status, but unwraps nothing.
     pub(crate) fn set_disabled(&self, is_disabled: bool) {
         self.is_disabled.store(is_disabled, SeqCst);
     }

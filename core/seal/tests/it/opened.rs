@@ -81,7 +81,7 @@ impl Opened {
         self.protection.verify_quorum(self.storage(), &self.barrier.begin(), keys).await
     }
 
-    /// Enters a present key for a rekey.
+    /// Enters a current key share to authorize the rekey.
     pub(crate) async fn enter(
         &self,
         rekey: &mut Rekey,
@@ -113,14 +113,14 @@ impl Opened {
         }
     }
 
-    /// Commits new keys.
+    /// Commits new root, unseal or recovery keys.
     pub(crate) async fn change(&self, change: KeyChange) -> seal::Result<()> {
         let transaction = self.barrier.begin();
         self.protection.change_keys(self.storage(), &transaction, change).await?;
         Ok(transaction.commit().await?)
     }
 
-    /// Updates the records once.
+    /// Updates the seal records once.
     pub(crate) async fn maintain(
         &self,
         entered: Option<&Secret<Vec<u8>>>,

@@ -37,7 +37,7 @@ async fn authorize(rekey: &mut Rekey, opened: &Opened, keys: &[Key]) -> NewKeys 
     panic!("{} keys are not enough", keys.len());
 }
 
-/// Enters new keys until they are verified.
+/// Enters new keys of a rekey until they are verified.
 fn verify(rekey: &mut Rekey, keys: &[Key]) -> KeyChange {
     for key in keys {
         let nonce = rekey.status().verification_nonce;

@@ -307,7 +307,7 @@ async fn a_removal_replaces_the_root_key_after_a_crash() {
     }
 }
 
-/// Nodes that join, and snapshots, depend on these secrets.
+/// Nodes that join, and snapshots, depend on secrets that the seals wrap.
 #[tokio::test]
 async fn any_seal_wraps_and_unwraps_secrets() {
     let (opened, [a, b], _) = two_seals(Kind::Checked).await;

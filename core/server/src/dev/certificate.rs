@@ -36,17 +36,17 @@ const KEY_FILE: &str = "vault-key.pem";
 
 /// Paths of the PEM files of a certificate.
 pub(crate) struct Certificate {
-    /// Certificate authority, for clients.
+    /// File with the development server's CA certificate, for clients.
     pub(crate) ca: PathBuf,
-    /// Certificate of the server.
+    /// File with the development server's TLS certificate.
     pub(crate) cert: PathBuf,
-    /// Private key of the server.
+    /// File with the development server's TLS private key.
     pub(crate) key: PathBuf,
-    /// Removes the temporary folder on drop.
+    /// Temporary folder of the certificate files, which is removed on drop.
     _folder: Option<TempDir>,
 }
 
-/// Contents of the PEM files.
+/// The development server's CA certificate, TLS certificate and private key as PEM.
 struct Pem {
     ca: String,
     cert: String,

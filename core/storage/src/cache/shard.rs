@@ -24,14 +24,14 @@ const DOUBT: Duration = Duration::from_secs(120);
 /// Minimum number of records in [`State::writes`] at which old ones are removed.
 const WRITES_SWEEP: usize = 256;
 
-/// A part of the cache with its own lock.
+/// A part of the storage cache with its own lock.
 pub(super) struct Shard {
     state: RwLock<State>,
     entries_max: usize,
     bytes_max: usize,
 }
 
-/// Result of a lookup. A hit may be `None`: the key is known to be missing.
+/// Result of a lookup in the storage cache. A hit may be `None`: the key is known to be missing.
 pub(super) enum Lookup {
     Hit(Option<Entry>),
     Miss(Ticket),
@@ -41,13 +41,13 @@ pub(super) enum Lookup {
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct Ticket(u64);
 
-/// Outcome of a write.
+/// Outcome of a storage write, which decides what the cache keeps for its key.
 pub(super) enum Outcome {
-    /// The storage has this value.
+    /// The write succeeded, so the storage has this value.
     Written(Entry),
-    /// The value must not be cached.
+    /// The value of the written key must not be cached.
     Gone,
-    /// The write may still take effect.
+    /// The outcome of the storage write is unknown. It may still take effect.
     Unknown,
 }
 
@@ -59,8 +59,8 @@ struct State {
     hand: usize,
     bytes: usize,
     version: u64,
-    /// Writes by the hash of their key. Keys with the same hash count as one, which at worst
-    /// prevents caching.
+    /// Storage writes that the cache tracks, by the hash of their key. Keys with the same hash
+    /// count as one, which at worst prevents caching.
     writes: BTreeMap<u64, Writes>,
     sweep_at: usize,
 }

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 #[cfg(test)]
 mod tests;
 
-/// A batch that waits for its result.
+/// A batch of storage writes that waits for a group commit.
 pub(super) struct Batch {
     pub(super) deadline: Instant,
     pub(super) checks: Vec<Check>,
@@ -21,7 +21,7 @@ pub(super) struct Batch {
     pub(super) result: oneshot::Sender<Result<Vec<Version>>>,
 }
 
-/// Some of the waiting batches, merged into one.
+/// Waiting batches of storage writes, merged into one for a group commit.
 #[derive(Default)]
 pub(super) struct Group<'a> {
     /// For each waiting batch, whether it belongs to the group.
@@ -31,14 +31,15 @@ pub(super) struct Group<'a> {
     checks: Vec<Check>,
     writes: Vec<Write>,
     bytes: usize,
-    /// Position in `checks` of each check.
+    /// Position in `checks` of each precondition of the merged batches.
     checked: HashMap<(&'a str, Option<Version>), usize>,
     /// Position in `writes` of the last write of each key.
     written: HashMap<&'a str, usize>,
 }
 
 impl<'a> Group<'a> {
-    /// Merges as many batches as possible, at most `group_max`. The first one is always a member.
+    /// Merges as many write batches as possible, at most `group_max`. The first one is always a
+    /// member.
     pub(super) fn new(waiting: &'a [Batch], limits: &Capabilities, group_max: usize) -> Self {
         let mut group = Self::default();
         for batch in waiting {
@@ -52,7 +53,7 @@ impl<'a> Group<'a> {
         group
     }
 
-    /// Returns the number of merged batches.
+    /// Returns the number of merged write batches.
     pub(super) fn len(&self) -> usize {
         self.len
     }
@@ -65,7 +66,7 @@ impl<'a> Group<'a> {
         &self.writes
     }
 
-    /// Reports whether a batch can join the group.
+    /// Reports whether a write batch can join the group commit.
     fn has_room(&self, Batch { checks, writes, .. }: &Batch, limits: &Capabilities) -> bool {
         let bytes: usize = writes.iter().map(Write::bytes).sum();
         self.checks.len() + checks.len() <= limits.max_batch_ops
@@ -113,8 +114,8 @@ impl<'a> Group<'a> {
         waiting.iter().zip(&self.members).map(result_of).collect()
     }
 
-    /// Returns the versions of the writes of one member. A value that a later member has replaced
-    /// never had a version of its own, so it gets one that no check accepts.
+    /// Returns the versions of the writes of one batch in a group commit. A value that a later
+    /// member has replaced never had a version of its own, so it gets one that no check accepts.
     fn versions(&self, versions: &[Version], own: Range<usize>) -> Vec<Version> {
         let of_write = |(write, version): (&Write, &Version)| {
             let last = self.written.get(write.key());

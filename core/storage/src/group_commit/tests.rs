@@ -19,9 +19,9 @@ struct Probe {
     inmem: Inmem,
     capabilities: Capabilities,
     calls: Mutex<Vec<Vec<String>>>,
-    /// Each batch needs one permit to be written.
+    /// Permits of the test storage, which needs one to write each batch.
     permits: Semaphore,
-    /// Errors of the next batches. `None` is a success.
+    /// Errors that the test storage returns for the next batches. `None` is a success.
     errors: Mutex<VecDeque<Option<Error>>>,
 }
 
@@ -77,7 +77,7 @@ impl Busy {
         Self { probe, layer, first }
     }
 
-    /// Starts a batch.
+    /// Starts a write batch.
     async fn start(&self, checks: &[Check], writes: &[Write]) -> JoinHandle<Result<Vec<Version>>> {
         start(&self.layer, checks, writes).await
     }

@@ -52,7 +52,7 @@ pub(super) fn new_keys(api: Api, status: &RekeyStatus, shares: &[Secret<Vec<u8>>
     api.respond([(true, always), (has_nonce, nonce)])
 }
 
-/// Describes the verification of new keys.
+/// Describes the verification of a rekey's new keys.
 pub(super) fn verification(api: Api, rekey: &Rekey) -> Response {
     let status = rekey.status();
     let data = json!({

@@ -25,7 +25,7 @@ fn assert_matches(want: &Value, got: &Value) {
     assert!(matches(want, got), "want {want}\n got {got}");
 }
 
-/// Begins an operation without a token. Returns its nonce.
+/// Begins a rekey or root token generation without a token. Returns its nonce.
 async fn begin(server: &Server, path: &str, data: Value) -> String {
     let (status, got) = send(server, WRITE, path, data).await;
     assert_eq!((status, &got["started"]), (200, &json!(true)), "{path}: {got}");

@@ -38,11 +38,11 @@ pub(super) struct Server {
     access: Access,
     /// Values of the placeholders in recorded requests, such as `$ROOT`.
     pub names: BTreeMap<String, String>,
-    /// The unseal keys in hexadecimal. Both are needed.
+    /// The test server's unseal keys in hexadecimal. Both are needed.
     pub unseal_keys: Vec<String>,
 }
 
-/// A request of a client.
+/// A client's request to the test server.
 pub(super) struct TestRequest {
     pub operation: Operation,
     pub path: String,
@@ -90,7 +90,7 @@ impl Server {
         Self { barrier, mounts, access, names, unseal_keys }
     }
 
-    /// Sends a request. Returns the HTTP status and the JSON body.
+    /// Sends a request to the test server. Returns the HTTP status and the JSON body.
     pub(super) async fn send(&self, sent: TestRequest) -> (u16, Value) {
         let operation = sent.operation;
         let transaction = self.barrier.begin();

@@ -6,7 +6,7 @@ use plugin_api::ErrorKind;
 
 use super::*;
 
-/// Reads a stanza with a key and these settings.
+/// Parses a `seal` stanza with a KMS key ID and these settings.
 fn read(settings: &[(&str, &str)], variables: &'static [(&str, &str)]) -> Result<Config> {
     let key = [("kms_key_id", "alias/a")];
     let pairs = key.iter().chain(settings).map(|(name, value)| ((*name).into(), (*value).into()));

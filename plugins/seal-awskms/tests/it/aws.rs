@@ -16,14 +16,14 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::{emulation::Emulation, log};
 
-/// Access key of the tests. The emulation accepts all keys.
+/// AWS access key of the tests. The emulation accepts all keys.
 pub(crate) const KEY: [(&str, &str); 2] =
     [("access_key", "AKIATEST"), ("secret_key", "the-secret-key-of-the-tests")];
 /// KMS key whose material never changes.
 pub(crate) const GOLDEN_KEY: &str =
     "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 
-/// The emulation that the tests share.
+/// The AWS emulation that the tests share.
 pub(crate) static AWS: LazyLock<Aws> =
     LazyLock::new(|| Aws(Emulation::start("plugins/seal-awskms/tests/aws.py", &[])));
 
@@ -31,7 +31,6 @@ pub(crate) static AWS: LazyLock<Aws> =
 pub(crate) struct Aws(Emulation);
 
 impl Aws {
-    /// Returns the `host:port` of the emulation.
     pub(crate) fn host(&self) -> String {
         self.0.address()
     }
@@ -40,7 +39,7 @@ impl Aws {
         format!("http://{}", self.host())
     }
 
-    /// Returns a client that prepares keys.
+    /// Returns a KMS client with which tests prepare keys in the AWS emulation.
     pub(crate) fn client(&self) -> Client {
         let [(_, id), (_, secret)] = KEY;
         let config = aws_sdk_kms::Config::builder()
@@ -64,7 +63,7 @@ impl Aws {
     }
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the seal.
 pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }

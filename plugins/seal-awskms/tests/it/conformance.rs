@@ -23,7 +23,7 @@ const GOLDEN: &str = concat!(
     "7e15c210b402555e2c033ed6025d3e8ace6fdbdc12e1e5dfe52dd55c1b12246818",
 );
 
-/// Opens the seal for the suite.
+/// Factory that opens the seal for the conformance suite.
 struct Kms {
     /// ARN of the current KMS key.
     key: Mutex<String>,

@@ -59,7 +59,7 @@ async fn a_service_without_response_is_reported_in_time() {
     assert!(error.message.contains("cannot connect to AWS KMS"), "{error}");
 }
 
-/// The codes are those of the API reference of KMS.
+/// Checks the error kind for error codes from the API reference of AWS KMS.
 #[tokio::test]
 async fn refusals_have_a_kind() {
     for (status, code, kind, retryable) in [

@@ -8,7 +8,7 @@ use super::{Application, CertificateLocation, Config, Identity, ManagedIdentity}
 
 const KEY: [(&str, &str); 2] = [("vault_name", "v"), ("key_name", "k")];
 
-/// Reads these settings, together with the names of vault and key.
+/// Parses these seal settings, together with the names of a key vault and a key.
 fn read(settings: &[(&str, &str)], environment: &[(&str, &str)]) -> Result<Config> {
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     let variables: BTreeMap<_, _> = environment.iter().map(owned).collect();

@@ -18,7 +18,7 @@ use crate::{
     log,
 };
 
-/// Opens the provider for the suite.
+/// Factory that opens the seal for the conformance suite.
 struct Vault(Azure);
 
 #[async_trait]
@@ -99,7 +99,6 @@ fn clients_of_azure_accept_the_test_double() {
     assert!(output.status.success(), "install the packages with: tests/run tools\n{text}");
 }
 
-/// The double must not accept everything.
 #[tokio::test]
 async fn the_test_double_refuses_requests_without_a_token() {
     let azure = Azure::start().await;

@@ -17,9 +17,9 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::{emulation::Emulation, log};
 
-/// Name of the key in the vault.
+/// Name of the seal's key in Azure Key Vault.
 pub(crate) const KEY: &str = "autounseal";
-/// An application with a client secret.
+/// Seal settings for a Microsoft Entra application with a client secret.
 pub(crate) const APPLICATION: [(&str, &str); 3] =
     [("tenant_id", "tenant"), ("client_id", "app"), ("client_secret", CLIENT_SECRET)];
 pub(crate) const CLIENT_SECRET: &str = "canary-client-secret-3f7a";
@@ -30,7 +30,7 @@ pub(crate) struct Azure {
     folder: TempDir,
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the seal.
 pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }
@@ -66,7 +66,7 @@ pub(crate) async fn round_trip(seal: &Arc<dyn Seal>) -> Result<()> {
 }
 
 impl Azure {
-    /// Starts the double with the key of `golden.json`.
+    /// Starts the Azure test double with the key of `golden.json`.
     pub(crate) async fn start() -> Self {
         log::record(LevelFilter::INFO);
         let folder = tempfile::tempdir().unwrap();
@@ -88,7 +88,7 @@ impl Azure {
         self.folder.path().join("ca.pem")
     }
 
-    /// Opens the provider as an application with a client secret.
+    /// Opens the seal as a Microsoft Entra application with a client secret.
     pub(crate) async fn open(&self) -> Arc<dyn Seal> {
         self.open_as(&APPLICATION, &[]).await.unwrap()
     }
@@ -101,17 +101,17 @@ impl Azure {
         open_at(&self.address(), Some(&self.ca_file()), settings, environment).await
     }
 
-    /// Changes the configuration of the double.
+    /// Changes the configuration of the Azure test double.
     pub(crate) async fn control(&self, changes: Value) {
         self.send(Method::PUT, "control", changes).await;
     }
 
-    /// Makes an operation fail or wait.
+    /// Makes an operation of the Azure test double fail or wait.
     pub(crate) async fn fault(&self, operation: &str, fault: Value) {
         self.control(json!({ "faults": { operation: fault } })).await;
     }
 
-    /// Changes attributes of the newest version of the key.
+    /// Changes attributes of the newest version of the Key Vault key.
     pub(crate) async fn update_key(&self, attributes: Value) {
         let body = json!({ "attributes": attributes });
         self.send(Method::PATCH, &format!("keys/{KEY}"), body).await;

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::double::{Azure, op};
 
-/// Returns a wrapped secret by the name of its creator.
+/// Returns a recorded wrapped secret by the name of the program that created it.
 pub(crate) fn blob(creator: &str) -> BlobInfo {
     let golden: Value = serde_json::from_str(include_str!("golden.json")).unwrap();
     let text = golden["blobs"][creator].as_str().unwrap();

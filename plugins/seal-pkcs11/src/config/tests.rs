@@ -10,7 +10,7 @@ use super::*;
 const COMPLETE: [(&str, &str); 4] =
     [("lib", "/hsm.so"), ("slot", "0"), ("pin", "1234"), ("key_label", "unseal")];
 
-/// Reads a complete stanza with these changes. An empty value removes a setting.
+/// Parses a complete `seal` stanza with these changes. An empty value removes a setting.
 fn read(changes: &[(&str, &str)]) -> Result<Config> {
     let pairs = COMPLETE.iter().chain(changes);
     let settings = pairs.map(|(name, value)| ((*name).into(), (*value).into()));

@@ -25,10 +25,10 @@ const GOLDEN_RSA: &str = concat!(
     "95f3649319583fe4aec5a43cc5ba1016eddbcdeb2ca850a70c3e",
 );
 
-/// Opens the seal for the suite.
+/// Factory that opens the seal for the conformance suite.
 struct Keys {
     hsm: SoftHsm,
-    /// Label of the current key.
+    /// Label of the current HSM key.
     label: Mutex<String>,
     binds_aad: bool,
     golden: Golden,

@@ -16,7 +16,7 @@ fn a_wrong_library_is_an_error_of_the_setting() {
     });
 }
 
-/// Otherwise, the attempts of the server to unseal would lock the token.
+/// A wrong PIN is tried only once, or repeated unseal attempts would lock the PKCS#11 token.
 #[test]
 fn a_wrong_pin_is_tried_once() {
     const WRONG: &str = "another-pin";

@@ -5,7 +5,7 @@ use seal::{Auto, BlobInfo, Protection, SealConfig, Split, WrapMode};
 
 use crate::softhsm::{RSA, op, with_hsm};
 
-/// The RSA key of the tests encrypts at most 214 bytes.
+/// A secret that is too long for the tests' RSA key, which encrypts at most 214 bytes.
 const SECRET: [u8; 215] = [7; 215];
 
 #[test]

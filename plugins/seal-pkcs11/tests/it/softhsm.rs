@@ -19,7 +19,7 @@ use plugin_api::{Op, Provider, Result, Seal, Settings};
 use seal_pkcs11::Pkcs11Provider;
 use tokio::runtime::Runtime;
 
-/// Path of the library in Debian.
+/// Path of the SoftHSM library in Debian.
 const LIBRARY: &str = "/usr/lib/softhsm/libsofthsm2.so";
 const MISSING: &str =
     "SoftHSM is missing; install the Debian package softhsm2, for example with: tests/run tools";
@@ -31,12 +31,12 @@ const CONFIGURATION: &str = "SOFTHSM2_CONF";
 const TOKEN: &str = "token of the tests";
 pub(crate) const PIN: &str = "the-pin-of-the-tests";
 
-/// Settings for the keys that each token has.
+/// Seal settings that select the test keys in each SoftHSM token.
 pub(crate) const AES: [(&str, &str); 2] = [("key_label", "aes"), ("key_id", "0x0a")];
 pub(crate) const RSA: [(&str, &str); 2] = [("key_label", "rsa"), RSA_HASH];
-/// SoftHSM supports no other hash function.
+/// Seal setting that selects SHA-1, the only RSA-OAEP hash that SoftHSM supports.
 pub(crate) const RSA_HASH: (&str, &str) = ("rsa_oaep_hash", "sha1");
-/// Content of the AES key.
+/// Key material of the AES test key in SoftHSM.
 const AES_KEY: &[u8; 32] = b"a golden AES key, with 32 bytes.";
 const RSA_KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden-key.pem");
 
@@ -104,7 +104,7 @@ impl SoftHsm {
         Ok(provider.open(Settings::new(settings)).await?.seal.unwrap())
     }
 
-    /// Changes the token in a session of its own.
+    /// Changes the SoftHSM token in a session of its own.
     pub(crate) fn change(&self, change: impl FnOnce(&Session)) {
         let library = Pkcs11::new(LIBRARY).unwrap();
         // Fails if the provider has initialized the library.
@@ -115,7 +115,7 @@ impl SoftHsm {
         change(&session);
     }
 
-    /// Changes the label of a key.
+    /// Changes the label of an HSM key.
     pub(crate) fn rename_key(&self, old: &str, new: &str) {
         self.change(|session| {
             for key in session.find_objects(&[Attribute::Label(old.into())]).unwrap() {
@@ -124,7 +124,7 @@ impl SoftHsm {
         });
     }
 
-    /// Removes the token, or connects it again.
+    /// Removes the SoftHSM token, or connects it again.
     pub(crate) fn connect(&self, is_connected: bool) {
         let (tokens, removed) = (self.folder.join("tokens"), self.folder.join("removed"));
         if is_connected {
@@ -137,7 +137,7 @@ impl SoftHsm {
     }
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the seal.
 pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }

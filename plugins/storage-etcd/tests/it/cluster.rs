@@ -18,14 +18,14 @@ use tracing_subscriber::filter::LevelFilter;
 
 use crate::log;
 
-/// Maximum time until a cluster works after its start.
+/// Maximum time until an etcd cluster works after its start.
 const START: Duration = Duration::from_secs(60);
 
 /// An etcd cluster on this machine. Dropping it ends its processes and deletes its data.
 pub(crate) struct Cluster {
     folder: TempDir,
     members: Vec<Member>,
-    /// Further options of each member.
+    /// Additional command-line options of each etcd member.
     options: Vec<String>,
 }
 
@@ -35,26 +35,26 @@ struct Member {
     process: Mutex<Option<Child>>,
 }
 
-/// Returns the context for a call.
+/// Returns the context, with a deadline, for one call to the storage.
 pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }
 
-/// Opens the provider with these settings.
+/// Opens the etcd storage with these settings.
 pub(crate) async fn open(settings: &[(&str, &str)]) -> Result<Opened> {
     let pairs = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
     EtcdProvider.open(Settings::new(pairs.collect::<BTreeMap<_, _>>())).await
 }
 
 impl Cluster {
-    /// Starts a cluster and waits until it has a leader.
+    /// Starts an etcd cluster and waits until it has a leader.
     pub(crate) async fn start(members: usize, options: &[&str]) -> Self {
         let cluster = Self::spawn(tempfile::tempdir().unwrap(), members, options);
         cluster.ready(ConnectOptions::new()).await;
         cluster
     }
 
-    /// Starts the processes of a cluster, with files in this folder.
+    /// Starts the processes of an etcd cluster, with files in this folder.
     pub(crate) fn spawn(folder: TempDir, members: usize, options: &[&str]) -> Self {
         log::record(LevelFilter::INFO);
         // All ports stay bound until the last one is known, so that none is chosen twice.
@@ -74,7 +74,7 @@ impl Cluster {
         cluster
     }
 
-    /// Starts the process of a member. It continues with the data of an earlier process.
+    /// Starts the process of an etcd member. It continues with the data of an earlier process.
     pub(crate) fn run(&self, n: usize) {
         let member = &self.members[n];
         let peer = |member: &Member| format!("http://127.0.0.1:{}", member.peer_port);
@@ -97,7 +97,7 @@ impl Cluster {
         *member.process.lock() = Some(process);
     }
 
-    /// Ends the process of a member at once.
+    /// Ends the process of an etcd member at once.
     pub(crate) fn kill(&self, n: usize) {
         if let Some(mut process) = self.members[n].process.lock().take() {
             process.kill().unwrap();
@@ -105,7 +105,7 @@ impl Cluster {
         }
     }
 
-    /// Stops the process of a member, which keeps its connections open.
+    /// Stops the process of an etcd member, which keeps its connections open.
     pub(crate) fn pause(&self, n: usize) {
         let id = self.signal(n, "-STOP");
         // The threads of the process stop one after the other.
@@ -120,24 +120,24 @@ impl Cluster {
         }
     }
 
-    /// Continues a stopped process.
+    /// Resumes the paused process of an etcd member.
     pub(crate) fn resume(&self, n: usize) {
         self.signal(n, "-CONT");
     }
 
-    /// Sends a signal to the process of a member, and returns its ID.
+    /// Sends a signal to the process of an etcd member, and returns its ID.
     fn signal(&self, n: usize, signal: &str) -> String {
         let id = self.members[n].process.lock().as_ref().unwrap().id().to_string();
         assert!(Command::new("kill").args([signal, &id]).status().unwrap().success());
         id
     }
 
-    /// Returns the `host:port` of a member.
+    /// Returns the `host:port` of an etcd member.
     pub(crate) fn host(&self, n: usize) -> String {
         format!("127.0.0.1:{}", self.members[n].client_port)
     }
 
-    /// Returns the URL of a member.
+    /// Returns the URL of an etcd member.
     pub(crate) fn address(&self, n: usize) -> String {
         let scheme =
             if self.options.iter().any(|it| it == "--cert-file") { "https" } else { "http" };
@@ -150,17 +150,17 @@ impl Cluster {
         all.join(",")
     }
 
-    /// Opens the provider on all members, with its HA lock.
+    /// Opens the etcd storage on all members, with its HA lock.
     pub(crate) async fn open(&self) -> Opened {
         open(&[("address", &self.addresses()), ("ha_enabled", "true")]).await.unwrap()
     }
 
-    /// Connects to a member without the provider.
+    /// Connects to an etcd member without the provider.
     pub(crate) async fn client(&self, n: usize) -> Client {
         Client::connect([self.address(n)], None).await.unwrap()
     }
 
-    /// Waits until each member has a leader. Returns the number of the leader.
+    /// Waits until each etcd member has a leader. Returns the number of the leader.
     pub(crate) async fn ready(&self, options: ConnectOptions) -> usize {
         let start = Instant::now();
         let mut leader = 0;

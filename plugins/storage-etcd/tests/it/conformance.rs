@@ -10,7 +10,7 @@ use plugin_api::{HaLock, Opened, Result, Storage};
 
 use crate::cluster::{Cluster, open};
 
-/// Opens the provider for the suite.
+/// Factory that opens the storage for the conformance suite.
 struct Member(Cluster);
 
 impl Member {

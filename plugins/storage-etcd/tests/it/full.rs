@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::cluster::{Cluster, op};
 
-/// Number of concurrent writers.
+/// Number of concurrent tasks that write until etcd is full.
 const WRITERS: usize = 8;
 
 /// Writes values until etcd is full. Checks that the results agree with the stored data.

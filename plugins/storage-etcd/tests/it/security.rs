@@ -18,7 +18,7 @@ use crate::{
 
 const PASSWORD: &str = "canary-password-5d1c";
 
-/// A member that requires a client certificate, a user and a password.
+/// An etcd member that requires a client certificate, a user and a password.
 struct Secured {
     cluster: Cluster,
     ca: String,
@@ -40,7 +40,7 @@ fn write_certificates(folder: &Path) {
     fs::write(folder.join("key.pem"), key.serialize_pem()).unwrap();
 }
 
-/// Creates a user that may use only the keys of the provider.
+/// Creates an etcd user that may use only the keys of the provider.
 async fn enable_users(cluster: &Cluster, options: ConnectOptions) {
     let mut client = Client::connect([cluster.address(0)], Some(options)).await.unwrap();
     for user in ["root", "vault"] {

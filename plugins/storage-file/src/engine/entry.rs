@@ -7,15 +7,15 @@ use serde::Deserialize;
 const HEAD: &[u8] = b"{\"Value\":\"";
 const TAIL: &[u8] = b"\"}\n";
 
-/// The JSON object. Older versions of Vault write further fields.
+/// The JSON object in the file of a storage entry. Older versions of Vault write further fields.
 #[derive(Deserialize)]
 struct Entry {
-    /// Vault writes `null` for an empty value.
+    /// Encoded value of the storage entry. Vault writes `null` for an empty value.
     #[serde(rename = "Value")]
     value: Option<String>,
 }
 
-/// Returns the content of the file for a value.
+/// Encodes a value as the content of a storage entry's file.
 pub(crate) fn encode(value: &[u8]) -> Vec<u8> {
     let text = STANDARD.encode(value);
     [HEAD, text.as_bytes(), TAIL].concat()

@@ -28,8 +28,8 @@ use crate::{
 /// Content of the marker file that identifies a folder as a file storage and names its format
 /// version.
 const LAYOUT: &str = "strongroom file storage, layout 1\n";
-/// Number of attempts to lock the folder. A server that is stopping may hold the lock a little
-/// longer.
+/// Number of attempts to lock the storage folder. A server that is stopping may hold the lock a
+/// little longer.
 const LOCK_TRIES: u32 = 25;
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
@@ -59,7 +59,7 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Locks the folder for this process. Creates it if it does not exist.
+    /// Locks the storage folder for this process. Creates it if it does not exist.
     pub(crate) fn open(path: &Path) -> Result<Self, FileError> {
         if path.exists() && !path.is_dir() {
             return Err(FileError::NotAFolder(path.to_owned()));
@@ -92,12 +92,11 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Returns the root folder.
     pub(crate) fn root(&self) -> &Path {
         &self.root
     }
 
-    /// Returns the folder for internal files.
+    /// Returns the folder for the file storage's internal files.
     pub(crate) fn internal(&self) -> PathBuf {
         self.root.join(INTERNAL)
     }
@@ -118,7 +117,7 @@ impl Folder {
         self.new_files().join("t")
     }
 
-    /// Releases the locks.
+    /// Releases this process's locks on the storage folder.
     pub(crate) fn unlock(&self) {
         self.locks.lock().clear();
     }

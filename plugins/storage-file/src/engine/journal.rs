@@ -47,13 +47,13 @@ pub(crate) struct Journal {
     file: File,
     path: PathBuf,
     generation: u64,
-    /// The number of the next record.
+    /// The number of the next journal record.
     number: u64,
-    /// Position of the next record.
+    /// Position of the next journal record.
     end: u64,
 }
 
-/// The header of a record.
+/// The header of a journal record.
 struct RecordHeader {
     number: u64,
     length: usize,
@@ -99,7 +99,7 @@ impl Journal {
         Ok((journal, records))
     }
 
-    /// Writes a record. The record is durable after the next [`sync`](Self::sync).
+    /// Writes a journal record. The record is durable after the next [`sync`](Self::sync).
     pub(crate) fn append(&mut self, body: &[u8]) -> Result<(), FileError> {
         let mut record = Vec::with_capacity(RECORD_HEADER + body.len());
         record.put_u64(self.generation);
@@ -115,12 +115,12 @@ impl Journal {
         Ok(())
     }
 
-    /// Syncs the records to the disk.
+    /// Syncs the journal records to the disk.
     pub(crate) fn sync(&mut self) -> Result<(), FileError> {
         self.file.sync_data().map_err(|error| self.failed("sync", error))
     }
 
-    /// Removes all records. The files that they describe must be synced.
+    /// Removes all journal records. The files that they describe must be synced.
     pub(crate) fn restart(&mut self) -> Result<(), FileError> {
         let generation = self.generation + 1;
         let at = (generation as usize % 2 * BLOCK) as u64;
@@ -130,7 +130,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Returns the size of the records, in bytes.
+    /// Returns the size of the journal records, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.end.saturating_sub(RECORDS as u64)
     }
@@ -145,7 +145,7 @@ impl Journal {
     }
 }
 
-/// Encodes the body of a record.
+/// Encodes the body of a journal record.
 pub(crate) fn encode(changes: &Changes) -> Vec<u8> {
     let mut body = Vec::new();
     for (key, value) in changes {

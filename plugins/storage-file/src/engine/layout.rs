@@ -12,11 +12,12 @@
 
 use std::path::PathBuf;
 
-/// Maximum length of a key, in bytes. The path of its file then always has less than 4,096 bytes.
+/// Maximum length of a storage key, in bytes. The path of its file then always has less than 4,096
+/// bytes.
 pub(crate) const KEY_BYTES_MAX: usize = 2_048;
 /// Maximum length of the root folder's path, in bytes.
 pub(crate) const ROOT_BYTES_MAX: usize = 900;
-/// Name of the folder for internal files.
+/// Name of the folder for the file storage's internal files.
 pub(crate) const INTERNAL: &str = "_";
 
 /// Maximum length of a segment that is not split, in bytes.
@@ -24,16 +25,16 @@ const SEGMENT_BYTES_MAX: usize = 250;
 /// Length of the parts of a longer segment, in bytes.
 const PART_BYTES: usize = 200;
 
-/// The meaning of a file or folder name.
+/// The part of a storage key that a file or folder name stands for.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum Name<'a> {
-    /// The last segment of a key.
+    /// The last segment of a storage key.
     Leaf(&'a str),
-    /// A segment of keys that have further segments.
+    /// A folder name: a segment of a storage key other than the last one.
     Folder(&'a str),
     /// The beginning of a long segment, which continues inside this folder.
     Part(&'a str),
-    /// A file or folder of another program.
+    /// A file or folder in the storage folder that another program created.
     Foreign,
 }
 
@@ -60,7 +61,7 @@ pub(crate) fn folder_of(prefix: &str) -> PathBuf {
     path
 }
 
-/// Returns the meaning of a file or folder name.
+/// Returns the part of a storage key that a file or folder name stands for.
 pub(crate) fn name_of(name: &str, is_folder: bool) -> Name<'_> {
     if !is_folder {
         return match name.strip_prefix('_') {

@@ -23,7 +23,7 @@ pub(crate) struct Staged {
     new_folders: NewFolders,
 }
 
-/// A staged file.
+/// The new file of a storage entry, written but not yet moved into place.
 struct Put {
     /// Staged path, or `None` if the file is in a staged folder.
     new: Option<PathBuf>,
@@ -31,17 +31,17 @@ struct Put {
     path: PathBuf,
 }
 
-/// Staged folders, with their files.
+/// New storage folders with their files, prepared but not yet moved into place.
 struct NewFolders {
-    /// Staging folder, which corresponds to the root folder.
+    /// Staging folder, with the same layout as the storage's root folder.
     staging: PathBuf,
     /// Staged path of each folder, by its final path.
     paths: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl Staged {
-    /// Writes the new files. They are not synced, because the journal contains them until the next
-    /// checkpoint.
+    /// Writes the files of changed entries to the staging folder. They are not synced, because the
+    /// journal contains them until the next checkpoint.
     pub(crate) fn stage(folder: &folder::Folder, changes: &Changes) -> Result<Self, FileError> {
         let root = folder.root().to_owned();
         let new_folders = NewFolders { staging: folder.new_folders(), paths: BTreeMap::new() };

@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-/// Returns the value of a key.
+/// Returns the value of a storage key.
 pub(crate) fn read(root: &Path, key: &str) -> Result<Option<Bytes>, FileError> {
     let path = root.join(layout::file_of(key));
     let content = match fs::read(&path) {

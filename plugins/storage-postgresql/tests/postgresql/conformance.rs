@@ -9,10 +9,10 @@ use storage_postgresql::PostgresqlProvider;
 
 use crate::server::{PASSWORD, Postgres, Stop};
 
-/// Maximum number of connections of one storage.
+/// Maximum number of database connections of one storage.
 const CONNECTIONS_MAX: usize = 20;
 
-/// Opens the provider for the suites.
+/// Factory that opens the storage for the conformance suite.
 struct Instances {
     server: Postgres,
 }

@@ -18,11 +18,11 @@ use crate::server::{Postgres, Stop, op};
 /// Number of concurrent writers. Each has its own counter.
 const WRITERS: usize = 8;
 
-/// Number of increments of a counter.
+/// Numbers of a test writer's counter increments, by outcome.
 #[derive(Debug, Default)]
 struct Increments {
     acknowledged: u64,
-    /// Increments whose outcome the storage did not know.
+    /// Number of counter increments whose outcome the storage did not know.
     unknown: u64,
 }
 

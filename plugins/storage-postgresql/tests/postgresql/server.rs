@@ -16,12 +16,12 @@ use tempfile::TempDir;
 
 use crate::programs;
 
-/// Password of the superuser `strongroom`.
+/// Password of the PostgreSQL superuser `strongroom`.
 pub(crate) const PASSWORD: &str = "canary-password-5d20";
-/// Maximum time for starting or stopping a server.
+/// Maximum time for starting or stopping a PostgreSQL server.
 const START_TIME: Duration = Duration::from_secs(60);
 
-/// A running server. Dropping it stops the server.
+/// A running PostgreSQL server. Dropping it stops the server.
 pub(crate) struct Postgres {
     folder: TempDir,
     port: u16,
@@ -31,9 +31,9 @@ pub(crate) struct Postgres {
 /// Shutdown mode of a PostgreSQL server.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Stop {
-    /// Ends all connections and writes a checkpoint.
+    /// PostgreSQL shutdown that ends all connections and writes a checkpoint.
     Fast,
-    /// Ends all processes at once, like a crash.
+    /// PostgreSQL shutdown that ends all processes at once, like a crash.
     Immediate,
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn op() -> Op {
 // === impl Postgres ===
 
 impl Postgres {
-    /// Creates and starts a server.
+    /// Creates and starts a PostgreSQL server.
     pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
@@ -71,17 +71,17 @@ impl Postgres {
         server
     }
 
-    /// Returns the address of the server, as `host:port`.
+    /// Returns the address of the PostgreSQL server, as `host:port`.
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Returns the path of a file in the folder of the server.
+    /// Returns the path of a file in the folder of the PostgreSQL server.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// Stops the server and starts it again.
+    /// Stops the PostgreSQL server and starts it again.
     pub(crate) fn restart(&self, stop: Stop) {
         let mut process = self.process.lock();
         end(&mut process, stop);
@@ -89,7 +89,7 @@ impl Postgres {
         self.wait();
     }
 
-    /// Waits until the server accepts connections.
+    /// Waits until the PostgreSQL server accepts connections.
     fn wait(&self) {
         let start = Instant::now();
         while !programs::is_ready(self.port).unwrap() {
@@ -113,7 +113,7 @@ impl Postgres {
         programs::run(&mut self.psql(statements)).unwrap().trim_end().to_owned()
     }
 
-    /// Returns the settings for a server at another address, with parameters of the URL.
+    /// Returns the settings for a PostgreSQL server at another address, with parameters of the URL.
     pub(crate) fn settings_at(address: &str, parameters: &str) -> BTreeMap<String, String> {
         let url = format!("postgres://strongroom:{PASSWORD}@{address}/postgres?{parameters}");
         BTreeMap::from([
@@ -122,14 +122,13 @@ impl Postgres {
         ])
     }
 
-    /// Opens the provider with additional settings.
+    /// Opens the PostgreSQL storage with additional settings.
     pub(crate) async fn open(&self, more: &[(&str, &str)]) -> Result<Opened> {
         let mut settings = Self::settings_at(&self.address(), "sslmode=disable");
         settings.extend(more.iter().map(|(name, value)| (name.to_string(), value.to_string())));
         PostgresqlProvider.open(Settings::new(settings)).await
     }
 
-    /// Opens the storage.
     pub(crate) async fn storage(&self) -> Arc<dyn Storage> {
         self.open(&[]).await.unwrap().storage.unwrap()
     }

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 
 use crate::server::{Postgres, op};
 
-/// Runs a statement in a transaction that stays open for two seconds. Returns when it has run.
+/// Runs an SQL statement in a transaction that stays open for two seconds. Returns when it has run.
 async fn in_slow_transaction(server: &Postgres, statement: &str) -> Child {
     let statements = format!("BEGIN; {statement}; SELECT pg_sleep(2); COMMIT");
     let session = server.psql(&statements).stdout(Stdio::null()).spawn().unwrap();

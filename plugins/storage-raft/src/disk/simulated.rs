@@ -15,7 +15,8 @@ use super::{Disk, File};
 /// Size of the units that a disk writes completely or not at all.
 const SECTOR: usize = 512;
 
-/// A change of the disk. Files have numbers, because a name can belong to several files in turn.
+/// A change of the simulated disk. Files have numbers, because a name can belong to several files
+/// in turn.
 #[derive(Clone)]
 pub(crate) enum Operation {
     Create {
@@ -40,7 +41,7 @@ pub(crate) enum Operation {
     },
 }
 
-/// The content of the disk.
+/// The content of the simulated disk.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Image {
     files: Vec<Content>,
@@ -52,13 +53,13 @@ pub(crate) struct Image {
 
 #[derive(Clone, Debug, Default)]
 struct Content {
-    /// The content that processes see.
+    /// Content of the simulated file as reads see it, including unsynced writes.
     bytes: Vec<u8>,
     synced: Vec<u8>,
     unsynced: Vec<(usize, Vec<u8>)>,
 }
 
-/// A disk that records its operations.
+/// A simulated disk that records its operations.
 #[derive(Clone, Default)]
 pub(crate) struct SimulatedDisk(Arc<Mutex<State>>);
 
@@ -122,13 +123,13 @@ impl Image {
         }
     }
 
-    /// Reports whether a power failure can lose something.
+    /// Reports whether the simulated disk has unsynced changes that a power failure can lose.
     pub(crate) fn has_unsynced(&self) -> bool {
         !self.unsynced_names.is_empty() || self.files.iter().any(|file| !file.unsynced.is_empty())
     }
 
-    /// Returns the disk after a power failure. `is_lost` decides for each unsynced change of the
-    /// folder, and then for each unsynced sector, whether it is lost.
+    /// Returns the simulated disk after a power failure. `is_lost` decides for each unsynced change
+    /// of the folder, and then for each unsynced sector, whether it is lost.
     pub(crate) fn after_power_failure(&self, mut is_lost: impl FnMut() -> bool) -> Self {
         let mut names = self.synced_names.clone();
         for (name, file) in &self.unsynced_names {

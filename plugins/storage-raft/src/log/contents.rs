@@ -11,23 +11,23 @@ use crate::{
     types::Entry,
 };
 
-/// The log as its readers see it. It contains changes that are not durable yet.
+/// The Raft log as its readers see it. It contains changes that are not durable yet.
 #[derive(Default)]
 pub(super) struct Contents {
     pub(super) state: State,
-    /// Index of the first entry, if there are entries.
+    /// Index of the first Raft log entry, if there are entries.
     first: u64,
-    /// Term and location of each entry.
+    /// Term and location of each Raft log entry.
     entries: VecDeque<(u64, RecordLocation)>,
-    /// The newest log entries, kept in memory.
+    /// The newest Raft log entries, kept in memory.
     cache: VecDeque<Entry>,
-    /// Size of the records of the cached entries.
+    /// Total record size of the cached Raft log entries, in bytes.
     cache_bytes: usize,
 }
 
 impl Contents {
-    /// Returns the ID of the last entry. If there are no entries, returns that of the last deleted
-    /// one.
+    /// Returns the ID of the last Raft log entry. If there are no entries, returns that of the last
+    /// deleted one.
     pub(super) fn last(&self) -> Option<LogId> {
         match self.entries.back() {
             Some((term, _)) => Some(LogId { term: *term, index: self.end() - 1 }),
@@ -35,7 +35,7 @@ impl Contents {
         }
     }
 
-    /// Returns the index after the last entry.
+    /// Returns the index after the last Raft log entry.
     fn end(&self) -> u64 {
         self.first + self.entries.len() as u64
     }
@@ -57,7 +57,7 @@ impl Contents {
         self.entries.is_empty() || index == self.end()
     }
 
-    /// Adds an entry. `entry` is missing if only the file contains it.
+    /// Adds a Raft log entry. `entry` is missing if only the file contains it.
     pub(super) fn push(&mut self, id: LogId, location: RecordLocation, entry: Option<Entry>) {
         if self.entries.is_empty() {
             self.first = id.index;
@@ -69,7 +69,7 @@ impl Contents {
         }
     }
 
-    /// Deletes all entries from this index on.
+    /// Deletes all Raft log entries from this index on.
     pub(super) fn truncate(&mut self, from: u64) {
         while self.end() > from
             && let Some((_, location)) = self.entries.pop_back()
@@ -80,7 +80,7 @@ impl Contents {
         }
     }
 
-    /// Deletes all entries up to this one.
+    /// Deletes all Raft log entries up to this one.
     pub(super) fn purge(&mut self, last: LogId) {
         while self.first <= last.index
             && let Some((_, location)) = self.entries.pop_front()

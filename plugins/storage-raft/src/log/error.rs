@@ -11,16 +11,16 @@ const REMEDY: &str = "remove this node from the cluster, delete its folder and l
 /// An error of the Raft log.
 #[derive(Clone, Debug, Error)]
 pub(crate) enum LogError {
-    /// Data that was synced cannot be read any more.
+    /// Raft log data that was synced cannot be read any more.
     #[error("the Raft log {} is damaged at byte {offset}; {REMEDY}", file.display())]
     Damaged { file: PathBuf, offset: u64 },
-    /// Segments with entries that are needed do not exist.
+    /// Raft log segments with entries that are needed do not exist.
     #[error("files of the Raft log are missing before {}; {REMEDY}", file.display())]
     Missing { file: PathBuf },
     /// The file has an unknown name, or belongs to the log of another node.
     #[error("the file {} does not belong to this Raft log; move it to another folder", .0.display())]
     Foreign(PathBuf),
-    /// A record is intact, but has an unknown meaning.
+    /// A Raft log record is intact, but has an unknown meaning.
     #[error("a newer version of the server has written {}; use that version", .0.display())]
     Newer(PathBuf),
     /// The file system is full.
@@ -29,13 +29,13 @@ pub(crate) enum LogError {
         .0.display()
     )]
     Full(PathBuf),
-    /// Another error of the file system.
+    /// A file system error that has no more specific variant.
     #[error("could not {doing} {}: {source}", path.display())]
     Io { doing: &'static str, path: PathBuf, source: Arc<io::Error> },
-    /// The caller has skipped entries.
+    /// An appended entry would leave a gap in the indexes of the Raft log.
     #[error("cannot append to the Raft log: entry {index} cannot follow entry {last}")]
     Gap { last: u64, index: u64 },
-    /// The log was closed.
+    /// The Raft log was closed.
     #[error("the Raft log is closed and accepts no more writes")]
     Closed,
 }

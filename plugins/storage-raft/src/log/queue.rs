@@ -13,15 +13,15 @@ use crate::log::{
 /// Callback that runs when a change of the log is durable, or when it has failed.
 pub(super) type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Records that are written and synced at once.
+/// Raft log records that are written and synced at once.
 pub(super) struct Group {
     number: u64,
     pub(super) segment: SegmentId,
-    /// Offset in the segment.
+    /// Byte offset of this group of records in its log segment.
     pub(super) start: usize,
     pub(super) bytes: Vec<u8>,
     pub(super) callbacks: Vec<Callback>,
-    /// Whether there are changes to write.
+    /// Whether the Raft log has changes to write.
     is_changed: bool,
     /// Number of the first segment that is needed once this group is durable.
     pub(super) first_needed: u32,
@@ -48,7 +48,7 @@ impl Group {
         }
     }
 
-    /// Returns the position after the last record.
+    /// Returns the position after the last Raft log record.
     pub(super) fn end(&self) -> Position {
         let offset = self.start + self.bytes.len();
         Position { segment: self.segment.number, offset: offset as u32 }
@@ -62,13 +62,13 @@ impl Queue {
         Self { complete: VecDeque::new(), open, sizes }
     }
 
-    /// Returns the position of the next record.
+    /// Returns the position of the next Raft log record.
     pub(super) fn end(&self) -> Position {
         self.open.end()
     }
 
-    /// Adds a record to the open group. If there is no room for it in the segment, completes this
-    /// group with `state` and opens one in the next segment.
+    /// Adds a Raft log record to the open group. If there is no room for it in the segment,
+    /// completes this group with `state` and opens one in the next segment.
     pub(super) fn add(
         &mut self,
         kind: RecordKind,
@@ -85,7 +85,7 @@ impl Queue {
         RecordLocation { start, length: length as u32 }
     }
 
-    /// Ends a change of the log. The callback runs when `state` and all records are durable.
+    /// Ends a change of the Raft log. The callback runs when `state` and all records are durable.
     pub(super) fn finish(&mut self, callback: Option<Callback>, state: &State) {
         self.make_room(0, false, state);
         self.open.is_changed = true;

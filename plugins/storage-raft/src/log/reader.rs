@@ -25,7 +25,8 @@ use crate::{
 /// Maximum size of the entries that are sent or applied at once, in bytes.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
-/// Consecutive entries. The segments contain the first ones, and the cache contained the others.
+/// Consecutive Raft log entries. The segments contain the first ones, and the cache contained the
+/// others.
 pub(super) struct Selection {
     locations: Vec<RecordLocation>,
     segments: BTreeMap<u32, Arc<Segment>>,
@@ -33,8 +34,8 @@ pub(super) struct Selection {
 }
 
 impl LogStore {
-    /// Finds the entries in a range of indexes. If their size exceeds `limit`, returns only the
-    /// first ones, but at least one.
+    /// Finds the Raft log entries in a range of indexes. If their size exceeds `limit`, returns
+    /// only the first ones, but at least one.
     pub(super) fn select(&self, range: Range<u64>, limit: usize) -> Selection {
         self.0.shared.with(|log| {
             let (locations, cached) = log.contents.select(range, limit);
@@ -98,7 +99,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.read(start..end, BATCH_BYTES_MAX).await
     }
 
-    /// Reads the entries in batches. After a restart, the range can contain the whole log.
+    /// Reads the Raft log entries in batches. After a restart, the range can contain the whole log.
     async fn entries_stream<R>(
         &mut self,
         range: R,

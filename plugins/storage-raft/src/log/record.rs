@@ -22,22 +22,22 @@ use crate::{
     log::segment::SegmentId,
 };
 
-/// Length of the fields before the payload.
+/// Length of a Raft log record's header, in bytes.
 const HEADER: usize = 17;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub(super) enum RecordKind {
-    /// A log entry.
+    /// A record that contains a Raft log entry.
     Entry = 1,
-    /// The index from which on all entries are deleted.
+    /// The index from which on all Raft log entries are deleted.
     Truncation = 2,
     /// The state of the log without its entries, at the end of the group.
     State = 3,
 }
 
-/// The state of the log without its entries. Each group contains it, so that older segments can be
-/// deleted.
+/// The state of the Raft log without its entries. Each group contains it, so that older segments
+/// can be deleted.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(super) struct State {
     #[prost(message, optional, tag = "1")]
@@ -50,28 +50,28 @@ pub(super) struct State {
     pub(super) committed: Option<LogId>,
 }
 
-/// A record with a valid checksum.
+/// A Raft log record with a valid checksum.
 pub(super) struct Record {
     pub(super) group: u64,
     kind: u8,
     payload: Bytes,
-    /// Offset of the next record.
+    /// Byte offset in the log segment at which the next record begins.
     pub(super) end: usize,
 }
 
-/// The decoded payload of a record.
+/// The decoded payload of a Raft log record.
 pub(super) enum Content {
     Entry(Entry),
     Truncation(u64),
     State(State),
 }
 
-/// Returns the length of a record with this payload.
+/// Returns the length of a Raft log record with this payload.
 pub(super) fn length(payload: &impl Message) -> usize {
     HEADER + payload.encoded_len()
 }
 
-/// Appends a record to a buffer.
+/// Appends a Raft log record to a buffer.
 pub(super) fn write(
     buffer: &mut Vec<u8>,
     segment: SegmentId,
@@ -91,7 +91,8 @@ pub(super) fn write(
     sum.copy_from_slice(&checksum(segment, covered).to_le_bytes());
 }
 
-/// Reads the record at an offset. Returns `None` if there is no valid record of these groups.
+/// Reads the Raft log record at an offset. Returns `None` if there is no valid record of these
+/// groups.
 pub(super) fn read(
     bytes: &Bytes,
     offset: usize,
@@ -128,7 +129,7 @@ impl Record {
         self.kind == RecordKind::State as u8
     }
 
-    /// Decodes the payload. Returns `None` if this version does not know the record.
+    /// Decodes the log record's payload. Returns `None` if this version does not know the record.
     pub(super) fn decode(self) -> Option<Content> {
         const ENTRY: u8 = RecordKind::Entry as u8;
         const TRUNCATION: u8 = RecordKind::Truncation as u8;

@@ -26,9 +26,9 @@ use crate::{
 /// hardly ever looks like a group.
 const GROUPS_MAX: u64 = 1 << 32;
 
-/// The log while its segments are read.
+/// The Raft log while its segments are read.
 struct Recovery {
-    /// The first segment.
+    /// The first Raft log segment.
     first: SegmentId,
     contents: Contents,
     segments: BTreeMap<u32, Arc<Segment>>,
@@ -47,7 +47,7 @@ struct LastGroup {
     end: usize,
 }
 
-/// Reads the log. Nothing changes on the disk before all segments are checked.
+/// Reads the Raft log. Nothing changes on the disk before all segments are checked.
 pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
     let mut ids = list(disk)?;
     // A crash can interrupt the deletion of segments. Only those after the last gap are needed.
@@ -80,7 +80,7 @@ pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
     Ok(recovery.finish(sizes))
 }
 
-/// Returns all segments in their order.
+/// Returns all Raft log segments in their order.
 fn list(disk: &dyn Disk) -> Result<Vec<SegmentId>, LogError> {
     let names = disk.list().map_err(|error| LogError::io("list", disk.path(""), error))?;
     let mut ids = Vec::with_capacity(names.len());

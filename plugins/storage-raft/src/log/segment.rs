@@ -9,18 +9,18 @@ use crate::{
     log::error::LogError,
 };
 
-/// Number of zeros that are synced at once. A larger number would delay the writer, which uses the
-/// same disk.
+/// Number of zero bytes of a new log segment that are synced at once. A larger number would delay
+/// the writer, which uses the same disk.
 const ZEROS_PER_SYNC: usize = 128 << 10;
-/// Number of zeros that are written at once. Linux caches a file in units as large as its first
-/// writes, and a small change in a large unit takes longer to sync.
+/// Number of zero bytes of a new log segment that are written at once. Linux caches a file in units
+/// as large as its first writes, and a small change in a large unit takes longer to sync.
 const ZEROS_PER_WRITE: usize = 16 << 10;
 
 /// The identity of a segment, which is also its file name. All checksums in the segment cover it.
 /// So data of another segment is never valid, even if the file system returns old blocks.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct SegmentId {
-    /// Position in the log. The first segment has the number 1.
+    /// Sequence number of the Raft log segment. The first segment has the number 1.
     pub(super) number: u32,
     /// Random number that distinguishes the files of this log from those of other logs.
     pub(super) seed: u64,
@@ -56,7 +56,7 @@ impl Segment {
         }
     }
 
-    /// Creates a segment that contains only zeros. Calls `pause` between two syncs.
+    /// Creates a Raft log segment that contains only zeros. Calls `pause` between two syncs.
     pub(super) fn allocate(
         disk: &dyn Disk,
         id: SegmentId,
@@ -94,7 +94,6 @@ impl Segment {
         }
     }
 
-    /// Reads the whole file.
     pub(super) fn read_all(&self) -> Result<Bytes, LogError> {
         let size = self.file.size().map_err(|error| self.failed("read", error))?;
         self.read(0, size as usize)
@@ -105,8 +104,9 @@ impl Segment {
         bytes.map(Bytes::from).map_err(|error| self.failed("read", error))
     }
 
-    /// Writes and syncs bytes. After an error, the file must not be written again: the kernel may
-    /// have dropped the data, so that the next sync would succeed although the data is lost.
+    /// Writes and syncs bytes of a log segment. After an error, the file must not be written again:
+    /// the kernel may have dropped the data, so that the next sync would succeed although the data
+    /// is lost.
     pub(super) fn write(&self, offset: usize, bytes: &[u8]) -> Result<(), LogError> {
         self.file.write(offset as u64, bytes).map_err(|error| self.failed("write", error))?;
         if sabotaged!(EarlyAcknowledgement) {
@@ -125,16 +125,16 @@ impl Segment {
     }
 }
 
-/// A position in the log.
+/// A position in the Raft log's files: a segment and a byte offset.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Position {
-    /// Number of the segment.
+    /// Number of the Raft log segment that contains the position.
     pub(super) segment: u32,
-    /// Offset in the segment, in bytes.
+    /// Offset in the Raft log segment, in bytes.
     pub(super) offset: u32,
 }
 
-/// The location of a record.
+/// The location of a record in the Raft log's files.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RecordLocation {
     pub(super) start: Position,
@@ -142,7 +142,7 @@ pub(super) struct RecordLocation {
 }
 
 impl RecordLocation {
-    /// Returns the offset after the record.
+    /// Returns the byte offset in the log segment at which the record ends.
     pub(super) fn end(&self) -> usize {
         self.start.offset as usize + self.length as usize
     }

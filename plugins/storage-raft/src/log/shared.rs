@@ -18,29 +18,29 @@ use crate::{
     types::{Entry, LogId, Payload, Vote},
 };
 
-/// The log and its disk.
+/// The Raft log and its disk, shared with the writer thread.
 pub(super) struct Shared {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) sizes: Sizes,
     log: Mutex<Log>,
-    /// Wakes the writer.
+    /// Condition variable that wakes the Raft log's writer thread.
     changed: Condvar,
 }
 
-/// The log in memory, and its segments.
+/// The Raft log in memory, and its segments.
 pub(super) struct Log {
     pub(super) contents: Contents,
     pub(super) queue: Queue,
-    /// The open segments by their numbers.
+    /// The open Raft log segments by their numbers.
     pub(super) segments: BTreeMap<u32, Arc<Segment>>,
     pub(super) status: Status,
 }
 
 pub(super) enum Status {
     Open,
-    /// The log refuses changes. The writer may still be writing earlier ones.
+    /// The Raft log refuses changes. The writer may still be writing earlier ones.
     Closed,
-    /// The writer has stopped after this error.
+    /// The Raft log writer has stopped after this error.
     Failed(LogError),
 }
 
@@ -49,12 +49,12 @@ impl Shared {
         Self { disk, sizes, log: Mutex::new(log), changed: Condvar::new() }
     }
 
-    /// Calls a function with the locked log.
+    /// Calls a function with the locked Raft log.
     pub(super) fn with<T>(&self, call: impl FnOnce(&mut Log) -> T) -> T {
         call(&mut self.log.lock())
     }
 
-    /// Adds entries. Other threads can read them when this method returns.
+    /// Adds Raft log entries. Other threads can read them when this method returns.
     pub(super) fn append(
         &self,
         entries: impl IntoIterator<Item = Entry>,
@@ -78,12 +78,12 @@ impl Shared {
         })
     }
 
-    /// Stores the last committed entry in the next group. Does not cause a write.
+    /// Stores the last committed Raft log entry in the next group. Does not cause a write.
     pub(super) fn save_committed(&self, committed: Option<LogId>) {
         self.with(|log| log.contents.state.committed = committed.map(Into::into));
     }
 
-    /// Deletes all entries from this index on.
+    /// Deletes all Raft log entries from this index on.
     pub(super) fn truncate(&self, from: u64) -> Result<(), LogError> {
         self.change(None, |log| {
             log.truncate(from);
@@ -99,7 +99,7 @@ impl Shared {
         })
     }
 
-    /// Calls the callback when all previous changes are durable.
+    /// Calls the callback when all previous log changes are durable.
     pub(super) fn sync(&self, callback: Callback) -> Result<(), LogError> {
         self.change(Some(callback), |_| Ok(()))
     }
@@ -123,7 +123,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Refuses further changes. The writer stops after it has written all previous ones.
+    /// Refuses further log changes. The writer stops after it has written all previous ones.
     pub(super) fn close(&self) {
         self.with(|log| {
             if matches!(log.status, Status::Open) {
@@ -213,12 +213,12 @@ impl Log {
         self.queue.release_before(first.unwrap_or(self.queue.end()).segment);
     }
 
-    /// Returns the next group for the writer.
+    /// Returns the next group of log records for the writer.
     pub(super) fn next_group(&mut self) -> Option<Group> {
         self.queue.next(&self.contents.state)
     }
 
-    /// Removes and returns all segments before this one.
+    /// Removes and returns all Raft log segments before this one.
     pub(super) fn remove_before(&mut self, segment: u32) -> BTreeMap<u32, Arc<Segment>> {
         let needed = self.segments.split_off(&segment);
         mem::replace(&mut self.segments, needed)

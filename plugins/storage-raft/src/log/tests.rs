@@ -20,13 +20,13 @@ mod power;
 
 const SMALL: Sizes = Sizes { segment: 2048, reserve: 256, cache: 600 };
 
-/// A log whose writer runs only when the test calls it. So each test run does the same.
+/// A Raft log whose writer runs only when the test calls it. So each test run does the same.
 struct TestLog {
     store: LogStore,
     writer: Writer,
 }
 
-/// Everything that a log contains.
+/// Everything that a Raft log contains.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Snapshot {
     state: State,
@@ -37,11 +37,11 @@ struct Snapshot {
 enum Change {
     Append(Vec<codec::Entry>),
     Vote(Vote),
-    /// Saves the last committed entry.
+    /// Saves the last committed Raft log entry.
     Commit(LogId),
-    /// Deletes all entries from this index on.
+    /// Deletes all Raft log entries from this index on.
     Truncate(u64),
-    /// Deletes all entries up to this one.
+    /// Deletes all Raft log entries up to this one.
     Purge(LogId),
 }
 
@@ -65,7 +65,7 @@ impl TestLog {
         Ok(())
     }
 
-    /// Writes the next group. Returns `false` if there is none.
+    /// Writes the next group of log records. Returns `false` if there is none.
     fn write_group(&mut self) -> bool {
         let group = self.store.0.shared.with(|log| log.next_group());
         let is_some = group.is_some();
@@ -75,7 +75,7 @@ impl TestLog {
         is_some
     }
 
-    /// Makes a change and writes everything. Returns the result that the callback got.
+    /// Changes the Raft log and writes it to disk. Returns the result that the callback got.
     fn write(&mut self, change: Change) -> std::io::Result<()> {
         let (sender, result) = mpsc::channel();
         self.change(change, Box::new(move |result| sender.send(result).unwrap()))?;
@@ -93,8 +93,8 @@ impl TestLog {
 }
 
 impl Snapshot {
-    /// Makes a change. Returns the states that a crash can leave: an entry may be stored without
-    /// those that are appended after it.
+    /// Applies a change to the expected Raft log. Returns the states that a crash can leave: an
+    /// entry may be stored without those that are appended after it.
     fn apply(&self, change: &Change) -> Vec<Self> {
         let parts = match change {
             Change::Append(entries) => {
@@ -127,13 +127,13 @@ impl Snapshot {
         self.state.vote.as_ref().map_or(1, |vote| vote.term)
     }
 
-    /// Returns the index of the next entry.
+    /// Returns the index of the next Raft log entry.
     fn next(&self) -> u64 {
         let last = self.entries.last().map(|entry| entry.index);
         last.or(self.state.purged.map(|id| id.index)).map_or(0, |last| last + 1)
     }
 
-    /// Returns a change that Raft could make.
+    /// Returns a random log change that Raft could make.
     fn random_change(&self, random: &mut Random) -> Change {
         let fixed = [self.state.committed, self.state.purged].into_iter().flatten();
         let uncommitted = fixed.map(|id| id.index + 1).max().unwrap_or(0);
@@ -164,7 +164,7 @@ impl Snapshot {
         }
     }
 
-    /// Returns entries of random length that can follow the last one.
+    /// Returns Raft log entries of random length that can follow the last one.
     fn append(&self, count: usize, random: &mut Random) -> Change {
         let next = self.next();
         let entry = |index| {
@@ -211,7 +211,6 @@ fn a_truncation_is_durable_when_it_returns() {
     assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap().entries.len(), 0);
 }
 
-/// Each deliberate bug must be found.
 #[test]
 fn the_tests_find_deliberate_bugs() {
     let seed = conformance::seed();

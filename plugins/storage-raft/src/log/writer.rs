@@ -22,7 +22,7 @@ pub(super) type Job = Box<dyn FnOnce() + Send>;
 /// Writes the queued groups of log records to the files of the log.
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    /// The next segment, which a job allocates.
+    /// The next Raft log segment, which a job allocates.
     next: Option<mpsc::Receiver<Result<Segment, LogError>>>,
     /// The allocation of the next segment makes pauses until this sender is dropped.
     throttle: Option<mpsc::Sender<()>>,
@@ -98,7 +98,7 @@ impl Writer {
         Ok(segment)
     }
 
-    /// Allocates the segment after this one.
+    /// Allocates the Raft log segment after this one.
     fn prepare(&mut self, current: SegmentId, start: &dyn Fn(Job)) {
         let next = SegmentId { number: current.number + 1, ..current };
         let (sender, receiver) = mpsc::sync_channel(1);
@@ -119,8 +119,8 @@ impl Writer {
         }));
     }
 
-    /// Deletes the segments before this one. If that fails or a crash prevents it, recovery ignores
-    /// their entries.
+    /// Deletes the Raft log segments before this one. If that fails or a crash prevents it,
+    /// recovery ignores their entries.
     fn remove_before(&self, segment: u32, start: &dyn Fn(Job)) {
         let obsolete = self.shared.with(|log| log.remove_before(segment));
         if obsolete.is_empty() {

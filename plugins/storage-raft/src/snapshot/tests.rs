@@ -26,7 +26,7 @@ impl MessageReceiver for Given {
     }
 }
 
-/// Returns a state whose snapshot has several messages, and the messages.
+/// Returns a Raft state machine whose snapshot has several messages, and the messages.
 async fn leader() -> (State, VecDeque<Bytes>) {
     let (state, mut model) = (State::in_memory(None), Model::new(seed()));
     while model.index < 100 {

@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl State {
-    /// Applies log entries in order. They are durable after the next checkpoint.
+    /// Applies Raft log entries in order. They are durable after the next checkpoint.
     pub(crate) async fn apply(
         &self,
         entries: Vec<types::Entry>,

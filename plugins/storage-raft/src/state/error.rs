@@ -5,8 +5,8 @@ use std::{io, path::Path};
 use plugin_api::ErrorKind;
 use prost::DecodeError;
 
-/// The error of a call to the state machine. All errors except [`Snapshot`](Self::Snapshot) and
-/// [`Interrupted`](Self::Interrupted) are fatal for the node.
+/// The error of a call to the Raft state machine. All errors except [`Snapshot`](Self::Snapshot)
+/// and [`Interrupted`](Self::Interrupted) are fatal for the node.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
     #[error(

@@ -7,7 +7,8 @@ use redb::ReadableTable;
 
 use super::{StateError, changes::Unsaved};
 
-/// Maximum number of names in a page. Reading so many takes about a millisecond.
+/// Maximum number of names in one page of a storage listing. Reading so many takes about a
+/// millisecond.
 const PAGE_MAX: usize = 1_000;
 
 /// The children of a folder whose names are greater than `after`. They come from several sources.

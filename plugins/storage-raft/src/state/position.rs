@@ -9,7 +9,7 @@ use crate::{
     types::{SnapshotMeta, StoredMembership},
 };
 
-/// The table with the position. It has only one entry.
+/// Database table that records the last applied Raft log entry. It has only one entry.
 pub(super) const POSITION: TableDefinition<'static, (), &'static [u8]> =
     TableDefinition::new("position");
 
@@ -21,7 +21,7 @@ pub(crate) struct Position {
     pub(crate) applied: Option<LogId>,
     #[prost(message, optional, tag = "2")]
     pub(crate) membership: Option<Membership>,
-    /// The log entry with the membership.
+    /// The Raft log entry with the membership.
     #[prost(message, optional, tag = "3")]
     pub(crate) membership_log_id: Option<LogId>,
     /// The import to which the staged entries belong, or 0.

@@ -5,12 +5,12 @@ use prost::Message;
 
 use super::StateError;
 
-/// An entry with its version, as snapshots contain it.
+/// A storage entry with its version, as snapshots contain it.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Record {
     #[prost(string, tag = "1")]
     pub(crate) key: String,
-    /// Index of the log entry that wrote the value.
+    /// Index of the Raft log entry that wrote the value.
     #[prost(uint64, tag = "2")]
     pub(crate) version: u64,
     #[prost(bytes = "bytes", tag = "3")]
@@ -24,7 +24,7 @@ pub(crate) fn encode(key: &str, version: u64, value: &[u8]) -> Vec<u8> {
     [version.to_be_bytes().as_slice(), &checksum, value].concat()
 }
 
-/// Returns the version and the value of an entry.
+/// Returns the version and the value of a storage entry.
 pub(super) fn decode<'a>(key: &str, stored: &'a [u8]) -> Result<(u64, &'a [u8]), StateError> {
     if let Some((version, rest)) = stored.split_first_chunk()
         && let Some((expected, value)) = rest.split_first_chunk()

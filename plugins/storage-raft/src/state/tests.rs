@@ -38,7 +38,7 @@ pub(crate) fn seed() -> u64 {
     seed
 }
 
-/// All entries with their versions. The flag marks staged entries.
+/// All storage entries with their versions. The flag marks staged entries.
 pub(crate) type Content = BTreeMap<(bool, String), (u64, Bytes)>;
 
 impl State {
@@ -57,7 +57,7 @@ impl State {
         self.0.bug == Some(bug)
     }
 
-    /// Makes a checkpoint, and returns its content.
+    /// Makes a checkpoint of the Raft state machine, and returns its content.
     pub(crate) fn content(&self) -> Content {
         self.checkpoint().unwrap().content()
     }
@@ -78,13 +78,13 @@ impl View {
     }
 }
 
-/// Returns a log entry with a command.
+/// Returns a Raft log entry with a command.
 pub(crate) fn entry(index: u64, change: Change) -> types::Entry {
     let payload = Payload::Normal(Command::encode(change));
     types::Entry { log_id: LogId::new_term_index(1, index), payload }
 }
 
-/// The expected content, and a source of random commands.
+/// The expected content of the Raft state machine, and a source of random commands.
 pub(crate) struct Model {
     pub(crate) content: Content,
     import: u64,
@@ -97,14 +97,14 @@ impl Model {
         Self { content: Content::new(), import: 0, index: 0, random: Random::new(seed) }
     }
 
-    /// Returns the next log entry and its expected outcome.
+    /// Returns the next Raft log entry and its expected outcome.
     pub(crate) fn step(&mut self) -> (types::Entry, Outcome) {
         self.index += 1;
         let change = self.change();
         (entry(self.index, change.clone()), self.apply(change))
     }
 
-    /// Returns some log entries and their expected outcomes.
+    /// Returns some Raft log entries and their expected outcomes.
     pub(crate) fn group(&mut self) -> (Vec<types::Entry>, Vec<Outcome>) {
         (0..1 + self.random.below(6)).map(|_| self.step()).unzip()
     }
@@ -148,7 +148,7 @@ impl Model {
         }
     }
 
-    /// Returns a check that probably holds.
+    /// Returns a random batch precondition that probably holds.
     fn check(&mut self) -> Check {
         let key = self.key();
         let present = self.content.get(&(false, key.clone())).map(|(version, _)| *version);

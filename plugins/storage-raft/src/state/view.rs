@@ -16,8 +16,8 @@ use super::{
 /// Size of the keys and values that [`View::batches`] returns at once.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// The state at a checkpoint. Later writes do not change it, and do not wait for it. The database
-/// cannot reuse the pages of a view, so an old view makes its file grow.
+/// A view of the Raft state machine at a checkpoint. Later writes do not change it, and do not wait
+/// for it. The database cannot reuse the pages of a view, so an old view makes its file grow.
 pub(crate) struct View {
     pub(crate) position: Position,
     pub(super) read: ReadTransaction,
@@ -59,11 +59,11 @@ impl View {
     }
 }
 
-/// The entries for an operator's snapshot.
+/// The storage entries for an operator's snapshot.
 struct Export(Receiver<Result<Vec<(String, Bytes)>, StateError>>);
 
 impl State {
-    /// Returns all present entries.
+    /// Returns a stream of all current storage entries, for an operator's snapshot.
     pub(crate) async fn export(&self) -> Result<impl EntryStream + use<>, StateError> {
         let state = self.clone();
         let view = blocking(move || state.checkpoint()).await?;

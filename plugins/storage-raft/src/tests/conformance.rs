@@ -13,7 +13,8 @@ use super::{
 };
 use crate::provider;
 
-/// Opens the node for the suites. All cases share it, because only one process can use the folder.
+/// Opens a Raft node for the conformance suites. All cases share it, because only one process can
+/// use the folder.
 struct Single {
     folder: TempDir,
     opened: Mutex<Option<Opened>>,

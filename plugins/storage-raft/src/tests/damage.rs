@@ -9,7 +9,7 @@ use super::{
     replication::{arrives, put},
 };
 
-/// Returns a single stopped node with one entry.
+/// Returns a single stopped Raft node with one entry.
 async fn stopped_node() -> Nodes {
     let mut nodes = Nodes::start(1).await;
     put(&nodes, 0, "the-key", "the-value").await;

@@ -8,15 +8,15 @@ use plugin_api::Write;
 use super::nodes::{Nodes, op, until};
 
 const MIB: usize = 1 << 20;
-/// Size of the log after which a checkpoint is made.
+/// Size of the Raft log after which a checkpoint is made.
 const CHECKPOINT: usize = 4 * MIB;
-/// Maximum size of the log: eight checkpoints, and three files of 16 MiB that are partly used.
+/// Maximum size of the Raft log: eight checkpoints, and three files of 16 MiB that are partly used.
 const LOG_MAX: usize = 8 * CHECKPOINT + 48 * MIB;
-/// Size of all values.
+/// Total size of the values that the test keeps in the storage, in bytes.
 const CONTENT: usize = 24 * MIB;
-/// Maximum size of the database, which is less than what the test writes.
+/// Maximum size of the state database, which is less than what the test writes.
 const STATE_MAX: usize = 2 * CONTENT + 100 * MIB;
-/// Size of the values that are written at once.
+/// Total size of the values in one write batch, in bytes.
 const BATCH: usize = 4 * MIB;
 /// Number of times that all values are replaced, and half of them deleted.
 const ROUNDS: u8 = 10;

@@ -14,7 +14,7 @@ use super::nodes::{Change, Nodes, op};
 use crate::{bugs::Bug, settings::Timing};
 
 const TTL: Duration = Duration::from_secs(10);
-/// Number of faults in the test of a correct lock.
+/// Number of node isolations in the test of a correct HA lock.
 const FAULTS: usize = 12;
 /// Number of attempts to elect a second leader.
 const ELECTIONS: usize = 3;
@@ -29,7 +29,7 @@ struct Period {
     until: Instant,
 }
 
-/// Holds the lock whenever possible, and records for how long. Releases it now and then.
+/// Holds the HA lock whenever possible, and records for how long. Releases it now and then.
 async fn hold(node: usize, lock: Arc<dyn HaLock>, periods: Arc<Mutex<Vec<Period>>>) {
     let mut random = Random::new(node as u64);
     for owner in 0.. {

@@ -85,7 +85,7 @@ async fn a_demoted_member_does_not_count() {
     nodes.storage(leader).put(op(), "a", Bytes::from_static(b"1")).await.unwrap();
 }
 
-/// A member without a vote starts no elections, so no refused vote tells it.
+/// A non-voter must learn of its removal, although it starts no election that could be refused.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_non_voter_knows_it() {
     let nodes = Nodes::start(2).await;

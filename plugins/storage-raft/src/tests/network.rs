@@ -20,23 +20,23 @@ use tokio::{
     time::sleep,
 };
 
-/// Number of messages that a connection buffers.
+/// Number of messages that a simulated connection buffers.
 const BUFFER: usize = 1024;
 
-/// A network. Clones are the same network.
+/// A simulated network between Raft nodes. Clones are the same network.
 #[derive(Clone, Default)]
 pub(crate) struct Network(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
-    /// Running nodes by their addresses.
+    /// Running Raft nodes in the simulated network, by address.
     nodes: BTreeMap<String, (Fingerprint, Arc<dyn PeerService>)>,
     /// Addresses of nodes that reach no other node.
     isolated: BTreeSet<String>,
     wires: Vec<Wire>,
 }
 
-/// A connection between two nodes.
+/// A simulated connection between two nodes.
 struct Wire {
     ends: [String; 2],
     condition: watch::Sender<Condition>,
@@ -45,13 +45,13 @@ struct Wire {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Condition {
     Works,
-    /// Messages are lost, and nobody notices.
+    /// The simulated connection drops messages without an error.
     Silent,
-    /// Both ends get errors.
+    /// Both ends of the simulated connection get errors.
     Broken,
 }
 
-/// The transport of one node.
+/// A Raft node's transport over the simulated network.
 pub(crate) struct NodeTransport {
     network: Network,
     address: String,
@@ -75,7 +75,7 @@ impl Network {
         state.change_wires(address, Condition::Silent);
     }
 
-    /// Lets a node connect to the others again.
+    /// Lets an isolated node connect to the others again.
     pub(crate) fn heal(&self, address: &str) {
         let mut state = self.0.lock();
         state.isolated.remove(address);

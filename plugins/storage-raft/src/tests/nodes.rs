@@ -16,22 +16,22 @@ use tokio::time::{Instant, sleep};
 use super::network::Network;
 use crate::{node::Node as RaftNode, provider, settings::RaftSettings};
 
-/// Maximum time until a cluster has an expected state.
+/// Maximum time until a Raft cluster has an expected state.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// The nodes of a cluster. Their data is in temporary folders.
+/// The nodes of a Raft cluster. Their data is in temporary folders.
 pub(crate) struct Nodes {
     pub(crate) network: Network,
     nodes: Vec<Node>,
     change: Change,
 }
 
-/// Changes the settings of a node.
+/// Changes the settings of a Raft node.
 pub(crate) type Change = fn(&mut RaftSettings);
 
-/// A node, which may be stopped.
+/// A Raft node of a test cluster, either running or stopped.
 struct Node {
     folder: TempDir,
     address: String,
@@ -42,7 +42,8 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(10))
 }
 
-/// Starts a node. Waits until an earlier instance, which may have crashed, has let go of its files.
+/// Starts a Raft node. Waits until an earlier instance, which may have crashed, has let go of its
+/// files.
 pub(crate) async fn open(
     network: &Network,
     address: &str,
@@ -61,12 +62,12 @@ pub(crate) async fn open(
 }
 
 impl Nodes {
-    /// Starts a cluster whose nodes all vote.
+    /// Starts a Raft cluster whose nodes all vote.
     pub(crate) async fn start(count: usize) -> Self {
         Self::start_with(count, |_| ()).await
     }
 
-    /// Starts a cluster whose nodes have changed settings.
+    /// Starts a Raft cluster whose nodes have changed settings.
     pub(crate) async fn start_with(count: usize, change: Change) -> Self {
         let mut nodes = Self { network: Network::default(), nodes: Vec::new(), change };
         for _ in 0..count {
@@ -82,7 +83,7 @@ impl Nodes {
         nodes
     }
 
-    /// Starts another node, which is not a member yet. Returns its number.
+    /// Starts another Raft node, which is not a member yet. Returns its number.
     pub(crate) async fn add_node(&mut self) -> usize {
         let number = self.nodes.len();
         let (folder, address) = (tempfile::tempdir().unwrap(), format!("node-{number}:8201"));
@@ -114,7 +115,7 @@ impl Nodes {
         node.running = Some((started.clone(), provider::opened(started)));
     }
 
-    /// Gives a stopped node another address.
+    /// Gives a stopped Raft node another address.
     pub(crate) fn move_to(&mut self, number: usize, address: &str) {
         self.nodes[number].address = address.to_owned();
     }
@@ -126,13 +127,13 @@ impl Nodes {
         file
     }
 
-    /// Starts a stopped node, which must fail. Returns the error.
+    /// Starts a stopped Raft node, which must fail. Returns the error.
     pub(crate) async fn refused(&self, number: usize) -> Error {
         let Node { address, folder, .. } = &self.nodes[number];
         open(&self.network, address, folder, self.change).await.err().unwrap()
     }
 
-    /// Deletes the data of a stopped node.
+    /// Deletes the data of a stopped Raft node.
     pub(crate) fn wipe(&mut self, number: usize) {
         self.nodes[number].folder = tempfile::tempdir().unwrap();
     }
@@ -157,7 +158,7 @@ impl Nodes {
         self.opened(number).storage.as_ref().unwrap().clustered().unwrap()
     }
 
-    /// Returns the implementation of a running node.
+    /// Returns the implementation of a running Raft node.
     pub(crate) fn node(&self, number: usize) -> &RaftNode {
         &self.nodes[number].running.as_ref().unwrap().0
     }

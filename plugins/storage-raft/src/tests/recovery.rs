@@ -5,7 +5,7 @@ use plugin_api::{ErrorKind, Membership, NodeIdentity};
 
 use super::nodes::{Nodes, op, until};
 
-/// Returns the content of a file with these members.
+/// Returns the content of a `peers.json` file with these members.
 fn peers<'a>(members: impl IntoIterator<Item = &'a NodeIdentity>) -> String {
     let peer = |node: &NodeIdentity| {
         format!(r#"{{"id": "{}", "address": "{}", "non_voter": false}}"#, node.id, node.address)

@@ -68,7 +68,7 @@ where
     let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), answer).await;
 }
 
-/// Returns the headers that Strongroom sends, too.
+/// Returns the HTTP response headers that Strongroom sends, too.
 fn headers() -> HeaderMap {
     let mut headers = HeaderMap::new();
     for (name, value) in [

@@ -19,7 +19,7 @@ use bench::{
 };
 use serde_json::{Value, json};
 
-/// The server and the load generator run on separate processor cores.
+/// Processor core of the server, separate from that of the load generator.
 const SERVER_CORE: usize = 0;
 const LOAD_CORE: usize = 1;
 const INMEM: &str = "storage \"inmem\" {}\n";
@@ -78,7 +78,7 @@ struct Prepared {
 }
 
 impl Bench {
-    /// Measures all loads on each of the labelled programs.
+    /// Runs all load tests on each of the labelled server binaries.
     async fn measure(&mut self, binaries: &[(&'static str, &Path)], secure: bool) -> Result<()> {
         let how = if secure { "TLS" } else { "clear" };
         let mut servers = Vec::new();

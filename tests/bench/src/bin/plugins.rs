@@ -22,13 +22,13 @@ use bytes::Bytes;
 use plugin_api::{Op, Provider, Settings, Storage, digest};
 use plugin_host::{PluginLimits, PluginSpec, ProviderKind, load};
 
-/// Calls per measurement.
+/// Number of storage calls in one measurement.
 const CALLS: u32 = 20_000;
 const VALUE: usize = 1024;
-/// Number of instances for measuring memory.
+/// Number of plugin instances for measuring memory.
 const INSTANCES: usize = 64;
 
-/// A form of the storage, with the average time per call of each round.
+/// A built-in or plugin storage under test, with the average time per call of each round.
 struct Form {
     name: &'static str,
     storage: Arc<dyn Storage>,
@@ -102,7 +102,7 @@ async fn form(name: &'static str, storage: Arc<dyn Storage>) -> Result<Form> {
     Ok(Form { name, storage, rounds: Vec::new() })
 }
 
-/// Returns the average time per call.
+/// Returns the average time per storage call.
 async fn measure(storage: &dyn Storage) -> Result<Duration> {
     let keys: Vec<String> = (0..100).map(key).collect();
     let op = op();
@@ -116,7 +116,7 @@ async fn measure(storage: &dyn Storage) -> Result<Duration> {
     Ok(start.elapsed() / CALLS)
 }
 
-/// Returns the resident memory per instance after one call, in MiB.
+/// Returns the resident memory per plugin instance after one call, in MiB.
 async fn memory(provider: &dyn Provider) -> Result<f64> {
     let mut all = Vec::with_capacity(INSTANCES);
     let before = resident()?;

@@ -22,7 +22,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("H07", "at most one of many nodes holds the lock at any time", contenders).await;
 }
 
-/// A period in which a node may assume that it holds the lock.
+/// A period in which a node may assume that it holds the HA lock.
 #[derive(Clone, Copy, Debug)]
 struct Tenure {
     node: usize,
@@ -30,7 +30,7 @@ struct Tenure {
     until: Instant,
 }
 
-/// The state that all competing nodes share.
+/// The test state shared by all nodes that compete for the HA lock.
 struct Shared {
     key: String,
     ttl: Duration,
@@ -58,7 +58,7 @@ async fn contenders(cx: &Context<'_>) -> Verdict {
     check_tenures(tenures).map_err(|why| Stop::Fail(format!("{why}, seed {}", cx.seed)))
 }
 
-/// Repeatedly acquires the lock. Sometimes stalls past the expiry, or does not release the lock.
+/// Repeatedly acquires the HA lock. Sometimes stalls past the expiry, or does not release the lock.
 async fn contend(
     shared: Arc<Shared>,
     lock: Arc<dyn HaLock>,
@@ -103,7 +103,7 @@ fn held_until(grant: &Grant, ttl: Duration) -> Instant {
     if grant.is_promise { grant.until } else { grant.until + ttl * 3 / 4 }
 }
 
-/// Checks that no two periods overlap.
+/// Checks that no two nodes held the HA lock at the same time.
 fn check_tenures(mut tenures: Vec<Tenure>) -> Result<(), String> {
     // A period is empty if the response was slow.
     tenures.retain(|tenure| tenure.from < tenure.until);

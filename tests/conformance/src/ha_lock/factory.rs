@@ -11,10 +11,10 @@ use crate::{Environment, Network};
 /// [`open`](Self::open) is mandatory.
 #[async_trait]
 pub trait Factory: Send + Sync {
-    /// Opens the lock.
+    /// Opens the HA lock.
     async fn open(&self) -> Result<Arc<dyn HaLock>>;
 
-    /// Opens a second instance, as another node does. Returns `None` if only one can be open.
+    /// Opens a second lock instance, as another node does. Returns `None` if only one can be open.
     async fn second(&self) -> Result<Option<Arc<dyn HaLock>>> {
         Ok(None)
     }
@@ -36,7 +36,7 @@ pub trait Factory: Send + Sync {
         None
     }
 
-    /// Returns access to the log, the service and the clock.
+    /// Returns access to the tested provider's log, backend service and clock.
     fn environment(&self) -> &dyn Environment {
         &()
     }

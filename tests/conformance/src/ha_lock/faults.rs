@@ -11,9 +11,9 @@ use crate::{
     case::{Verdict, ensure, fail, skip, suite_error},
 };
 
-/// Tolerated delay of a renewal after its deadline.
+/// Tolerated delay of an HA lock renewal after its deadline.
 const LATE_MAX: Duration = Duration::from_millis(250);
-/// Maximum time until the lock works again after a restart of its service.
+/// Maximum time until the HA lock works again after a restart of its service.
 const RECOVERY: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -40,7 +40,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
 }
 
-/// Opens the lock through a proxy.
+/// Opens the HA lock through a proxy.
 async fn proxied(cx: &Context<'_>) -> Verdict<(Proxy, Arc<dyn HaLock>)> {
     let Some(network) = cx.factory.network() else {
         return skip("the lock has no network service");
@@ -68,7 +68,7 @@ async fn unreachable(cx: &Context<'_>) -> Verdict {
     }
 }
 
-/// Breaks the connection of the holder, once visibly and once silently.
+/// Breaks the connection of the HA lock's holder, once visibly and once silently.
 async fn broken(cx: &Context<'_>) -> Verdict {
     let mut is_promise = false;
     for break_connection in [Proxy::down, Proxy::black_hole] {
@@ -109,7 +109,7 @@ async fn crashed(cx: &Context<'_>) -> Verdict {
     cx.release(&lock, "two").await
 }
 
-/// Waits until the lock works again after a restart of its service.
+/// Waits until the HA lock works again after a restart of its service.
 async fn reconnect(cx: &Context<'_>, lock: &Arc<dyn HaLock>) -> Verdict {
     let start = Instant::now();
     while let Err(error) = lock.release(op(), &cx.key, "nobody").await {

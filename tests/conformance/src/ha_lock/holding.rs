@@ -7,9 +7,9 @@ use tokio::time::{Instant, sleep};
 use super::{CALL, Context, Suite, op};
 use crate::case::{Verdict, ensure, fail};
 
-/// Tolerated delay of an attempt after its deadline.
+/// Tolerated delay of an attempt to acquire the HA lock after its deadline.
 const LATE_MAX: Duration = Duration::from_secs(1);
-/// Maximum time until a waiting owner gets a released lock.
+/// Maximum time until a waiting owner gets a released HA lock.
 const SOON: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -121,7 +121,7 @@ async fn expiry(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-/// The server acquires the lock again if it has not received the answer of the first call.
+/// Checks that the holder can acquire its HA lock again, as a server does after a lost answer.
 async fn again(cx: &Context<'_>) -> Verdict {
     cx.acquire(&cx.lock, "one", cx.long_ttl).await?;
     for lock in [&cx.lock, &cx.other] {

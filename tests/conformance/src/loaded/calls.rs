@@ -17,11 +17,11 @@ use crate::{
 };
 
 const THREADS: usize = 64;
-/// Number of cancelled calls.
+/// Number of plugin calls that the cancellation test starts and cancels.
 const CANCELLED: usize = 200;
-/// Timeout of a call, including the wait for other calls.
+/// Timeout of a plugin call, including the wait for other calls.
 const CALL: Duration = Duration::from_secs(60);
-/// Time to live of a lock.
+/// Time to live of an HA lock.
 const TTL: Duration = Duration::from_secs(5);
 
 /// Calls the plugin from many threads at the same time.
@@ -110,7 +110,7 @@ pub(super) async fn return_soon(opened: &Opened, prefix: &str) -> Verdict {
     Ok(())
 }
 
-/// Cancels many calls and checks that other calls still work.
+/// Cancels many plugin calls and checks that other calls still work.
 pub(super) async fn cancelled(opened: &Opened, prefix: &str) -> Verdict {
     for number in 0..CANCELLED {
         let key = format!("{prefix}cancelled/{number}");
@@ -132,7 +132,7 @@ pub(super) async fn cancelled(opened: &Opened, prefix: &str) -> Verdict {
     answers(opened, prefix, CANCELLED).await
 }
 
-/// Starts a call and cancels it.
+/// Starts a plugin call and cancels it.
 async fn begun<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) {
     poll_fn(|context| {
         let _ = call.as_mut().poll(context);

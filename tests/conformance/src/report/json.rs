@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Report, SUITE_VERSION};
 
 impl Report {
-    /// Returns the report as a JSON document. Times are in microseconds.
+    /// Returns the conformance report as a JSON document. Times are in microseconds.
     pub fn json(&self) -> String {
         let (pass, skip, fail, excused) = self.counts();
         let cases = self.cases.iter().map(|case| {

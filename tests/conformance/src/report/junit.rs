@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{Case, Outcome, Report};
 
 impl Report {
-    /// Returns the report as JUnit XML.
+    /// Returns the conformance report as JUnit XML.
     pub fn junit(&self) -> String {
         let (_, skip, fail, excused) = self.counts();
         let name = format!("conformance {} {}", self.contract, self.subject.name);

@@ -36,7 +36,8 @@ fn report() -> Report {
     report
 }
 
-/// Compares a format with its golden file, or writes the file if `CONFORMANCE_GOLDEN=write` is set.
+/// Compares a report format with its golden file, or writes the file if `CONFORMANCE_GOLDEN=write`
+/// is set.
 fn check(form: &str, golden: &str, got: &str) {
     if std::env::var_os("CONFORMANCE_GOLDEN").is_some_and(|word| word == "write") {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/report/golden");

@@ -51,7 +51,7 @@ pub trait Factory: Send + Sync {
         None
     }
 
-    /// Returns access to the log, the service and the clock.
+    /// Returns access to the tested provider's log, backend service and clock.
     fn environment(&self) -> &dyn Environment {
         &()
     }
@@ -60,12 +60,12 @@ pub trait Factory: Send + Sync {
 /// A blob of an earlier release, which the current one must decrypt.
 #[derive(Clone, Debug)]
 pub struct Golden {
-    /// Version of the release, for example `0.1.0`.
+    /// Version of the seal release that encrypted the blob, for example `0.1.0`.
     pub release: String,
-    /// Encrypted secret.
+    /// Secret as an earlier release of the seal has encrypted it.
     pub blob: Blob,
     /// Additional authenticated data of the blob.
     pub aad: Vec<u8>,
-    /// Expected plaintext. Do not use a real secret.
+    /// Plaintext to which the earlier release's blob must decrypt. Do not use a real secret.
     pub plaintext: Vec<u8>,
 }

@@ -10,7 +10,7 @@ use crate::{
     case::{Verdict, ensure, equal, fail, skip},
 };
 
-/// Number of random bytes per call.
+/// Number of random bytes that one call requests from the seal.
 const RANDOM_BYTES: usize = 64;
 /// Maximum time of a wrap and an unwrap together.
 const PAIR_TIME_MAX: Duration = Duration::from_secs(2);

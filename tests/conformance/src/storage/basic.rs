@@ -92,7 +92,7 @@ async fn coexist(cx: &Context<'_>) -> Verdict {
     equal("the listing after deleting all keys", cx.list("").await?, Vec::new())
 }
 
-/// Texts that look equal, differ only in case, or are special in some storages.
+/// Key names that look equal, differ only in case, or are special in some storages.
 const TRICKY_NAMES: &[&str] = &[
     "e\u{301}",
     "case",

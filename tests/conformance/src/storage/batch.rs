@@ -9,7 +9,7 @@ use crate::{
     storage::{Context, Suite, op},
 };
 
-/// Number of keys per batch in `B07`.
+/// Number of keys per batch in conformance case `B07`.
 const KEYS: usize = 25;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {

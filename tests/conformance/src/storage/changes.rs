@@ -11,9 +11,9 @@ use crate::{
     storage::{Context, Setup, Suite, op},
 };
 
-/// Maximum time until a change is reported.
+/// Maximum time until the storage's change feed reports a write.
 const SOON: Duration = Duration::from_secs(2);
-/// Tolerated delay of a call after its wait.
+/// Tolerated delay of a change feed call after its wait time has passed.
 const LATE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {

@@ -15,7 +15,7 @@ use crate::{
     storage::{Context, Suite, op, read},
 };
 
-/// Number of concurrent clients in `B10` and `B11`.
+/// Number of concurrent clients in the conformance cases `B10` and `B11`.
 const CLIENTS: usize = 8;
 /// Maximum time until a writer in `B11` must be refused.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -89,7 +89,8 @@ async fn counter(cx: &Context<'_>) -> Verdict {
     equal("the counter", cx.get("counter").await?, Some(Bytes::from((count * each).to_string())))
 }
 
-/// Increments a number this many times. After a success, it first tries the returned version.
+/// Increments a stored counter this many times. After a success, it first tries the returned
+/// version.
 async fn increment(storage: Arc<dyn Storage>, key: String, times: usize) -> Verdict {
     let (mut done, mut known) = (0, None);
     while done < times {
@@ -110,7 +111,7 @@ async fn increment(storage: Arc<dyn Storage>, key: String, times: usize) -> Verd
     Ok(())
 }
 
-/// Reads a number and its version.
+/// Reads a stored counter and its version.
 async fn number(storage: &Arc<dyn Storage>, key: &str) -> Verdict<(usize, Version)> {
     let entry = storage.get(op(), key).await?;
     let number = |value: &[u8]| std::str::from_utf8(value).ok()?.parse().ok();
@@ -210,7 +211,7 @@ async fn replaced(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-/// Writes with a check until it fails.
+/// Repeats a conditional storage write until its version check fails.
 async fn write_until_refused(
     storage: Arc<dyn Storage>,
     check: Check,

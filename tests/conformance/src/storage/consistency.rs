@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// Number of concurrent clients.
+/// Number of concurrent storage clients in the linearizability test.
 const CLIENTS: usize = 4;
 /// Number of calls per client. The time of the linearizability check increases exponentially with
 /// it.
@@ -65,7 +65,7 @@ async fn linearizable(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-/// A concurrent client. All clients use the same few keys.
+/// A storage client in the linearizability test. All clients use the same few keys.
 struct Client {
     storage: Arc<dyn Storage>,
     prefix: String,
@@ -104,7 +104,7 @@ impl Client {
         Call::Apply { checks, writes: vec![(key, Some(fresh)), (other, Some(fresh))], held: true }
     }
 
-    /// Makes a call. Returns it with its result, and whether its outcome is known.
+    /// Makes a storage call. Returns it with its result, and whether its outcome is known.
     async fn make(&mut self, planned: Call) -> Result<(Call, bool)> {
         let (checks, writes) = match &planned {
             Call::Get(key, _) => {

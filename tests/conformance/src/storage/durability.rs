@@ -10,7 +10,7 @@ use crate::{
     storage::{Setup, Suite, op, read, walk},
 };
 
-/// Number of writes per batch in `D02`.
+/// Number of writes per batch in conformance case `D02`.
 const BATCH: usize = 30;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {

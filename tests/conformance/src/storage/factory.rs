@@ -13,10 +13,10 @@ use crate::{Environment, Network};
 /// only keys below its own prefix and deletes them. Only [`open`](Self::open) is mandatory.
 #[async_trait]
 pub trait Factory: Send + Sync {
-    /// Opens the storage.
+    /// Opens the storage under test.
     async fn open(&self) -> Result<Arc<dyn Storage>>;
 
-    /// Opens a second instance. Returns `None` if only one can be open.
+    /// Opens a second storage instance. Returns `None` if only one can be open.
     async fn second(&self) -> Result<Option<Arc<dyn Storage>>> {
         Ok(None)
     }
@@ -39,7 +39,7 @@ pub trait Factory: Send + Sync {
         None
     }
 
-    /// Returns access to the log, the service and the clock.
+    /// Returns access to the tested provider's log, backend service and clock.
     fn environment(&self) -> &dyn Environment {
         &()
     }

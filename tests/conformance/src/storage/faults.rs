@@ -16,13 +16,13 @@ use crate::{
     storage::{Context, Suite, op, read},
 };
 
-/// Timeout of a call.
+/// Timeout of one storage call in the network fault cases.
 const BUDGET: Duration = Duration::from_secs(3);
-/// Tolerated delay of a call after its deadline.
+/// Tolerated delay of a storage call after its deadline.
 const LATE_MAX: Duration = Duration::from_millis(250);
 /// Maximum time until the storage works again after its service does.
 const RECOVERY: Duration = Duration::from_secs(5);
-/// Time after which a call is considered to hang.
+/// Time after which a storage call is considered to hang.
 const HANG: Duration = Duration::from_secs(30);
 /// A wrong password, which must not appear in an error.
 const WRONG_PASSWORD: &str = "canary-wrong-password-81f2";

@@ -18,9 +18,9 @@ use usage::Usage;
 
 /// Number of times that `Y02` opens and closes the storage per series.
 const ROUNDS: usize = 100;
-/// Maximum number of series.
+/// Maximum number of series of open-close rounds in the resource leak test.
 const SERIES: usize = 4;
-/// Number of rounds before the first measurement.
+/// Number of warm-up rounds before the leak test first measures resources.
 const WARM: usize = 10;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -56,7 +56,7 @@ async fn unknown(cx: &Context<'_>) -> Verdict {
     }
 }
 
-/// Drops the instance and opens the storage again. Skips the case if this is not possible.
+/// Drops the storage instance and opens the storage again. Skips the case if this is not possible.
 async fn again(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
     match setup.factory.reopen(storage).await? {
         Some(storage) => Ok(storage),

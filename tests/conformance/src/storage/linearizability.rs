@@ -6,30 +6,32 @@
 
 use std::collections::HashSet;
 
-/// Number of keys in a history.
+/// Number of storage keys that the linearizability test uses.
 pub(super) const KEYS: usize = 6;
-/// Maximum number of calls in a history. The search uses one bit per call.
+/// Maximum number of calls in a linearizability history. The search uses one bit per call.
 const CALLS_MAX: usize = 64;
 
-/// A call and its result.
+/// A storage call and its result, recorded for the linearizability check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Call {
-    /// A read, with the key and the returned value.
+    /// A recorded storage read, with the key and the returned value.
     Get(usize, Option<u32>),
-    /// A write, with the key and the value.
+    /// A recorded storage write, with the key and the value.
     Put(usize, u32),
-    /// A deletion, with the key.
+    /// A recorded storage deletion, with the key.
     Delete(usize),
-    /// A batch, with the expected values, the writes, and whether the checks succeeded.
+    /// A recorded storage batch, with the expected values, the writes, and whether the checks
+    /// succeeded.
     Apply { checks: Vec<(usize, Option<u32>)>, writes: Vec<(usize, Option<u32>)>, held: bool },
 }
 
-/// A call with its time.
+/// A recorded storage call with its start and end times.
 #[derive(Clone, Debug)]
 pub(super) struct Event {
     pub(super) call: Call,
     pub(super) begin: u64,
-    /// `None` if the outcome is unknown. The call can then take effect at any later time, or never.
+    /// End time of the storage call, or `None` if the outcome is unknown. The call can then take
+    /// effect at any later time, or never.
     pub(super) end: Option<u64>,
 }
 
@@ -66,7 +68,8 @@ pub(super) fn check(history: &[Event]) -> Result<(), String> {
     Err(format!("no order of these calls explains their results:\n{}", lines.join("\n")))
 }
 
-/// Returns the state after a call, or `None` if the result of the call contradicts the state.
+/// Returns the state after a storage call, or `None` if the result of the call contradicts the
+/// state.
 fn step(state: &State, event: &Event) -> Option<State> {
     let value = |key: usize| state.get(key).copied().flatten();
     let mut next = *state;

@@ -28,7 +28,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("L09", "unchanged keys are listed once during concurrent writes", concurrent).await;
 }
 
-/// Writes and returns the valid keys of [`KEYS`].
+/// Writes the valid test keys of [`KEYS`] to the storage and returns them.
 async fn stored(cx: &Context<'_>) -> Verdict<Vec<&'static str>> {
     let keys: Vec<_> = KEYS.into_iter().filter(|key| !key.ends_with('/')).collect();
     for key in &keys {

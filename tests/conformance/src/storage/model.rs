@@ -15,13 +15,13 @@ use crate::{
     storage::{Context, children, op},
 };
 
-/// The keys. There are few, so that calls affect each other.
+/// Storage keys of the model-based test. There are few, so that calls affect each other.
 const NAMES: [&str; 9] = ["a", "a/b", "a/b/c", "a-b", "a0", "_a", "_a/b", "x/y/z", "x"];
-/// Folders for listings.
+/// Storage folders that the model-based test lists.
 const FOLDERS: [&str; 5] = ["", "a/", "a/b/", "_a/", "x/"];
-/// Values for `after`.
+/// Pagination cursors (`after`) for the listings of the model-based test.
 const AFTERS: [&str; 7] = ["", "a", "a/", "_a", "b", "a/b", "zz"];
-/// Maximum number of attempts to reduce a failed run.
+/// Maximum number of attempts to shorten a failing sequence of storage calls.
 const ATTEMPTS_MAX: usize = 300;
 
 /// A call of the storage whose result is compared with the model.
@@ -34,16 +34,16 @@ pub(super) enum Step {
     Apply { checks: Vec<(&'static str, Expect)>, writes: Vec<(&'static str, Option<u64>)> },
 }
 
-/// Whether a check in a batch must succeed.
+/// Whether a check in a storage batch must succeed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Expect {
-    /// The check expects the present version, or that a missing key is absent.
+    /// The batch check expects the present version, or that a missing key is absent.
     Holds,
-    /// The check expects another version.
+    /// The batch check expects a wrong version, so it must fail.
     Fails,
 }
 
-/// Returns random calls.
+/// Returns random storage calls for the model-based test.
 pub(super) fn steps(random: &mut Random, count: usize, caps: &Capabilities) -> Vec<Step> {
     (0..count).map(|_| step(random, caps)).collect()
 }
@@ -79,7 +79,7 @@ fn name(random: &mut Random) -> &'static str {
     random.choose(&NAMES).copied().unwrap_or("a")
 }
 
-/// Makes the calls below a new prefix, and compares each result with the model.
+/// Makes the storage calls below a new prefix, and compares each result with the model.
 pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
     static RUNS: AtomicU64 = AtomicU64::new(0);
     let prefix = cx.key(&format!("run-{}/", RUNS.fetch_add(1, Ordering::Relaxed)));
@@ -92,7 +92,7 @@ pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
     Ok(())
 }
 
-/// The expected data.
+/// In-memory model of the data that the storage must contain.
 #[derive(Default)]
 struct Model {
     entries: BTreeMap<&'static str, Entry>,
@@ -185,7 +185,8 @@ fn bytes(value: u64) -> Bytes {
     Bytes::from(random.bytes(length))
 }
 
-/// Removes calls as long as the run still fails. Returns a description of the remaining calls.
+/// Removes storage calls as long as the run still fails. Returns a description of the remaining
+/// calls.
 pub(super) async fn minimised(cx: &Context<'_>, mut steps: Vec<Step>) -> String {
     let mut why = failure(cx, &steps).await.unwrap_or_else(|| "not reproducible".to_owned());
     let mut attempts = 0;

@@ -19,7 +19,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 }
 
 impl Context<'_> {
-    /// Fails the case if a key does not have this version.
+    /// Fails the conformance case if a key does not have this version.
     async fn has_version(&self, name: &str, version: Version) -> Verdict {
         let found = self.entry(name).await?.map(|entry| entry.version);
         equal(&format!("the version of {name}"), found, Some(version))?;

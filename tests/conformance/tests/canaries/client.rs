@@ -28,11 +28,11 @@ pub(crate) const CONNECTIONS_MAX: usize = 8;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ClientFault {
     HidesUnknownOutcomes,
-    /// A write is sent again after its connection broke.
+    /// Deliberate bug: a write is sent again after its connection broke.
     RepeatsWrites,
-    /// A write without checks is sent again after its connection broke.
+    /// Deliberate bug: a write without checks is sent again after its connection broke.
     RepeatsUncheckedWrites,
-    /// The client compares the versions itself, before the write.
+    /// Deliberate bug: the client compares the versions itself, before the write.
     ComparesItself,
     NeverReconnects,
     IgnoresDeadlines,
@@ -87,12 +87,13 @@ impl Client {
         }
     }
 
-    /// Sends a request that changes nothing.
+    /// Sends a read-only request to the test storage service.
     async fn read(&self, op: Op, request: Value) -> Result<Value> {
         self.send(op, &request).await.map_err(|error| Error { maybe_applied: false, ..error })
     }
 
-    /// Sends a request. Marks the error `maybe_applied` if the request was sent.
+    /// Sends a request to the test service. Marks the error `maybe_applied` if the request was
+    /// sent.
     async fn send(&self, op: Op, request: &Value) -> Result<Value> {
         let deadline = match self.fault {
             Some(ClientFault::IgnoresDeadlines) => Instant::now() + Duration::from_secs(3_600),

@@ -12,46 +12,46 @@ use parking_lot::Mutex;
 use plugin_api::{HaLock, Op, Result};
 use tokio::time::sleep;
 
-/// Time to live of a lock in the tests.
+/// Time to live of an HA lock in the tests.
 pub(crate) const TTL: Duration = Duration::from_millis(400);
 
-/// Pause between two attempts to get a held lock.
+/// Pause between two attempts to get a held HA lock.
 const PAUSE: Duration = Duration::from_millis(2);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum LockFault {
-    /// Promises twice the time to live.
+    /// Deliberate bug: the HA lock promises twice the time to live.
     PromisesTooMuch,
-    /// Every owner gets the lock.
+    /// Deliberate bug: every owner gets the HA lock.
     NeverExcludes,
-    /// A waiting owner looks for a free lock only after the expiry.
+    /// Deliberate bug: a waiting owner looks for a free lock only after the expiry.
     NoticesOnlyExpiry,
-    /// The lock goes to an owner that no longer waits.
+    /// Deliberate bug: the lock goes to an owner that no longer waits.
     KeepsLeavers,
-    /// A lock can be renewed by every owner.
+    /// Deliberate bug: a lock can be renewed by every owner.
     RenewsForAll,
-    /// An owner whose lock has expired can renew the lock, if no other owner has it.
+    /// Deliberate bug: an owner can renew its expired lock, if no other owner has it.
     RenewsFreeLocks,
-    /// A lock can be released by every owner.
+    /// Deliberate bug: a lock can be released by every owner.
     ReleasesForAll,
-    /// A lock expires after half of the granted time.
+    /// Deliberate bug: a lock expires after half of the granted time.
     ExpiresEarly,
-    /// A lock never expires.
+    /// Deliberate bug: a lock never expires.
     NeverExpires,
-    /// A lock is free after as many releases as acquisitions.
+    /// Deliberate bug: a lock is free after as many releases as acquisitions.
     CountsAcquisitions,
-    /// A restart of the service or of the holder releases all locks.
+    /// Deliberate bug: a restart of the service or of the holder releases all locks.
     ForgetsOnRestart,
-    /// The expiry depends on the clock of the system.
+    /// Deliberate bug: the HA lock's expiry depends on the system clock.
     UsesWallClock,
 }
 
-/// Locks in memory. Clones share the locks.
+/// HA locks in memory. Clones share the locks.
 #[derive(Clone, Default)]
 pub(crate) struct Locks {
     held: Arc<Mutex<BTreeMap<String, Held>>>,
     fault: Option<LockFault>,
-    /// Whether the locks promise no time.
+    /// Whether the HA locks are session locks, which guarantee no holding time.
     is_session: bool,
 }
 
@@ -59,7 +59,7 @@ struct Held {
     owner: String,
     until: Instant,
     acquisitions: usize,
-    /// An owner that has stopped waiting.
+    /// An owner that has stopped waiting for the HA lock.
     leaver: Option<String>,
 }
 
@@ -68,7 +68,7 @@ impl Locks {
         Self { fault, ..Self::default() }
     }
 
-    /// Returns correct locks that promise no time.
+    /// Returns correct session locks, which guarantee no holding time.
     pub(crate) fn session() -> Self {
         Self { is_session: true, ..Self::default() }
     }

@@ -24,13 +24,13 @@ use crate::{
     store::{CAPABILITIES, Store, StoreFault},
 };
 
-/// Returns options for these cases, or for all if there are none.
+/// Returns options for these conformance cases, or for all if there are none.
 fn options(only: &[&str]) -> Options {
     let only = only.iter().map(|id| (*id).to_owned()).collect();
     Options { class: Class::Quick, only, ..Options::from_environment() }
 }
 
-/// Checks that all cases pass except these, which are skipped.
+/// Checks that all conformance cases pass except these, which are skipped.
 fn assert_conforms(report: &Report, skipped: &[&str]) {
     report.assert_ok();
     let skips = report.cases.iter().filter(|case| matches!(case.outcome, Outcome::Skip(_)));

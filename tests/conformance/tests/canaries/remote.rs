@@ -12,7 +12,7 @@ use crate::{
     service::{PASSWORD, Service, ServiceFault},
 };
 
-/// A running service, and the fault of its clients.
+/// A running test storage service, and the deliberate bug of its clients.
 pub(crate) struct Remote {
     service: Service,
     fault: Option<ClientFault>,

@@ -18,17 +18,17 @@ use crate::{
 };
 
 pub(crate) const PASSWORD: &str = "open sesame";
-/// Maximum number of changes in the log.
+/// Maximum number of changes in the test service's change log.
 const CHANGES_MAX: usize = 1_500;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ServiceFault {
     LosesChanges,
-    /// A closed connection releases the locks that were acquired over it.
+    /// Deliberate bug: a closed connection releases the locks that were acquired over it.
     ReleasesWithConnection,
 }
 
-/// The running service. It runs until the test ends.
+/// The running test storage service. It runs until the test ends.
 pub(crate) struct Service {
     pub(crate) address: String,
 }
@@ -36,7 +36,7 @@ pub(crate) struct Service {
 struct State {
     store: Store,
     locks: Locks,
-    /// Changed keys, and the number of the first one.
+    /// The service's change log: the sequence number of its first key, and the changed keys.
     changed: Mutex<(usize, Vec<String>)>,
     fault: Option<ServiceFault>,
 }

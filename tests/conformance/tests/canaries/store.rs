@@ -19,26 +19,26 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_checks()
     .with_entry_limits(2_048, 64 << 10);
 
-/// Time between two steps that should be one.
+/// Pause that a deliberately faulty storage makes between two steps that must be atomic.
 const GAP: Duration = Duration::from_millis(1);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StoreFault {
-    /// Checks are evaluated some time before the writes.
+    /// Deliberate bug: a batch's checks are evaluated some time before the writes.
     ChecksFirst,
-    /// The writes of a batch become visible one after the other.
+    /// Deliberate bug: the writes of a batch become visible one after the other.
     WritesOneByOne,
-    /// A batch with several writes is accepted, although the storage declares single writes.
+    /// Deliberate bug: the storage declares single writes, but accepts a batch with several.
     SplitsBatches,
-    /// The error of a refused batch always names the first check.
+    /// Deliberate bug: the error of a refused batch always names the first check.
     NamesFirstCheck,
-    /// `apply` returns the versions before the writes.
+    /// Deliberate bug: `apply` returns the versions before the writes.
     ReturnsOldVersions,
-    /// `get` returns the revision of the whole storage.
+    /// Deliberate bug: `get` returns the revision of the whole storage.
     SharesVersions,
-    /// Versions begin again when a key is created again.
+    /// Deliberate bug: versions begin again when a key is created again.
     CountsPerKey,
-    /// Versions begin again when the storage is opened again.
+    /// Deliberate bug: versions begin again when the storage is opened again.
     ForgetsRevision,
 }
 

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use plugin_api::{Check, Error, ErrorKind, Result, Version, Write};
 use serde_json::{Value, json};
 
-/// The result of a request.
+/// The result of a request to the test storage service.
 pub(crate) type Reply = Result<Value>;
 
-/// Error kinds that the service returns.
+/// Error kinds that the test storage service returns.
 const KINDS: [ErrorKind; 5] = [
     ErrorKind::InvalidArgument,
     ErrorKind::Conflict,

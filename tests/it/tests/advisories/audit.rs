@@ -73,7 +73,7 @@ async fn an_audit_device_takes_no_prefix() {
     assert!(!path.exists());
 }
 
-/// A server whose clients may create audit devices.
+/// Configuration of a server whose clients may create audit devices.
 const WITH_DEVICES: &str = r#"
 storage "file" { path = "{folder}/data" }
 unsafe_allow_api_audit_creation = true

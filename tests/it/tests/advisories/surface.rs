@@ -63,7 +63,7 @@ async fn a_rekey_with_keys_is_cancelled_only_with_its_nonce() {
     assert_eq!(raw(&server, line, &body).await.status, 204);
 }
 
-/// A PGP public key.
+/// A PGP public key with which the server encrypts new key shares in the test.
 const PGP_KEY: &str = "\
     mDMEZZIAgBYJKwYBBAHaRw8BAQdAQLU5QbP66vYJp8RLvdVgShl5raQIV2RdnBkjbMI7nNG0AWiIkAQTFggA\
     OBYhBFjrrECzAjSFqatU9NC0MzyGY421BQJlkgCAAhsDBQsJCAcCBhUKCQgLAgQWAgMBAh4BAheAAAoJENC0\

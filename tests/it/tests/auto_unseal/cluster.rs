@@ -17,8 +17,8 @@ use crate::{
 };
 
 const NODES: usize = 3;
-/// Duration of an outage. Meanwhile, the sealed nodes elect a leader for their storage, so that the
-/// printed time does not include the election.
+/// Duration of the KMS outage. Meanwhile, the sealed nodes elect a leader for their storage, so
+/// that the printed time does not include the election.
 const OUTAGE: Duration = Duration::from_secs(2);
 
 #[tokio::test]

@@ -34,7 +34,7 @@ async fn a_server_unseals_itself_with_an_hsm() {
     assert!(!server.log().contains(PIN));
 }
 
-/// Creates a token with an AES key. Returns the environment variable that SoftHSM needs.
+/// Creates a SoftHSM token with an AES key. Returns the environment variable that SoftHSM needs.
 pub(super) fn create_token(folder: &Path) -> Variables {
     let (file, tokens, key) =
         (folder.join("softhsm2.conf"), folder.join("tokens"), folder.join("key"));

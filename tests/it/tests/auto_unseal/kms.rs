@@ -17,7 +17,7 @@ pub(super) const AZURE_KEY: &str = "vault-kv-0000-autounseal";
 /// ARN of the key that the emulation of AWS always has.
 const AWS_KEY: &str = "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 
-/// A running KMS.
+/// A running emulation of AWS KMS or Azure Key Vault.
 pub(super) struct Kms {
     emulation: Emulation,
     /// Proxy through which the servers reach the KMS.
@@ -25,13 +25,13 @@ pub(super) struct Kms {
     /// Settings in the stanza of the seal.
     settings: String,
     label: &'static str,
-    /// Environment variables of the servers.
+    /// Environment variables that the servers need to use the emulated KMS.
     pub(super) variables: Variables,
     _folder: TempDir,
 }
 
 impl Kms {
-    /// Starts Azure Key Vault. The servers log in with a managed identity.
+    /// Starts an emulation of Azure Key Vault. The servers log in with a managed identity.
     pub(super) async fn azure() -> Self {
         let folder = TempDir::new().unwrap();
         let golden = include_str!("../../../../plugins/seal-azurekeyvault/tests/it/golden.json");
@@ -57,7 +57,7 @@ impl Kms {
         Self { emulation, link, settings, label, variables, _folder: folder }
     }
 
-    /// Starts AWS KMS.
+    /// Starts an emulation of AWS KMS.
     pub(super) async fn aws() -> Self {
         let emulation = Emulation::start("plugins/seal-awskms/tests/aws.py", &[]);
         let link = Proxy::start(&emulation.address()).await.unwrap();

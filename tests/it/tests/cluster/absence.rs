@@ -63,7 +63,7 @@ async fn write(root: Client, number: usize) {
     }
 }
 
-/// Reports whether a log still has its first file.
+/// Reports whether a Raft log still has its first file.
 fn has_first_segment(log: &Path) -> bool {
     let mut files = fs::read_dir(log).unwrap().map(|file| file.unwrap().file_name());
     files.any(|name| name.to_string_lossy().starts_with("00000001-"))

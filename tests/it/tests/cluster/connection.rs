@@ -30,7 +30,7 @@ async fn writes_on_raft_happen_once() {
     check_without_connection(&cluster).await;
 }
 
-/// The standby must not send the write again, because it has taken effect.
+/// Checks that a standby does not repeat a forwarded write whose answer was lost.
 async fn check_without_answer(cluster: &Cluster) {
     let active = cluster.active().await;
     let (active, standby) = (&cluster[active], &cluster[(active + 1) % NODES]);
@@ -48,7 +48,7 @@ async fn check_without_answer(cluster: &Cluster) {
     assert_eq!(version(&standby.root).await, 1);
 }
 
-/// Nothing of the write was sent, so the standby sends it as soon as it can connect.
+/// Checks that a standby forwards an unsent write once it can connect to the active node.
 async fn check_without_connection(cluster: &Cluster) {
     let active = cluster.active().await;
     let (active, standby) = (&cluster[active], &cluster[(active + 1) % NODES]);

@@ -30,7 +30,7 @@ async fn nodes_join_a_cluster_through_a_load_balancer() {
     check(Cluster::start_raft_with(&settings).await).await;
 }
 
-/// Operators use such a health probe to initialize the cluster through the load balancer.
+/// Nodes must join through a load balancer whose health probe also accepts uninitialized nodes.
 #[tokio::test]
 async fn nodes_join_through_a_load_balancer_that_also_leads_to_nodes_without_data() {
     let mut settings = RaftSettings::new(NODES);

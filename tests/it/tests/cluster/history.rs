@@ -7,12 +7,12 @@
 
 use std::{collections::BTreeMap, fmt};
 
-/// An operation on a secret.
+/// A client's operation on a secret, recorded for the linearizability check.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
     /// Number of the node that the client has asked.
     pub(crate) node: usize,
-    /// Times in nanoseconds since the start of the test.
+    /// Start and end of the operation, in nanoseconds since the start of the test.
     pub(crate) begin: u64,
     pub(crate) end: u64,
     pub(crate) outcome: Outcome,
@@ -21,13 +21,13 @@ pub(crate) struct Event {
 /// Result of an operation, as the client has observed it. No two writes have the same value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
-    /// The newest version and its value, or `None` if it is deleted. Version 0 means that the
-    /// secret was never written.
+    /// A read has returned the secret's newest version and its value, or `None` if it is deleted.
+    /// Version 0 means that the secret was never written.
     Read {
         version: u64,
         value: Option<u64>,
     },
-    /// A write has created this version.
+    /// A write has created this version of the secret.
     Written {
         version: u64,
         value: u64,
@@ -170,7 +170,7 @@ fn old_state(events: &[Event], event: &Event, before: State) -> String {
     format!("an old state in\n{event}\nafter\n{}", newer.join("\n"))
 }
 
-/// Returns an operation that runs from `begin` to `end`.
+/// Returns a recorded client operation that runs from `begin` to `end`.
 fn event(begin: u64, end: u64, outcome: Outcome) -> Event {
     Event { node: 0, begin, end, outcome }
 }

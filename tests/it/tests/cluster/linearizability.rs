@@ -42,7 +42,7 @@ async fn clients_of_five_raft_nodes_see_one_state_during_faults() {
     check(Cluster::start_raft(5).await, &RAFT_FAULTS).await;
 }
 
-/// Causes each fault at least once.
+/// Checks that clients see a linearizable history while each fault occurs at least once.
 async fn check(mut cluster: Cluster, faults: &[Fault]) {
     let mut workload = Workload::start(&cluster).await;
     let mut next = faults.iter().cycle();

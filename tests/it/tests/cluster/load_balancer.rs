@@ -21,9 +21,9 @@ use super::{
 };
 use crate::support::free_address;
 
-/// Probe for clients that may use any unsealed node.
+/// Load balancer health check for clients that may use any unsealed node.
 const ANY_NODE: &str = "/v1/sys/health?standbyok=true";
-/// Probe for clients that may use only the active node.
+/// Load balancer health check for clients that may use only the active node.
 const ACTIVE_NODE: &str =
     "/v1/sys/health?activecode=200&standbycode=429&sealedcode=200&uninitcode=200";
 /// Number of requests in a row that must reach the active node.
@@ -34,11 +34,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// A load balancer with an address for each probe. Dropping it ends its process.
 pub(crate) struct LoadBalancer {
     process: Child,
-    /// Contains the configuration.
+    /// Temporary folder with the load balancer's configuration.
     _folder: TempDir,
-    /// Address that leads to any unsealed node.
+    /// Load balancer address that leads to any unsealed node.
     pub(crate) any_node: String,
-    /// Address that leads to the active node, and to nodes that are sealed or have no data.
+    /// Load balancer address that leads to the active node, and to nodes that are sealed or have no
+    /// data.
     pub(crate) active_node: String,
 }
 

@@ -18,7 +18,7 @@ use tokio::{task::JoinSet, time::sleep};
 
 use super::nodes::Cluster;
 
-/// Number of clients at each node.
+/// Number of concurrent test clients for each cluster node.
 const CLIENTS: usize = 3;
 /// Number of acknowledged writes after each fault.
 const WRITES: usize = 100;

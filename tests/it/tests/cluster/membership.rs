@@ -10,7 +10,7 @@ use super::{
     workload::Workload,
 };
 
-/// Number of changes: each node is demoted, promoted and replaced.
+/// Number of membership changes: each node is demoted, promoted and replaced.
 const CHANGES: usize = 3 * NODES;
 /// Time that a removed node has to answer a request.
 const REQUEST_TIME: Duration = Duration::from_secs(1);

@@ -8,9 +8,9 @@ use tokio::time::{sleep, timeout};
 
 use super::nodes::{Cluster, Health, NODES};
 
-/// Time for which the node is alone. It exceeds all timeouts of an election.
+/// Time for which a Raft node has no quorum. It exceeds all timeouts of an election.
 const ALONE: Duration = Duration::from_secs(3);
-/// Time that the node has to answer a request which it must not answer.
+/// Time for which the test waits to confirm that a node without quorum serves no request.
 const REQUEST_TIME: Duration = Duration::from_millis(100);
 
 #[tokio::test]

@@ -51,7 +51,7 @@ pub(crate) enum Health {
 }
 
 impl Cluster {
-    /// Starts a store and three nodes.
+    /// Starts a storage server and three nodes.
     pub(crate) async fn start(kind: StoreKind) -> Self {
         Self::start_on(vec![Store::start(kind).await]).await
     }
@@ -97,7 +97,6 @@ impl Cluster {
         cluster
     }
 
-    /// Returns all nodes.
     pub(crate) fn nodes(&self) -> &[Node] {
         &self.nodes
     }
@@ -173,7 +172,7 @@ impl Cluster {
         }
     }
 
-    /// Kills a process and waits for its end.
+    /// Kills a node's process and waits for its end.
     pub(crate) fn kill(&mut self, number: usize) {
         self.end("KILL", &[number]);
     }
@@ -188,7 +187,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a process again after its end, and unseals it.
+    /// Starts a node's process again after its end, and unseals it.
     pub(crate) async fn revive(&mut self, number: usize) {
         self[number].server.start_again().await;
         self.unseal(number).await;

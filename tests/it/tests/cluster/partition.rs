@@ -16,7 +16,7 @@ const ISOLATED: Duration = Duration::from_secs(2);
 /// Time for which a standby is isolated again and again. While other tests keep the processor busy,
 /// the active node may change for another reason.
 const ATTEMPTS: Duration = Duration::from_secs(90);
-/// Time that a node has to answer a request which it must not answer.
+/// Time for which the test waits to confirm that a node without quorum serves no request.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[tokio::test]

@@ -24,7 +24,7 @@ const AUDIT: &str =
     "audit \"file\" \"main\" {\n options { file_path = \"{folder}/audit.log\" }\n}\n";
 /// Time until a request has reached the audit device.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
-/// Pause between two attempts to read from the pipe.
+/// Pause between two attempts to read from the audit device's pipe.
 const READ_PERIOD: Duration = Duration::from_millis(10);
 /// Flag of `open` on Linux: reads and writes do not wait.
 const NONBLOCKING: i32 = 0o4000;

@@ -17,13 +17,13 @@ use crate::support::{TestServer, Variables, free_address};
 
 /// Settings of a Raft cluster.
 pub(crate) struct RaftSettings<'a> {
-    /// Addresses of the nodes for clients.
+    /// API addresses of the Raft nodes.
     pub(crate) addresses: Vec<String>,
     /// Addresses at which a node without data looks for the cluster.
     pub(crate) join: Vec<String>,
     /// Further settings in the stanza of the storage.
     pub(crate) storage: &'a str,
-    /// Further stanzas.
+    /// Additional stanzas in the configuration of each Raft node.
     pub(crate) stanzas: &'a str,
 }
 
@@ -93,7 +93,8 @@ impl Cluster {
         }
     }
 
-    /// Returns the IDs of all members, and whether they vote. Returns nothing during a failover.
+    /// Returns the IDs of all Raft members, and whether they vote. Returns nothing during a
+    /// failover.
     pub(crate) async fn members(&self) -> BTreeMap<String, bool> {
         let active = &self[self.active().await];
         let reply = active.root.read("sys/storage/raft/configuration").await.ok().flatten();
@@ -105,7 +106,8 @@ impl Cluster {
         servers.map(member).collect()
     }
 
-    /// Sends a command about a member to the active node: `remove-peer`, `promote` or `demote`.
+    /// Sends a command about a Raft member to the active node: `remove-peer`, `promote` or
+    /// `demote`.
     pub(crate) async fn change_member(&self, command: &str, number: usize) {
         let active = &self[self.active().await];
         let path = format!("sys/storage/raft/{command}");
@@ -139,7 +141,7 @@ impl Cluster {
     }
 }
 
-/// Returns the ID of a node in the cluster.
+/// Returns the ID of a node in the Raft cluster.
 pub(crate) fn node_id(number: usize) -> String {
     format!("node-{number}")
 }
@@ -149,7 +151,7 @@ fn source_address(number: usize) -> IpAddr {
     Ipv4Addr::new(127, 0, 1, u8::try_from(number + 1).unwrap()).into()
 }
 
-/// Returns the environment variables of a node.
+/// Returns the environment variables of a Raft node.
 fn variables(number: usize) -> Variables {
     vec![
         ("LD_PRELOAD", source_address_library().to_owned()),

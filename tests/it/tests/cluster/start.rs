@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::store::{Store, StoreKind};
 use crate::support::{TestServer, free_address};
 
-/// Time between the start of the server and the start of its store.
+/// Time between the start of the server and the start of its storage server.
 const DELAY: Duration = Duration::from_secs(2);
 
 #[tokio::test]

@@ -13,10 +13,10 @@ use tempfile::TempDir;
 
 use crate::postgresql;
 
-/// Maximum time until a store accepts connections.
+/// Maximum time until a storage server accepts connections.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The stores on which clusters are tested.
+/// The external storage backends on which clusters are tested.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StoreKind {
     Etcd,
@@ -34,16 +34,16 @@ pub(crate) struct Store {
     process: Child,
 }
 
-/// Ports of a member.
+/// TCP ports of an etcd member or a PostgreSQL server.
 #[derive(Clone, Copy)]
 struct Ports {
     client: u16,
-    /// Port for the other members. etcd needs one even if there are none.
+    /// Port for etcd's peer traffic. etcd needs one even if there are none.
     peer: u16,
 }
 
 impl Store {
-    /// Creates an empty store and starts it. Returns when it accepts connections.
+    /// Creates an empty storage server and starts it. Returns when it accepts connections.
     pub(crate) async fn start(kind: StoreKind) -> Self {
         Self::start_members(kind, 1).await.remove(0)
     }
@@ -94,7 +94,7 @@ impl Store {
         format!("{name} \"{label}\" {{\n {address}\n ha_enabled = true\n}}\n")
     }
 
-    /// Ends the store at once, like a crash.
+    /// Ends the storage server at once, like a crash.
     pub(crate) fn crash(&mut self) {
         // SIGKILL would leave some processes of PostgreSQL running. SIGQUIT ends all of them
         // without a checkpoint.
@@ -105,13 +105,13 @@ impl Store {
         self.process.wait().unwrap();
     }
 
-    /// Starts the store again after a crash, with the same data.
+    /// Starts the storage server again after a crash, with the same data.
     pub(crate) async fn start_again(&mut self) {
         self.process = launch(self.kind, self.folder.path(), self.port, &self.members);
         self.ready().await;
     }
 
-    /// Waits until the store accepts connections.
+    /// Waits until the storage server accepts connections.
     async fn ready(&self) {
         let start = Instant::now();
         while !self.is_ready() {

@@ -18,9 +18,9 @@ use super::{
     nodes::Cluster,
 };
 
-/// Number of secrets. With few of them, clients often use the same one.
+/// Number of secrets in the workload. With few of them, clients often use the same one.
 const SECRETS: usize = 3;
-/// Number of clients at each node.
+/// Number of concurrent test clients for each cluster node.
 const CLIENTS: usize = 3;
 /// Pause of a client between two operations, so that the servers have time for other tests.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -33,11 +33,11 @@ const OPERATIONS: u64 = 40;
 const READS_MIN: usize = 20;
 const WRITES_MIN: usize = 5;
 
-/// Running clients.
+/// Test clients that read and write secrets while the cluster suffers faults.
 pub(crate) struct Workload {
     shared: Arc<Shared>,
     clients: JoinSet<()>,
-    /// Number of faults so far.
+    /// Number of faults that the test has caused in the cluster so far.
     faults: usize,
 }
 
@@ -47,7 +47,7 @@ struct Shared {
     events: [Mutex<Vec<Event>>; SECRETS],
     /// Number of successful operations through each node.
     successes: Vec<AtomicU64>,
-    /// Each write takes the next number as its value.
+    /// Counter that gives each write of a secret a unique value.
     last_value: AtomicU64,
     is_stopped: AtomicBool,
 }
@@ -182,7 +182,7 @@ fn request(secret: usize, action: Action) -> Request {
     }
 }
 
-/// Returns what a reply says, or `None` if it says nothing about the secret.
+/// Returns the outcome that a server's reply shows, or `None` if it says nothing about the secret.
 fn outcome(action: Action, reply: &Result<Reply, Error>) -> Option<Outcome> {
     let status = reply.as_ref().map_or(0, |reply| reply.status.as_u16());
     let data = reply.as_ref().ok().and_then(Reply::data);

@@ -83,7 +83,7 @@ async fn a_disk_that_becomes_full_during_a_write() {
     }
 }
 
-/// Checks that refused writes have left nothing.
+/// Checks that refused writes have left nothing in the storage.
 async fn nothing_is_stored(server: &TestServer, root: &client::Client) {
     for path in ["kv/during", "v2/data/during", "v2/metadata/during", "sys/policies/acl/during"] {
         assert_eq!(read(root, path).await.0, 404, "{path}");

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::write;
 use crate::support::{FILE, TestServer};
 
-/// Keys with the format of a share: 32 bytes and the x coordinate, in hexadecimal.
+/// Wrong unseal keys with the format of a share: 32 bytes and the x coordinate, in hexadecimal.
 const WRONG: [&str; 3] = [
     "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f01",
     "202122232425262728292a2b2c2d2e2f303132333435363738393a3b3c3d3e3f02",
@@ -20,7 +20,7 @@ async fn sealed() -> (TestServer, Client, InitResult) {
     (server, client, keys)
 }
 
-/// Enters keys. The last one must be refused, and no progress may remain.
+/// Enters unseal keys. The last one must be refused, and no progress may remain.
 async fn fails(client: &Client, keys: &[&str]) {
     for (number, key) in keys.iter().enumerate() {
         let answer = client.unseal(key).await;

@@ -14,11 +14,11 @@ use crate::{
     support::{FILE, TestServer},
 };
 
-/// Only root may read the memory of a process that cannot write core dumps.
+/// Setting that allows core dumps. Without it, only root may read the server's memory.
 const READABLE: &str = "allow_core_dumps = true\n";
-/// Bytes per read.
+/// Number of bytes per read when the test searches the server's memory.
 const CHUNK: usize = 1 << 18;
-/// Longer than any text that is searched for.
+/// Overlap of two memory reads, in bytes. It is longer than any text that is searched for.
 const OVERLAP: usize = 128;
 const PAGE: usize = 4096;
 

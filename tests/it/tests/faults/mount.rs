@@ -33,7 +33,6 @@ impl Disk {
         }
     }
 
-    /// Returns the mount point.
     pub(super) fn path(&self) -> &Path {
         self.folder.path()
     }
@@ -86,7 +85,7 @@ pub(super) struct Filler {
 }
 
 impl Filler {
-    /// Deletes the file.
+    /// Deletes the file that fills the file system, which frees its space.
     pub(super) fn remove(self) {
         fs::remove_file(self.path).unwrap();
     }

@@ -21,7 +21,7 @@ use super::{
 use crate::support::{FILE, INMEM, TestServer, repository, serve};
 
 const LISTENER: &str = "listener \"tcp\" { address = \"127.0.0.1:0\" tls_disable = true }\n";
-/// Timeout for the end of the server.
+/// Maximum time until the server process exits.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Starts a server with this configuration, and with a listener if it has none. Checks that the
@@ -31,7 +31,7 @@ pub(super) fn refused(config: &str, pieces: &[&str]) {
     refused_in(&TempDir::new().unwrap(), config, pieces);
 }
 
-/// Like [`refused`], with an existing folder.
+/// Checks that the server refuses a configuration, like [`refused`], in an existing folder.
 fn refused_in(home: &TempDir, config: &str, pieces: &[&str]) {
     let listener = if config.contains("listener") { "" } else { LISTENER };
     let filled = |text: &str| text.replace("{home}", &home.path().display().to_string());

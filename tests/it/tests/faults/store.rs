@@ -15,7 +15,7 @@ use crate::support::{FILE, TestServer};
 /// Configuration without cache, so that each read uses the files.
 const UNCACHED: &str = "disable_cache = true\nstorage \"file\" { path = \"{folder}/data\" }\n";
 
-/// Entry whose damage looks like wrong unseal keys.
+/// Key of the storage entry whose damage looks like wrong unseal keys.
 const STORED_KEYS: &str = "core/hsm/barrier-unseal-keys";
 
 async fn filled(config: &str) -> (TestServer, Client, InitResult) {

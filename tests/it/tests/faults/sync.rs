@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{holds, mount_kv, tree::entry, write};
 use crate::support::{FILE, TestServer};
 
-/// Size of a value. Eight of them exceed the size of the journal.
+/// Size of a test secret, in bytes. Eight of them exceed the size of the journal.
 const VALUE_BYTES: usize = 900 << 10;
 
 /// A character device cannot be synced. As a file of the store, it makes the next checkpoint fail

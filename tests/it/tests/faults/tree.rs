@@ -5,20 +5,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Damage to a file.
+/// A way in which a test corrupts a storage file.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Damage {
-    /// The file is empty.
+    /// The damaged storage file is empty.
     Emptied,
-    /// The second half is missing.
+    /// The second half of the damaged storage file is missing.
     Truncated,
-    /// One bit in the middle is changed.
+    /// One bit in the middle of the storage file is changed.
     BitFlip,
-    /// The file has other content.
+    /// The damaged storage file has other content.
     Replaced,
 }
 
-/// All kinds of damage.
+/// All ways in which the tests corrupt a storage file.
 pub(super) const ALL_DAMAGE: [Damage; 4] =
     [Damage::Emptied, Damage::Truncated, Damage::BitFlip, Damage::Replaced];
 

@@ -10,7 +10,6 @@ use crate::support::{FILE, TestServer};
 
 const SELF: &str = "auth/token/lookup-self";
 
-/// Returns the accessor of a token.
 async fn accessor(client: &Client) -> String {
     data(client, SELF).await["accessor"].as_str().unwrap().to_owned()
 }

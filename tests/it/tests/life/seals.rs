@@ -17,12 +17,12 @@ fn stanza(name: &str, digit: char, settings: &str) -> String {
     )
 }
 
-/// A server whose seals change.
+/// A test server whose seal configuration changes.
 struct SealedServer {
     server: TestServer,
     root: Client,
     token: String,
-    /// Configuration without seals.
+    /// The server's configuration without its `seal` stanzas.
     rest: String,
 }
 
@@ -31,7 +31,7 @@ impl SealedServer {
         fs::write(self.server.config(), format!("{}{}", seals.concat(), self.rest)).unwrap();
     }
 
-    /// Runs a command. Returns its output if that is JSON.
+    /// Runs a CLI command. Returns its output if that is JSON.
     fn run(&self, arguments: &[&str]) -> Value {
         let mut command = Command::new(binary());
         command.args(arguments);

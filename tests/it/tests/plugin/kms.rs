@@ -7,10 +7,10 @@ use std::{
 
 use crate::{plugin::projects::Projects, support::repository};
 
-/// A running KMS. The process is killed on drop.
+/// A running test KMS for seal plugins. The process is killed on drop.
 pub(super) struct Kms {
     process: Child,
-    /// URL, such as `http://127.0.0.1:PORT`.
+    /// URL of the test KMS, such as `http://127.0.0.1:PORT`.
     pub(super) address: String,
 }
 

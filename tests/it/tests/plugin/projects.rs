@@ -17,7 +17,7 @@ pub(super) struct Projects {
     folder: TempDir,
 }
 
-/// Result of a command.
+/// Result of a finished `strongroom plugin` command.
 pub(super) struct Finished {
     pub(super) code: i32,
     pub(super) out: String,
@@ -78,7 +78,7 @@ impl Projects {
         })
     }
 
-    /// Creates a project and builds it.
+    /// Creates a plugin project and builds it.
     pub(super) fn build(&self, kind: &str, lang: Lang) -> Built {
         let (name, word) = (format!("{}-{kind}", lang.word()), lang.word());
         let sdk = repository().display().to_string();

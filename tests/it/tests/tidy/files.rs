@@ -6,7 +6,7 @@ const LINES_MAX: usize = 500;
 /// Modules that may contain unsafe code: the two sides of the C ABI.
 const UNSAFE_ALLOWED: [&str; 2] = ["core/plugin-api/src/native", "core/plugin-host/src/native"];
 
-/// Forbidden words, and what to do instead.
+/// Words that are forbidden in source files, and what to do instead.
 const WORDS: [(&str, &str); 5] = [
     ("todo!", "finish it"),
     ("unimplemented!", "finish it"),
@@ -56,7 +56,7 @@ fn no_forbidden_words() {
     assert_none(complaints);
 }
 
-/// Clippy checks this only in crates that inherit the lints, and examples do not.
+/// Lint exceptions need a reason. Clippy misses the examples, which do not inherit the lints.
 #[test]
 fn exceptions_give_their_reason() {
     let mut complaints = Vec::new();

@@ -105,7 +105,7 @@ fn layer(crate_name: &str) -> Option<usize> {
     LAYERS.iter().position(|(_, crates)| crates.contains(&crate_name))
 }
 
-/// Reports whether a table has this pair.
+/// Reports whether a table of dependency rules lists `other` for this crate.
 fn has(table: &[(&str, &[&str])], crate_name: &str, other: &str) -> bool {
     table.iter().any(|(name, others)| *name == crate_name && others.contains(&other))
 }

@@ -57,7 +57,7 @@ pub(super) fn patch(args: &Args) -> Outcome {
     written(args, &path, &reply)
 }
 
-/// Sends the changes to the server, which merges them.
+/// Sends the changes of a KV secret to the server, which merges them.
 fn merge(
     args: &Args,
     session: &Session,
@@ -68,8 +68,8 @@ fn merge(
     Ok(session.send(&request)?.and_then(Reply::check))
 }
 
-/// Reports whether the server refuses to merge. Older servers do not support it, and older policies
-/// do not allow it.
+/// Reports whether the server refuses to patch a KV secret. Older servers do not support it, and
+/// older policies do not allow it.
 fn may_not_merge(status: Option<StatusCode>) -> bool {
     matches!(status, Some(StatusCode::METHOD_NOT_ALLOWED | StatusCode::FORBIDDEN))
 }

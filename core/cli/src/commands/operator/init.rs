@@ -95,9 +95,9 @@ fn status(args: &Args, session: &Session) -> Outcome {
     result
 }
 
-/// Returns the request. Given values are always sent, so that the server can refuse them. Defaults
-/// are only sent for the kind of keys that the seal has: recovery keys if `recovery` is true, else
-/// unseal keys.
+/// Returns the request for `sys/init`. Given values are always sent, so that the server can refuse
+/// them. Defaults are only sent for the kind of keys that the seal has: recovery keys if `recovery`
+/// is true, else unseal keys.
 fn init_request(args: &Args, recovery: bool) -> Outcome<InitRequest> {
     let flags = &args.flags;
     let number = |name: &str| flags.number(name).and_then(|number| u64::try_from(number).ok());

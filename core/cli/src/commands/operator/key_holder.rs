@@ -27,7 +27,7 @@ pub(super) fn is(data: &Members, name: &str) -> bool {
     data.get(name) == Some(&Value::Bool(true))
 }
 
-/// Reads the state of the operation in progress.
+/// Reads the state of the rekey or root token generation in progress.
 pub(super) fn in_progress(args: &Args, session: &Session, path: &str) -> Outcome<Members> {
     let reply = session.send_now(&Request::get(path)).and_then(Reply::check);
     let state = data(&reply.map_err(|error| Failure::request("Error reading the status", &error))?);

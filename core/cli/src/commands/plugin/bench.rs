@@ -12,9 +12,9 @@ use crate::{
     show::{self, Document, table},
 };
 
-/// Maximum number of calls of each kind.
+/// Maximum number of calls of each kind in `plugin bench`.
 const COUNT_MAX: i64 = 1_000_000;
-/// Maximum size of a value, in bytes.
+/// Maximum size of a value in `plugin bench`, in bytes.
 const SIZE_MAX: i64 = 1 << 20;
 
 const FLAGS: &[Flag] = &[

@@ -31,7 +31,7 @@ pub(super) const COMMAND: Command = Command {
     run: info,
 };
 
-/// Order of the printed members.
+/// Order of the fields that `plugin info` prints.
 const ORDER: [&str; 17] = [
     "path",
     "bytes",

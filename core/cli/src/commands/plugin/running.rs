@@ -71,7 +71,7 @@ pub(super) fn info(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Order of the printed members.
+/// Order of the fields that `plugin info -running` prints.
 const ORDER: [&str; 17] = [
     "kind",
     "name",
@@ -92,7 +92,8 @@ const ORDER: [&str; 17] = [
     "last_error",
 ];
 
-/// Adds a row for each member. Names of nested members look like `instances.open`.
+/// Adds a table row for each field of a JSON value. Names of nested members look like
+/// `instances.open`.
 fn flatten(name: &str, value: &Value, rows: &mut Vec<(String, String)>) {
     match value {
         Value::Object(members) => {

@@ -16,11 +16,12 @@ use crate::{
     },
 };
 
-/// Maximum number of versions that one transaction removes. Some storages accept 128 writes per
-/// batch.
+/// Maximum number of secret versions that one transaction removes. Some storages accept 128 writes
+/// per batch.
 const REMOVED_MAX: usize = 64;
 
-/// Maximum number of secrets that one transaction converts. Each needs two checks and two writes.
+/// Maximum number of secrets that one transaction converts to KV version 2. Each needs two checks
+/// and two writes.
 const REWRITTEN_MAX: usize = 50;
 
 /// Stored description of background work of a KV mount.
@@ -29,7 +30,7 @@ const REWRITTEN_MAX: usize = 50;
 enum Intent {
     /// Removes the data of versions of a secret.
     Remove { path: String, versions: Vec<u64> },
-    /// Converts all secrets of version 1.
+    /// Converts all secrets of KV version 1.
     Upgrade,
 }
 
@@ -76,7 +77,7 @@ pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Resul
     }
 }
 
-/// Converts some secrets of version 1.
+/// Converts some secrets of KV version 1.
 async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
     let mut unconverted = Walk::new(view, v1::PREFIX).with_page_size(REWRITTEN_MAX);
     for path in unconverted.take(REWRITTEN_MAX).await? {

@@ -30,22 +30,22 @@ const FIELDS: &[Field] = &[
     ),
 ];
 
-/// Settings of a mount.
+/// Settings of a KV version 2 mount.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(super) struct Config {
-    /// Number of versions to keep. 0 means the default.
+    /// Number of secret versions to keep. 0 means the default.
     pub(super) max_versions: u32,
     /// Whether writes need the check-and-set parameter.
     pub(super) cas_required: bool,
     /// Whether writes of metadata need the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
-    /// Time in seconds after which a version is deleted. 0 means that the secret decides; a
+    /// Time in seconds after which a secret version is deleted. 0 means that the secret decides; a
     /// negative number disables deletion for all secrets.
     pub(super) delete_version_after: i64,
 }
 
 impl Config {
-    /// Loads the settings. Returns the default if they were never written.
+    /// Loads the settings of a KV version 2 mount. Returns the default if they were never written.
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
         match view.get(KEY).await? {
             Some(value) => entry::decode(KEY, &value),
@@ -54,7 +54,7 @@ impl Config {
     }
 }
 
-/// Returns the endpoint `config`. Its handlers do not use the backend `B`.
+/// Returns the KV version 2 endpoint `config`. Its handlers do not use the backend `B`.
 pub(super) fn path<B>() -> Path<B> {
     Path::new("config")
         .help("Reads and writes the settings of the mount.")

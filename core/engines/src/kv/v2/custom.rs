@@ -7,9 +7,9 @@ use serde_json::Value;
 
 /// Maximum number of key-value pairs in the custom metadata of a secret.
 pub const CUSTOM_METADATA_KEYS_MAX: usize = 64;
-/// Maximum length of a key, in bytes.
+/// Maximum length of a key in a secret's custom metadata, in bytes.
 pub const CUSTOM_METADATA_KEY_BYTES_MAX: usize = 128;
-/// Maximum length of a value, in bytes.
+/// Maximum length of a value in a secret's custom metadata, in bytes.
 pub const CUSTOM_METADATA_VALUE_BYTES_MAX: usize = 512;
 
 /// Converts and checks the custom metadata of a request.

@@ -26,7 +26,7 @@ const FIELDS: &[Field] = &[
     Field::new("data", FieldType::Map, "The secret.").format(ValueFormat::Parameters),
 ];
 
-/// Returns the endpoint `data/:path*`.
+/// Returns the KV version 2 endpoint `data/:path*`.
 pub(super) fn path() -> Path<Store> {
     Path::new("data/:path*")
         .help("Reads, writes, patches and deletes the versions of a secret.")
@@ -46,7 +46,7 @@ pub(super) async fn exists(store: &Store, target: WriteTarget<'_>, fields: Field
     store.holds(target.view, path).await
 }
 
-/// Returns the requested version; 0 means the current one.
+/// Returns the requested secret version; 0 means the current one.
 pub(super) fn requested_version(fields: &Fields) -> u64 {
     fields.int("version").and_then(|number| u64::try_from(number).ok()).unwrap_or(0)
 }

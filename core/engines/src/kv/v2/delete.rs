@@ -13,7 +13,7 @@ use crate::{
 
 const FIELDS: &[Field] = &[Field::new("versions", FieldType::IntList, "Version numbers.")];
 
-/// Change of a version.
+/// Whether a secret version is deleted, undeleted or destroyed.
 #[derive(Clone, Copy)]
 enum Change {
     Delete,
@@ -21,7 +21,7 @@ enum Change {
     Destroy,
 }
 
-/// Returns the endpoint `delete/:path*`.
+/// Returns the KV version 2 endpoint `delete/:path*`.
 pub(super) fn path_delete() -> Path<Store> {
     Path::new("delete/:path*")
         .help("Deletes versions of a secret. They can be restored.")
@@ -31,7 +31,7 @@ pub(super) fn path_delete() -> Path<Store> {
         })
 }
 
-/// Returns the endpoint `undelete/:path*`.
+/// Returns the KV version 2 endpoint `undelete/:path*`.
 pub(super) fn path_undelete() -> Path<Store> {
     Path::new("undelete/:path*")
         .help("Restores deleted versions of a secret.")
@@ -41,7 +41,7 @@ pub(super) fn path_undelete() -> Path<Store> {
         })
 }
 
-/// Returns the endpoint `destroy/:path*`.
+/// Returns the KV version 2 endpoint `destroy/:path*`.
 pub(super) fn path_destroy() -> Path<Store> {
     Path::new("destroy/:path*")
         .help("Permanently removes the data of versions of a secret.")
@@ -51,7 +51,7 @@ pub(super) fn path_destroy() -> Path<Store> {
         })
 }
 
-/// Deletes the current version.
+/// Deletes the current secret version.
 pub(super) async fn delete_current(
     store: &Store,
     call: Call<'_>,
@@ -95,7 +95,7 @@ async fn change(
     Ok(Response::none())
 }
 
-/// Sets or clears the deletion time of a version. Ignores destroyed versions.
+/// Sets or clears the deletion time of a secret version. Ignores destroyed versions.
 fn mark(record: &mut Record<Box<RawValue>>, number: u64, call: &Call<'_>, deleted: bool) {
     let Some(version) = record.versions.get_mut(&number).filter(|v| !v.destroyed) else { return };
     match deleted {

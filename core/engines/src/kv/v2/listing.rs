@@ -29,7 +29,7 @@ impl KeyTree for SecretTree<'_> {
     }
 }
 
-/// Returns the endpoint `detailed-metadata/:path*`.
+/// Returns the KV version 2 endpoint `detailed-metadata/:path*`.
 pub(super) fn path_detailed() -> Path<Store> {
     Path::new("detailed-metadata/:path*")
         .help("Lists secrets together with their metadata.")
@@ -38,7 +38,7 @@ pub(super) fn path_detailed() -> Path<Store> {
         .on(Operation::Scan, |store, call, fields| Box::pin(scan_detailed(store, call, fields)))
 }
 
-/// Lists the children of a folder.
+/// Lists the children of a folder of KV secrets.
 pub(super) async fn list(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
     let folder = path::folder(fields.str("path"))?;
     children(store, &call, &folder, &fields).await.map(Response::keys)
@@ -89,7 +89,7 @@ async fn descendants(
     Ok(found)
 }
 
-/// Returns the maximum number of names. 0 means no limit.
+/// Returns the maximum number of names that a list request asks for. 0 means no limit.
 fn limit(fields: &Fields) -> usize {
     fields.int("limit").and_then(|limit| usize::try_from(limit).ok()).unwrap_or(0)
 }

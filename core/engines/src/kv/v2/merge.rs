@@ -3,8 +3,8 @@
 use logical::Data;
 use serde_json::Value;
 
-/// Merges `change` into `target`. The recursion is as deep as `change`, whose depth the HTTP layer
-/// limits.
+/// Applies the JSON merge patch `change` to `target`. The recursion is as deep as `change`, whose
+/// depth the HTTP layer limits.
 pub(super) fn merge(target: &mut Data, change: &Data) {
     for (name, value) in change {
         match value {

@@ -40,7 +40,7 @@ const FIELDS: &[Field] = &[
     Field::new("limit", FieldType::Int, "Maximum number of names."),
 ];
 
-/// Returns the endpoint `metadata/:path*`.
+/// Returns the KV version 2 endpoint `metadata/:path*`.
 pub(super) fn path() -> Path<Store> {
     Path::new("metadata/:path*")
         .help("Reads and writes the metadata of a secret, and lists secrets.")
@@ -54,7 +54,7 @@ pub(super) fn path() -> Path<Store> {
         .exists(|store, target, fields| Box::pin(data::exists(store, target, fields)))
 }
 
-/// Settings that a request changes. `None` keeps a setting.
+/// Settings of a KV secret that a request changes. `None` keeps a setting.
 #[derive(Default)]
 struct Change {
     max_versions: Option<u32>,
@@ -82,7 +82,8 @@ impl Change {
         Ok(Self { custom_metadata, ..Self::of(fields)? })
     }
 
-    /// Reads the change of a patch. `null` resets a setting, and custom metadata is merged.
+    /// Reads the changes to a secret's metadata from a patch request. `null` resets a setting, and
+    /// custom metadata is merged.
     fn of_patch(fields: &Fields, given: &Data, before: &Record<Box<RawValue>>) -> Result<Self> {
         let reset = |name| given.get(name).is_some_and(Value::is_null);
         let mut change = Self::of(fields)?;

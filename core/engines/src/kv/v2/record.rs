@@ -14,10 +14,9 @@ use crate::kv::{v1, v2::config::Config};
 /// Number of versions to keep if neither the mount nor the secret sets one.
 const VERSIONS_DEFAULT: u64 = 10;
 
-/// Record of a secret. `D` is the type of the data: a JSON value, its text, or `IgnoredAny`.
+/// Record of a KV secret. `D` is the type of the data: a JSON value, its text, or `IgnoredAny`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Record<D> {
-    /// Creation time of the secret.
     #[serde(with = "crate::time::required")]
     pub(super) created: Timestamp,
     /// Time of the last write to a version or to the settings.
@@ -27,19 +26,19 @@ pub(super) struct Record<D> {
     pub(super) current: u64,
     /// Number of the oldest version; 0 until a version was removed.
     pub(super) oldest: u64,
-    /// Existing versions by number.
+    /// Existing secret versions by number.
     pub(super) versions: BTreeMap<u64, Version>,
-    /// Number of versions to keep. 0 means the setting of the mount.
+    /// Number of secret versions to keep. 0 means the setting of the mount.
     pub(super) max_versions: u32,
     /// Whether writes need the check-and-set parameter.
     pub(super) cas_required: bool,
     /// Time in seconds after which a version is deleted; 0 means never.
     pub(super) delete_version_after: u64,
-    /// Key-value pairs for users.
+    /// Key-value pairs that users have attached to the secret.
     pub(super) custom_metadata: BTreeMap<String, String>,
-    /// Number of writes to the settings.
+    /// Number of writes to the secret's settings.
     pub(super) metadata_version: u64,
-    /// Whether writes of the settings need the check-and-set parameter.
+    /// Whether writes of the secret's settings need the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
     /// Data of the current version; null if it does not exist or was destroyed.
     pub(super) data: D,
@@ -58,27 +57,26 @@ enum Origin {
     Version1,
 }
 
-/// Metadata of a version.
+/// Metadata of a secret version.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Version {
-    /// Creation time.
     #[serde(with = "crate::time::required")]
     pub(super) created: Timestamp,
-    /// Time from which the version counts as deleted.
+    /// Time from which the secret version counts as deleted.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "crate::time::optional")]
     pub(super) deletion: Option<Timestamp>,
-    /// Whether the data was destroyed.
+    /// Whether the secret version's data was destroyed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) destroyed: bool,
 }
 
 impl Version {
-    /// Reports whether the version is deleted or destroyed.
+    /// Reports whether the secret version is deleted or destroyed.
     pub(super) fn is_gone(&self, now: Timestamp) -> bool {
         self.destroyed || self.deletion.is_some_and(|deletion| deletion <= now)
     }
 
-    /// Returns the metadata for a response.
+    /// Returns the secret version's metadata for a response.
     fn shown(&self) -> Data {
         let mut shown = Data::new();
         shown.insert("created_time".to_owned(), self.created.to_string().into());
@@ -94,7 +92,8 @@ impl Record<Box<RawValue>> {
         Self::empty(now, RawValue::NULL.to_owned())
     }
 
-    /// Adds a version. Returns the numbers of the versions to remove, whose data is still stored.
+    /// Adds a version to the secret. Returns the numbers of the versions to remove, whose data is
+    /// still stored.
     pub(super) fn push(
         &mut self,
         data: Box<RawValue>,
@@ -118,8 +117,8 @@ impl Record<Box<RawValue>> {
         dropped.filter(|(_, v)| !v.destroyed).map(|(number, _)| number).collect()
     }
 
-    /// Marks a version as destroyed. Returns whether its data has a separate entry, which the
-    /// caller must remove.
+    /// Marks a secret version as destroyed. Returns whether its data has a separate entry, which
+    /// the caller must remove.
     pub(super) fn destroy(&mut self, number: u64) -> bool {
         let has_entry = self.has_entry(number);
         if let Some(version) = self.versions.get_mut(&number) {
@@ -189,7 +188,7 @@ impl<D> Record<D> {
             && self.versions.get(&number).is_some_and(|version| !version.destroyed)
     }
 
-    /// Returns the metadata of a version for a response.
+    /// Returns the metadata of a secret version for a response.
     pub(super) fn version(&self, number: u64) -> Data {
         let mut shown = self.versions.get(&number).map(Version::shown).unwrap_or_default();
         shown.insert("custom_metadata".to_owned(), self.custom());

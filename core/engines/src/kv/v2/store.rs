@@ -28,23 +28,21 @@ use crate::{
     kv::{v1, v2::record::Record},
 };
 
-/// Access to the records and versions of a mount.
+/// Access to the records and versions of a KV version 2 mount.
 #[derive(Debug, Default)]
 pub(super) struct Store {
-    /// Set when no version 1 entry is left. New ones cannot appear.
+    /// Set when no KV version 1 entry is left. New ones cannot appear.
     upgraded: Arc<AtomicBool>,
 }
 
 /// A version of a secret.
 pub(super) struct Found {
-    /// Metadata of the version.
     pub(super) version: Data,
     /// Data of the version; `None` if it is deleted or destroyed.
     pub(super) secret: Option<Value>,
 }
 
 impl Store {
-    /// Creates the store.
     pub(super) fn new() -> Self {
         Self::default()
     }
@@ -129,7 +127,7 @@ impl Store {
         Ok(Some(Found { version: record.version(number), secret }))
     }
 
-    /// Lists the names in a folder.
+    /// Lists the names in a folder of KV secrets.
     pub(super) async fn list(
         &self,
         view: &dyn View,
@@ -153,7 +151,7 @@ impl Store {
         Ok(entries)
     }
 
-    /// Reports whether no entry of version 1 is left.
+    /// Reports whether no entry of KV version 1 is left.
     pub(super) async fn is_upgraded(&self, view: &dyn View) -> Result<bool> {
         if self.upgraded.load(Ordering::Relaxed) {
             return Ok(true);

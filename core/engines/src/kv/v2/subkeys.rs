@@ -16,7 +16,7 @@ const FIELDS: &[Field] = &[
     Field::new("depth", FieldType::Int, "Number of levels to return. 0 means all."),
 ];
 
-/// Returns the endpoint `subkeys/:path*`.
+/// Returns the KV version 2 endpoint `subkeys/:path*`.
 pub(super) fn path() -> Path<Store> {
     Path::new("subkeys/:path*")
         .help("Returns the keys inside a secret, without the values.")

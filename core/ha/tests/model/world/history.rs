@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::{Id, Name, Wrong};
 
-/// A step from one state to the next.
+/// A step from one state of the HA model to the next.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
     Tick { now: u8 },
@@ -41,7 +41,7 @@ pub(super) enum CommitReply {
     IsLate,
 }
 
-/// The steps that lead to a wrong result.
+/// The steps of the HA model that lead to a wrong result.
 pub(crate) struct History {
     pub(super) steps: Vec<Step>,
     pub(super) wrong: Wrong,

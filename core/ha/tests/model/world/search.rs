@@ -7,9 +7,9 @@ use rustc_hash::FxHasher;
 
 use super::{Model, World, history::History};
 
-/// Result of [`Model::search`].
+/// Result of a search through the states of the HA model.
 pub(crate) struct Search {
-    /// Number of different states that were found.
+    /// Number of different HA model states that were found.
     pub(crate) states: usize,
     /// A shortest history with a wrong result.
     pub(crate) counterexample: Option<History>,

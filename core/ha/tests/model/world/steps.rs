@@ -34,7 +34,7 @@ impl Model {
     }
 }
 
-/// Collects the possible steps.
+/// Collects the possible steps from a state of the HA model.
 struct Steps<'a> {
     model: &'a Model,
     world: &'a World,
@@ -335,7 +335,7 @@ impl Steps<'_> {
         }
     }
 
-    /// Adds a step that consumes a message.
+    /// Adds a step of the HA model that consumes a message.
     fn take(&mut self, message: Message, step: Step, change: impl FnOnce(&mut World)) {
         self.add(step, |world| {
             world.remove(message);
@@ -344,7 +344,6 @@ impl Steps<'_> {
     }
 }
 
-/// Functions that several steps use.
 impl Steps<'_> {
     fn add(&mut self, step: Step, change: impl FnOnce(&mut World)) {
         let mut next = *self.world;
@@ -374,7 +373,7 @@ impl Steps<'_> {
         self.model.mistake == Some(mistake)
     }
 
-    /// Returns the owner ID of an acquisition.
+    /// Returns the owner ID of an acquisition of the HA lock.
     fn owner(&self, node: Name, number: u8) -> Id {
         Id { node, number: if self.has(Mistake::SharedOwnerId) { 0 } else { number } }
     }

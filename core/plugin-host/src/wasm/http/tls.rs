@@ -6,7 +6,8 @@ use reqwest::{Certificate, ClientBuilder, Identity};
 
 use crate::GrantTls;
 
-/// Adds the certificates of a grant to a client. An error names the file and the reason.
+/// Adds the certificates of a plugin's grant to an HTTP client. An error names the file and the
+/// reason.
 pub(crate) fn with(mut client: ClientBuilder, tls: &GrantTls) -> Result<ClientBuilder, String> {
     if let Some(path) = &tls.ca_file {
         let bundle = Certificate::from_pem_bundle(&read("ca_file", path)?);

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::{Batch, Group};
 
-/// Versions of all present keys.
+/// Versions of all present storage keys.
 type Content = BTreeMap<String, Version>;
 
 fn apply(
@@ -33,7 +33,7 @@ fn apply(
     Ok(writes.iter().map(write).collect())
 }
 
-/// Returns a batch whose checks often hold.
+/// Returns a write batch whose checks often hold.
 fn batch(random: &mut Random, content: &Content) -> Batch {
     let key = |random: &mut Random| format!("key-{}", random.below(12));
     let check = |random: &mut Random| {

@@ -115,7 +115,7 @@ fn incomplete_groups_are_not_mixed() {
     mix_groups().unwrap();
 }
 
-/// Returns a disk with a log of several segments.
+/// Returns a disk with a Raft log of several segments.
 fn long_log() -> (SimulatedDisk, Snapshot) {
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();

@@ -14,7 +14,7 @@ const LOSSES: [usize; 5] = [100, 0, 10, 50, 90];
 const RESTARTS: usize = 8;
 const CHANGES: usize = 40;
 
-/// The disk when a process starts, and all states of the log that are allowed then.
+/// The simulated disk when a process starts, and all states of the log that are allowed then.
 struct Start {
     image: Image,
     allowed: Vec<Snapshot>,
@@ -111,7 +111,7 @@ fn check_losses(
     Ok(())
 }
 
-/// Opens the log and compares it with the allowed states.
+/// Opens the Raft log and compares it with the allowed states.
 fn check(image: &Image, allowed: &[Snapshot]) -> Result<(), String> {
     let log =
         TestLog::open(&SimulatedDisk::new(image.clone())).map_err(|error| error.to_string())?;

@@ -12,9 +12,9 @@ use redb::{BackendError, StorageBackend};
 use super::{Content, Model, State, seed};
 use crate::bugs::Bug;
 
-/// A disk writes a sector completely or not at all.
+/// Size of a disk sector in bytes, which is written completely or not at all.
 const SECTOR: usize = 512;
-/// Number of checkpoints in a run of commands.
+/// Number of checkpoints in one run of the power-failure test.
 const CHECKPOINTS: usize = 5;
 /// Minimum number of operations of a durable transaction: it writes and syncs pages and the header.
 const OPERATIONS_MIN: usize = 4;
@@ -37,7 +37,7 @@ enum Operation {
 }
 
 impl Operation {
-    /// Changes the data in those sectors that `survives` selects.
+    /// Applies the disk operation to the sectors that `survives` selects.
     fn run(&self, data: &mut Vec<u8>, mut survives: impl FnMut() -> bool) {
         match self {
             Self::Write(offset, bytes) => {
@@ -66,7 +66,7 @@ impl Disk {
         operations.push(operation);
     }
 
-    /// Returns the number of operations so far.
+    /// Returns the number of disk operations so far.
     fn operations(&self) -> usize {
         self.0.lock().operations.len()
     }
@@ -115,13 +115,13 @@ fn cut(start: &[u8], operations: &[Operation], random: &mut Random) -> Vec<u8> {
     data
 }
 
-/// A recorded run.
+/// A recorded run of the state machine, in which the test simulates power cuts.
 struct Run {
     start: Vec<u8>,
     disk: Disk,
     /// The content after each transaction, by the index of the last applied log entry.
     history: BTreeMap<u64, Content>,
-    /// Numbers of operations after which log entries up to an index were durable.
+    /// Numbers of disk operations after which log entries up to an index were durable.
     checkpoints: Vec<(usize, u64)>,
 }
 
@@ -147,7 +147,7 @@ impl Run {
         }
     }
 
-    /// Records that everything up to an index is durable now.
+    /// Records that all Raft log entries up to an index are durable now.
     fn durable(&mut self, index: u64) {
         self.checkpoints.push((self.disk.operations(), index));
     }
@@ -165,7 +165,7 @@ impl Run {
         self.open(&disk, durable).map_err(|error| format!("cuts at {operations}, {again}: {error}"))
     }
 
-    /// Opens the database, and compares its content with the history.
+    /// Opens the state database, and compares its content with the history.
     fn open(&self, disk: &Disk, durable: u64) -> Result<(), String> {
         let state = State::with_backend(disk.clone(), 64 << 10);
         let view = state.map_err(|error| error.to_string())?.view().unwrap();
@@ -180,7 +180,7 @@ impl Run {
     }
 }
 
-/// Runs commands with a checkpoint now and then.
+/// Runs state machine commands with a checkpoint now and then.
 async fn commands(seed: u64, bug: Option<Bug>) -> Run {
     let ((mut run, state), mut model) = (Run::new(bug), Model::new(seed));
     for _ in 0..CHECKPOINTS {
@@ -197,7 +197,7 @@ fn wanted(default: usize) -> usize {
     wanted.map_or(default, |number| number.parse().unwrap())
 }
 
-/// Cuts the power after each operation of a run, from `first` on. Returns the number of cuts.
+/// Cuts the power after each disk operation of a run, from `first` on. Returns the number of cuts.
 fn cuts(seed: u64, run: &Run, first: usize) -> Result<usize, String> {
     let (mut random, last) = (Random::new(seed), run.disk.operations());
     for operations in first..=last {

@@ -15,10 +15,10 @@ use plugin_api::Write;
 use super::{State, entry};
 use crate::{command::Change, machine::StateMachine};
 
-/// Number of entries in the database.
+/// Number of entries in the state database.
 const ENTRIES: usize = 200_000;
 const VALUE_BYTES: usize = 1_200;
-/// Number of log entries that are applied at once.
+/// Number of Raft log entries that are applied at once.
 const GROUP: usize = 10;
 
 fn key(n: usize) -> String {

@@ -15,7 +15,7 @@ use crate::VALUE;
 
 const ROUNDS: usize = 1000;
 
-/// Measures the lower limit. Blocks the thread for some seconds.
+/// Measures the minimum latency of a durable write. Blocks the thread for some seconds.
 pub(crate) fn writes() -> Result<Outcome> {
     let mut latencies = Latencies::new()?;
     let start = Instant::now();
@@ -44,7 +44,7 @@ fn send(latencies: &mut Latencies) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes each message to the file and returns it. Ends with the connection.
+/// Writes each received message to the file and echoes it, until the connection closes.
 fn serve(mut stream: TcpStream, mut file: File) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let mut message = [0; VALUE];

@@ -19,7 +19,7 @@ const WRITE: &str = "INSERT INTO bare VALUES ($1, $2) \
 /// Number of keys that each connection writes in turn.
 const KEYS: usize = 300;
 
-/// A connection that writes values.
+/// A benchmark connection that writes directly to etcd or PostgreSQL.
 struct Writer {
     client: Client,
     number: usize,
@@ -31,7 +31,7 @@ enum Client {
     Postgresql(tokio_postgres::Client, Statement),
 }
 
-/// Measures writes of one value each.
+/// Measures single-value writes directly to etcd or PostgreSQL.
 pub(crate) async fn writes(
     store: &Store,
     connections: usize,
@@ -50,7 +50,7 @@ pub(crate) async fn writes(
     measure(writers, duration, None).await
 }
 
-/// Connects to the leader, which answers faster than the other members.
+/// Connects to the etcd leader, which answers faster than the other members.
 async fn etcd_leader(store: &Store) -> Result<etcd_client::Client> {
     for url in store.urls() {
         let connected = etcd_client::Client::connect([url], None).await;

@@ -23,15 +23,16 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// A cluster of servers with a KV engine of version 2 at `kv/`. The servers unseal themselves.
 pub(crate) struct Cluster {
-    /// All nodes. After [`Cluster::settle`], the first one is active.
+    /// All nodes of the benchmark cluster. After [`Cluster::settle`], the first one is active.
     pub(crate) nodes: Vec<Running>,
-    /// Root token.
+    /// Root token of the benchmark cluster.
     pub(crate) token: String,
     binary: PathBuf,
-    /// Stanza of the storage. `None` means `raft`.
+    /// The nodes' `storage` stanza. `None` means `raft`.
     stanza: Option<String>,
     is_secure: bool,
-    /// Contains the configurations, logs and data. It is removed after the processes have ended.
+    /// Folder with the nodes' configurations, logs and data. It is removed after the processes have
+    /// ended.
     folder: TempDir,
 }
 

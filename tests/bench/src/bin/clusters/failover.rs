@@ -21,9 +21,9 @@ const INTERVAL: Duration = Duration::from_millis(10);
 /// A fault of the active node.
 #[derive(Clone, Copy)]
 pub(crate) enum Fault {
-    /// The process is killed.
+    /// The active node's process is killed.
     Kill,
-    /// The process is stopped for a while, and keeps its connections open.
+    /// The active node's process is stopped for a while, and keeps its connections open.
     Stop,
     /// The operator lets another node become active.
     StepDown,

@@ -26,21 +26,21 @@ mod workload;
 /// Size of a secret's value, in bytes. The bare stores write values of the same size.
 const VALUE: usize = 500;
 
-/// Settings of a run.
+/// Settings of a cluster benchmark run.
 struct Plan {
     binary: PathBuf,
-    /// Duration of each load.
+    /// Duration of each load test in the benchmark.
     duration: Duration,
-    /// Number of failovers of each kind.
+    /// Number of measured failovers for each kind of fault.
     runs: usize,
     /// Number of entries in the test with many entries. 0 omits this test.
     entries: usize,
-    /// The parts to measure, separated by commas; `None` for all.
+    /// The benchmark parts to measure, separated by commas; `None` for all.
     parts: Option<String>,
 }
 
 impl Plan {
-    /// Reports whether a part is measured.
+    /// Reports whether a benchmark part is measured.
     fn includes(&self, part: &str) -> bool {
         self.parts.as_deref().is_none_or(|parts| contains(parts, part))
     }

@@ -16,7 +16,7 @@ pub(crate) enum StoreKind {
     Postgresql,
 }
 
-/// A running store with its data in a temporary folder.
+/// A running etcd cluster or PostgreSQL server with its data in a temporary folder.
 pub(crate) struct Store {
     pub(crate) kind: StoreKind,
     /// The members of an etcd cluster, or the server of PostgreSQL.
@@ -44,7 +44,7 @@ impl Store {
         Ok(Self { kind, members, _folder: folder })
     }
 
-    /// Returns the stanza for the configuration of a node.
+    /// Returns the `storage` stanza for the configuration of a node.
     pub(crate) fn stanza(&self) -> String {
         let (label, key) = match self.kind {
             StoreKind::Etcd => ("etcd", "address"),
@@ -54,7 +54,7 @@ impl Store {
         format!("storage \"{label}\" {{\n {key} = \"{urls}\"\n ha_enabled = true\n}}\n")
     }
 
-    /// Returns the URL of each member.
+    /// Returns the URL of each etcd member, or of the PostgreSQL server.
     pub(crate) fn urls(&self) -> Vec<String> {
         let url = |member: &Running| match self.kind {
             StoreKind::Etcd => format!("http://{}", member.target.address),

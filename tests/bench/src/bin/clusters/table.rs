@@ -4,24 +4,24 @@ use std::io::{self, Write};
 
 use bench::{Error, Outcome, Result};
 
-/// Prints the head of the table.
+/// Prints the header of the benchmark's result table.
 pub(crate) fn print_head() -> Result<()> {
     print("| measurement | per second | p50 ms | p99 ms | max ms | result | target |")?;
     print("|---|--:|--:|--:|--:|--:|---|")
 }
 
-/// Prints the throughput and the latencies of a load.
+/// Prints the throughput and the latencies of a load test.
 pub(crate) fn print_load(name: &str, load: &Outcome, result: &str, target: &str) -> Result<()> {
     let Outcome { per_second, .. } = load;
     print(&format!("| {name} | {per_second:.0} | {} | {result} | {target} |", latencies(load)))
 }
 
-/// Prints the durations of an event that was repeated.
+/// Prints a result row with the durations of a repeated event, such as a failover.
 pub(crate) fn print_event(name: &str, event: &Outcome, result: &str, target: &str) -> Result<()> {
     print(&format!("| {name} | – | {} | {result} | {target} |", latencies(event)))
 }
 
-/// Prints a single value.
+/// Prints a row of the benchmark's result table with a single value.
 pub(crate) fn print_value(name: &str, result: &str, target: &str) -> Result<()> {
     print(&format!("| {name} | – | – | – | – | {result} | {target} |"))
 }

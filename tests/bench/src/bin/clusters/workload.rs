@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 
 use crate::{VALUE, cluster::Cluster};
 
-/// Number of secrets that a load reads or writes in turn.
+/// Number of secrets that a load test reads or writes in turn.
 const SECRETS: usize = 10_000;
 /// Number of connections that fill a storage.
 const FILLERS: usize = 32;
@@ -31,7 +31,7 @@ impl Cluster {
         load(node, requests, connections, duration).await
     }
 
-    /// Writes the secrets that `secrets` reads.
+    /// Writes the KV secrets that the read benchmark needs.
     pub(crate) async fn fill_secrets(&self) -> Result<()> {
         let (token, body) = (self.token.clone(), secret(VALUE));
         let one = move |n| request("PUT", &format!("/v1/kv/data/s{n}"), &token, &body);
@@ -67,7 +67,7 @@ impl Cluster {
     }
 }
 
-/// Measures how a node answers these requests.
+/// Measures a node's throughput and latency for these requests.
 pub(crate) async fn load(
     node: &Running,
     requests: Vec<Vec<u8>>,

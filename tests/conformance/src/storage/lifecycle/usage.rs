@@ -4,14 +4,14 @@ use std::fs;
 
 use crate::case::{Verdict, ensure};
 
-/// Tolerated increase of open files.
+/// Leak test's tolerance for an increase of open files.
 const FILES_SLACK: usize = 16;
-/// Tolerated increase of threads.
+/// Leak test's tolerance for an increase of threads.
 const THREADS_SLACK: usize = 16;
-/// Tolerated increase of memory, in bytes.
+/// Leak test's tolerance for an increase of memory, in bytes.
 const MEMORY_SLACK: usize = 64 << 20;
 
-/// The resources of this process.
+/// The open files, threads and memory that this process uses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Usage {
     files: usize,
@@ -20,7 +20,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    /// Measures the current resources. Returns `None` if the system does not report them.
+    /// Measures the process's resource usage. Returns `None` if the system does not report them.
     pub(super) fn now() -> Option<Self> {
         let entries = |folder: &str| Some(fs::read_dir(folder).ok()?.count());
         let status = fs::read_to_string("/proc/self/status").ok()?;

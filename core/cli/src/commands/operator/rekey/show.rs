@@ -8,7 +8,7 @@ use crate::{
     show::{Document, output, table, text},
 };
 
-/// Order of the members in the JSON output.
+/// Order of the fields in the JSON output of the rekey status.
 const ORDER: [&str; 5] = ["nonce", "started", "t", "n", "progress"];
 
 /// Prints the progress of a rekey.
@@ -31,7 +31,7 @@ pub(super) fn status(args: &Args, state: &Members) {
     output(args, &table::pairs(&rows), &Document::ordered(state, &ORDER));
 }
 
-/// Prints the new keys.
+/// Prints the new keys after a rekey.
 pub(super) fn new_keys(args: &Args, state: &Members) {
     let list = |name: &str| {
         let values = state.get(name).and_then(Value::as_array).into_iter().flatten();

@@ -51,12 +51,12 @@ impl Provider for Everything {
 /// A storage in memory that misbehaves for some keys.
 struct Misbehaving {
     inner: Inmem,
-    /// Whether `capabilities` panics.
+    /// Whether the test storage's `capabilities` method panics.
     panics_when_asked: bool,
     gate: Gate,
 }
 
-/// Blocks threads until it is opened.
+/// Gate that blocks threads until it is opened.
 #[derive(Default)]
 struct Gate {
     is_open: Mutex<bool>,
@@ -64,7 +64,8 @@ struct Gate {
 }
 
 impl Gate {
-    /// Blocks this thread. Gives up after a while, so that a test fails instead of hanging.
+    /// Blocks this thread until the test opens the gate. Gives up after a while, so that a test
+    /// fails instead of hanging.
     fn pass(&self) {
         let is_open = self.is_open.lock().unwrap();
         let wait = Duration::from_secs(60);
