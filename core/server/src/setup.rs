@@ -256,3 +256,22 @@ fn declared(stanza: &config::AuditStanza) -> DeclaredDevice {
         },
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{Config, sanitized};
+
+    #[test]
+    fn the_sanitized_configuration_has_the_type_of_each_listener() {
+        let file = tempfile::NamedTempFile::with_suffix(".hcl").unwrap();
+        let text = r#"
+            storage "inmem" {}
+            listener "tcp" { tls_disable = true }
+            listener "unix" { address = "/run/strongroom.sock" tls_disable = true }
+        "#;
+        std::fs::write(&file, text).unwrap();
+        let shown = sanitized(&Config::load(&[file.path().to_owned()], &|_| None).unwrap().config);
+        assert_eq!(shown["listeners"][0]["type"], "tcp");
+        assert_eq!(shown["listeners"][1]["type"], "unix");
+    }
+}
