@@ -27,7 +27,7 @@ pub(crate) const WRITES_MAX: usize = 96;
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Intent {
-    /// Deletes the remaining records of a revoked token.
+    /// Unfinished deletion of a revoked token's remaining records.
     #[serde(rename = "remains")]
     TokenCleanup(TokenCleanup),
     /// Revokes the leases below a prefix.

@@ -53,7 +53,7 @@ pub(crate) struct Endpoint {
     pub(crate) handler: Handler,
 }
 
-/// Function that handles a request, for example `|call| Box::pin(init(call))`.
+/// Handler of an endpoint that needs no token, for example `|call| Box::pin(init(call))`.
 type Handler =
     for<'a> fn(PublicCall<'a>) -> Pin<Box<dyn Future<Output = HandlerResult> + Send + 'a>>;
 

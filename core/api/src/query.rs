@@ -3,7 +3,7 @@
 use logical::{Data, Error, boolean};
 use serde_json::Value;
 
-/// Maximum number of query parameters of a request.
+/// Maximum number of parameters in a query string or form.
 pub(crate) const PARAMETERS_MAX: usize = 1000;
 
 /// Query or form parameters in the order of the request.

@@ -54,7 +54,7 @@ pub(crate) fn read_value(value: &str) -> Result<String, String> {
     }
 }
 
-/// Source from which the value of a command-line argument is read.
+/// File or standard input that a command-line argument names with `@file` or `-`.
 enum Source<'a> {
     File(&'a str),
     Stdin,

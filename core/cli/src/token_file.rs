@@ -20,7 +20,7 @@ use crate::{
 /// Maximum size of a token file.
 const TOKEN_BYTES_MAX: u64 = 64 << 10;
 
-/// Returns the token that an earlier command has stored.
+/// Returns the token from the user's token file, if there is one.
 pub(crate) fn load() -> Outcome<Option<Token>> {
     let Some(path) = path() else { return Ok(None) };
     let failed = |error: &io::Error| {

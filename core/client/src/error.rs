@@ -24,7 +24,7 @@ pub enum Error {
         method: Method,
         /// URL of the request that got no complete response.
         url: String,
-        /// Reason why no complete response arrived from the server.
+        /// Reason why sending the request, following a redirect or reading the response failed.
         reason: String,
     },
     /// The server responded with an error status.

@@ -77,7 +77,7 @@ pub struct UnixSocket {
     pub group: Option<String>,
 }
 
-/// Keys that Vault or OpenBao know and that have no effect on this server.
+/// Settings of the `listener` stanza that Vault or OpenBao know and that this server ignores.
 const WITHOUT_EFFECT: &[&str] = &[
     "agent_api",
     "chroot_namespace",

@@ -30,7 +30,7 @@ pub struct Response {
     pub lease: Option<LeaseTerms>,
     /// Lease ID of the secret in the response. The pipeline sets it when it registers the lease.
     pub lease_id: String,
-    /// Issued token that the response returns in `auth`.
+    /// Issued or renewed token that the response returns in `auth`.
     pub auth: Option<Box<Auth>>,
     /// A successful login, for which the pipeline creates a token.
     pub login: Option<Box<Login>>,

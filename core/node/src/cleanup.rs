@@ -47,7 +47,7 @@ impl Cleanup {
         Ok(Some(Self { before, records: vec![Write::Put(MARKER.to_owned(), marker.value)] }))
     }
 
-    /// Removes the marker of an unfinished initialization after it has succeeded.
+    /// Removes the `core/init-unfinished` marker after a successful initialization.
     pub(crate) async fn remove_marker(storage: &dyn Storage) -> Result<()> {
         delete(storage, MARKER).await
     }

@@ -24,7 +24,7 @@ use crate::{
 const PERIOD: Duration = Duration::from_secs(3600);
 /// Pause after a conflict with another change of the records.
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
-/// Pause after a failed check of the seals.
+/// Pause after a failed update of the seals' stored records.
 const RETRY: Duration = Duration::from_secs(60);
 
 /// Updates the stored records of the seals if necessary, and waits until the next check is due.

@@ -15,7 +15,7 @@ pub enum DurationError {
     /// The text is not a duration, or the duration is longer than 292 years.
     #[error("time: invalid duration \"{0}\"")]
     Invalid(String),
-    /// A number in the duration has a fraction but no unit.
+    /// A number in the duration has no unit, as in `1.5` or `1h30`.
     #[error("time: missing unit in duration \"{0}\"")]
     MissingUnit(String),
     /// The unit of the duration is unknown.

@@ -156,7 +156,7 @@ impl fmt::Debug for Version {
 /// A page of a listing of storage keys.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Page {
-    /// Listed storage keys, relative to the prefix, in byte order.
+    /// Names of the listed storage keys and subtrees, relative to the prefix, in byte order.
     pub keys: Vec<String>,
     /// Whether the listing may have more storage keys after this page.
     pub more: bool,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{LoadError, ProviderKind};
 
-/// Why a provider cannot be used.
+/// Error of finding, loading or opening a provider of a storage, an HA lock or a seal.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {

@@ -39,7 +39,7 @@ pub struct Latencies(Histogram<u64>);
 #[derive(Clone, Copy)]
 struct Load {
     count: usize,
-    /// Size of each value that the benchmark uses, in bytes.
+    /// Size of each value that a storage benchmark writes, in bytes.
     size: usize,
 }
 

@@ -10,7 +10,7 @@ use crate::{
     runtime, subject,
 };
 
-/// Result of one diagnostic check of a plugin's file.
+/// Result of one diagnostic check of a plugin's file or stanza.
 #[derive(Debug)]
 pub struct Finding {
     /// Whether the finding prevents loading the plugin.

@@ -93,7 +93,7 @@ impl BlobInfo {
         }
     }
 
-    /// Parses a seal-wrapped secret from storage. `key` is its storage key, for errors.
+    /// Parses a seal-wrapped secret. `key` is its storage key or name, for errors.
     pub fn decode_stored(key: &str, stored: &[u8]) -> Result<Self> {
         Self::decode(stored).map_err(|_| Error::corrupt(key, "not a wrapped secret"))
     }

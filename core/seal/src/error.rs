@@ -22,7 +22,7 @@ pub enum Error {
     /// The numbers of key shares are invalid.
     #[error("invalid {purpose} configuration: {fault}")]
     Split {
-        /// Purpose of the key shares whose number or threshold is invalid.
+        /// Purpose of the key shares whose settings are invalid.
         purpose: Purpose,
         /// Reason why the settings for the key shares are invalid.
         fault: SplitError,
@@ -108,18 +108,18 @@ pub enum Error {
     /// A seal is kept, because the seals that would remain do not work. Contains their error.
     #[error("the seal is not removed yet, because no remaining seal can unseal the server: {0}")]
     StillNeeded(Box<Self>),
-    /// Operators must enter the keys of the previous seal.
+    /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
     #[error(
         "the seal \"{0}\" is new: to migrate to it, enter the keys of the previous seal with \
          operator unseal -migrate"
     )]
     Migration(SealName),
-    /// A stored entry of a seal cannot be parsed.
+    /// A seal's storage entry or a seal-wrapped secret is invalid.
     #[error("the entry {key:?} is corrupt: {reason}")]
     Corrupt {
-        /// Storage key of the seal entry that cannot be parsed.
+        /// Storage key of the invalid seal entry, or the name of the seal-wrapped secret.
         key: String,
-        /// Reason why the seal's storage entry cannot be parsed.
+        /// Reason why the seal entry or seal-wrapped secret is invalid.
         reason: &'static str,
     },
     /// The seal provider returned an error.

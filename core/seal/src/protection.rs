@@ -61,8 +61,8 @@ struct State {
 /// Keys that operators have entered to unseal.
 #[derive(Default)]
 struct Attempt {
-    /// Configuration of the unseal keys that are being entered. Keys for another seal, or after a
-    /// rekey, begin a new attempt.
+    /// Configuration of the unseal or recovery keys that are being entered. Keys for another seal,
+    /// or after a rekey, begin a new attempt.
     keys: Option<SealConfig>,
     quorum: Option<Quorum>,
 }
@@ -200,7 +200,7 @@ impl Protection {
         self.unseal_keys(None).map(|(_, progress)| progress).unwrap_or_default()
     }
 
-    /// Discards the unseal keys that were entered.
+    /// Discards the unseal or recovery keys that were entered to unseal.
     pub fn reset(&self) {
         self.state.lock().attempt = Attempt::default();
     }
@@ -278,7 +278,8 @@ impl Protection {
         Ok(UnsealOutcome::Unsealed(unsealed))
     }
 
-    /// Adds an unseal key to those that were entered. Returns all of them when they are complete.
+    /// Adds an unseal or recovery key to those that were entered. Returns all of them when they are
+    /// complete.
     fn collect(
         &self,
         seal: Option<&SealName>,

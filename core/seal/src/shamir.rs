@@ -7,10 +7,10 @@ use crypto::{Secret, random};
 
 use crate::{BlobInfo, Error, Result, split};
 
-/// Length of the combined unseal key, in bytes.
+/// Length of a combined unseal or recovery key, in bytes.
 const KEK_BYTES: usize = 32;
 
-/// Creates a new combined unseal key.
+/// Creates a new combined unseal or recovery key.
 pub(crate) fn fresh_kek() -> Secret<Vec<u8>> {
     random::secret(KEK_BYTES)
 }

@@ -73,7 +73,7 @@ pub(crate) fn open_error(stanza: &Stanza, error: &plugin_host::Error) -> Error {
     Error::at(&stanza.location, format!("{error}{}", remedy(error)))
 }
 
-/// Returns the end of an error message, which says what the operator can do.
+/// Returns advice for the operator, to append to the error of opening a storage, HA lock or seal.
 fn remedy(error: &plugin_host::Error) -> String {
     match error {
         plugin_host::Error::NotFound { kind, label, .. } if is_optional(*kind, label) => {

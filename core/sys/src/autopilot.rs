@@ -94,7 +94,7 @@ impl AutopilotConfig {
         view.put(KEY, serde_json::to_vec(&data).map_err(Error::internal)?.into())
     }
 
-    /// Applies the autopilot settings of a request. Zero restores the default.
+    /// Applies autopilot settings from a request or from the storage. Zero restores the default.
     fn update(&mut self, fields: &Fields) {
         let default = Self::default();
         let duration = |name: &str, current: &mut Duration, default: Duration| {

@@ -81,7 +81,7 @@ pub struct NodeConnection {
 /// Output format of the metrics.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum MetricsFormat {
-    /// Metrics as JSON, as written by the in-memory sink of `go-metrics`.
+    /// The JSON output format for metrics, as written by the in-memory sink of `go-metrics`.
     Json,
     /// Metrics in the text format of Prometheus.
     Prometheus,

@@ -16,7 +16,7 @@ pub struct Services {
     pub mounts: Weak<MountTable>,
     /// Token store that the `sys/` endpoints use.
     pub tokens: Arc<Tokens>,
-    /// Lease service, through which the `sys/` endpoints renew and revoke leases.
+    /// Service for the leases that the `sys/` endpoints manage.
     pub leases: Arc<Leases>,
     /// Store of the ACL policies that the `sys/` endpoints manage.
     pub policies: Arc<Policies>,

@@ -64,7 +64,7 @@ struct Member {
 pub(crate) enum Repeat {
     /// The request only reads, or has the same effect if it is repeated.
     Allowed,
-    /// The etcd request writes, so it must not be sent twice.
+    /// The etcd request writes, so it is not repeated if it may have taken effect.
     Forbidden,
 }
 

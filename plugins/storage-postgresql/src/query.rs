@@ -108,8 +108,8 @@ fn list(entries: &str) -> String {
     )
 }
 
-/// Returns the SQL that applies a batch if its checks hold. Returns the number of the first failed
-/// check, counted from 1.
+/// Returns the SQL that applies a batch if its checks hold. The statement returns the number of the
+/// first failed check, counted from 1.
 ///
 /// - `$1`, `$2`, `$3`: folder, name and version of each check. The version of an absent key is
 ///   null.

@@ -39,7 +39,7 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 const PAGE_MAX: usize = 10_000;
 /// Interval at which the storage polls PostgreSQL for changed keys.
 const CHANGES_INTERVAL: Duration = Duration::from_millis(250);
-/// Number of commits after which old rows of the change table are deleted.
+/// Number of attempted batches after which old rows of the change table are deleted.
 const TRIM_INTERVAL: u64 = 10_000;
 /// Maximum time for deleting old rows of the change table.
 const TRIM_TIME: Duration = Duration::from_secs(60);
@@ -62,7 +62,7 @@ struct PostgresqlStorage {
     /// Random ID of this storage instance. Each version that the instance writes begins with this
     /// ID.
     id: Vec<u8>,
-    /// Number of batches that this storage instance has applied.
+    /// Number of batches that this storage instance has tried to apply.
     batches: AtomicU64,
 }
 

@@ -18,7 +18,7 @@ use crate::{
 /// Time for which an import may wait for each part.
 const IMPORT_STEP_MAX: Duration = Duration::from_secs(60);
 
-/// Management of the Raft cluster's members through this node.
+/// Management of the Raft cluster through this node: members, leadership and snapshots.
 pub(crate) struct RaftCluster(pub(crate) Arc<Node>);
 
 #[async_trait]

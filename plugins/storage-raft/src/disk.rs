@@ -54,7 +54,7 @@ pub(crate) trait File: Send + Sync + 'static {
     fn sync(&self) -> io::Result<()>;
 }
 
-/// The Raft log's folder on the real file system.
+/// A folder of the Raft storage on the real file system.
 pub(crate) struct Folder(PathBuf);
 
 impl Folder {

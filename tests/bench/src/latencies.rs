@@ -10,23 +10,23 @@ use crate::{Error, Result};
 /// Maximum latency that is recorded, in nanoseconds.
 const LATENCY_MAX: u64 = 60_000_000_000;
 
-/// Histogram of request latencies in a load test.
+/// Histogram of the latencies of requests, disk writes or failovers.
 pub struct Latencies(Histogram<u64>);
 
-/// Results of a load test. Latencies are in microseconds.
+/// Results of measuring requests, disk writes or failovers. Latencies are in microseconds.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Outcome {
-    /// Number of responses received during the load test.
+    /// Number of measured operations.
     pub answers: u64,
-    /// Throughput of the load test, in responses per second.
+    /// Throughput, in measured operations per second.
     pub per_second: f64,
-    /// Median request latency, in microseconds.
+    /// Median latency of the measured operations, in microseconds.
     pub p50: f64,
-    /// 90th percentile of the request latency, in microseconds.
+    /// 90th percentile of the measured latencies, in microseconds.
     pub p90: f64,
-    /// 99th percentile of the request latency, in microseconds.
+    /// 99th percentile of the measured latencies, in microseconds.
     pub p99: f64,
-    /// Maximum request latency, in microseconds.
+    /// Maximum latency of the measured operations, in microseconds.
     pub max: f64,
 }
 
@@ -36,7 +36,7 @@ impl Latencies {
         Histogram::new_with_bounds(1, LATENCY_MAX, 3).map(Self).map_err(Error::unexpected)
     }
 
-    /// Adds the latency of a request to the histogram.
+    /// Adds the latency of one operation to the histogram.
     pub fn record(&mut self, latency: Duration) {
         self.0.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(LATENCY_MAX));
     }

@@ -17,7 +17,7 @@ use crate::{Connection, Error, Result, Target, target::request};
 
 /// Timeout for the start of a server.
 const START_MAX: Duration = Duration::from_secs(20);
-/// Timeout of a health check.
+/// Timeout of a `sys/health` request to the benchmarked server.
 const HEALTH_MAX: Duration = Duration::from_secs(1);
 /// Clock ticks per second in `/proc/<pid>/stat`.
 const TICKS: f64 = 100.0;

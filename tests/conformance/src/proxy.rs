@@ -288,7 +288,7 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
 struct Pump<'a> {
     shared: &'a Shared,
     generation: u64,
-    /// IP address of the provider that has connected to the proxy.
+    /// IP address of the client, a provider or a cluster node, that has connected to the proxy.
     client: IpAddr,
     direction: Direction,
 }

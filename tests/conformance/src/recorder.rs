@@ -17,7 +17,7 @@ mod storage;
 
 /// Maximum number of recorded latencies per function.
 const SAMPLES_MAX: usize = 100_000;
-/// Maximum number of leaked secrets that the conformance suite reports.
+/// Maximum number of errors with a leaked secret that the conformance suite reports.
 const LEAKS_MAX: usize = 10;
 
 /// Records the latencies of provider calls, and the secrets that their errors leak.

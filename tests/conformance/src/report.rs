@@ -50,7 +50,8 @@ pub struct Case {
 pub struct Latency {
     /// Name of the measured provider function, for example `get`.
     pub call: &'static str,
-    /// Number of calls to the provider function in the conformance run.
+    /// Number of calls to the provider function whose latency was recorded. The recorder limits
+    /// this number.
     pub count: u64,
     /// Median latency of the provider function.
     pub p50: Duration,

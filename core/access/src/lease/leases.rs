@@ -45,14 +45,14 @@ pub struct Registration<'a> {
     pub now: Timestamp,
 }
 
-/// ID and effective terms of a newly registered lease.
+/// Lease ID and effective terms of a secret. A secret without internal data gets no stored lease.
 #[derive(Clone, Debug)]
 pub struct Registered {
     /// Lease ID; empty if the response needs no lease.
     pub lease_id: String,
     /// Effective lease terms for the response.
     pub terms: LeaseTerms,
-    /// Warnings for the client about the TTL of the new lease.
+    /// Warnings for the client about the TTL of the secret.
     pub warnings: Vec<String>,
 }
 

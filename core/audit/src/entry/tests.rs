@@ -217,7 +217,7 @@ fn response(line: &Value) -> Response {
     }
 }
 
-/// Returns the granting policies, or the reason of the refusal.
+/// Reads from an audit log line the policies that allowed the request, or why it was refused.
 fn permission(line: &Value) -> Result<Vec<String>, Permission<'static>> {
     let results = &line["auth"]["policy_results"];
     let names = results["granting_policies"].as_array().cloned().unwrap_or_default();

@@ -12,8 +12,8 @@ use crate::{
 pub struct ResponseHeaders {
     /// Status codes of the responses that get the custom headers.
     pub status: StatusPattern,
-    /// Names and values of the custom response headers. Several values of a name are joined with `;
-    /// `.
+    /// Names and values of the custom response headers. The separator `; ` joins several values of
+    /// a name.
     pub headers: Vec<(String, String)>,
 }
 

@@ -14,7 +14,7 @@ use crate::{entry, path, scan};
 /// Prefix of the storage keys of KV version 1 secrets.
 pub(super) const PREFIX: &str = "kv1/";
 
-/// Stored entry of a KV secret.
+/// Stored entry of a KV version 1 secret.
 #[derive(Deserialize, Serialize)]
 pub(super) struct Stored<D> {
     /// Time at which the secret was written. Used after an upgrade to version 2.

@@ -59,7 +59,8 @@ pub(crate) enum Mistake {
     CacheShared,
     /// A request of an old activation is answered by a new one.
     RequestKept,
-    /// A node answers from memory although the lock excludes nobody.
+    /// Injected bug: a node answers a read from memory without checking its stored fencing token or
+    /// the deadline of its HA lock.
     AnswerWithoutLook,
 }
 

@@ -91,7 +91,7 @@ impl<T: ?Sized> Slot<T> {
         None
     }
 
-    /// Makes a plugin the current one, after its old version was closed.
+    /// Puts a plugin into the empty slot: the new version, or the old one after a failed reload.
     pub(super) fn fill(&self, plugin: Arc<T>) {
         let (generation, released) = Generation::new(plugin);
         *self.released.lock() = released;

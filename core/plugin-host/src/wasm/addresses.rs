@@ -8,11 +8,11 @@ use std::{
 
 use tokio::sync::Semaphore;
 
-/// Maximum number of concurrent DNS lookups of a plugin.
+/// Maximum number of concurrent DNS lookups of a plugin, counted separately for HTTP and TCP.
 pub(crate) const LOOKUPS_MAX: usize = 8;
 
-/// Limit on the concurrent DNS lookups of one plugin. A lookup occupies one of the server's threads
-/// until the system answers, even if its caller gives up, so their number is limited.
+/// Limit on the concurrent DNS lookups for one plugin's HTTP requests. A lookup occupies one of the
+/// server's threads until the system answers, even if its caller gives up.
 #[derive(Clone)]
 pub(crate) struct Lookups(Arc<Semaphore>);
 

@@ -23,7 +23,7 @@ pub(crate) struct Outline {
 }
 
 impl Outline {
-    /// Parses the imports and exports of a WASM file.
+    /// Reads the imports, exports and manifest section of a WASM component.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, ComponentError> {
         let broken = |error: wasmparser::BinaryReaderError| {
             ComponentError::Broken(error.message().trim_end_matches('.').to_owned())

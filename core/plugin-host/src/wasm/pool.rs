@@ -39,7 +39,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 const CALLS_MAX: u64 = 100_000;
 /// The number of consecutive failures after which new instances are delayed.
 const FAILURES_MAX: u32 = 3;
-/// The first delay before a failed WASM instance is replaced. It doubles with each further failure.
+/// The first delay before a new WASM instance, after [`FAILURES_MAX`] consecutive failures. It
+/// doubles with each further failure.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// The longest restart delay of a WASM instance that a call waits for. During a longer one it is
 /// refused.

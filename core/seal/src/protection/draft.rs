@@ -256,7 +256,8 @@ impl<'t> Draft<'t> {
         Ok(())
     }
 
-    /// Adds the changes to the transaction, and a new root key if there is one.
+    /// Adds the changed seal records and keys to the storage transaction, and a new root key if
+    /// there is one.
     pub(super) fn save(self, protection: &Protection, root_key: Option<RootKey>) -> Result<()> {
         let Self { transaction, checks, before, keys_before, records, keys, .. } = self;
         match self.verifier.filter(|_| records.recovery.is_some()) {

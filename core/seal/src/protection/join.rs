@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use super::{Protection, open::HEAD_START};
 use crate::{Auto, BlobInfo, Error, Result, SealConfig, records::Records, shamir};
 
-/// Name that errors use for the seal-wrapped challenge of a joining node.
+/// Name that errors use for a seal-wrapped secret: a join challenge or a snapshot's checksums.
 const CHALLENGE: &str = "challenge";
 /// Maximum number of blobs that are tried: three enabled seals and a main seal. The sender is not
 /// authenticated, and each blob causes calls of the KMSs.

@@ -35,7 +35,7 @@ struct Member {
     process: Mutex<Option<Child>>,
 }
 
-/// Returns the context, with a deadline, for one call to the storage.
+/// Returns the context, with a deadline, for one call to the storage or the HA lock.
 pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }

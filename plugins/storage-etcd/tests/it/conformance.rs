@@ -10,7 +10,7 @@ use plugin_api::{HaLock, Opened, Result, Storage};
 
 use crate::cluster::{Cluster, open};
 
-/// Factory that opens the storage for the conformance suite.
+/// Factory that opens the storage and the HA lock for the conformance suites.
 struct Member(Cluster);
 
 impl Member {

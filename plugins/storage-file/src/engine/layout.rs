@@ -34,7 +34,8 @@ pub(crate) enum Name<'a> {
     Folder(&'a str),
     /// The beginning of a long segment, which continues inside this folder.
     Part(&'a str),
-    /// A file or folder in the storage folder that another program created.
+    /// A name that belongs to no storage key, such as the internal folder or another program's
+    /// file.
     Foreign,
 }
 

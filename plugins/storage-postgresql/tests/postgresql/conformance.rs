@@ -12,7 +12,7 @@ use crate::server::{PASSWORD, Postgres, Stop};
 /// Maximum number of database connections of one storage.
 const CONNECTIONS_MAX: usize = 20;
 
-/// Factory that opens the storage for the conformance suite.
+/// Factory that opens the storage and the HA lock for the conformance suites.
 struct Instances {
     server: Postgres,
 }

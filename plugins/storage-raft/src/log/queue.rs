@@ -21,7 +21,7 @@ pub(super) struct Group {
     pub(super) start: usize,
     pub(super) bytes: Vec<u8>,
     pub(super) callbacks: Vec<Callback>,
-    /// Whether the Raft log has changes to write.
+    /// Whether this group of log records has changes to write.
     is_changed: bool,
     /// Number of the first segment that is needed once this group is durable.
     pub(super) first_needed: u32,
@@ -48,7 +48,7 @@ impl Group {
         }
     }
 
-    /// Returns the position after the last Raft log record.
+    /// Returns the position after the last Raft log record of this group.
     pub(super) fn end(&self) -> Position {
         let offset = self.start + self.bytes.len();
         Position { segment: self.segment.number, offset: offset as u32 }

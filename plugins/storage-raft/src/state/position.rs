@@ -9,7 +9,7 @@ use crate::{
     types::{SnapshotMeta, StoredMembership},
 };
 
-/// Database table that records the last applied Raft log entry. It has only one entry.
+/// Database table that stores the state machine's [`Position`]. It has only one entry.
 pub(super) const POSITION: TableDefinition<'static, (), &'static [u8]> =
     TableDefinition::new("position");
 

@@ -7,7 +7,7 @@ use plugin_api::{
 
 use super::nodes::{Nodes, op, until};
 
-/// An import without end, whose entries cannot be sent in one message.
+/// Endless test stream of snapshot entries to import, each too large for one Raft message.
 struct TooLarge;
 
 #[async_trait]

@@ -25,7 +25,7 @@ pub(super) enum Call {
     Apply { checks: Vec<(usize, Option<u32>)>, writes: Vec<(usize, Option<u32>)>, held: bool },
 }
 
-/// A recorded storage call with its start and end times.
+/// A recorded storage call with its start and end times on a logical clock.
 #[derive(Clone, Debug)]
 pub(super) struct Event {
     pub(super) call: Call,

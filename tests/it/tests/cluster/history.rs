@@ -12,7 +12,7 @@ use std::{collections::BTreeMap, fmt};
 pub(crate) struct Event {
     /// Number of the node that the client has asked.
     pub(crate) node: usize,
-    /// Start and end of the operation, in nanoseconds since the start of the test.
+    /// Start of the operation, in nanoseconds since the start of the test. `end` has the same unit.
     pub(crate) begin: u64,
     pub(crate) end: u64,
     pub(crate) outcome: Outcome,

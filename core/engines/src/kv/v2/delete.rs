@@ -13,7 +13,7 @@ use crate::{
 
 const FIELDS: &[Field] = &[Field::new("versions", FieldType::IntList, "Version numbers.")];
 
-/// Whether a secret version is deleted, undeleted or destroyed.
+/// Action that a request applies to secret versions: delete, undelete or destroy.
 #[derive(Clone, Copy)]
 enum Change {
     Delete,

@@ -89,7 +89,7 @@ async fn descendants(
     Ok(found)
 }
 
-/// Returns the maximum number of names that a list request asks for. 0 means no limit.
+/// Returns the maximum number of names that a list or scan request asks for. 0 means no limit.
 fn limit(fields: &Fields) -> usize {
     fields.int("limit").and_then(|limit| usize::try_from(limit).ok()).unwrap_or(0)
 }

@@ -20,7 +20,7 @@ pub(super) struct Usage {
 }
 
 impl Usage {
-    /// Measures the process's resource usage. Returns `None` if the system does not report them.
+    /// Measures the process's resource usage. Returns `None` if the system does not report it.
     pub(super) fn now() -> Option<Self> {
         let entries = |folder: &str| Some(fs::read_dir(folder).ok()?.count());
         let status = fs::read_to_string("/proc/self/status").ok()?;

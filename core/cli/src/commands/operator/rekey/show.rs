@@ -8,7 +8,7 @@ use crate::{
     show::{Document, output, table, text},
 };
 
-/// Order of the fields in the JSON output of the rekey status.
+/// Order of the fields in the JSON output of the rekey status and of the new keys.
 const ORDER: [&str; 5] = ["nonce", "started", "t", "n", "progress"];
 
 /// Prints the progress of a rekey.
