@@ -106,8 +106,8 @@ async fn resume(active: &Active, view: &dyn View, open: &OpenIntent, now: Timest
             _ => {
                 tracing::error!(
                     intent = key,
-                    "background work of a removed mount failed and is not retried; check external \
-                     systems for objects that the mount has created"
+                    "the server gives up unfinished background work of a mount that no longer \
+                     exists; check external systems for objects that the mount has created"
                 );
                 return view.delete(key);
             }
