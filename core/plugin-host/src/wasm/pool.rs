@@ -73,7 +73,8 @@ struct Shared {
 
 /// An instance of the component, with statistics about its use.
 struct PooledInstance {
-    instance: Instance,
+    /// The WASM instance. It is boxed, because each call moves it out of the pool and back.
+    instance: Box<Instance>,
     calls: u64,
     used: Instant,
 }
@@ -216,7 +217,12 @@ async fn open(
 impl PermittedCall {
     async fn run<T>(self, op: Op, effect: Effect, call: GuestCall<T>) -> Result<T> {
         let Self { shared, permit } = self;
-        let mut instance = shared.instance().await?;
+        let idle = shared.idle.lock().pop();
+        let mut instance = match idle {
+            Some(instance) => instance,
+            // This rare step is boxed, because it would make the future of each call large.
+            None => Box::pin(shared.instance()).await?,
+        };
         // The instance may have started too late. The caller does not expect a write after its
         // deadline.
         if op.remaining().is_zero() {
@@ -251,7 +257,7 @@ impl PermittedCall {
 
 impl PooledInstance {
     fn new(instance: Instance) -> Self {
-        Self { instance, calls: 0, used: Instant::now() }
+        Self { instance: Box::new(instance), calls: 0, used: Instant::now() }
     }
 
     fn is_worn(&self) -> bool {
@@ -314,8 +320,7 @@ impl Shared {
         instance.used = Instant::now();
         let mut idle = self.idle.lock();
         idle.push(instance);
-        let unused = idle.first().is_some_and(|it| it.used.elapsed() >= IDLE);
-        if unused && idle.len() > 1 {
+        if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE) {
             let unused = idle.remove(0);
             tokio::spawn(worker::finish(Box::pin(unused.instance.close())));
         }
