@@ -207,8 +207,8 @@ fn response(line: &Value) -> Response {
     });
     Response {
         data: Some(data),
-        auth,
-        wrap_info,
+        auth: auth.map(Box::new),
+        wrap_info: wrap_info.map(Box::new),
         warnings: texts(&said["warnings"]),
         lease: said.get("secret").map(|_| logical::LeaseTerms::default()),
         audit_plain: if said["mount_type"] == "kv" { KV2 } else { TIMES },
