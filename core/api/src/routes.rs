@@ -314,6 +314,7 @@ impl Router {
             false => self.settings.limits.max_request_duration,
         };
         let node = Arc::clone(&self.node);
+        // The tests of this crate check the decoded request, which a real node does not return.
         #[cfg(test)]
         let node = crate::tests::Echo { node, blocker: Arc::clone(&self.shared.blocker) };
         let work = Box::pin(async move {

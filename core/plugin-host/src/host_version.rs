@@ -7,7 +7,7 @@ use plugin_api::abi::{SrHost, struct_size};
 /// of the C header). Components have no host table.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum HostVersion {
-    /// The function table that plugins get from this server.
+    /// The table of C functions that this version of the server offers to native plugins.
     Ours,
     /// The function table of an older server, which lacks the last fields.
     Older,
