@@ -15,10 +15,10 @@ use crate::{
 
 /// The members of the cluster, and whether this node was removed from it.
 ///
-/// Nobody sends a removed node the log entry that removes it. But the members refuse its
+/// A removed node receives the log entry that removes it only by chance. But the members refuse its
 /// connections, and tell it which log entry has the present members. A member that has not
-/// received the latest entries yet may refuse a new node by mistake, but then its entry is older
-/// than the one that this node knows.
+/// received the latest entries yet may refuse a new node by mistake. Then its entry is older than
+/// the last one that lists this node.
 #[derive(Default)]
 pub(crate) struct Members {
     /// Raft metrics of this node. They exist after openraft was started.
@@ -26,6 +26,8 @@ pub(crate) struct Members {
     /// The newest members that another member has reported. They count only while the log of this
     /// node has older ones, and never for a majority.
     reported: Mutex<Arc<StoredMembership>>,
+    /// The last log entry that was seen to list this node as a member.
+    listed_at: Mutex<Option<LogId>>,
     is_removed: AtomicBool,
 }
 
@@ -55,6 +57,19 @@ impl Members {
         }
     }
 
+    /// Returns the last log entry that lists this node as a member, even if a later entry removes
+    /// the node. Returns `None` while the node joins the cluster.
+    pub(crate) fn listed_at(&self) -> Option<LogId> {
+        let metrics = self.metrics.get()?.borrow_watched();
+        let mut last = self.listed_at.lock();
+        for members in [&metrics.committed_membership_config, &metrics.membership_config] {
+            if members.get_node(&metrics.id).is_some() {
+                *last = *members.log_id();
+            }
+        }
+        *last
+    }
+
     pub(crate) fn is_removed(&self) -> bool {
         self.is_removed.load(Ordering::Relaxed)
     }
@@ -62,9 +77,8 @@ impl Members {
     /// Checks whether another node has refused this node because it was removed from the cluster.
     pub(crate) fn check(&self, refused: &Refused) {
         let Some(theirs) = refused.members_at.map(LogId::from) else { return };
-        let Some(metrics) = self.metrics.get() else { return };
-        let own = *metrics.borrow_watched().membership_config.log_id();
-        if own.is_some_and(|own| own < theirs) && !self.is_removed.swap(true, Ordering::Relaxed) {
+        let Some(own) = self.listed_at() else { return };
+        if own < theirs && !self.is_removed.swap(true, Ordering::Relaxed) {
             tracing::error!(
                 "this node was removed from the cluster; to join again, stop the server, delete \
                  the folder of its storage and start it"

@@ -134,8 +134,9 @@ impl Node {
     async fn ask_for_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
-        // A joining node has old lists of members, so it would mistake a refusal for its removal.
-        if has_leader || !self.is_member(&self.id) || self.directory.is_removed() {
+        // A joining node knows only old lists of members.
+        let is_joining = self.directory.listed_at().is_none();
+        if has_leader || is_joining || self.directory.is_removed() {
             return;
         }
         let members = self.directory.newest();

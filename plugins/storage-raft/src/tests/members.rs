@@ -2,6 +2,10 @@
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
+use openraft::{
+    RaftLogReader as _, async_runtime::WatchReceiver as _, raft::AppendEntriesRequest,
+    storage::RaftLogStorage as _,
+};
 use plugin_api::{Candidate, ErrorKind, Membership};
 
 use super::{
@@ -17,14 +21,50 @@ async fn a_removed_node_knows_it() {
     let node = nodes.cluster(removed).this_node();
     nodes.cluster(leader).remove(op(), &node.id).await.unwrap();
     assert_eq!(nodes.cluster(leader).members(op()).await.unwrap().len(), 2);
-    until("the node knows that it was removed", async || {
-        nodes.cluster(removed).membership() == Membership::Removed
-    })
-    .await;
+    knows_its_removal(&nodes, removed).await;
     // The leader must step down first.
     let own = nodes.cluster(leader).this_node();
     let error = nodes.cluster(leader).remove(op(), &own.id).await.unwrap_err();
     assert!(error.message.contains("step-down"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_received_its_removal_knows_it() {
+    let mut nodes = Nodes::start(3).await;
+    let removed = remove_and_replicate(&nodes).await;
+    knows_its_removal(&nodes, removed).await;
+    nodes.stop(removed).await;
+    nodes.restart(removed).await;
+    knows_its_removal(&nodes, removed).await;
+}
+
+/// Removes a follower, gives it the log entries of its removal, and returns its number. A leader
+/// sends these entries only by chance, just before it stops the replication.
+async fn remove_and_replicate(nodes: &Nodes) -> usize {
+    let leader = nodes.leader().await;
+    let removed = (leader + 1) % 3;
+    put(nodes, leader, "a", "1").await;
+    arrives(nodes, removed, "a", "1").await;
+    nodes.network.isolate(nodes.address(removed));
+    let (sender, receiver) = (nodes.node(leader), nodes.node(removed));
+    nodes.cluster(leader).remove(op(), &receiver.name).await.unwrap();
+
+    let prev_log_id = receiver.log.last_log_id();
+    let mut log = sender.log.clone().get_log_reader().await;
+    let entries = log.try_get_log_entries(prev_log_id.unwrap().index + 1..).await.unwrap();
+    let vote = sender.metrics.borrow_watched().vote.clone();
+    let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: prev_log_id };
+    receiver.raft.append_entries(request).await.unwrap();
+    until("the node has the entries", async || !receiver.is_member(&receiver.id)).await;
+    nodes.network.heal(nodes.address(removed));
+    removed
+}
+
+async fn knows_its_removal(nodes: &Nodes, node: usize) {
+    until("the node knows that it was removed", async || {
+        nodes.cluster(node).membership() == Membership::Removed
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,10 +136,7 @@ async fn a_removed_non_voter_knows_it() {
     put(&nodes, leader, "a", "1").await;
     arrives(&nodes, removed, "a", "1").await;
     nodes.cluster(leader).remove(op(), &id).await.unwrap();
-    until("the node knows that it was removed", async || {
-        nodes.cluster(removed).membership() == Membership::Removed
-    })
-    .await;
+    knows_its_removal(&nodes, removed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
