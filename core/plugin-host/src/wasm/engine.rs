@@ -5,8 +5,13 @@ use std::{sync::OnceLock, thread, time::Duration};
 use parking_lot::Mutex;
 use wasmtime::{Cache, Config, Engine, EngineWeak};
 
-/// Time for which a guest can run before it yields. Its time limit is checked at each yield.
-const TICK: Duration = Duration::from_millis(10);
+/// Period of the timer thread that interrupts WASM guests.
+const TICK: Duration = Duration::from_millis(5);
+/// Number of timer ticks after which a WASM guest yields, so that its time limit can be checked.
+///
+/// The first tick can come at any moment. If it interrupted a short call, all concurrent requests
+/// would queue up for the instance.
+pub(crate) const YIELD_TICKS: u64 = 2;
 /// The stack size of WASM code, in bytes.
 const STACK_BYTES: usize = 1 << 20;
 /// The stack size of a call, in bytes: the WASM code and the host functions that it calls.
@@ -43,7 +48,7 @@ fn clock() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
     Ok(ENGINES.get_or_init(Mutex::default))
 }
 
-/// Runs the timer thread that interrupts WASM code. At each tick, all running guests yield.
+/// Runs the timer thread that interrupts WASM code.
 fn tick() {
     loop {
         thread::sleep(TICK);

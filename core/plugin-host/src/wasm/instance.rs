@@ -16,6 +16,7 @@ use crate::{
         component::{CompiledComponent, one_line},
         convert,
         counters::CountGuard,
+        engine::YIELD_TICKS,
         grants::Writing,
         host_state::HostState,
         limits::RESOURCES_MAX,
@@ -108,8 +109,8 @@ impl Instance {
         store.limiter(|state| &mut state.memory);
         store.set_hostcall_fuel(usize::try_from(component.limits.fuel).unwrap_or(usize::MAX));
         store.set_max_component_handles(RESOURCES_MAX);
-        store.set_epoch_deadline(1);
-        store.epoch_deadline_async_yield_and_update(1);
+        store.set_epoch_deadline(YIELD_TICKS);
+        store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
         let instance = component.linked.instantiate_async(&mut store).await?;
         let indices = &component.indices;
         let exports = Exports {
@@ -144,7 +145,7 @@ impl Instance {
         call: GuestCall<T>,
     ) -> Result<T, CallError> {
         let deadline = deadline.min(limit);
-        self.store.set_epoch_deadline(1);
+        self.store.set_epoch_deadline(YIELD_TICKS);
         self.store.data_mut().http_hooks.deadline = deadline;
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
         match timeout_at(limit.into(), call(self, op)).await {
