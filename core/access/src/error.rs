@@ -43,10 +43,10 @@ pub enum Error {
     /// Batch tokens do not support this parameter.
     #[error("batch tokens cannot have \"{0}\" set")]
     BatchSet(&'static str),
-    /// Tokens with a limited number of uses cannot have children.
+    /// The parent token has a limited number of uses, so it cannot create child tokens.
     #[error("restricted use token cannot generate child tokens")]
     RestrictedParent,
-    /// The parent does not have one of the requested policies.
+    /// The parent token lacks one of the policies requested for its child.
     #[error("child policies must be subset of parent")]
     NotSubset,
     /// The operation requires the capability `sudo`.
@@ -55,13 +55,13 @@ pub enum Error {
     /// Only root tokens can create root tokens.
     #[error("root tokens may not be created without parent token being root")]
     RootParent,
-    /// Root tokens that expire cannot create ones that do not.
+    /// An expiring root token has tried to create a root token that never expires.
     #[error("expiring root tokens cannot create non-expiring root tokens")]
     ExpiringRoot,
     /// An auth method returned the root policy.
     #[error("auth methods cannot create root tokens")]
     RootLogin,
-    /// Only the server assigns this policy.
+    /// The request tries to assign a policy that only the server may assign.
     #[error("cannot assign policy \"{0}\"")]
     PolicyNotAssignable(String),
     /// The number of uses requested for a token is negative.
@@ -85,7 +85,7 @@ pub enum Error {
     /// A custom token ID already exists.
     #[error("cannot create a token with a duplicate ID")]
     IdTaken,
-    /// An entity alias requires a token role.
+    /// A token was requested with an entity alias, but without a token role.
     #[error("'entity_alias' is only allowed in combination with token role")]
     EntityAlias,
     /// The token role does not exist.

@@ -15,8 +15,8 @@ use crate::json;
 /// Storage folder of the intents, the records of unfinished revocations.
 pub const REVOKE_INTENTS: &str = "sys/revoke/";
 
-/// First character of the name of a [`PrefixIntent`]: forced, and not forced. The names of other
-/// intents are token IDs, which begin with `h`.
+/// First character of a stored [`PrefixIntent`]'s name: `f` for a forced revocation, `p` for a
+/// normal one. The names of other intents are token IDs, which begin with `h`.
 const PREFIX_MARKS: [char; 2] = ['f', 'p'];
 
 /// Approximate number of writes that one transaction uses for revocations. The smallest limit of
@@ -59,7 +59,7 @@ pub(crate) enum Children {
 pub(crate) struct PrefixIntent {
     /// Prefix of lease IDs, with a trailing `/`.
     pub prefix: String,
-    /// Last lease that was processed, relative to the prefix.
+    /// Last lease that the revocation of a prefix has processed, relative to that prefix.
     pub after: String,
     /// Whether a lease ends even if its backend returns an error.
     pub forced: bool,
@@ -136,7 +136,7 @@ impl Budget {
         Self(WRITES_MAX)
     }
 
-    /// Returns how many operations with `price` writes each are possible.
+    /// Returns how many operations with `price` writes each fit into the transaction's budget.
     pub(crate) const fn room(&self, price: usize) -> usize {
         self.0 / price
     }

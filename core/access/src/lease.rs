@@ -41,7 +41,7 @@ pub struct Lease {
     /// Initial TTL of the lease, which is also the default for renewals.
     #[serde(with = "seconds")]
     pub ttl: Duration,
-    /// Maximum lifetime with renewals; zero for the maximum of the mount.
+    /// Maximum lifetime of the lease, including renewals; zero for the maximum of the mount.
     #[serde(with = "seconds")]
     pub max_ttl: Duration,
     /// Expiry time of the batch token that requested the lease. Renewals cannot exceed it.

@@ -16,7 +16,7 @@ use crate::{
 pub(crate) mod compiled;
 pub(crate) mod record;
 
-/// Folder of the policies, by name.
+/// Storage folder that holds each policy under its name.
 const FOLDER: &str = "sys/policy/";
 
 const ROOT: &str = "root";
@@ -31,7 +31,8 @@ pub struct Policies {
 /// Whether policies that are read may be added to the cache.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Cacheable {
-    /// Policies may be cached. The transaction has accessed only the caller's token so far.
+    /// The policies that the transaction reads may be cached, because it has accessed only the
+    /// caller's token so far.
     Yes,
     /// Policies must not be cached. The transaction may have read a policy before another request
     /// changed it.

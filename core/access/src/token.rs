@@ -29,7 +29,7 @@ pub(crate) mod uses;
 /// Maximum length of a token in bytes. Batch tokens are long, because they contain their record.
 pub(crate) const TOKEN_BYTES_MAX: usize = 16 * 1024;
 
-/// Entry of the salt that is used to derive token IDs. The store never contains the tokens
+/// Storage key of the salt that is used to derive token IDs. The store never contains the tokens
 /// themselves.
 const SALT: &str = "sys/token/salt";
 
@@ -189,7 +189,7 @@ impl Tokens {
         &self.leases
     }
 
-    /// Returns the number of changes of tokens.
+    /// Returns the token cache's generation, a counter of token changes.
     #[cfg(test)]
     pub(crate) fn cache_generation(&self) -> u64 {
         self.cache.generation()
@@ -222,7 +222,7 @@ impl Tokens {
         view.on_commit(Box::new(move || cache.forget_descendants()));
     }
 
-    /// Marks all leases below a prefix as revoked after the commit of the intent.
+    /// Marks all leases below the prefix of `intent` as revoked once the transaction commits.
     pub(crate) fn revoke_below(&self, view: &dyn View, intent: &PrefixIntent) {
         let (cache, revoked) = (Arc::clone(&self.cache), Arc::clone(&self.leases.revoked));
         let intent = intent.clone();

@@ -54,7 +54,8 @@ impl Wrapping {
         Ok(Self { tokens, mounts, jwts: Jwts::load(view).await? })
     }
 
-    /// Wraps a response.
+    /// Stores a response in the cubbyhole of a new wrapping token, and returns the token with its
+    /// details.
     pub async fn wrap(&self, view: &dyn View, request: WrapRequest<'_>) -> Result<WrapInfo> {
         let details = WrapDetails {
             creation_ttl: request.wrap.ttl,

@@ -38,11 +38,11 @@ pub(crate) struct Activity {
     /// Number of HTTP/2 responses that the client has not received yet, for two alternating
     /// periods.
     unread_responses: [AtomicU32; 2],
-    /// Index of the current period in `unread_responses`.
+    /// Index of the current period in `unread_responses`, the counters of unread HTTP/2 responses.
     period: AtomicBool,
     /// The client has sent bytes since the last response, so the headers of a request have begun.
     headers_begun: AtomicBool,
-    /// The last write blocked, because the client does not read.
+    /// Whether the last write to the connection blocked because the client does not read.
     stalled: AtomicBool,
     /// Incremented with each change of the connection's activity.
     changes: AtomicU64,
@@ -121,7 +121,7 @@ pub(crate) struct RequestGuard {
 }
 
 impl RequestGuard {
-    /// Marks the request as read completely and handled by the node.
+    /// Records that the request was read completely and that the node is now handling it.
     pub(crate) fn set_complete(&mut self) {
         if !self.processing {
             self.processing = true;
@@ -169,11 +169,11 @@ impl Drop for UnreadResponse {
 /// Decision of a [`TimeoutMonitor`] about its connection.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Verdict {
-    /// The connection stays open.
+    /// The server keeps the client's connection open.
     Keep,
     /// The connection closes gracefully after the running requests.
     Finish,
-    /// The connection closes immediately.
+    /// The server closes the client's connection immediately.
     Drop,
 }
 

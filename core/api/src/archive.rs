@@ -30,7 +30,7 @@ pub(crate) const GZIP: HeaderValue = HeaderValue::from_static("application/gzip"
 /// Endpoints that receive or return a snapshot archive. Their requests have no limits for size and
 /// duration.
 const ENDPOINTS: [&str; 2] = ["sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"];
-/// Maximum time in which a client must send a part of an archive.
+/// Maximum time to wait for the next part of a snapshot archive that a client uploads.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Number of bytes that are read from a file at once.
 const PART_BYTES: usize = 64 << 10;
@@ -40,7 +40,7 @@ pub(crate) fn is_endpoint(path: &str) -> bool {
     ENDPOINTS.contains(&path)
 }
 
-/// Returns the response with an archive, which is sent from the beginning of its file.
+/// Returns an HTTP response whose body is the whole archive file.
 pub(crate) fn response(archive: &File) -> HttpResponse {
     match FileBody::new(archive) {
         Ok(body) => HttpResponse {
@@ -94,7 +94,7 @@ impl Body for FileBody {
     }
 }
 
-/// A snapshot archive that a client has not sent yet.
+/// A client's upload of a snapshot archive, which is received only when it is needed.
 #[derive(Debug)]
 pub(crate) struct ArchiveUpload {
     body: Mutex<Option<Incoming>>,

@@ -21,7 +21,8 @@ mod tests;
 
 /// Period in which a client must send at least [`RATE_BYTES_MIN`] of a body, or its end.
 const RATE_PERIOD: Duration = Duration::from_secs(10);
-/// Minimum number of bytes per [`RATE_PERIOD`]: 1 KiB per second.
+/// Minimum number of bytes of a request body that must arrive per [`RATE_PERIOD`]: 1 KiB per
+/// second.
 const RATE_BYTES_MIN: usize = 10 << 10;
 
 /// Reads a body and adds its size to the memory share of the request. If the client is too slow or
@@ -76,7 +77,7 @@ struct BodyBuffer {
     /// First chunk of the request body. Most bodies have only one, which is then not copied.
     first: Bytes,
     rest: Vec<u8>,
-    /// Number of bytes that were added to the memory share of the request.
+    /// Number of bytes that the request has reserved in the memory budget for this body.
     reserved: usize,
     bytes_max: u64,
 }

@@ -4,8 +4,8 @@
 use http::{HeaderMap, HeaderName, HeaderValue};
 use logical::Peer;
 
-/// Contains the client's address and the serial number of its certificate, as in
-/// `192.0.2.1:50000 0a:bc`, or `-` without a certificate.
+/// HTTP header that names the client of a forwarded request by address and certificate serial
+/// number, as in `192.0.2.1:50000 0a:bc`. Without a certificate, the serial number is `-`.
 pub(crate) const CLIENT: HeaderName = HeaderName::from_static("x-strongroom-client");
 
 /// Sets the header that names the original client, and replaces one that the client has sent.

@@ -27,7 +27,7 @@ use crate::{
     router::Router,
 };
 
-/// Interval at which the port checks whether this node was unsealed or sealed.
+/// Interval at which the cluster port checks whether this node was unsealed or sealed.
 const SEAL_PERIOD: Duration = Duration::from_millis(200);
 const HEARTBEAT_BYTES_MAX: usize = 64 << 10;
 
@@ -152,7 +152,8 @@ async fn unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
     }
 }
 
-/// Waits until this node is sealed. It may be unsealed again by then, with another secret.
+/// Waits until this node is sealed. When this function returns, the node may already be unsealed
+/// again, with another secret.
 async fn sealed(node: &Node, period: &UnsealedPeriod) {
     while node.unsealed_period().as_ref() == Some(period) {
         sleep(SEAL_PERIOD).await;

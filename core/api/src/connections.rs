@@ -128,7 +128,8 @@ impl Connections {
 }
 
 impl Default for Connections {
-    /// Returns the limit for 1024 open files, the usual default of Linux.
+    /// Returns the connection limit for a process that may open 1024 files, the usual default of
+    /// Linux.
     fn default() -> Self {
         Self::for_open_files(1024)
     }

@@ -42,8 +42,8 @@ pub(crate) enum Target {
     Node(Arc<Link>),
     /// The active node takes no forwarded requests (`disable_clustering`). Clients are redirected.
     Closed(ActiveNode),
-    /// This node has failed to connect to the active one for `takeover_max`. Clients are
-    /// redirected.
+    /// This standby has been unable to connect to the active node for the duration `takeover_max`.
+    /// Clients are redirected.
     Unreachable {
         active: ActiveNode,
         /// Reason why the connection fails, and the setting to check.
@@ -141,7 +141,7 @@ impl Forwarder {
 }
 
 impl Default for Forwarder {
-    /// Returns a forwarder for the usual TTL of 10 seconds.
+    /// Returns a request forwarder that suits the HA lock's usual TTL of 10 seconds.
     fn default() -> Self {
         Self::new(Duration::from_secs(15))
     }

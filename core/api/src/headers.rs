@@ -35,7 +35,7 @@ impl DefaultHeaders {
         Ok(Self { custom, hostname: hostname.transpose()? })
     }
 
-    /// Adds the headers for a response with this status.
+    /// Adds the default and configured HTTP headers for a response with this status.
     pub(crate) fn apply(&self, status: StatusCode, headers: &mut HeaderMap) {
         headers.insert(CACHE_CONTROL, NO_STORE);
         headers.insert(STRICT_TRANSPORT_SECURITY, ONE_YEAR);

@@ -104,13 +104,15 @@ struct HealthBody<'a> {
     cluster_name: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cluster_id: Option<&'a str>,
-    /// Present only if this standby cannot connect to the active node.
+    /// `false` if this standby cannot connect to the active node. Otherwise the health response
+    /// omits the field.
     #[serde(skip_serializing_if = "Option::is_none")]
     ha_connection_healthy: Option<bool>,
     /// Health of the seals; present only if a seal does not work.
     #[serde(skip_serializing_if = "Option::is_none")]
     seal_healthy: Option<bool>,
-    /// Present only if this node was removed from its cluster.
+    /// `true` if this node was removed from its cluster. Otherwise the health response omits the
+    /// field.
     #[serde(skip_serializing_if = "Option::is_none")]
     removed_from_cluster: Option<bool>,
 }

@@ -22,8 +22,8 @@ pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Resul
     shared_object(body, limits, target, &mut Share::default())
 }
 
-/// Like [`object`], but also adds the estimated memory size of the values to the share of the
-/// request.
+/// Parses a JSON body like [`object`], and adds the estimated size of its values to the request's
+/// share of the memory budget.
 pub(crate) fn shared_object(
     body: &[u8],
     limits: &RequestLimits,

@@ -66,12 +66,14 @@ impl Formatter for HtmlSafe {
     }
 }
 
-/// Reports whether a character that starts with this byte may need an escape.
+/// Reports whether a UTF-8 character that starts with this byte may need an additional escape in
+/// JSON output.
 const fn is_special(byte: u8) -> bool {
     matches!(byte, b'<' | b'>' | b'&' | 0xe2)
 }
 
-/// Returns the escape for the first character of `bytes`, and the number of bytes that it replaces.
+/// Returns the JSON escape sequence for the first character of `bytes`, and the number of bytes
+/// that it replaces.
 fn escape(bytes: &[u8]) -> (&[u8], usize) {
     match bytes {
         [b'<', ..] => (b"\\u003c", 1),

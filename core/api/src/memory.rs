@@ -12,7 +12,7 @@ use crate::{connections::network, log_limiter::LogLimiter};
 #[cfg(test)]
 mod tests;
 
-/// Size of the budget, as a multiple of the largest possible request.
+/// Size of the memory budget for request bodies, as a multiple of the largest possible request.
 const LARGEST_REQUESTS: u64 = 4;
 /// Largest size in bytes at which a request counts as small.
 const SMALL_REQUEST_BYTES: u64 = 64 << 10;
@@ -95,12 +95,14 @@ pub(crate) struct Share {
     budget: Option<(Arc<MemoryBudget>, IpAddr)>,
     /// Number of bytes of the memory budget that the request uses.
     used: u64,
-    /// Number of bytes reserved in the budget: `used`, rounded up to whole units.
+    /// Number of bytes that the request has reserved in the memory budget: `used`, rounded up to
+    /// whole units.
     reserved: u64,
 }
 
 impl Share {
-    /// Reserves more memory, or returns an error if the budget is exhausted.
+    /// Reserves more memory for a request body, or returns an error if the memory budget is
+    /// exhausted.
     pub(crate) fn grow(&mut self, bytes: u64) -> Result<()> {
         let Some((memory, client)) = &self.budget else { return Ok(()) };
         let used = self.used.saturating_add(bytes);

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use percent_encoding::percent_decode_str;
 
-/// Classification of a URL path.
+/// Kind of a request's URL path: API path, redirect, browser page, unknown or invalid.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum PathKind<'a> {
     /// An API path: the decoded part after `/v1/`.

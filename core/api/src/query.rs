@@ -25,7 +25,7 @@ impl Query {
         Ok(Self(pairs))
     }
 
-    /// Returns the first value of a parameter, or an empty string.
+    /// Returns the first value of a query or form parameter, or an empty string.
     pub(crate) fn first(&self, name: &str) -> &str {
         self.0.iter().find(|(n, _)| n == name).map_or("", |(_, value)| value)
     }

@@ -37,7 +37,8 @@ pub(crate) struct HttpResponse {
     /// Close the connection after this response, for example because the request was not read
     /// completely.
     pub(crate) close: bool,
-    /// Omit the headers that all responses have, because the request is not valid for this API.
+    /// Whether the response omits the default headers, because the request is not valid for this
+    /// API or came through the cluster port.
     pub(crate) omit_default_headers: bool,
 }
 

@@ -46,7 +46,8 @@ const HOP_BY_HOP: [HeaderName; 11] = [
 pub(crate) enum ClientBody {
     /// The standby has received the whole body, and can send it several times.
     Complete(Bytes),
-    /// The client is still sending the body. `None` after the standby has begun to forward it.
+    /// A request body that the client is still sending. `None` after the standby has begun to
+    /// forward it.
     Streamed(Option<RequestBody>),
 }
 

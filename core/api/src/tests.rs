@@ -35,8 +35,8 @@ use fixtures::SlowStorage;
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 
-/// Request handler that returns the decoded request as the response. If the node is not active, the
-/// request goes to the node.
+/// Test handler that returns the decoded request as the response. While the node is not active, the
+/// node handles requests itself.
 pub(crate) struct Echo {
     pub(crate) node: Arc<Node>,
     pub(crate) blocker: Arc<Blocker>,
@@ -76,7 +76,7 @@ impl Blocker {
         self.may_end.add_permits(1);
     }
 
-    /// Releases one operation, waits for its end and returns its name.
+    /// Lets one blocked operation continue, waits for its end and returns its name.
     async fn release_and_wait(&self) -> Option<String> {
         self.release();
         take(&self.ended).await;
@@ -116,8 +116,8 @@ impl Echo {
     }
 }
 
-/// Returns an archive of 200,000 bytes, or receives an archive and returns its size. A client
-/// without a token is refused before.
+/// Simulates the snapshot endpoint: returns an archive of 200,000 bytes, or receives an archive and
+/// returns its size. Refuses a client without a token before any transfer.
 async fn snapshot(request: Request) -> Result<Response, Error> {
     if request.token.is_none() {
         return Err(Error::no_token());
@@ -137,7 +137,7 @@ struct Fixture {
     blocker: Arc<Blocker>,
     storage: Arc<SlowStorage>,
     node: Arc<Node>,
-    /// Port for other nodes, if there are any.
+    /// Cluster port of the test node, if there are other nodes.
     cluster_port: Option<(ClusterPort, Server)>,
 }
 
@@ -202,7 +202,8 @@ impl Fixture {
         assert_eq!((got.status, got.body.as_str()), (status, body), "{line}");
     }
 
-    /// Uploads an archive of this size, and downloads another one.
+    /// Checks the upload of a snapshot archive of the given size, and the download of another
+    /// archive.
     async fn check_archives(&self, bytes: usize) {
         let (line, token) = (format!("/v1/{SNAPSHOT}"), ["x-vault-token: s.t"]);
         let got = self.ask(&format!("POST {line}"), &token, &"x".repeat(bytes)).await;

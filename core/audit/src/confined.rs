@@ -16,7 +16,7 @@ use rustix::{
 /// Mode bits of an executable file.
 const EXECUTABLE: u32 = 0o111;
 
-/// Path of a file below a folder.
+/// Path of an audit file that must stay inside a given folder.
 #[derive(Clone, Debug)]
 pub(crate) struct ConfinedPath {
     /// Folder that the audit file must stay in. Its own path may contain symbolic links.

@@ -25,8 +25,8 @@ mod tests;
 /// Names of request headers in lower case, and whether their values are hashed.
 pub(crate) type Headers = BTreeMap<String, bool>;
 
-/// Fields that the request entry and the response entry have in common, so that values are hashed
-/// once.
+/// Fields that the audit entries of a request and its response have in common, so that values are
+/// hashed once.
 pub(crate) struct SharedFields {
     auth: Vec<u8>,
     head: Vec<u8>,
@@ -37,7 +37,7 @@ pub(crate) struct SharedFields {
 const CAPACITY: usize = 1024;
 
 impl EntryFormat {
-    /// Formats the fields that both entries of a request have in common.
+    /// Formats the fields that the audit entries of a request and its response have in common.
     pub(crate) fn parts(&self, info: &AuditedRequest<'_>, headers: &Headers) -> SharedFields {
         let token = info.request.token.as_ref().map_or("", |token| token.expose().as_str());
         let token = self.secret(token);
@@ -268,8 +268,9 @@ fn begin<'o>(out: &'o mut Vec<u8>, kind: &str, now: Timestamp) -> ObjectWriter<'
     entry
 }
 
-/// Formats the first fields of `request`, and separately the accessor of the mount. The accessor is
-/// part of request entries for writes, and of response entries if the request reached the mount.
+/// Formats the first fields of `request` in an audit entry, and separately the accessor of the
+/// mount. The accessor is part of request entries for writes, and of response entries if the
+/// request reached the mount.
 fn head(info: &AuditedRequest<'_>) -> (Vec<u8>, Vec<u8>) {
     let mut out = Vec::with_capacity(CAPACITY / 4);
     let mut head = ObjectWriter::begin(&mut out);

@@ -23,7 +23,7 @@ mod tests;
 const MODE: u32 = 0o600;
 /// Mode bits that an audit file may have.
 const READ_AND_WRITE: u32 = 0o666;
-/// Maximum capacity of the buffer that is reused for the next write.
+/// Maximum capacity of the buffer that is reused for the next write to the audit log.
 const SPARE_BYTES_MAX: usize = 1 << 20;
 
 /// Audit device that appends entries to a file or a standard stream.
@@ -42,13 +42,13 @@ struct Waiting {
 
 struct Sink {
     target: Target,
-    /// Empty buffer for the next entries, to avoid an allocation.
+    /// Empty buffer for the next audit entries, to avoid an allocation.
     spare: Vec<u8>,
-    /// Number of the last entry that was written or has failed.
+    /// Sequence number of the last audit entry that was written or has failed.
     done: u64,
     /// Sequence numbers of audit entries whose write failed, until their requests learn of it.
     failed: HashSet<u64>,
-    /// Whether the last write failed and may have left an incomplete line.
+    /// Whether the last write to the audit log failed and may have left an incomplete line.
     torn: bool,
 }
 
@@ -62,7 +62,8 @@ enum Target {
 /// Destination of an audit device's entries.
 #[derive(Clone, Debug)]
 pub(crate) enum Location {
-    /// An audit file at any path. Only for devices of the configuration.
+    /// An audit file at any path. Only audit devices declared in the server's configuration may use
+    /// this.
     Anywhere(PathBuf),
     /// An audit file that must stay below a given folder. For devices that clients enable.
     ConfinedPath(ConfinedPath),
@@ -182,7 +183,7 @@ impl Sink {
         written
     }
 
-    /// Keeps the buffer of written entries for reuse, unless it is very large.
+    /// Keeps the buffer of written audit entries for reuse, unless it is very large.
     fn keep(&mut self, mut entries: Vec<u8>) {
         if entries.capacity() <= SPARE_BYTES_MAX {
             entries.clear();

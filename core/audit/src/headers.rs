@@ -13,7 +13,8 @@ const KEY: &str = "core/audited-headers";
 pub const HEADERS_MAX: usize = 256;
 
 impl Broker {
-    /// Returns the names of the headers in lower case, and whether their values are hashed.
+    /// Returns the names of the audited request headers in lower case, and whether their values are
+    /// hashed.
     pub fn headers(&self) -> BTreeMap<String, bool> {
         self.state.load().headers.as_ref().clone()
     }
@@ -44,9 +45,9 @@ impl Broker {
         }
     }
 
-    /// Writes all headers to the store and applies `change` to the cached copy after the commit.
-    /// Two commits may call back in another order than they took effect, so each one changes its
-    /// own header only.
+    /// Stores the list of audited request headers, and applies `change` to the cached copy after
+    /// the commit. The callbacks of two commits may run out of order, so each one changes only its
+    /// own header.
     fn write(
         &self,
         view: &dyn View,

@@ -37,7 +37,7 @@ impl<'o> ObjectWriter<'o> {
         self.out
     }
 
-    /// Writes any key, and returns the buffer for its value.
+    /// Writes a JSON object key, escaping it if necessary, and returns the buffer for its value.
     pub(crate) fn name(&mut self, name: &str) -> &mut Vec<u8> {
         self.comma();
         string(self.out, name);

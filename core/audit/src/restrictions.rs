@@ -20,14 +20,16 @@ pub struct DeviceRestrictions {
     /// Folder for the files of the audit devices. Without a folder, devices write to standard
     /// streams only.
     pub folder: Option<PathBuf>,
-    /// Files and folders that devices never write to, such as those of the storage and of plugins.
+    /// Files and folders that audit devices never write to, such as those of the storage and of
+    /// plugins.
     pub protected: Vec<PathBuf>,
     /// Whether audit devices may log secrets in plain text.
     pub raw: bool,
 }
 
 impl DeviceRestrictions {
-    /// Returns the target for a `file_path` that a client has chosen.
+    /// Checks the `file_path` that a client has chosen for an audit device, and returns where the
+    /// device writes.
     pub(crate) fn location(&self, file_path: &str) -> Result<Location> {
         let path = match Location::parse(file_path) {
             Location::Anywhere(path) => path,

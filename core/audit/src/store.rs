@@ -29,8 +29,8 @@ const RECORDS: &str = "core/audit/";
 const NAMES: &str = "core/audit-names/";
 
 impl Broker {
-    /// Loads the devices of the store and of the configuration when the node becomes active. The
-    /// devices are used after the commit of the transaction.
+    /// Loads the audit devices from the store and the configuration when the node becomes active.
+    /// The devices are used after the commit of the transaction.
     ///
     /// A device that cannot be opened stays in the list. If no other device works, requests are
     /// refused.
@@ -54,7 +54,7 @@ impl Broker {
         Ok(())
     }
 
-    /// Enables a device for a client, after writing a test entry to it.
+    /// Enables an audit device at a client's request, after writing a test entry to the device.
     pub async fn enable(&self, view: &dyn View, path: &str, ask: DeviceOptions) -> Result<()> {
         if !self.restrictions.allowed {
             return Err(Error::invalid(
@@ -123,7 +123,7 @@ impl Broker {
         all
     }
 
-    /// Returns the HMAC of a text as the entries of a device contain it.
+    /// Returns the HMAC of a text as it appears in the entries of an audit device.
     pub fn hash(&self, path: &str, input: &str) -> Result<String> {
         let state = self.state.load();
         match find(&state, path) {
@@ -137,7 +137,7 @@ impl Broker {
         }
     }
 
-    /// Changes the devices and headers in use after the commit of the transaction.
+    /// Changes the active audit devices and audited headers when the transaction has committed.
     pub(crate) fn change(
         &self,
         view: &dyn View,
@@ -179,7 +179,7 @@ async fn open(
     Ok(Arc::new(OpenDevice { record, declared: limits.is_none(), format, device }))
 }
 
-/// Returns the salt of a device, and creates a random one if there is none.
+/// Returns the salt of an audit device, and creates a random one if there is none.
 async fn salt(view: &dyn View, uuid: &str) -> Result<String> {
     let key = salt_key(uuid);
     if let Some(salt) = view.get(&key).await? {

@@ -119,15 +119,17 @@ struct Open {
     id: String,
     entries: Vec<(Arc<OpenDevice>, SharedFields)>,
     headers: Arc<Headers>,
-    /// Whether the request was retried, so that `entries` may hold an outdated decision.
+    /// Whether the audited request was retried, so that `entries` may hold an outdated
+    /// authorization decision.
     retried: bool,
     clock: Clock,
     meters: Arc<Meters>,
 }
 
 impl Trail {
-    /// Marks the request as retried. The response entry then contains the decision that is passed
-    /// to [`Trail::close`], which may differ from that of the request entry.
+    /// Marks the audited request as retried. The response's audit entry then contains the
+    /// authorization decision passed to [`Trail::close`], which may differ from that of the request
+    /// entry.
     pub fn retried(&mut self) {
         if let Some(open) = &mut self.open {
             open.retried = true;

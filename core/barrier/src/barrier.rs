@@ -131,15 +131,15 @@ impl Barrier {
         })
     }
 
-    /// Commits a batch. While the storage works, the commit holds no encryption key, so sealing
-    /// does not wait for it.
+    /// Commits a batch of writes. The commit holds no encryption key while it waits for the
+    /// storage, so it does not delay sealing.
     pub(crate) async fn commit(&self, batch: Batch) -> Result<Vec<Version>> {
         let store = &self.inner.store;
         let prepared = store.prepare(batch, self.inner.keyring.load().as_deref())?;
         store.commit(prepared).await
     }
 
-    /// Returns the store for a listing, or an error if the barrier is sealed.
+    /// Returns the interface for listing the stored keys, or an error if the barrier is sealed.
     pub(crate) fn lister(&self) -> Result<&dyn Lister> {
         self.with_keyring(|_| Ok(()))?;
         Ok(&self.inner.store)
@@ -160,8 +160,8 @@ pub(crate) fn check(key: &str) -> Result<()> {
     if reserved { Err(Error::Reserved(key.to_owned())) } else { Ok(()) }
 }
 
-/// Returns the associated data of a blob. Keys of entries have no NUL byte, so a blob can never be
-/// decrypted as an entry, nor an entry as a blob.
+/// Returns the associated data for encrypting a blob. It contains a NUL byte, which storage keys
+/// never do. So a blob can never be decrypted as a storage entry, nor an entry as a blob.
 fn blob_aad(aad: &[u8]) -> Vec<u8> {
     [b"blob\0", aad].concat()
 }

@@ -27,8 +27,8 @@ pub(crate) struct Change<'a> {
 // === impl Barrier ===
 
 impl Barrier {
-    /// Takes over rotations and root key changes of the active node. Returns the active term.
-    /// Standbys call this.
+    /// Rereads the keyring to get the active node's key rotations and root key changes. Returns the
+    /// active term. Standbys call this.
     pub async fn refresh(&self) -> Result<Term> {
         let mut state = self.inner.change.lock().await;
         let keyring = self.reread(&mut state).await?;
@@ -82,8 +82,8 @@ impl Barrier {
         self.install(Arc::new(next))
     }
 
-    /// Returns the new root key of another node. It is encrypted with the active key of that node,
-    /// so the upgrade entries are read first.
+    /// Reads the new root key that another node has stored. It is encrypted with that node's active
+    /// barrier key, so the keyring's upgrade entries are read first.
     async fn follow(&self, current: &Keyring) -> Result<RootKey> {
         let mut keyring = current.clone();
         loop {
@@ -105,7 +105,7 @@ impl Barrier {
 // === impl Change ===
 
 impl Change<'_> {
-    /// Returns the keyring before the change.
+    /// Returns the barrier's current keyring, which this change will replace.
     pub(crate) fn keyring(&self) -> Result<Arc<Keyring>> {
         self.barrier.keyring()
     }

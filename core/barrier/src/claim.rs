@@ -25,7 +25,8 @@ const ATTEMPTS_MAX: usize = 3;
 pub struct Claim {
     key: String,
     version: Version,
-    /// First part of the stored value. It stays the same when the node replaces its own claim.
+    /// First part of the stored claim (fencing token). It stays the same when the node replaces its
+    /// own claim.
     owner: [u8; 16],
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct Batch {
 /// record.
 pub(crate) struct Prepared {
     checks: Vec<Check>,
-    /// Whether the first check verifies the claim (fencing token) of this node.
+    /// Whether the batch's first precondition verifies the claim (fencing token) of this node.
     has_claim: bool,
     writes: Vec<Write>,
     record: Option<EncryptedRecord>,

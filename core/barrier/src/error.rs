@@ -87,7 +87,7 @@ impl From<plugin_api::Error> for Error {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Corruption {
-    /// The entry is shorter than a header and a tag.
+    /// The encrypted entry is too short to hold a header and an authentication tag.
     #[error("the encrypted value is too short: it has only {0} bytes")]
     Short(usize),
     /// The version byte of the encrypted entry is unknown.
@@ -96,10 +96,11 @@ pub enum Corruption {
     /// The term (key number) in the entry's header is zero or unexpected.
     #[error("the encrypted value names the invalid key number {0}")]
     Term(u32),
-    /// The entry was changed, moved from another storage key, or encrypted with another key.
+    /// Authentication of an encrypted storage entry failed: it was changed, moved from another
+    /// storage key, or encrypted with another key.
     #[error("message authentication failed")]
     Authentication,
-    /// The entry decrypts to unexpected data.
+    /// The storage entry decrypts to unexpected data.
     #[error("{0}")]
     Content(&'static str),
 }

@@ -34,7 +34,7 @@ pub(crate) struct EncryptedRecord {
     parts: Vec<Bytes>,
 }
 
-/// Access to the journal during one commit.
+/// Access to the barrier's redo journal during one commit.
 pub(crate) struct Journal<'a> {
     pub(crate) store: &'a Store,
 }
@@ -105,8 +105,8 @@ impl Journal<'_> {
         }))
     }
 
-    /// Completes the unfinished work of the last commit. Returns the versions of the keys that this
-    /// has written.
+    /// Completes the journal's unfinished work from the last commit. Returns the versions of the
+    /// keys that this call has written.
     pub(crate) async fn settle(&self, unfinished: &mut Unfinished) -> Result<Vec<Version>> {
         let mut versions = Vec::new();
         match unfinished {
@@ -140,8 +140,8 @@ impl Journal<'_> {
     }
 }
 
-/// Applies the record of a commit that a crash has interrupted, and empties the folder. This must
-/// run before other entries are read.
+/// Applies the journal record of a commit that a crash has interrupted, and empties the journal
+/// folder. This must run before other storage entries are read.
 pub(crate) async fn recover(store: &Store, keyring: &Keyring) -> Result<()> {
     let names = store.names(FOLDER).await?;
     let mut heads = names.iter().filter(|name| !name.ends_with('/'));
@@ -193,8 +193,9 @@ fn pending(writes: &[Write]) -> Pending {
     writes.iter().map(entry).collect()
 }
 
-/// Returns the version of a pending write. Once the storage has the write, its version may be
-/// another one: a commit that checks this one fails, and its request runs again.
+/// Returns a provisional version for a write that is pending in the journal. The storage may assign
+/// another version later. A commit that checks the provisional version then fails, and its request
+/// runs again.
 fn pending_version(write: &Write) -> Version {
     match write {
         Write::Put(_, value) => Version::of_value(value),

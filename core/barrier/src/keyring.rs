@@ -21,13 +21,13 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Entry of the keyring, encrypted with the root key.
+/// Storage path of the keyring, which is encrypted with the root key.
 pub(crate) const KEYRING: &str = "core/keyring";
 /// Entry of the new keyring while the root key is changed on a storage without atomic batches. See
 /// `root_key.rs`.
 pub(crate) const NEXT_KEYRING: &str = "core/keyring-next";
-/// Entry of the root key, encrypted with the active key. Standbys read it after the root key was
-/// changed.
+/// Storage path of the root key, which is encrypted with the active barrier key. Standbys read it
+/// after the root key was changed.
 pub(crate) const ROOT_KEY: &str = "core/root-key";
 /// Folder of upgrade entries. `core/upgrade/<term>` is the key of the next term, encrypted with the
 /// key of `<term>`. Standbys read it after a rotation.
@@ -41,7 +41,8 @@ const KEY_RECORD_BYTES: usize = 256;
 /// The encryption keys of the barrier.
 pub(crate) struct Keyring {
     root_key: RootKey,
-    /// Keys in ascending order of their terms. The last key is the active one.
+    /// Encryption keys of the keyring, in ascending order of their terms. The last key is the
+    /// active one.
     keys: Vec<Arc<TermKey>>,
     active: Arc<TermKey>,
     rotation: RotationConfig,
@@ -94,7 +95,7 @@ impl Keyring {
         entry::seal(&aead, Term::FIRST, KEYRING.as_bytes(), plaintext.expose()).map(Bytes::from)
     }
 
-    /// Encrypts the root key with the active key.
+    /// Encrypts the root key with the keyring's active key.
     pub(crate) fn sealed_root_key(&self) -> Result<Bytes> {
         let record = KeyRecord {
             term: Term::FIRST.get(),
@@ -191,7 +192,7 @@ impl Keyring {
         self.active.encryptions.load(Relaxed) != self.active.persisted.load(Relaxed)
     }
 
-    /// Notes the number of encryptions that was just stored.
+    /// Remembers the encryption count of the active key that was just written to the storage.
     pub(crate) fn counted(&self, encryptions: u64) {
         self.active.persisted.store(encryptions, Relaxed);
     }
@@ -318,7 +319,8 @@ impl TermKey {
         }
     }
 
-    /// Encrypts a key record. This does not count as an encryption, so a new term starts at zero.
+    /// Encrypts a key record with this term's key. The key's encryption counter does not change, so
+    /// a new term starts at zero.
     fn seal_record(&self, key: &str, record: &KeyRecord) -> Result<Bytes> {
         let plaintext = entry::at(key, record::encode(record, KEY_RECORD_BYTES))?;
         entry::seal(&self.aead, self.term, key.as_bytes(), plaintext.expose()).map(Bytes::from)

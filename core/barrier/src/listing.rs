@@ -21,7 +21,7 @@ pub(crate) struct PageRequest<'a> {
     pub(crate) limit: usize,
 }
 
-/// Written keys: `true` for a put, `false` for a deletion.
+/// Storage keys with pending writes: `true` for a put, `false` for a deletion.
 pub(crate) type Changes = BTreeMap<String, bool>;
 
 /// Returns the written keys below a prefix.
@@ -33,7 +33,7 @@ pub(crate) fn changes<T>(writes: &BTreeMap<String, Option<T>>, prefix: &str) -> 
         .collect()
 }
 
-/// Returns a page of the listing that `below` will return when `changes` are written.
+/// Returns a page of the keys that `below` will list once the pending `changes` are written.
 pub(crate) async fn merged(
     below: &dyn Lister,
     changes: &Changes,
@@ -80,12 +80,13 @@ pub(crate) async fn merged(
 
 /// Effect of unsaved writes on a name in a listing.
 enum NameChange {
-    /// The name is listed, because its key or a key below its folder is written.
+    /// The name appears in the listing, because a pending write stores its key or a key below its
+    /// folder.
     Present,
-    /// The name is not listed, because its key is deleted.
+    /// The name is left out of the listing, because a pending write deletes its storage key.
     Absent,
-    /// Keys of the folder are deleted and none is written. The folder exists as long as it has
-    /// other keys.
+    /// The pending writes delete keys of this folder and write none. The folder exists as long as
+    /// it has other keys.
     Emptied,
 }
 
@@ -104,7 +105,7 @@ fn children<'a>(changes: &'a Changes, prefix: &str) -> BTreeMap<&'a str, NameCha
     children
 }
 
-/// Reports whether a name of the storage's listing is gone after the changes.
+/// Reports whether the pending writes remove a name from the storage's listing.
 async fn is_gone(
     below: &dyn Lister,
     changes: &Changes,
@@ -121,8 +122,8 @@ async fn is_gone(
     }
 }
 
-/// Reports whether a folder has any key after the changes. The search ends at the first such key,
-/// so it reads at most one name more than keys were deleted.
+/// Reports whether a storage folder still has any key after the pending deletions. The search stops
+/// at the first such key, so it examines at most one key besides the deleted ones.
 async fn has_keys(below: &dyn Lister, changes: &Changes, folder: String) -> Result<bool> {
     let mut folders = vec![folder];
     while let Some(folder) = folders.pop() {

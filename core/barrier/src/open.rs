@@ -63,8 +63,9 @@ impl Barrier {
 
     /// Opens the barrier of a store.
     ///
-    /// Only one node may use a storage without checks. There, this first waits for commits of an
-    /// earlier barrier on the same store, and completes commits that a crash has interrupted.
+    /// Only one node may use a storage that does not support checks (preconditions). On such a
+    /// storage, this function first waits for commits of an earlier barrier on the same store. It
+    /// also completes commits that a crash has interrupted.
     pub async fn open(store: impl Into<Store>, root_key: &RootKey) -> Result<Self> {
         let store = store.into();
         let settled = store.settled().await?;

@@ -52,8 +52,8 @@ pub(crate) const KEY_VERSION: u32 = 1;
 /// Install time in the record of a root key: the zero value of Go's `time.Time`.
 pub(crate) const NO_TIME: Timestamp = Timestamp::constant(-62_135_596_800, 0);
 
-/// Encodes a record as JSON. `size` must be large enough: a buffer that grows leaves copies of the
-/// keys in memory.
+/// Encodes the record of a keyring or a key as JSON. `size` must be large enough: a buffer that
+/// grows leaves copies of the keys in memory.
 pub(crate) fn encode(record: &impl Serialize, size: usize) -> Result<Secret<Vec<u8>>, Corruption> {
     let mut buffer = Vec::with_capacity(size);
     serde_json::to_writer(&mut buffer, record)
@@ -85,7 +85,8 @@ mod base64_secret {
         deserializer.deserialize_str(Base64Text)
     }
 
-    /// Decodes borrowed text, so that no copy of the key stays in memory.
+    /// Serde visitor that decodes a key from borrowed base64 text, so that no copy of the key stays
+    /// in memory.
     struct Base64Text;
 
     impl de::Visitor<'_> for Base64Text {

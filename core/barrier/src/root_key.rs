@@ -23,7 +23,7 @@ use crate::{
 /// Replacement of the root key in a transaction.
 pub(crate) struct RootKeyChange {
     pub(crate) root_key: RootKey,
-    /// Records of the seal, each with its check.
+    /// Writes of the seal's records for the new root key, each with its precondition.
     pub(crate) records: Vec<(Check, Write)>,
 }
 
@@ -63,8 +63,8 @@ impl Barrier {
     }
 }
 
-/// Returns the error of a change whose transaction has already written other entries. The caller
-/// must then drop its cached copies of these entries.
+/// Marks a storage error of a root key change as possibly applied, because the transaction has
+/// already written other entries. The caller must then drop its cached copies of these entries.
 fn after_other_writes(error: Error) -> Error {
     match error {
         Error::Storage(error) => Error::Storage(error.maybe_applied()),

@@ -16,7 +16,8 @@ pub(crate) const OPERATIONS_MIN: u64 = 1_000_000;
 /// Shortest interval between key rotations that can be configured.
 pub(crate) const INTERVAL_MIN: Duration = Duration::from_hours(24);
 
-/// Maximum age of a key without a number of encryptions. Old Vault releases did not count them.
+/// Maximum age of a barrier key that has no encryption count. Old Vault releases did not count
+/// encryptions.
 const UNCOUNTED_AGE_MAX: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Settings for the automatic rotation of the active barrier key. They are stored in the keyring.
@@ -26,7 +27,7 @@ pub struct RotationConfig {
     pub enabled: bool,
     /// Number of encryptions after which the key is rotated, from 1,000,000 to 3,865,470,566.
     pub max_operations: u64,
-    /// Age at which the key is rotated: at least 24 hours, or zero for no limit.
+    /// Age at which the barrier's active key is rotated: at least 24 hours, or zero for no limit.
     pub interval: Duration,
 }
 
@@ -59,17 +60,19 @@ pub enum RotationReason {
     Operations,
     /// The barrier's encryption key has reached [`RotationConfig::interval`].
     Interval,
-    /// The key is more than a year old, and its encryptions were not counted.
+    /// The barrier's encryption key needs rotation: it is more than a year old, and its encryptions
+    /// were not counted.
     Uncounted,
 }
 
 /// Number of encryptions that is stored with the keyring.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum SavedCount {
-    /// The present number of encryptions, plus the encryptions since the number was last stored.
-    /// This is an estimate of how many a crash would lose before the number is stored again.
+    /// The current encryption count plus its growth since it was last stored. This margin estimates
+    /// how many encryptions a crash would leave uncounted.
     Estimate,
-    /// The present number of encryptions. The barrier encrypts nothing after this.
+    /// The exact encryption count, without a margin. The keyring is stored with this count when the
+    /// barrier is initialized or sealed.
     Exact,
 }
 

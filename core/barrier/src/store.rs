@@ -32,8 +32,8 @@ pub struct Store {
     /// Limits of one commit. In journal mode the limits of a batch are those of the journal.
     pub(crate) limits: Capabilities,
     pub(crate) mode: Mode,
-    /// On a storage without checks: lock that each commit holds. It contains the unfinished work of
-    /// the last commit.
+    /// Lock that each commit holds if the storage does not support checks (preconditions). The lock
+    /// contains the unfinished work of the last commit.
     pub(crate) commits: Arc<tokio::sync::Mutex<Unfinished>>,
     /// Writes that are committed in the journal, but not yet applied. Reads and listings include
     /// them.
@@ -43,24 +43,25 @@ pub struct Store {
 /// Pending storage entries by key; `None` for a deleted key.
 pub(crate) type Pending = BTreeMap<String, Option<Entry>>;
 
-/// Method that makes commits atomic.
+/// How the barrier makes its commits atomic, depending on the storage's capabilities.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mode {
-    /// The storage takes batches with checks.
+    /// The storage supports write batches with checks (preconditions).
     Checked,
-    /// The storage takes batches without checks.
+    /// Commits use the storage's atomic batches, which do not support checks.
     Batched,
-    /// The storage takes single writes, and the store keeps a journal.
+    /// A journal makes commits atomic, because the storage accepts only single writes.
     Journaled,
 }
 
 /// Unfinished work of the last commit in the journal.
 #[derive(Default)]
 pub(crate) enum Unfinished {
-    /// The last commit is complete.
+    /// The last commit has left no unfinished work in the journal.
     #[default]
     None,
-    /// The commit was reported as failed, but its record may have been written. It must be deleted.
+    /// The commit was reported as failed, but its journal record may have been written. The record
+    /// must be deleted.
     Uncertain(JournalRecord),
     /// The journal record is written. Its writes must be applied, then it must be deleted.
     Unapplied(JournalRecord, Vec<Write>),

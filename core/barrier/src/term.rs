@@ -10,7 +10,7 @@ impl Term {
     /// Term of the first key in the keyring. The encrypted keyring itself always has this term.
     pub const FIRST: Self = Self(1);
 
-    /// Returns the term with this number, or `None` for zero.
+    /// Creates a term (the number of a key in the keyring). Returns `None` for zero.
     pub const fn new(number: u32) -> Option<Self> {
         if number == 0 { None } else { Some(Self(number)) }
     }
@@ -20,7 +20,7 @@ impl Term {
         self.0
     }
 
-    /// Returns the next term, or `None` after the last one.
+    /// Returns the next term (key number in the keyring), or `None` on overflow.
     pub(crate) fn next(self) -> Option<Self> {
         self.0.checked_add(1).map(Self)
     }

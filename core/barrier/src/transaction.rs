@@ -47,12 +47,13 @@ struct State {
     /// Writes of unencrypted entries that the transaction's commit includes.
     plain_writes: Vec<Write>,
     keys: Option<Box<KeyChange>>,
-    /// SHA-256 hash of the root key that was read first. A copy of the key would survive sealing.
+    /// SHA-256 hash of the first root key that the transaction has read. A copy of the key would
+    /// survive sealing.
     root_key_hash: Option<[u8; 32]>,
     callbacks: Vec<Callback>,
 }
 
-/// Value that the first read of a key has found.
+/// Result of a transaction's first read of a storage key.
 enum Found {
     Absent,
     Present { version: Version, plaintext: Bytes },
@@ -172,8 +173,8 @@ impl Transaction {
         Ok(())
     }
 
-    /// Stores the number of encryptions if it has changed. The active node calls this every few
-    /// minutes.
+    /// Stores the keyring's encryption count if it has changed. The active node calls this every
+    /// few minutes.
     pub fn persist_counters(&self) -> Result<()> {
         if self.barrier.with_keyring(|keyring| Ok(keyring.has_uncounted()))? {
             self.change_keys(|_| {});
@@ -219,8 +220,8 @@ impl Transaction {
         self.state.lock().has_writes()
     }
 
-    /// Reports whether any value that was read has changed since. A handler may then have read
-    /// entries that do not belong together, and its error means nothing.
+    /// Reports whether any value that this transaction has read has changed since. A handler may
+    /// then have read inconsistent entries, and its error means nothing.
     pub async fn is_outdated(&self) -> Result<bool> {
         let reads: Vec<_> = self.state.lock().reads.iter().map(unchanged_read).collect();
         for check in reads {
@@ -271,7 +272,7 @@ impl Transaction {
         .await
     }
 
-    /// Notes a change of the keyring for the commit.
+    /// Records a keyring change that takes effect when the transaction commits.
     fn change_keys(&self, change: impl FnOnce(&mut KeyChange)) {
         change(self.state.lock().keys.get_or_insert_default());
     }

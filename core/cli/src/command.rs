@@ -25,7 +25,7 @@ pub(crate) struct Command {
     /// Flags that are shared by many commands.
     pub(crate) globals: Globals,
     pub(crate) arguments: Arguments,
-    /// Runs the command.
+    /// Function that runs the CLI command.
     pub(crate) run: fn(&Args) -> Outcome,
 }
 

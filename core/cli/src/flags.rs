@@ -55,7 +55,7 @@ impl Flag {
         self
     }
 
-    /// Returns the main name, by which the value is looked up.
+    /// Returns the flag's main name, by which its value is looked up.
     pub(crate) fn name(&self) -> &'static str {
         self.names.first().copied().unwrap_or_default()
     }

@@ -90,7 +90,7 @@ pub(crate) const FIELD: &[Flag] = &[Flag::new(
     "Print only this field. The line end is omitted unless the output is a terminal.",
 )];
 
-/// Flag for the columns of a listing.
+/// The flag `-detailed`, which prints all columns of a listing.
 pub(crate) const DETAILED: &[Flag] =
     &[Flag::new(&["detailed"], FlagType::Bool, "Print all columns.").or_variable("DETAILED")];
 

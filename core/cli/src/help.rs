@@ -28,7 +28,7 @@ pub(crate) fn top() -> String {
     text
 }
 
-/// Returns the help text of a group, with its commands.
+/// Returns the help text of a command group, with its subcommands.
 pub(crate) fn group(group: &Group) -> String {
     let mut text = format!("Usage: {PROGRAM} {} <subcommand> [options] [args]\n\n", group.name);
     text.push_str(&paragraphs(group.about));

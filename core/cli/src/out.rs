@@ -33,7 +33,7 @@ pub(crate) fn question(text: &str) {
     drop(stdout.flush());
 }
 
-/// Ends the line of a question whose answer was hidden.
+/// Prints a newline after a prompt whose input was hidden.
 pub(crate) fn end_question() {
     line("");
 }

@@ -8,7 +8,7 @@ use crate::{
 /// Exit code if the first words name no command.
 const NO_SUCH_COMMAND: u8 = 127;
 
-/// Command or group that the first words name, and the words after its name.
+/// The command or command group found at the start of a command line, with the remaining arguments.
 enum Found<'a> {
     Command(&'static Command, &'a [String]),
     Group(&'static Group, &'a [String]),
@@ -65,7 +65,8 @@ fn execute(command: &Command, words: &[String]) -> u8 {
     }
 }
 
-/// Finds the command or group with the longest name.
+/// Finds the CLI command or command group that matches the most words at the start of the command
+/// line.
 fn find(words: &[String]) -> Found<'_> {
     let name = |count: usize| words.get(..count).map(|words| words.join(" "));
     for count in (1..=4).rev() {

@@ -22,7 +22,7 @@ pub(crate) struct Session {
     mode: Mode,
 }
 
-/// Action that a session takes for each request.
+/// Action of the CLI for each request: send it, print a curl command, or print the required policy.
 #[derive(Clone, Copy)]
 enum Mode {
     Send,
@@ -84,7 +84,7 @@ impl Session {
         self.runtime.block_on(self.client.with_wrap_ttl("").send(request))
     }
 
-    /// Sends a preparatory request without retries.
+    /// Sends an API request without retries or response wrapping.
     pub(crate) fn send_once(&self, request: &Request) -> Result<Reply, client::Error> {
         self.runtime.block_on(self.client.with_wrap_ttl("").without_retries().send(request))
     }

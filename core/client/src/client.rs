@@ -305,7 +305,8 @@ impl Client {
 enum Failure {
     /// The request has failed, but a retry may succeed.
     Retryable(Error),
-    /// A retry would fail, too, or could repeat a write.
+    /// A failure that the client does not retry, because a retry would also fail or could repeat a
+    /// write.
     Final(Error),
 }
 

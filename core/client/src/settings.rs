@@ -153,7 +153,7 @@ impl ClientSettings {
         self
     }
 
-    /// Reads the settings from the environment variables of the process.
+    /// Reads the client settings from the environment variables of the process.
     pub fn from_env() -> Result<Self> {
         Self::from_lookup(&variable)
     }

@@ -165,7 +165,7 @@ impl<B> fmt::Display for SendError<B> {
     }
 }
 
-/// Omits the request, whose headers contain tokens.
+/// Formats the error without the request, whose headers contain tokens.
 impl<B> fmt::Debug for SendError<B> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)

@@ -64,7 +64,7 @@ pub enum ConnectError {
     OtherNode {
         /// Address of the node that has an unexpected key.
         address: String,
-        /// Fingerprint of the expected node.
+        /// Key fingerprint that the other node was expected to have.
         expected: String,
         /// Fingerprint of the node at this address.
         found: String,
@@ -92,7 +92,7 @@ pub enum ConnectError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AcceptError {
-    /// The operating system has no new connection for this process.
+    /// The operating system failed to accept a connection on the cluster port.
     #[error(
         "cannot accept connections on the cluster port: {source}; if too many files are open, \
          raise their limit (LimitNOFILE)"
@@ -121,7 +121,7 @@ pub enum AcceptError {
         /// Number of the open connections from nodes of the clustered storage.
         connections: usize,
     },
-    /// The client of the cluster port has sent too little in time.
+    /// The client of the cluster port did not complete the handshake in time.
     #[error(
         "{address} connected to the cluster port, but did not complete the handshake within \
          {timeout:?}"
@@ -168,7 +168,7 @@ pub enum AcceptError {
     },
 }
 
-/// The key of this node cannot be created or read.
+/// Error from creating or reading the key that this node uses for connections to other nodes.
 #[derive(Debug, thiserror::Error)]
 #[error("the key of this node for connections to other nodes cannot be used: {0}")]
 pub struct KeyError(String);

@@ -65,8 +65,8 @@ async fn within<T>(
     }
 }
 
-/// Keys of this node for connections that it accepts. A key is `None` while this node takes no such
-/// connections.
+/// This node's keys for the two kinds of incoming cluster connections. A key is `None` while this
+/// node does not accept that kind.
 pub(crate) struct ServerKeys {
     /// Secret that authenticates the nodes that forward requests.
     pub(crate) secret: Option<ClusterSecret>,
@@ -199,7 +199,7 @@ fn proofs<Side>(
     secret.proofs(session).map_err(|error| Failure::Broken(io::Error::other(error)))
 }
 
-/// Why a handshake has failed, whichever side notices it.
+/// Why a handshake on the cluster port has failed, whichever side notices it.
 enum Failure {
     /// There is no TCP connection to the server.
     Unreachable(io::Error),
@@ -207,9 +207,11 @@ enum Failure {
     NoTls,
     /// The peer speaks TLS, but not the protocol of the cluster port.
     OtherProtocol,
-    /// The peer holds another secret, or a proxy between the nodes decrypts the connection.
+    /// The peer's proof of membership is wrong: it holds another cluster secret, or a proxy between
+    /// the nodes decrypts the connection.
     WrongProof,
-    /// The client has closed the connection after it received the proof of the server.
+    /// The client closed the connection after it received the server's proof of cluster membership,
+    /// without sending its own.
     NoProof,
     /// The peer has closed the connection.
     Closed,

@@ -47,7 +47,7 @@ pub struct ClusterListener {
 pub struct Members {
     /// Shared secret with which nodes prove that they belong to the cluster.
     pub secret: ClusterSecret,
-    /// Receives the connection of each node that has proved that it holds the secret.
+    /// Channel for the connections of nodes that have proved that they hold the cluster secret.
     pub streams: mpsc::UnboundedSender<Stream>,
 }
 
@@ -134,7 +134,7 @@ impl ClusterListener {
     }
 }
 
-/// Reports whether an error concerns only the client that has just connected.
+/// Reports whether an error from `accept` concerns only the new connection, and not the listener.
 fn is_of_client(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted)

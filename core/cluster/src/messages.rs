@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use crate::{Stream, stream::is_closed};
 
 const PREFIX_BYTES: usize = 4;
-/// Maximum size of the buffer before any byte of a message has arrived. So a node that only
+/// Maximum size of the receive buffer before any byte of a message has arrived. So a node that only
 /// announces a long message occupies little memory.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
@@ -89,7 +89,8 @@ impl MessageReceiver for Receiver {
 }
 
 impl Receiver {
-    /// Returns the number of bytes that are missing: of the prefix, or else of the message.
+    /// Returns the number of bytes still needed to complete the length prefix, or the message if
+    /// the prefix is complete.
     fn missing(&self) -> Result<usize> {
         let received = self.partial.len();
         let Some(prefix) = self.partial.first_chunk() else { return Ok(PREFIX_BYTES - received) };

@@ -43,7 +43,8 @@ impl PeerTransport {
         Self { address: address.into(), node: Mutex::new(None) }
     }
 
-    /// Returns this node, or `None` before the storage has started the transport.
+    /// Returns the local node of the clustered storage, or `None` before the storage has started
+    /// the transport.
     pub(crate) fn node(&self) -> Option<PeerNode> {
         self.node.lock().clone()
     }
@@ -59,8 +60,8 @@ impl Transport for PeerTransport {
         NodeKey::generate().map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))
     }
 
-    /// Sets the key of this node and the service for incoming connections. A second call replaces
-    /// key and service, because the server opens a storage again after an error that may pass.
+    /// Sets this node's key and the service for connections from other nodes. A second call
+    /// replaces both, because the server reopens a storage after a temporary error.
     fn start(&self, key: &Secret<Vec<u8>>, service: Arc<dyn PeerService>) -> Result<Fingerprint> {
         let key = NodeKey::new(key, PEER_PROTOCOL)
             .map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;

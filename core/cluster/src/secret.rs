@@ -27,14 +27,14 @@ pub struct ClusterSecret {
     pub(crate) key: NodeKey,
 }
 
-/// HMACs with which the two sides of a TLS session prove that they hold the secret.
+/// HMACs with which the two sides of a TLS session prove that they hold the cluster secret.
 pub(crate) struct Proofs {
     pub(crate) client: [u8; 32],
     pub(crate) server: [u8; 32],
 }
 
 impl ClusterSecret {
-    /// Takes the shared secret, and generates a TLS key that only this process uses.
+    /// Takes the cluster's shared secret, and generates a TLS key that only this process uses.
     pub fn new(secret: &Secret<[u8; 32]>) -> Result<Self, KeyError> {
         let key = NodeKey::new(&NodeKey::generate()?, MEMBER_PROTOCOL)?;
         Ok(Self { secret: Hmac::new(secret.expose()), key })

@@ -28,7 +28,7 @@ struct TestNode {
     port: JoinHandle<()>,
 }
 
-/// Passes connections to a test.
+/// Service on the cluster port that passes accepted connections to a test.
 struct Service(mpsc::UnboundedSender<Connection>);
 
 #[async_trait]
@@ -61,7 +61,8 @@ impl TestNode {
         self.transport.start(&key, service).unwrap()
     }
 
-    /// Unseals the node. Returns the connections of nodes that forward requests.
+    /// Unseals the test node. Returns a channel with the incoming connections of nodes that forward
+    /// requests.
     fn unseal(&self) -> mpsc::UnboundedReceiver<Stream> {
         let (streams, accepted) = mpsc::unbounded_channel();
         self.members.send_replace(Some(Members { secret: secret(), streams }));

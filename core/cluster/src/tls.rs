@@ -146,7 +146,7 @@ impl ServerCertVerifier for AnyKey {
         Ok(ServerCertVerified::assertion())
     }
 
-    /// Never called, because both sides speak TLS 1.3 only.
+    /// Rejects TLS 1.2 signatures. Never called, because both sides speak TLS 1.3 only.
     fn verify_tls12_signature(
         &self,
         _message: &[u8],
@@ -188,7 +188,7 @@ impl ClientCertVerifier for AnyKey {
         Ok(ClientCertVerified::assertion())
     }
 
-    /// Never called, because both sides speak TLS 1.3 only.
+    /// Rejects TLS 1.2 signatures. Never called, because both sides speak TLS 1.3 only.
     fn verify_tls12_signature(
         &self,
         _message: &[u8],

@@ -86,11 +86,11 @@ pub struct Config {
 pub struct LoadedConfig {
     /// Settings of the server.
     pub config: Config,
-    /// One message for each key that is unknown or has no effect.
+    /// One warning for each configuration key that is unknown or has no effect.
     pub warnings: Vec<String>,
 }
 
-/// Keys that Vault or OpenBao know and that have no effect on this server.
+/// Configuration keys of Vault or OpenBao that have no effect on this server.
 const WITHOUT_EFFECT: &[&str] = &[
     "administrative_namespace_path",
     "allow_audit_log_prefixing",
@@ -140,7 +140,8 @@ const REQUEST_DURATION: Duration = Duration::from_secs(90);
 const CACHE_SIZE: u64 = 131_072;
 
 impl Config {
-    /// Reads the top-level keys of all files. `files` lists their names for an error.
+    /// Reads the configuration from the top-level keys of all its files. `files` lists their names
+    /// for error messages.
     pub(crate) fn read(
         root: &mut Section<'_>,
         files: &str,

@@ -22,7 +22,8 @@ impl Environment<'_> {
         self.named(name).map(|(_, value)| value)
     }
 
-    /// Returns an environment variable with its full name.
+    /// Looks up an environment variable under each supported prefix. Returns the full name and the
+    /// value of the first match, unless the value is empty.
     fn named(self, name: &str) -> Option<(String, String)> {
         PREFIXES
             .iter()

@@ -25,7 +25,7 @@ pub enum LogLevel {
     Warn,
     /// Only failures are logged.
     Error,
-    /// Nothing is logged.
+    /// Log level that turns logging off.
     Off,
 }
 
@@ -40,7 +40,7 @@ pub enum LogFormat {
 }
 
 impl LogLevel {
-    /// Parses the name of a level; upper and lower case are the same.
+    /// Parses the name of a log level, ignoring case.
     pub fn parse(word: &str) -> Result<Self, String> {
         match word.trim().to_ascii_lowercase().as_str() {
             "trace" => Ok(Self::Trace),

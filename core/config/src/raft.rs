@@ -58,7 +58,7 @@ pub enum Pem {
     Text(String),
 }
 
-/// Omits the text, which may be a private key.
+/// Omits the PEM text from debug output, because it may be a private key.
 impl fmt::Debug for Pem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -71,8 +71,8 @@ impl fmt::Debug for Pem {
 const PORT: u16 = 8200;
 
 impl RetryJoin {
-    /// Reads a block from a JSON object, whose members have the names of the keys. The error names
-    /// the key.
+    /// Reads a `retry_join` block from a JSON object with the same keys. The error names the
+    /// invalid key.
     pub fn from_json(text: &str) -> Result<Self, String> {
         let file: Arc<str> = Arc::from("request");
         let body = hcl::parse_json(text).map_err(|error| error.to_string())?;

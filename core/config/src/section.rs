@@ -27,7 +27,7 @@ impl Entry<'_> {
     }
 }
 
-/// A stanza, or the top level of all files together.
+/// A configuration stanza, or the top level of all configuration files together.
 pub(crate) struct Section<'a> {
     entries: Vec<Entry<'a>>,
     read: BTreeSet<&'a str>,
@@ -36,7 +36,7 @@ pub(crate) struct Section<'a> {
 }
 
 impl<'a> Section<'a> {
-    /// Creates the section for the top level of all files.
+    /// Creates the section that holds the top-level keys of all configuration files.
     pub(crate) fn root(entries: Vec<Entry<'a>>) -> Self {
         let location = Location { file: Arc::from("the configuration"), line: 0 };
         Self { entries, read: BTreeSet::new(), labels: Vec::new(), location }
@@ -46,7 +46,8 @@ impl<'a> Section<'a> {
         self.location.clone()
     }
 
-    /// Returns an error about a key that may be missing.
+    /// Returns an error about a configuration key. The error points to the stanza, because the key
+    /// may be missing.
     pub(crate) fn error(&self, key: &str, problem: impl Into<String>) -> Error {
         Error::Setting { location: self.location(), key: key.to_owned(), problem: problem.into() }
     }
@@ -72,7 +73,8 @@ impl<'a> Section<'a> {
         }));
     }
 
-    /// Adds a warning for each of `keys` that the section has, and marks the key as read.
+    /// Adds a "has no effect" warning for each of `keys` that the configuration section has, and
+    /// marks the keys as read.
     pub(crate) fn warn_without_effect(
         &mut self,
         keys: &[&'static str],

@@ -42,8 +42,8 @@ const WITHOUT_EFFECT: &[&str] = &[
     "usage_gauge_period",
 ];
 
-/// Reads the stanza and returns whether metrics are offered in the format of Prometheus. If there
-/// are several stanzas, the last one counts.
+/// Reads the `telemetry` stanza and returns whether metrics are offered in the format of
+/// Prometheus. If there are several stanzas, the last one counts.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<bool> {
     let Some(mut section) = root.sections("telemetry", 0)?.pop() else { return Ok(true) };
     let retention = section.duration("prometheus_retention_time")?;

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 const SECOND: i64 = 1_000_000_000;
 
-/// Serialization of a required time.
+/// Serialization of a timestamp field that is not optional.
 pub(crate) mod required {
     use super::{Deserialize, Deserializer, RawValue, Serializer, Timestamp, read, write};
 

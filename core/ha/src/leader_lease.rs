@@ -28,19 +28,20 @@ const UNLIMITED: u64 = u64::MAX;
 /// The time for which the HA lock guarantees that no other node is active.
 #[derive(Debug)]
 pub struct LeaderLease {
-    /// Deadline in nanoseconds on [`CLOCK`], or one of the constants.
+    /// End of the leader lease in nanoseconds on [`CLOCK`], or one of `ENDED`, `NOT_GUARANTEED` and
+    /// `UNLIMITED`.
     deadline: AtomicU64,
     /// Wakes the tasks that wait for the end of the leader lease.
     end: Notify,
 }
 
-/// Whether a node may answer from memory.
+/// State of the leader lease, which decides whether the node may answer requests from memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LeaderLeaseState {
     /// No other node can be active, so this node may answer requests from memory.
     Valid,
-    /// The lock does not guarantee that no other node is active. The node may answer only if its
-    /// claim is still stored.
+    /// The HA lock does not guarantee that no other node is active. The node may answer only if its
+    /// claim (fencing token) is still stored.
     NotGuaranteed,
     /// The node must not answer requests from memory, because another node may be active.
     Ended,
@@ -59,7 +60,7 @@ impl Start {
         Duration::from_nanos(now().saturating_sub(self.0))
     }
 
-    /// Returns the deadline of a lease that was granted by a call which began at this time. The
+    /// Returns the deadline of the leader lease for an HA lock call that began at this time. The
     /// lease is a tenth shorter than the granted time, because the clocks of two machines do not
     /// run equally fast.
     fn deadline(self, granted: Duration) -> u64 {
@@ -92,7 +93,8 @@ impl LeaderLease {
         self.end.notify_waiters();
     }
 
-    /// Waits until the lease has ended, by [`end`](Self::end) or because its deadline has passed.
+    /// Waits until the leader lease has ended, by [`end`](Self::end) or because its deadline has
+    /// passed.
     pub async fn ended(&self) {
         loop {
             // Created before the deadline is read, so that no call of `end` is missed.
@@ -126,7 +128,7 @@ impl LeaderLease {
         }
     }
 
-    /// Reports whether the lease never expires, because no other node can become active.
+    /// Reports whether the leader lease never expires, because no other node can become active.
     pub fn is_unlimited(&self) -> bool {
         self.deadline.load(SeqCst) == UNLIMITED
     }

@@ -104,8 +104,8 @@ impl Lock {
         Ok(Some(held))
     }
 
-    /// Releases the locks that this node has not released yet, for example because the service
-    /// could not be reached.
+    /// Releases this node's earlier HA locks that are still unreleased, for example because the
+    /// lock service could not be reached.
     async fn release_previous(&self) -> Result<()> {
         loop {
             let owner = self.unreleased.lock().first().cloned();
@@ -132,7 +132,7 @@ impl HeldLock {
         &self.lease
     }
 
-    /// Renews the lock until it is lost, and returns the reason.
+    /// Renews the HA lock until it is lost, and returns the reason for the loss.
     pub async fn renew_until_lost(&self) -> LockLoss {
         if self.lease.is_unlimited() {
             return std::future::pending().await;

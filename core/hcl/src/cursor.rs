@@ -40,7 +40,7 @@ impl<'a> Cursor<'a> {
         Some(next)
     }
 
-    /// Consumes `text` if the rest starts with it, and reports whether it did.
+    /// Consumes `text` if the remaining input starts with it, and reports whether it did.
     pub(crate) fn eat(&mut self, text: &str) -> bool {
         let found = self.rest().starts_with(text);
         if found {

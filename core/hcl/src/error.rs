@@ -54,7 +54,7 @@ pub enum Cause {
     /// An HCL comment does not end.
     #[error("comment not terminated")]
     OpenComment,
-    /// A slash does not start an HCL comment.
+    /// The HCL text has a slash that does not start a comment.
     #[error("expected '/' for comment")]
     Slash,
     /// A number in the HCL or JSON text is malformed.

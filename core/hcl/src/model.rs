@@ -2,7 +2,7 @@
 
 use crate::error::{Cause, Error, Pos, Result};
 
-/// The items of a whole text or of a block.
+/// The assignments and blocks in a whole HCL or JSON text, or inside one block.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Body {
     /// Items in the order of the HCL or JSON text. A key may occur more than once.
@@ -22,7 +22,7 @@ pub struct Item {
     pub at: Pos,
     /// Position of the value in the HCL text.
     pub value_at: Pos,
-    /// Whether the item is an assignment (always true in JSON).
+    /// Whether the HCL item is an assignment with `=` (always true in JSON).
     pub assigned: bool,
 }
 
@@ -41,7 +41,7 @@ pub enum Value {
     Object(Body),
 }
 
-/// A block with its labels, independent of the notation used for it.
+/// An HCL block with its labels, independent of the notation used for it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Block<'a> {
     /// Labels of the HCL block.
@@ -76,7 +76,7 @@ impl Body {
 // === impl Item ===
 
 impl Item {
-    /// Returns the blocks that this item stands for, each with this number of labels.
+    /// Reads this HCL item as a list of blocks, each of which must have the given number of labels.
     pub fn blocks(&self, labels: usize) -> Result<Vec<Block<'_>>> {
         let mut blocks = Vec::new();
         let names = self.labels.iter().map(String::as_str).collect();

@@ -108,7 +108,8 @@ impl Parser<'_> {
         Ok(Item { key, labels: Vec::new(), value, at, value_at, assigned: true })
     }
 
-    /// Parses the value that starts with `token`. `otherwise` makes the error for other tokens.
+    /// Parses the HCL value that starts with `token`. `otherwise` makes the error if the token
+    /// cannot start a value.
     fn value(&mut self, token: Token, otherwise: fn(&'static str) -> Cause) -> Result<Value> {
         Ok(match token.kind {
             TokenKind::Text(text) | TokenKind::Heredoc(text) => Value::String(text),
@@ -162,7 +163,7 @@ impl Parser<'_> {
     }
 }
 
-/// The key and labels before an `=` or a brace.
+/// The key and labels of an HCL item, which come before its `=` or brace.
 #[derive(Default)]
 struct Keys {
     first: Option<(String, Pos)>,

@@ -22,7 +22,7 @@ pub enum UnitError {
         "invalid size \"{0}\": give bytes as a number, or a number with kb, kib, mb, mib, gb, gib, tb or tib"
     )]
     Size(String),
-    /// The value is a list, an object or a boolean.
+    /// The value to parse is a list, an object or a boolean instead of a number or a string.
     #[error("expected a number or a string, got {0}")]
     Kind(&'static str),
 }

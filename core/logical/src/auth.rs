@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TokenType {
-    /// The token is stored, has an accessor, and can be renewed and revoked.
+    /// A service token: it is stored, has an accessor, and can be renewed and revoked.
     #[default]
     Service,
     /// A batch token, which is not stored. It contains its own encrypted record.

@@ -30,8 +30,8 @@ pub struct Call<'a> {
     pub now: Timestamp,
 }
 
-/// The target of a write. The node asks the backend whether it exists before the request is
-/// authorized, because policies distinguish between creating and updating.
+/// The target of a write request. The node asks the backend whether the target exists before it
+/// authorizes the request, because policies distinguish between creating and updating.
 #[derive(Clone, Copy)]
 pub struct WriteTarget<'a> {
     /// Request path relative to the mount.

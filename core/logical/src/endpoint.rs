@@ -39,8 +39,9 @@ impl ParameterConverter for EndpointInfo {
     }
 }
 
-/// Returns the value as the endpoint uses it, or `None` if the value counts as not set. A value
-/// that cannot be converted is returned unchanged, because the endpoint will reject it.
+/// Returns a request parameter's value as the endpoint uses it, or `None` if the value counts as
+/// not set. A value that cannot be converted is returned unchanged, because the endpoint will
+/// reject it.
 fn normalize_value(field: &Field, value: &Value) -> Option<Value> {
     if value.is_null() {
         return None;

@@ -35,7 +35,7 @@ pub enum ValueFormat {
     Duration,
     /// The parameter holds policy names, which ignore case.
     PolicyNames,
-    /// An object whose members are parameters themselves.
+    /// The request parameter is an object whose members are parameters themselves.
     Parameters,
 }
 
@@ -182,7 +182,7 @@ impl Fields {
 }
 
 impl FieldType {
-    /// Converts a value to this type, or returns the reason why this is impossible.
+    /// Converts a JSON value to this parameter type, or returns the reason why this is impossible.
     pub fn convert(self, value: &Value) -> Result<Value, String> {
         match self {
             Self::String => text(value).map(Value::from),

@@ -28,7 +28,7 @@ pub struct Path<B> {
     pub auth: PathAuth,
     /// Whether undeclared parameters are accepted as data, without a warning.
     pub free_form: bool,
-    /// Whether names in the path ignore case.
+    /// Whether names in the endpoint's path are case-insensitive.
     pub ignores_case: bool,
     /// Whether the endpoint takes a wrapping token (see [`EndpointInfo::takes_wrapping_token`]).
     pub takes_wrapping_token: bool,
@@ -68,14 +68,14 @@ impl<B> Path<B> {
         self
     }
 
-    /// Accepts undeclared parameters as data.
+    /// Makes the endpoint accept undeclared request parameters as data.
     #[must_use]
     pub fn free_form(mut self) -> Self {
         self.free_form = true;
         self
     }
 
-    /// Ignores the case of the names in the path.
+    /// Marks an endpoint that ignores the case of the names in its path.
     #[must_use]
     pub fn ignoring_case(mut self) -> Self {
         self.ignores_case = true;
@@ -122,7 +122,7 @@ impl<B> Path<B> {
         }
     }
 
-    /// Returns the handler of an operation.
+    /// Returns the endpoint's handler for an operation.
     pub(crate) fn handler(&self, operation: Operation) -> Option<Handler<B>> {
         let find = |want| self.handlers.iter().find(|(op, _)| *op == want).map(|(_, h)| *h);
         match operation {

@@ -40,7 +40,8 @@ pub struct Response {
     pub warnings: Vec<String>,
     /// A response body that replaces the usual JSON format.
     pub raw: Option<Box<Raw>>,
-    /// An archive that is sent instead of a JSON body. The file is at its beginning.
+    /// An archive that is sent instead of a JSON body. The read position is at the start of the
+    /// file.
     pub archive: Option<Arc<File>>,
     /// Name of an intent ([`View::add_intent`](crate::View::add_intent)) that the node carries out
     /// before it sends the response. If the first attempt fails, the client gets an error with the
@@ -113,7 +114,7 @@ impl Response {
         self
     }
 
-    /// Repeats the members of `data` at the top level of the body.
+    /// Repeats the fields of `data` at the top level of the response body.
     #[must_use]
     pub fn with_top_level_data(mut self) -> Self {
         self.top_level_data = true;
@@ -141,7 +142,7 @@ impl Response {
 /// The result of a request that did not fail.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Outcome {
-    /// The request is complete.
+    /// The request has been carried out completely.
     #[default]
     Done,
     /// The request is accepted and will be completed later.

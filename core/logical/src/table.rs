@@ -60,7 +60,7 @@ impl<B> Table<B> {
     }
 }
 
-/// A backend without state in memory consists only of its endpoints.
+/// Lets an endpoint table serve as a backend that has no state in memory.
 #[async_trait]
 impl Backend for Table<()> {
     fn endpoint(&self, path: &str, _: Operation) -> EndpointInfo {

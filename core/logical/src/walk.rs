@@ -49,7 +49,8 @@ pub struct Walk<'a, T: ?Sized> {
 
 /// A storage folder that a recursive listing is reading.
 struct Frame {
-    /// Path relative to the root; empty or with a trailing `/`.
+    /// Path of the listed folder, relative to the prefix at which the iteration began; empty or
+    /// with a trailing `/`.
     folder: String,
     /// Names in the storage folder that the walk has listed but not yet returned.
     names: vec::IntoIter<String>,
@@ -90,7 +91,7 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
         Self { page_size, ..self }
     }
 
-    /// Returns the next storage key of the walk, relative to the root.
+    /// Returns the next storage key of the iteration, relative to the iterated prefix.
     pub async fn next(&mut self) -> Result<Option<String>, T::Error> {
         loop {
             let Some(frame) = self.frames.last_mut() else { return Ok(None) };
@@ -115,7 +116,7 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
         }
     }
 
-    /// Returns up to `limit` further storage keys of the walk.
+    /// Returns up to `limit` further storage keys below the iterated prefix.
     pub async fn take(&mut self, limit: usize) -> Result<Vec<String>, T::Error> {
         let mut keys = Vec::new();
         while keys.len() < limit {

@@ -23,7 +23,7 @@ pub struct BackendType {
     pub builtin: bool,
     /// Version of the backend, such as `v1.0.0+builtin`.
     pub running_version: Arc<str>,
-    /// Opens a backend of this type.
+    /// Function that opens the backend for a mount of this type.
     pub open: OpenBackend,
 }
 
@@ -47,7 +47,7 @@ impl BackendType {
         }
     }
 
-    /// Marks the type as a part of the server, so that clients cannot mount it.
+    /// Marks the backend type as a part of the server, so that clients cannot mount it.
     #[must_use]
     pub fn builtin(mut self, scope: Scope) -> Self {
         self.builtin = true;
@@ -98,7 +98,7 @@ impl BackendCatalog {
         self.kinds.iter().find(|kind| kind.class == class && kind.name == name)
     }
 
-    /// Returns the type with this name or alias, and the options that the alias implies.
+    /// Returns the backend type with this name or alias, and the options that the alias implies.
     pub fn resolve(
         &self,
         class: MountClass,

@@ -18,7 +18,8 @@ impl MountClass {
         }
     }
 
-    /// Returns the part of the full path that the path of the record does not contain.
+    /// Returns the path prefix that mount records omit: `auth/` for auth methods, and nothing for
+    /// secrets engines.
     pub const fn prefix(self) -> &'static str {
         match self {
             Self::Secret => "",

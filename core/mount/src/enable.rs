@@ -17,7 +17,7 @@ pub const MOUNT_PATH_MAX: usize = 512;
 /// Maximum number of mounts.
 pub const MOUNTS_MAX: usize = 16_384;
 
-/// Paths of the server, at which clients can neither create nor remove mounts.
+/// Reserved paths, at which clients can neither create nor remove mounts.
 pub(crate) const RESERVED: &[&str] = &["audit/", "auth/", "cubbyhole/", "identity/", "sys/"];
 
 /// Parameters of a new mount.

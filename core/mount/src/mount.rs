@@ -20,13 +20,13 @@ pub struct Mount {
     pub builtin: bool,
     /// Version of the mount's secrets engine or auth method.
     pub running_version: Arc<str>,
-    /// The open backend, which handles the requests.
+    /// The open backend that handles the mount's requests.
     pub backend: Arc<dyn Backend>,
     prefix: String,
 }
 
 impl Mount {
-    /// Creates the mount of a record and its open backend.
+    /// Creates a mount from its record and its open backend.
     pub(crate) fn new(
         record: MountRecord,
         class: MountClass,

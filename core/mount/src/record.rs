@@ -56,7 +56,7 @@ impl MountRecord {
         }
     }
 
-    /// Returns an option, or an empty string if it is not set.
+    /// Returns a mount option, or an empty string if it is not set.
     pub fn option(&self, name: &str) -> &str {
         self.options.as_ref().and_then(|all| all.get(name)).map_or("", String::as_str)
     }

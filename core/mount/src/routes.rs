@@ -74,8 +74,8 @@ impl Routes {
         &self.mounts
     }
 
-    /// Returns the next snapshot, in which `mount` replaces the mount at `path`. `None` removes
-    /// that mount.
+    /// Returns the next snapshot of the mount table, in which `mount` replaces the mount at `path`.
+    /// `None` removes that mount.
     pub(crate) fn replaced(&self, path: &str, mount: Option<Arc<Mount>>) -> Self {
         let kept = self.mounts.iter().filter(|mount| mount.path() != path).cloned();
         Self::new(kept.chain(mount).collect(), self.generation + 1)

@@ -36,7 +36,7 @@ impl MountTable {
         }
     }
 
-    /// Loads the table from the store when a node is activated, and creates missing built-in
+    /// Loads the mount table from the store when a node is activated, and creates missing built-in
     /// mounts.
     ///
     /// `view` must be the whole barrier. The table changes when the transaction of the view is

@@ -51,7 +51,8 @@ pub(crate) struct Active {
     pub(crate) access: Access,
     pub(crate) audit: Arc<Broker>,
     pub(crate) intents: Arc<Queue>,
-    /// Runs every commit, and detects when the state in memory may differ from the storage.
+    /// Gate that runs every commit of the active node, and detects when the state in memory may
+    /// differ from the storage.
     pub(crate) gate: Gate,
     pub(crate) contention: Contention,
     /// Secret for nodes that want to join the cluster. Empty until a node asks for it.
@@ -129,8 +130,8 @@ impl Active {
         self.commit_awaiting(transaction, "").await
     }
 
-    /// Commits a transaction whose caller carries out the intent with the key `awaited` itself. The
-    /// background worker leaves this intent alone for the duration of one attempt.
+    /// Commits a transaction. `awaited` is the key of an intent (stored background work) that the
+    /// caller runs itself. The background worker skips this intent for the duration of one attempt.
     pub(crate) async fn commit_awaiting(
         &self,
         transaction: Transaction,
@@ -174,8 +175,8 @@ impl Active {
         if is_active { result } else { Err(no_longer_active()) }
     }
 
-    /// Waits until this activation ends. After that, it must change no other system, because the
-    /// next activation does so.
+    /// Waits until this activation (the node's current period as the active node) ends. After that,
+    /// it must not change any external system, because the next activation takes over.
     pub(crate) async fn ended(&self) {
         tokio::select! {
             () = self.leader_lease.ended() => {}

@@ -24,7 +24,8 @@ use crate::{
 const RENEWAL: Duration = Duration::from_secs(60);
 /// Time for which a joining node can answer the challenge that contains a secret.
 const LIFETIME: Duration = Duration::from_secs(120);
-/// Time after a failure of the seals in which challenges are refused without a call of a KMS.
+/// Time after a failure of the seals during which the node refuses requests for join challenges
+/// without calling a KMS.
 const FAILURE_PAUSE: Duration = Duration::from_secs(2);
 
 impl Node {
@@ -65,7 +66,8 @@ impl Node {
         })
     }
 
-    /// Adds a new node to the cluster, if its answer is correct. One node is added after the other.
+    /// Adds a new node to the cluster, if its answer to the join challenge is correct. Nodes are
+    /// added one at a time.
     pub(crate) async fn admit(
         &self,
         node: NodeIdentity,

@@ -40,7 +40,7 @@ mod tests;
 /// other nodes.
 const PERIOD: Duration = Duration::from_secs(2);
 
-/// Waits until the next check, and makes all necessary changes of the members.
+/// Waits until the next autopilot check, and then promotes or removes cluster members as needed.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let progress = node.upgrade().and_then(|node| Some(node.clustered().ok()?.progress()));
     let Some(previous) = progress else { return Ok(StepResult::Done) };

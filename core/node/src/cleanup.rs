@@ -17,18 +17,20 @@ const KEYRING: &str = "core/keyring";
 /// of keys that existed before the initialization.
 const MARKER: &str = "core/init-unfinished";
 
-/// The information that identifies the entries of one initialization.
+/// Identifies the storage entries that an initialization writes, so that they can be removed if it
+/// fails.
 pub(crate) struct Cleanup {
     /// Storage keys that existed before the initialization.
     before: BTreeSet<String>,
-    /// Marker and seal records, in the order in which they are written.
+    /// The writes that store the initialization's marker entry and the seal records, in the order
+    /// in which they are applied.
     records: Vec<Write>,
 }
 
 impl Cleanup {
-    /// Lists the existing keys and puts the marker in front of the seal records. Call this before
-    /// the first write. Entries can exist only if an older version was interrupted during
-    /// initialization.
+    /// Prepares the cleanup in case an initialization fails: lists the existing storage keys, and
+    /// inserts a marker entry before the seal records. Call this before the first write. Entries
+    /// can exist only if an older version was interrupted during initialization.
     pub(crate) async fn prepare(storage: &dyn Storage, records: &mut Vec<Write>) -> Result<Self> {
         let before = keys(storage).await?;
         let marker = serde_json::to_vec(&(crypto::random::uuid(), &before));
@@ -89,7 +91,8 @@ impl Cleanup {
     }
 }
 
-/// The keys of the storage. A view cannot list them here, because it needs the keyring.
+/// Adapter that lists keys directly from the storage. The cleanup cannot use a barrier view,
+/// because a view needs the keyring.
 struct StorageTree<'a>(&'a dyn Storage);
 
 #[async_trait]

@@ -27,8 +27,8 @@ impl PartialEq for UnsealedPeriod {
 }
 
 impl Node {
-    /// Returns the present unsealed period. Returns `None` if this node is sealed, or was removed from
-    /// its cluster.
+    /// Returns a value that identifies the period from this node's last unsealing to its next
+    /// sealing. Returns `None` if this node is sealed, or was removed from its cluster.
     pub fn unsealed_period(&self) -> Option<UnsealedPeriod> {
         let state = self.state.load();
         let unsealed = state.unsealed()?;

@@ -20,10 +20,11 @@ use tokio::{
     time::timeout,
 };
 
-/// Time after which a request releases the lock, for example while it waits for another system.
+/// Time after which a request releases the lock of its path, for example while it waits for another
+/// system.
 const HOLD_MAX: Duration = Duration::from_secs(1);
-/// Time after which a waiting request runs without the lock. It is long, because the writers in a
-/// queue would conflict again if they all left it.
+/// Time after which a request stops waiting for the lock of its path and runs without it. The time
+/// is long, because queued writers would conflict again if they all left the queue.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Locks of the paths where a request has had repeated commit conflicts. A lock is dropped after
@@ -53,7 +54,8 @@ impl Contention {
     }
 }
 
-/// Runs a request's `work` to its end. Drops the guard of a lock then, or after [`HOLD_MAX`].
+/// Runs a request's `work` to its end. Holds the lock guard until then, but at most for
+/// [`HOLD_MAX`].
 pub(crate) async fn hold<G, F: Future>(guard: Option<G>, mut work: Pin<&mut F>) -> F::Output {
     if guard.is_some()
         && let Ok(output) = timeout(HOLD_MAX, work.as_mut()).await

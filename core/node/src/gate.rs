@@ -21,7 +21,7 @@ pub(crate) struct Gate {
 /// The reason why the active node must stop serving requests from its state in memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Invalidation {
-    /// The storage may be newer than the in-memory state.
+    /// The node's in-memory state is invalid, because the storage may have newer data.
     Outdated,
     /// Another server has taken over the storage.
     TakenOver,
@@ -43,8 +43,8 @@ impl Gate {
         }
     }
 
-    /// Runs a commit, and invalidates the activation if the outcome is unknown or another server
-    /// has taken over. Fails if the activation is retired.
+    /// Runs a commit, and invalidates the node's in-memory state if the outcome is unknown or
+    /// another server has taken over. Fails once the node has begun to replace this state.
     pub(crate) async fn commit(
         &self,
         commit: impl Future<Output = barrier::Result<()>>,

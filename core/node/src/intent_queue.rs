@@ -12,7 +12,8 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// Storage folders of the intents of backends, of unfinished revocations and of removed mounts.
+/// Storage folders of the intents (stored background work) for backends, unfinished revocations and
+/// removed mounts.
 pub(crate) const FOLDERS: [&str; 3] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS];
 
 /// Maximum duration of an attempt to carry out an intent (stored background work).
@@ -24,9 +25,9 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// Time for which a call to another system may still take effect, if it came from the previous
-/// active node or from this node before it reloaded its state.
-/// The unit tests do not wait for a minute.
+/// Time for which an earlier call to an external system may still take effect. This concerns calls
+/// from the previous active node, or from this node before it reloaded its state. Unit tests use a
+/// shorter time than the usual minute.
 const LATE_CALL_TIME: Duration = if cfg!(test) { Duration::from_secs(3) } else { ATTEMPT_TIME };
 
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -45,8 +46,9 @@ pub(crate) struct Queue {
     /// Keys of the intents (stored background work) that a task carries out at present.
     running: Mutex<BTreeSet<String>>,
     ended: Notify,
-    /// Time at which the backends' intents (stored background work) run a second time, if they
-    /// were already stored when this node became active or reloaded its state.
+    /// Time at which the inherited intents (stored background work) of backends run a second time.
+    /// An intent is inherited if it was already stored when this node became active or reloaded its
+    /// state.
     second_round: Instant,
 }
 
@@ -82,16 +84,18 @@ impl Queue {
         }
     }
 
-    /// Adds the intents that an earlier activation has left. Those of backends are due twice: at
-    /// once, and again when no call of that activation can take effect any more.
+    /// Queues the intents (stored background work) that an earlier activation has left. Intents of
+    /// backends run twice: at once, and again when no call of that activation can take effect any
+    /// more.
     pub(crate) fn add_inherited(&self, keys: Vec<String>) {
         let of_backends = keys.iter().filter(|key| key.starts_with(INTENTS));
         self.open.lock().extend(of_backends.map(|key| self.in_second_round(key)));
         self.add(keys, "");
     }
 
-    /// Reports whether an intent must run a second time, and so must stay stored. This applies to
-    /// intents of backends that this node found when it became active or reloaded its state.
+    /// Reports whether an intent (stored background work) must run a second time, and so must stay
+    /// stored. This applies to backend intents that this node found when it became active or
+    /// reloaded its state.
     pub(crate) fn is_due_again(&self, key: &str) -> bool {
         self.open.lock().contains(&self.in_second_round(key))
     }

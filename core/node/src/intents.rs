@@ -26,7 +26,8 @@ use crate::{
 /// Maximum number of intents (stored background work) that are carried out at the same time.
 const RUNNING_MAX: usize = 16;
 
-/// Carries out the intents in the storage and all new ones. Runs until the activation ends.
+/// Carries out all existing and new intents (stored background work). Runs until this node stops
+/// being active or reloads its state.
 pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     let transaction = active.begin();
     active.intents.add_inherited(find(&TransactionView(&transaction)).await?);
@@ -76,8 +77,8 @@ pub(crate) async fn commit(
     Box::pin(run(active, &open)).await.map_err(|error| unfinished(&error))
 }
 
-/// Returns the error of a request that is committed, but whose awaited intent has failed. Neither
-/// the client nor the pipeline may repeat such a request.
+/// Returns the error for a committed request whose awaited intent (stored background work) has
+/// failed. Neither the client nor the pipeline may repeat such a request.
 fn unfinished(error: &Error) -> Error {
     const TEXT: &str = "the request is accepted, but a part of it is not done yet; the server \
                         completes it later, so do not send the request again";

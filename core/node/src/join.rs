@@ -35,7 +35,7 @@ use crate::{
 const CHALLENGE: &str = "sys/storage/raft/bootstrap/challenge";
 const ANSWER: &str = "sys/storage/raft/bootstrap/answer";
 
-/// Time after which a node without data asks the cluster again, although it was accepted.
+/// Time that an accepted node waits for the cluster's data before it asks to join again.
 const DATA_TIMEOUT: Duration = Duration::from_secs(60);
 /// Pause between two attempts to join a cluster, or to find the data of another node.
 const RETRY: Duration = Duration::from_secs(2);
@@ -45,7 +45,7 @@ const DATA_PERIOD: Duration = Duration::from_millis(200);
 /// Result of an attempt to join a cluster.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Joined {
-    /// The node is a member, and waits for the data.
+    /// The joining node is now a cluster member, and waits for the cluster's data.
     Accepted,
     /// The node needs the unseal keys to continue joining the cluster.
     NeedsKeys,
@@ -205,8 +205,8 @@ impl Node {
         Ok(Joined::Accepted)
     }
 
-    /// Unwraps the secret of a challenge, and lets the storage accept connections of the members.
-    /// Returns `None` if the unseal keys are missing.
+    /// Unwraps the secret of a join challenge, and lets the storage accept connections from the
+    /// cluster's members. Returns `None` if the unseal keys are missing.
     async fn solve(
         &self,
         node: &str,

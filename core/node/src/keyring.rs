@@ -24,7 +24,7 @@ pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
     Ok(StepResult::Repeat)
 }
 
-/// Stores the numbers of encryptions, and rotates the key if that is due.
+/// Stores the barrier's encryption counters, and rotates its encryption key if that is due.
 pub(crate) async fn update(active: &Active, now: Timestamp) -> Result<()> {
     let transaction = active.begin();
     transaction.persist_counters().map_err(translate)?;

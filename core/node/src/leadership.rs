@@ -84,8 +84,8 @@ impl Node {
     }
 }
 
-/// Renews the lock while the node is active, and otherwise waits for the lock. Ends when the node
-/// is sealed.
+/// Renews the HA lock while the node is active, and otherwise waits for the lock. Ends when the
+/// node is sealed.
 async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     let mut pause = Duration::ZERO;
     loop {

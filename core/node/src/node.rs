@@ -93,7 +93,8 @@ pub struct Node {
     pub(crate) settings: NodeSettings,
     pub(crate) clock: Clock,
     pub(crate) state: ArcSwap<State>,
-    /// Serializes initialization, unsealing and replacement of the activation.
+    /// Mutex that serializes initialization, unsealing and the replacement of the active node's
+    /// in-memory state.
     pub(crate) transition: Mutex<()>,
     /// Whether this node is being initialized.
     pub(crate) is_initializing: AtomicBool,
@@ -196,8 +197,8 @@ impl Node {
         self.has_ha
     }
 
-    /// Replaces the state if `is_expected` returns true for the present one. Returns the replaced
-    /// state.
+    /// Replaces the node's state if `is_expected` returns true for the present one. Returns the
+    /// replaced state.
     pub(crate) fn replace_state(
         &self,
         next: &Arc<State>,
@@ -306,7 +307,7 @@ impl Node {
         }
     }
 
-    /// Returns the settings from the configuration file.
+    /// Returns the node's settings from the configuration file.
     pub fn settings(&self) -> &NodeSettings {
         &self.settings
     }

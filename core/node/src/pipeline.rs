@@ -25,7 +25,7 @@ use crate::{
     stages::{Authorized, Decided, Identified, Refused, Routed, Target, capability},
 };
 
-/// Number of attempts during which other writes to the same path can begin.
+/// Number of attempts that a request makes before later writes to the same path must wait for it.
 const SHARED_ATTEMPTS: u32 = 3;
 
 /// The audit trail of a request, and the authorization decision of the latest attempt.
@@ -93,8 +93,9 @@ async fn retry<'r>(
     Err(mount::conflict())
 }
 
-/// Runs all stages once, up to and including the commit. Returns conflicts to the caller. Sets
-/// `committed` if the request may have written something, so that the client must get the result.
+/// Runs all stages of the request pipeline once, up to and including the commit. Returns conflicts
+/// to the caller. Sets `committed` if the request may have written something, so that the client
+/// must get the result.
 async fn attempt<'r>(
     active: &Active,
     request: &'r Request,
@@ -187,7 +188,7 @@ async fn check_wrapping_token(active: &Active, request: &Request) -> Result<Opti
     }
 }
 
-/// Stage 1: finds the mount and the endpoint of the path.
+/// Finds the mount and the endpoint of a request's path (stage 1 of the request pipeline).
 fn route<'r>(active: &Active, request: &'r Request) -> Routed<'r> {
     let target = active.mounts.resolve(&request.path).map(|(mount, path)| {
         let endpoint = mount.backend.endpoint(path, request.operation);
@@ -269,8 +270,9 @@ async fn authorize<'r>(
     }
 }
 
-/// Stage 4: writes the request entry on the first attempt. If no audit device accepts the entry,
-/// the request fails. Later attempts only replace the recorded decision.
+/// Writes a request's audit entry on the first attempt (pipeline stage 4). If no audit device
+/// accepts the entry, the request fails. Later attempts only replace the recorded authorization
+/// decision.
 async fn write_request_entry<'a, 'r>(
     active: &Active,
     audited: &'a mut Option<Audited<'r>>,

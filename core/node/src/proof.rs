@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// Prefix of each secret with which nodes join the cluster. The seals also wrap the checksums of
-/// snapshots, which a snapshot contains as plain text. Without the label, everybody who has a
-/// snapshot could use them as a challenge.
+/// snapshots, which a snapshot contains as plain text. Without this prefix, everybody who has a
+/// snapshot could use its checksums as a join challenge.
 const LABEL: &[u8] = b"strongroom join secret\0";
 /// Number of random bytes in a cluster join secret.
 const RANDOM_BYTES: usize = 32;
@@ -31,7 +31,7 @@ pub(crate) struct Challenge {
     pub(crate) challenge: String,
     /// Configuration of the cluster's seal.
     pub(crate) seal_config: SealConfig,
-    /// Members of the cluster, encrypted with the secret, in base64.
+    /// Members of the cluster, encrypted with the cluster join secret, in base64.
     pub(crate) members: String,
 }
 
@@ -45,7 +45,7 @@ impl JoinSecret {
         (Self(Hmac::new(bytes.expose())), bytes)
     }
 
-    /// Returns the secret with these bytes, or `None` if they were wrapped for another purpose.
+    /// Parses a cluster join secret. Returns `None` if the bytes were wrapped for another purpose.
     pub(crate) fn parse(bytes: &Secret<Vec<u8>>) -> Option<Self> {
         bytes.expose().starts_with(LABEL).then(|| Self(Hmac::new(bytes.expose())))
     }
@@ -107,11 +107,12 @@ impl JoinSecret {
 #[derive(Default)]
 pub(crate) struct SecretCache {
     pub(crate) issued: Option<IssuedSecret>,
-    /// Time at which no seal could wrap a cluster join secret.
+    /// Time of the last attempt in which no seal could wrap a cluster join secret.
     pub(crate) failed: Option<Instant>,
 }
 
-/// A secret that the active node has created, and the conditions under which it is valid.
+/// A cluster join secret that the active node has created, and the conditions under which it is
+/// valid.
 pub(crate) struct IssuedSecret {
     pub(crate) secret: JoinSecret,
     pub(crate) wrapped: Vec<u8>,
@@ -123,15 +124,17 @@ pub(crate) struct IssuedSecret {
 }
 
 impl IssuedSecret {
-    /// Reports whether the secret is younger than `age`, and no member was removed since it was
-    /// created. Otherwise somebody could add a removed node again by repeating its answer.
+    /// Reports whether the secret for joining the cluster is younger than `age`, and no member was
+    /// removed since it was created. Otherwise somebody could add a removed node again by repeating
+    /// its answer.
     pub(crate) fn is_valid(&self, age: Duration, members: &[Member]) -> bool {
         let is_member = |id: &String| members.iter().any(|member| member.node.id == *id);
         self.created.elapsed() < age && self.members.iter().all(is_member)
     }
 }
 
-/// Returns the text that an answer proves: everything that the cluster stores about the node.
+/// Returns the text that a joining node signs in its answer: everything that the cluster stores
+/// about the node.
 fn signed_text(node: &NodeIdentity, candidate: Candidate) -> Vec<u8> {
     let NodeIdentity { id, address, fingerprint } = node;
     json!([id, address, fingerprint, candidate == Candidate::NonVoter]).to_string().into_bytes()

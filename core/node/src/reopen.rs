@@ -37,8 +37,8 @@ impl Node {
         Ok(state)
     }
 
-    /// Replaces an unreliable activation with a new one. If another node has taken over the
-    /// storage, this node becomes a standby. Without an HA lock it seals itself.
+    /// Rebuilds the active node's unreliable in-memory state. If another node has taken over the
+    /// storage, this node becomes a standby instead, or seals itself if there is no HA lock.
     async fn replace_invalid(&self, invalid: &Arc<Active>, reason: Invalidation) -> Result<()> {
         match reason {
             Invalidation::Outdated => self.reopen(invalid).await,
@@ -68,8 +68,8 @@ impl Node {
         }
     }
 
-    /// Replaces the activation with one that has read its state from the storage again. Does
-    /// nothing if the activation was already replaced or sealed.
+    /// Reloads the active node's in-memory state from the storage. Does nothing if this state was
+    /// already replaced, or the node is sealed or on standby.
     ///
     /// After a failure the node serves no requests until a later attempt succeeds. Each request
     /// tries again.
@@ -89,8 +89,9 @@ impl Node {
         Ok(())
     }
 
-    /// Replaces a retired activation, and its claim if that is still stored. Returns `false` if
-    /// this node is no longer active afterwards. The caller holds `transition`.
+    /// Reloads the active node's in-memory state, and replaces its claim (fencing token) if that is
+    /// still stored. Returns `false` if this node is no longer active afterwards. The caller holds
+    /// `transition` and has retired the commit gate.
     pub(crate) async fn reload(
         &self,
         activation: &Activation,

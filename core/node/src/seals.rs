@@ -22,7 +22,7 @@ use crate::{
 
 /// Time between two checks whether a KMS has a new version of its key.
 const PERIOD: Duration = Duration::from_secs(3600);
-/// Pause after a conflict with another change of the records.
+/// Pause after an update of the stored seal records conflicts with another change.
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
 /// Pause after a failed update of the seals' stored records.
 const RETRY: Duration = Duration::from_secs(60);

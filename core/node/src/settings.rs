@@ -58,7 +58,7 @@ pub struct NodeSettings {
     pub plugins: ShowPlugins,
 }
 
-/// Reaches the nodes of a cluster before this node is a member.
+/// Client with which this node contacts a cluster before it is a member.
 #[async_trait]
 pub trait ClusterContact: Send + Sync {
     /// Returns the addresses of nodes that may belong to the cluster. This node may be one of them.
@@ -70,7 +70,8 @@ pub trait ClusterContact: Send + Sync {
     async fn send(&self, node: &str, path: &str, body: Option<Value>) -> Result<Value>;
 }
 
-/// Number of requests after which a load balancer has probably chosen each of its nodes.
+/// Number of attempts to reach a cluster member through one address. After this many requests, a
+/// load balancer has probably chosen each of its nodes.
 const LOAD_BALANCER_TRIES: usize = 10;
 
 /// A cluster that this node can join.
@@ -85,21 +86,21 @@ pub struct JoinTarget {
 /// Settings with which a node joins a cluster.
 #[derive(Clone)]
 pub struct JoinSettings {
-    /// Clusters from the configuration. The node tries all of them until one accepts it.
+    /// Clusters to join, from the configuration. The node tries all of them until one accepts it.
     pub targets: Vec<JoinTarget>,
     /// Callback that returns a client for the cluster that a join request names.
     pub requested: fn(&JoinRequest) -> Result<JoinTarget>,
 }
 
 impl JoinSettings {
-    /// Returns the number of requests that an address may need to reach a member of the cluster. A
+    /// Returns how many requests a joining node may need per address to reach a cluster member. A
     /// single target may be a load balancer, which also leads to nodes without data.
     pub(crate) fn tries(&self) -> usize {
         if self.targets.len() > 1 { 1 } else { LOAD_BALANCER_TRIES }
     }
 }
 
-/// Settings without a cluster to join.
+/// By default, a node has no cluster to join.
 impl Default for JoinSettings {
     fn default() -> Self {
         Self { targets: Vec::new(), requested: |_| Err(Error::unsupported_path()) }

@@ -91,7 +91,7 @@ fn after(time: Timestamp, pause: Duration) -> Timestamp {
     time.saturating_add(pause).unwrap_or(time)
 }
 
-/// Returns the files of a schedule, the newest one last.
+/// Returns the snapshot files that a schedule has saved, the newest one last.
 async fn saved_files(schedule: &SnapshotSchedule) -> io::Result<Vec<SavedFile>> {
     let time = |name: &str| {
         let rest = name.strip_prefix(&schedule.file_prefix)?;

@@ -191,7 +191,7 @@ fn op() -> Op {
     Op::within(TRANSFER_TIME_MAX)
 }
 
-/// Reads or writes an archive on a thread that may block.
+/// Reads or writes a snapshot archive on a thread that may block.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> snapshot::Result<T> + Send + 'static,
 ) -> Result<T> {

@@ -63,7 +63,8 @@ pub(crate) enum Decided<'r> {
 // === impl Routed ===
 
 impl Routed<'_> {
-    /// Returns which token the path requires.
+    /// Returns the authorization that the request's path requires: none, a token, or a token with
+    /// `sudo`.
     pub(crate) fn auth(&self) -> PathAuth {
         self.target.as_ref().map_or(PathAuth::Token, |target| target.endpoint.auth)
     }
@@ -140,7 +141,8 @@ impl<'r> Decided<'r> {
         }
     }
 
-    /// Returns the key of the intent that must be carried out before the response is sent.
+    /// Returns the storage key of the intent (stored background work) that must be carried out
+    /// before the response is sent.
     pub(crate) fn awaited_intent(&self, result: &Result<Response>) -> Option<String> {
         let Self::Allowed(allowed) = self else { return None };
         let name = result.as_ref().ok()?.awaited_intent.as_ref()?;

@@ -13,7 +13,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::{active::Active, metrics, settings::JoinTarget, status::Cluster, workers::Workers};
 
-/// The state of a node.
+/// Lifecycle state of a node, such as sealed, standby or active.
 pub(crate) enum State {
     /// The storage is not initialized.
     Uninitialized,
@@ -64,7 +64,7 @@ pub(crate) struct Unsealed {
 /// Command for the task that holds the HA lock (see [`leadership`](crate::leadership)).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum LeadershipCommand {
-    /// Hold the lock and be active, or wait for the lock.
+    /// Tells the node to hold the HA lock and be active, or to wait for the lock.
     Lead,
     /// Become a standby and release the lock, so that another node can become active.
     StepDown,
@@ -111,12 +111,12 @@ impl Unsealed {
         })
     }
 
-    /// Returns the key of the main seal if the barrier may not contain it yet.
+    /// Returns the main seal's key, if a copy of it may still have to be stored in the barrier.
     pub(crate) fn seal_key(&self) -> Option<Secret<Vec<u8>>> {
         self.seal_key.lock().clone()
     }
 
-    /// Wipes the key of the main seal, because the barrier contains it.
+    /// Wipes the in-memory copy of the main seal's key, once the barrier stores the key.
     pub(crate) fn forget_seal_key(&self) {
         *self.seal_key.lock() = None;
     }
@@ -161,7 +161,8 @@ impl Unsealed {
         });
     }
 
-    /// Waits for a command that ends the current activation, and returns it.
+    /// Waits for a leadership command that ends this node's time as the active node, and returns
+    /// the command.
     pub(crate) async fn wait_for_end(&self) -> LeadershipCommand {
         self.wait_for(|command| command != LeadershipCommand::Lead).await
     }
@@ -182,8 +183,8 @@ impl Unsealed {
 /// Progress of a node in joining a cluster.
 #[derive(Default)]
 pub(crate) struct Joining {
-    /// Time at which a cluster has accepted this node. The lock is held during an attempt, so that
-    /// the node does not join two clusters.
+    /// Time at which a cluster has accepted this node. The mutex is held during a join attempt, so
+    /// that the node does not join two clusters.
     pub(crate) accepted: tokio::sync::Mutex<Option<Instant>>,
     /// A cluster that a client has asked this node to join.
     pub(crate) requested: Mutex<Option<JoinTarget>>,
@@ -195,7 +196,8 @@ pub(crate) struct Joining {
 
 /// The unseal key of a node that joins a cluster.
 pub(crate) enum JoinKey {
-    /// An operator must enter the unseal keys. They must unwrap this secret of the cluster.
+    /// The joining node waits for an operator to enter the unseal keys. Holds the cluster's wrapped
+    /// secret, which these keys must unwrap.
     Missing(Vec<u8>),
     /// The combined unseal key.
     Combined(Secret<Vec<u8>>),

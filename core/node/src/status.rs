@@ -161,7 +161,8 @@ pub struct JoinRequest {
     /// Description of the cluster to join. The members have the names of the keys in a `retry_join`
     /// block.
     pub cluster: Data,
-    /// Whether the node continues in the background if the first attempt fails.
+    /// Whether the node keeps trying to join the cluster in the background if the first attempt
+    /// fails.
     pub retry: bool,
     /// Whether the node joins the Raft cluster as a non-voter.
     pub non_voter: bool,
@@ -176,7 +177,7 @@ pub enum UnsealRequest {
     Key {
         /// The unseal key.
         key: Secret<Vec<u8>>,
-        /// Whether the key is meant for the migration to another seal.
+        /// Whether the submitted key is meant for a migration to another seal.
         migrate: bool,
         /// Name of the seal to which the key belongs. `None` stands for the main seal.
         seal: Option<String>,

@@ -121,7 +121,8 @@ async fn an_incomplete_initialization_counts_as_uninitialized() {
     assert_eq!(node.health().state, HealthState::Sealed);
 }
 
-/// The unseal keys are correct here, so the error must name the damaged entry.
+/// Checks that unsealing with correct keys reports a damaged keyring as corrupt, and names its
+/// storage entry.
 #[tokio::test]
 async fn a_damaged_keyring_is_reported_as_corrupt() {
     let op = || Op::within(Duration::from_secs(1));
@@ -247,7 +248,7 @@ async fn wrapping_tokens_in_both_formats() {
     }
 }
 
-/// An unwrapped response keeps its own TTL, whatever the TTL of the mount `sys/`.
+/// Checks that an unwrapped response keeps its own TTL, whatever the TTL of the mount `sys/`.
 #[tokio::test]
 async fn unwrapping_keeps_the_ttl() {
     let server = Server::start().await;
@@ -277,7 +278,8 @@ async fn audit_entries_name_the_owner_of_a_new_token() {
     assert_eq!(line["response"]["auth"]["display_name"], "token-bob");
 }
 
-/// The server copies and wipes this future for each request. A rare step must be boxed.
+/// Checks that the future of a request stays small, because the server copies and wipes it for each
+/// request. Rare steps must be boxed.
 #[tokio::test]
 async fn the_future_of_a_request_is_small() {
     let server = Server::start().await;

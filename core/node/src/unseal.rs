@@ -89,7 +89,8 @@ impl Node {
         }
     }
 
-    /// Returns the seal status with the keys of one seal.
+    /// Returns the seal status. If `seal` is given, the key counts and the unseal progress refer to
+    /// that seal.
     fn unseal_status(&self, seal: Option<&SealName>) -> Result<SealStatus> {
         let status = self.seal_status();
         if seal.is_none() {
@@ -224,7 +225,7 @@ impl Node {
         Ok(())
     }
 
-    /// Activates a single server.
+    /// Acquires the HA lock and makes a standalone server active.
     async fn lead_alone(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         match self.lock.acquire(STORAGE_TIMEOUT).await.map_err(lock_error)? {
             Some(held_lock) => self.lead(unsealed, &Arc::new(held_lock)).await,

@@ -13,8 +13,8 @@ use crate::{
     workers::catch_panic,
 };
 
-/// Number of failures after which the intent of a removed mount is dropped, because nobody can
-/// correct the settings of that mount any more.
+/// Number of failures after which an intent (stored background work) of a removed mount is dropped.
+/// Nobody can correct that mount's settings any more.
 const REMOVED_FAILURES_MAX: u32 = 10;
 
 /// Background work that fits into one transaction.
@@ -80,11 +80,11 @@ pub(crate) async fn run_in_time(
     }
 }
 
-/// Carries out an intent, and removes it in the same transaction.
+/// Carries out an intent (stored background work), and removes it in the same transaction.
 ///
-/// The previous activation may have sent a call to another system that takes effect after this one.
-/// An intent of that activation therefore stays stored, and is carried out again a minute later. If
-/// a request replaces it in the meantime, the new work is carried out twice.
+/// The previous activation may have sent a call to another system that takes effect after the
+/// present call. An intent of that activation therefore stays stored, and is carried out again a
+/// minute later. If a request replaces it in the meantime, the new work is carried out twice.
 async fn resume(active: &Active, view: &dyn View, open: &OpenIntent, now: Timestamp) -> Result<()> {
     let key = open.key.as_str();
     if key.starts_with(REVOKE_INTENTS) {

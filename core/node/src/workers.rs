@@ -17,7 +17,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(32);
 /// The tasks of the background workers. Dropping this value stops them.
 pub(crate) struct Workers(pub(crate) Vec<JoinHandle<()>>);
 
-/// Result of a step: whether the worker must run the step again.
+/// Result of a background worker's step: whether the worker must run the step again.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StepResult {
     Repeat,
@@ -72,7 +72,7 @@ pub(crate) async fn repeat(
     }
 }
 
-/// Returns an error if the work panics.
+/// Runs a future and converts a panic to an error.
 pub(crate) async fn catch_panic<T>(work: impl Future<Output = Result<T>>) -> Result<T> {
     let result = AssertUnwindSafe(work).catch_unwind().await;
     result.unwrap_or_else(|panic| {

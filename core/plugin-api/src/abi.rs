@@ -18,7 +18,7 @@ pub const ABI_MAJOR: u16 = 0;
 pub const ABI_MINOR: u16 = 4;
 /// The major and minor version of the ABI, as written in a manifest.
 pub const ABI: &str = "0.4";
-/// The symbol that a library of this major version exports.
+/// Name of the entry point that a native plugin exports for the current major ABI version.
 pub const ENTRY: &str = "sr_plugin_entry_v0";
 
 pub const OK: i32 = 0;
@@ -43,7 +43,7 @@ pub const CHECK_VERSION_IS: u32 = 2;
 pub const WRITE_PUT: u32 = 1;
 pub const WRITE_DELETE: u32 = 2;
 
-/// A function that takes only the handle and the call.
+/// A function of a native plugin that takes only the provider's handle and the call context.
 type Plain = unsafe extern "C" fn(*mut c_void, *const SrCall);
 
 #[derive(Clone, Copy)]

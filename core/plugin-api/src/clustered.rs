@@ -55,8 +55,8 @@ pub trait ClusteredStorage: Send + Sync {
     /// result, and do not wait for it.
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>>;
 
-    /// Replaces all entries by those of the stream, in one step. All of them get new versions. If
-    /// the stream fails, nothing changes.
+    /// Replaces all storage entries with the entries of the stream, in one step. All entries get
+    /// new versions. If the stream fails, nothing changes.
     async fn import(&self, op: Op, entries: Box<dyn EntryStream>) -> Result<()>;
 }
 
@@ -92,7 +92,7 @@ pub enum Membership {
 /// Whether a new cluster member may vote later.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Candidate {
-    /// The member is promoted as soon as it has received the data.
+    /// The cluster member becomes a voter as soon as it has received the cluster's data.
     Voter,
     /// The cluster member never votes, unless an operator promotes it.
     NonVoter,

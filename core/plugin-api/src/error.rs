@@ -47,7 +47,8 @@ pub enum ErrorKind {
 }
 
 impl ErrorKind {
-    /// Returns the kind with this number, or [`Internal`](Self::Internal) if the number is unknown.
+    /// Returns the error kind with this number, or [`Internal`](Self::Internal) if the number is
+    /// unknown.
     pub fn from_number(number: i32) -> Self {
         match number {
             1 => Self::InvalidArgument,

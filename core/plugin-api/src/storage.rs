@@ -120,7 +120,7 @@ impl Version {
     /// Version of a storage key that does not exist. It is empty.
     pub const NONE: Self = Self { length: 0, bytes: [0; Self::BYTES_MAX] };
 
-    /// Returns the version with these bytes, or `None` if there are more than 64.
+    /// Creates a storage entry's version from bytes. Returns `None` for more than 64 bytes.
     pub fn new(bytes: &[u8]) -> Option<Self> {
         let mut version = Self { length: u8::try_from(bytes.len()).ok()?, ..Self::NONE };
         version.bytes.get_mut(..bytes.len())?.copy_from_slice(bytes);

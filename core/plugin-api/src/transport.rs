@@ -44,7 +44,7 @@ pub trait PeerService: Send + Sync {
 pub struct Connection {
     /// Fingerprint of the other node's key.
     pub peer: Fingerprint,
-    /// Sends messages to the other node.
+    /// Sending half of the connection to another node.
     pub sender: Box<dyn MessageSender>,
     /// Receives messages from the other node.
     pub receiver: Box<dyn MessageReceiver>,

@@ -18,7 +18,7 @@ use crate::Provider;
 /// The component that [`wasm_export!`](crate::wasm_export) defines for a provider.
 #[doc(hidden)]
 pub trait Component: 'static {
-    /// Whether several instances may be open on the same data at the same time.
+    /// Whether several instances of the plugin may be open on the same data at the same time.
     const SHAREABLE: bool;
 
     /// Creates the provider that the WASM component exports.

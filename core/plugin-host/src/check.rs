@@ -6,14 +6,15 @@ use crate::telemetry::{truncated, without_control_characters};
 
 /// The most names in one page of a listing, and the most keys in one answer of `changes`.
 pub(crate) const LIST_MAX: usize = 100_000;
-/// The longest text in an answer that is not a key, such as a cursor or a key ID.
+/// Maximum length in bytes of a text in a plugin's answer, such as a cursor or key ID. Does not
+/// apply to storage keys.
 const TEXT_BYTES_MAX: usize = 32 << 10;
 /// Maximum length of a plugin's error message, in bytes. Longer ones are truncated.
 const MESSAGE_BYTES_MAX: usize = 1 << 10;
 /// The largest wrapped or unwrapped secret, in bytes.
 const SECRET_BYTES_MAX: usize = 1 << 20;
 
-/// Returns the error for an answer that violates the contract.
+/// Returns the error for a plugin response that violates the plugin contract.
 pub(crate) fn violation(reason: &str) -> Error {
     Error::new(ErrorKind::Internal, format!("the plugin violated the contract: {reason}"))
 }

@@ -44,7 +44,7 @@ impl PluginFile {
         Ok(Self { bytes, digest })
     }
 
-    /// Fails if the file does not have the digest of the stanza.
+    /// Fails if the plugin file does not have the SHA-256 digest that its stanza specifies.
     pub(crate) fn check_digest(&self, spec: &PluginSpec) -> Result<(), LoadError> {
         let found = hex::encode(self.digest);
         match spec.sha256 {

@@ -11,13 +11,13 @@ pub enum HostVersion {
     Ours,
     /// The function table of an older server, which lacks the last fields.
     Older,
-    /// The function table of a newer server, which has more fields.
+    /// Native plugins get the function table of a newer server, which has more fields.
     Newer,
 }
 
 #[cfg(feature = "native")]
 impl HostVersion {
-    /// The size of the additional fields of a newer server, in bytes.
+    /// Size of the additional fields in the function table of a simulated newer server, in bytes.
     pub(crate) const MORE: usize = 64;
 
     /// Returns the `struct_size` of the server's function table for plugins.

@@ -12,6 +12,6 @@ pub(crate) struct Instances {
     pub(crate) open: usize,
     /// Number of calls that the plugin has not answered yet.
     pub(crate) busy: usize,
-    /// Instances that were replaced after a trap, a timeout or an exhausted limit.
+    /// Number of plugin instances that were replaced after a trap, a timeout or an exhausted limit.
     pub(crate) restarts: u64,
 }

@@ -31,7 +31,7 @@ pub enum LoadError {
         /// Actual SHA-256 digest of the plugin's file, in hexadecimal.
         found: String,
     },
-    /// The digest of the file differs from the digest in the stanza.
+    /// The SHA-256 digest of the plugin's file differs from the digest in the `plugin` stanza.
     #[error(
         "the file has the sha256 {found}, but the stanza says {wanted}; install the right file, or \
          correct \"sha256\" if you know where this file comes from"
@@ -127,7 +127,8 @@ pub enum LoadError {
 }
 
 impl LoadError {
-    /// Returns an example of the grant that the stanza lacks, if this is the reason.
+    /// Returns an example of the grant to add to the `plugin` stanza, if loading failed because of
+    /// a missing grant.
     pub fn missing_grant(&self) -> Option<&'static str> {
         match self {
             #[cfg(feature = "wasm")]

@@ -72,7 +72,7 @@ pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     kind.into_iter().chain(trust).collect()
 }
 
-/// Loads a library, which then has all rights of the server.
+/// Loads the library of a native plugin, which then has all rights of the server.
 pub(crate) fn load(
     spec: &PluginSpec,
     file: PluginFile,
@@ -95,7 +95,7 @@ pub(crate) fn load(
     })
 }
 
-/// Checks that a file provides the kind that the stanza names.
+/// Checks that a plugin file contains the kind of provider that its `plugin` stanza names.
 fn check_kind(wanted: ProviderKind, manifest: &Manifest) -> Result<(), LoadError> {
     if manifest.kinds.iter().any(|word| ProviderKind::from_word(word) == Some(wanted)) {
         return Ok(());

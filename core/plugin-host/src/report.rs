@@ -61,7 +61,8 @@ impl Report {
         Self { outcome }
     }
 
-    /// Returns the tested capabilities, or null if a test failed.
+    /// Returns the plugin capabilities that the conformance run has tested, or null if a test
+    /// failed.
     pub(crate) fn verified(&self) -> Value {
         match &self.outcome {
             Ok(report) if report.summary.fail == 0 => report.capabilities.clone(),
@@ -69,7 +70,8 @@ impl Report {
         }
     }
 
-    /// Returns the versions and the numbers of tests, or the error.
+    /// Returns a JSON summary of the conformance report: its versions and test counts, or its
+    /// error.
     pub(crate) fn summary(&self) -> Value {
         match &self.outcome {
             Err(why) => json!({ "error": why }),

@@ -99,7 +99,7 @@ pub struct GrantTls {
 pub struct PluginLimits {
     /// Maximum memory of one plugin instance, in bytes. Applies to sandboxed plugins.
     pub memory_bytes: u64,
-    /// Longest duration of a call, even if its deadline is later.
+    /// Maximum duration of a plugin call, even if its deadline is later.
     pub call_time: Duration,
     /// Most bytes that a plugin passes to the server in one result or in the arguments of one call.
     /// Applies to sandboxed plugins. Their computing time is limited by `call_time`.

@@ -112,7 +112,8 @@ impl PluginTelemetry {
         }
     }
 
-    /// Reports whether a series exists already or may still be added.
+    /// Registers a metric series of the plugin. Returns `false` if the series is new and the plugin
+    /// has reached its limit.
     fn admit_series(&self, key: String) -> bool {
         let mut series = self.series.lock();
         series.contains(&key) || (series.len() < SERIES_MAX && series.insert(key))

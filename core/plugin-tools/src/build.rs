@@ -195,7 +195,8 @@ fn wants_http(description: &str) -> bool {
         .is_ok_and(|description| description.get("http") == Some(&Value::Bool(true)))
 }
 
-/// Returns the path of the built file: `build/<name of the folder>.<end>`.
+/// Creates the `build` folder and returns the path for the built plugin: `build/<name of the
+/// project folder>.<end>`.
 fn output(folder: &Path, end: &str) -> Result<PathBuf> {
     let failed = |error: std::io::Error| Error::new(format!("{}: {error}", folder.display()));
     let whole = fs::canonicalize(folder).map_err(failed)?;

@@ -24,7 +24,8 @@ pub struct Finding {
 pub enum Severity {
     /// The plugin passed the diagnostic check.
     Ok,
-    /// The plugin loads, but the author should know about the finding.
+    /// A finding that does not prevent the plugin from loading, but that its author should know
+    /// about.
     Note,
     /// The plugin cannot be loaded.
     Problem,
@@ -98,7 +99,8 @@ fn described(file: &PluginFile) -> Vec<Finding> {
     findings
 }
 
-/// Returns the findings of the server's loader and of the system's dynamic linker.
+/// Checks a plugin file with the server's loader and the system's dynamic linker, and returns the
+/// findings.
 fn checked(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> Vec<Finding> {
     let mut findings: Vec<Finding> = plugin_host::check_file(spec)
         .iter()

@@ -94,8 +94,8 @@ impl Factory {
         self.opened().await
     }
 
-    /// Opens the provider with the address of the suite's proxy (`host:port`) instead of its
-    /// service.
+    /// Opens the tested provider so that it connects to the conformance suite's proxy (`host:port`)
+    /// instead of directly to its external service.
     async fn at(&self, proxy: &str, more: &[(&str, &str)]) -> Result<Opened> {
         let setting = self.options.address_setting.as_deref().unwrap_or_default();
         self.subject.open_at(setting, proxy, more).await

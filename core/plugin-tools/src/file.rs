@@ -80,7 +80,8 @@ impl PluginFile {
         hex::encode(self.digest)
     }
 
-    /// Returns the name of the loader that the server uses for this form.
+    /// Returns the name of the loader that the server uses for this plugin file: `native` or
+    /// `wasm`.
     pub(crate) fn loader(&self) -> &'static str {
         match self.form {
             Form::Library(_) => "native",
@@ -88,7 +89,7 @@ impl PluginFile {
         }
     }
 
-    /// Returns the manifest, or an error that says how to add one.
+    /// Returns the plugin's manifest, or an error that says how to add one.
     pub(crate) fn manifest(&self) -> Result<&Manifest> {
         self.manifest.as_ref().map_err(|why| {
             Error::new(format!(
@@ -99,7 +100,7 @@ impl PluginFile {
         })
     }
 
-    /// Returns a stanza for loading the file, which trusts the file and contains no grants.
+    /// Returns a `plugin` stanza that loads this plugin file with full trust and no grants.
     pub(crate) fn spec(&self) -> Result<PluginSpec> {
         let manifest = self.manifest()?;
         let kind =

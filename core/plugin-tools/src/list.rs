@@ -12,13 +12,13 @@ use crate::{error::Result, file::PluginFile, subject};
 pub struct ListedProvider {
     /// Kind of the provider: `storage`, `ha-lock` or `seal`.
     pub kind: String,
-    /// Name, which is the label of the stanza that uses the provider.
+    /// Name of the provider, which a configuration stanza uses as its label.
     pub name: String,
     /// Loader of the provider: `bundled`, `native` or `wasm`; empty if the file cannot be read.
     pub loader: String,
     /// Path of the listed plugin's file.
     pub path: String,
-    /// `ready`, or why a server cannot load the plugin.
+    /// Status of the provider: `ready`, or the reason why a server cannot load its plugin.
     pub state: String,
 }
 

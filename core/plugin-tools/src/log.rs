@@ -12,7 +12,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
-/// Maximum size of the recorded log, in bytes.
+/// Maximum size of the recorded plugin log, in bytes.
 const LOG_BYTES_MAX: usize = 64 << 20;
 
 /// Starts to print the log of plugins, such as the traceback of an exception, on standard error.

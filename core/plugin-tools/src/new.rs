@@ -20,9 +20,9 @@ pub struct NewPlugin {
     pub kind: String,
     /// Language of the plugin project: `rust`, `c`, `python` or `js`.
     pub language: String,
-    /// Name of the provider; that of the folder if not set.
+    /// Name of the new plugin's provider. The default is the name of the project folder.
     pub name: Option<String>,
-    /// Folder for the project; made from the name or the kind if not set.
+    /// Folder for the new plugin project. If not set, it is made from the plugin's name or kind.
     pub folder: Option<PathBuf>,
     /// Source tree of Strongroom, which contains the Rust SDK. If not set, it is looked for around
     /// the working folder and around this program.

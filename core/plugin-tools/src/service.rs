@@ -2,14 +2,15 @@
 
 use plugin_host::{PluginSpec, SandboxGrant};
 
-/// Address in a setting or a grant: `host:port`, or a URL.
+/// Address of a provider's external service in a setting or a grant: `host:port`, or a URL.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct ServiceAddress<'a> {
-    /// Part of the service's address before the host: scheme and user, such as `https://`.
+    /// Scheme and user in the address of a provider's service: the text before the host, such as
+    /// `https://`.
     before: &'a str,
     host: &'a str,
     port: Option<&'a str>,
-    /// Part of the service's address after host and port: path and query.
+    /// Path and query in the address of a provider's service: the part after host and port.
     after: &'a str,
 }
 
@@ -33,8 +34,8 @@ impl<'a> ServiceAddress<'a> {
         format!("{}:{}", self.host, self.port.unwrap_or(usual))
     }
 
-    /// Returns the address with the `host:port` of a proxy on this machine. The name `localhost`
-    /// remains, because the certificate of the service may be for this name.
+    /// Returns the service's address with its `host:port` replaced by that of a local proxy. The
+    /// name `localhost` remains, because the certificate of the service may be for this name.
     pub(crate) fn moved_to(&self, proxy: &str) -> String {
         let (host, port) = proxy.rsplit_once(':').unwrap_or((proxy, "80"));
         let host = if self.host == "localhost" { self.host } else { host };

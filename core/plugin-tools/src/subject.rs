@@ -58,7 +58,8 @@ impl LoadedFile {
         self.exports.as_ref()
     }
 
-    /// Returns the state of the process before a native library was loaded; `None` for a component.
+    /// Returns the state of the process before the native plugin was loaded; `None` for a WASM
+    /// component.
     pub(crate) fn before(&self) -> Option<&ProcessState> {
         self.exports.is_some().then_some(&self.before)
     }
@@ -69,8 +70,8 @@ impl LoadedFile {
         Ok(loaded.provider)
     }
 
-    /// Returns the provider with grants for the suite's proxy. Loads a component again if its
-    /// grants allow only the service.
+    /// Returns the provider with grants to reach the conformance suite's proxy. Loads a WASM
+    /// component again if its grants allow only its external service.
     fn granted_at(
         &self,
         service: &ServiceAddress<'_>,
@@ -153,8 +154,8 @@ impl Subject {
         })
     }
 
-    /// Opens the provider with the address of the suite's proxy instead of its service. `setting`
-    /// is the name of the setting with the address.
+    /// Opens the tested provider so that it connects to the conformance suite's proxy instead of
+    /// directly to its external service. `setting` names the setting with the address.
     pub(crate) async fn open_at(
         &self,
         setting: &str,
@@ -223,8 +224,9 @@ pub(crate) fn load_config(path: &Path) -> Result<Config> {
     Ok(loaded.map_err(|error| Error::new(error.to_string()))?.config)
 }
 
-/// Returns the stanza for loading a file, with the grants and limits of its stanza in the
-/// configuration. Digest and trust of that stanza are ignored, because the author knows the file.
+/// Returns the settings for loading a plugin file, with the grants and limits of its stanza in the
+/// configuration. Digest and trust of that stanza are ignored, because the plugin's author knows
+/// the file.
 pub(crate) fn spec(file: &PluginFile, config: Option<&Config>) -> Result<PluginSpec> {
     let mut spec = file.spec()?;
     if let Some(stanza) = config.and_then(|config| stanza(file, config)) {

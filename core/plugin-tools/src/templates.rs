@@ -21,7 +21,7 @@ pub(crate) enum Lang {
     JavaScript,
 }
 
-/// Path of a file in the project, and its content.
+/// Path and content of a file in a new plugin project.
 type File = (&'static str, &'static str);
 
 impl PluginKind {
@@ -61,7 +61,7 @@ macro_rules! example {
     };
 }
 
-/// Includes a file from `wit`.
+/// Embeds an interface file from the `wit` folder, as its path and content.
 macro_rules! wit {
     ($name:literal) => {
         (concat!("wit/", $name), include_str!(concat!("../../../wit/", $name)))
@@ -79,7 +79,7 @@ const C: &[File] = &[
     ("src/strongroom_plugin.h", include_str!("../../plugin-api/include/strongroom_plugin.h")),
 ];
 
-/// Names of the examples, which are replaced by the name of the new plugin.
+/// Names of the example plugins. A generated project has the new plugin's name in their place.
 pub(crate) const EXAMPLES: [&str; 4] = ["mem-rust", "mem-c", "mem-python", "mem-js"];
 
 const WIT: &[File] = &[

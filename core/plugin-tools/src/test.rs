@@ -21,7 +21,7 @@ pub struct TestOptions {
     pub seed: Option<u64>,
     /// Cases (`S01`) or groups (`S`) to run; all if empty.
     pub only: Vec<String>,
-    /// Cases or groups that may fail, each with the reason.
+    /// Conformance cases or groups that may fail, each with the reason.
     pub exceptions: Vec<(String, String)>,
     /// Whether the provider loses its data when it is closed.
     pub volatile: bool,

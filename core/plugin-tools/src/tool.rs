@@ -24,8 +24,9 @@ pub(crate) const PYTHON: Tool =
 pub(crate) const JAVASCRIPT: Tool = Tool { program: "npx", install: "apt-get install nodejs npm" };
 
 impl Tool {
-    /// Runs the program in a folder and returns its standard output. Its standard error is that of
-    /// this process. `report` receives the command line, and the output of a program that fails.
+    /// Runs the build tool in a folder and returns its standard output. The tool inherits the
+    /// standard error of this process. `report` receives the command line, and the output if the
+    /// tool fails.
     pub(crate) fn run(
         &self,
         folder: &Path,

@@ -25,7 +25,8 @@ pub struct Acl {
     expires: Option<Timestamp>,
 }
 
-/// The root policy, which allows everything, or the rules of other policies.
+/// Content of an access control list: the root policy, which allows everything, or the rules of
+/// other policies.
 #[derive(Debug)]
 enum Table {
     Root(Arc<[String]>),
@@ -72,8 +73,8 @@ impl Acl {
         matches!(self.table, Table::Root(_))
     }
 
-    /// Returns the grant for a request to a path that needs a token, or `None` if the request is
-    /// not allowed.
+    /// Returns what the policies grant for a request to a path that needs a token, or `None` if the
+    /// request is not allowed.
     pub(crate) fn grant(&self, request: &AccessRequest<'_>) -> Option<Grant> {
         match &self.table {
             Table::Root(policies) => Some(Grant::root(Arc::clone(policies))),

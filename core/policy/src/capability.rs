@@ -76,7 +76,7 @@ impl CapabilitySet {
         self.0 |= capability.bit();
     }
 
-    /// Returns the union of two sets, or [`CapabilitySet::DENY`] if one of them denies.
+    /// Returns the union of two capability sets, or [`CapabilitySet::DENY`] if one of them denies.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
         if self.denies() || other.denies() { Self::DENY } else { Self(self.0 | other.0) }

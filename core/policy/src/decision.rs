@@ -12,7 +12,7 @@ pub enum Decision {
 }
 
 impl Decision {
-    /// Returns the grant of an allowed request.
+    /// Returns the proof of authorization, or `None` if the request is denied.
     pub fn granted(self) -> Option<Grant> {
         match self {
             Self::Granted(grant) => Some(grant),

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 /// Converts request parameters to the form that an endpoint uses, for policy checks.
 pub trait ParameterConverter: Sync {
-    /// Converts a parameter of a request, or a value that a rule allows or denies.
+    /// Converts a request parameter, or a value that a policy rule allows or denies, to the form
+    /// that the endpoint uses.
     fn convert(&self, name: &str, value: &Value) -> Parameter;
 }
 
@@ -19,11 +20,12 @@ pub struct Parameter {
     /// Value of the request parameter as the endpoint uses it. `None` if the endpoint ignores the
     /// parameter.
     pub value: Option<Value>,
-    /// Whether rules also check the fields of the value, as parameters of their own.
+    /// Whether policy rules also check the fields of this parameter's value, as parameters of their
+    /// own.
     pub nested: bool,
 }
 
-/// An endpoint that does not convert its parameters.
+/// An endpoint whose request parameters are checked against policies without conversion.
 #[derive(Clone, Copy, Debug)]
 pub struct Verbatim;
 

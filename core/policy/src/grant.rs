@@ -18,7 +18,7 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Returns the grant for a path that needs no token.
+    /// Returns the proof of authorization for a path that needs no token.
     pub(crate) fn unauthenticated() -> Self {
         Self::new(None, None, None)
     }

@@ -15,7 +15,8 @@ enum Piece {
 }
 
 impl ListFilter {
-    /// Parses a template, or returns `None` if it contains unknown names.
+    /// Parses the path template of a policy's list filter. Returns `None` if a placeholder is
+    /// unknown or not closed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut pieces = Vec::new();
         let mut rest = text;
@@ -38,7 +39,7 @@ impl ListFilter {
         self.pieces.contains(&Piece::Key)
     }
 
-    /// Returns the path that the caller must be able to access to see a key.
+    /// Returns the path to which the caller needs access to see `key` in a list response.
     pub fn path(&self, listed: &str, key: &str) -> String {
         let piece = |piece: &Piece| match piece {
             Piece::Text(text) => text.clone(),

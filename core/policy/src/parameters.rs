@@ -10,8 +10,9 @@ use serde_json::{Map, Number, Value};
 
 use crate::{ParameterConverter, Verbatim};
 
-/// Parameter names in lower case, each with a list of values. An empty list matches any value. The
-/// name `*` matches all parameters that are not listed.
+/// Request parameters that a policy rule allows or denies: names in lower case, each with a list of
+/// values. An empty list matches any value. The name `*` matches all parameters that are not
+/// listed.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Parameters(pub BTreeMap<String, Vec<Value>>);
 
@@ -26,7 +27,7 @@ pub(crate) struct RequestParameter<'r> {
     converted: Value,
     /// Whether the endpoint uses the request parameter.
     is_used: bool,
-    /// Fields of an object, if policies check each of them like a parameter.
+    /// Fields of an object-valued request parameter, if policies check each field like a parameter.
     members: Vec<Self>,
 }
 
@@ -61,7 +62,8 @@ impl<'r> RequestParameter<'r> {
 }
 
 impl Parameters {
-    /// Adds the values of another rule with the same pattern. An empty list takes precedence.
+    /// Adds the parameter values of another policy rule with the same path pattern. An empty list,
+    /// which matches any value, takes precedence.
     pub(crate) fn merge(&mut self, other: &Self) {
         for (name, values) in &other.0 {
             match self.0.get_mut(name) {
@@ -138,7 +140,7 @@ impl Parameters {
     }
 }
 
-/// A value from a rule: as written, and as the endpoint would use the value.
+/// A parameter value from a policy rule: as written, and as the endpoint would use the value.
 struct RuleValue<'p> {
     raw: &'p Value,
     converted: Option<Value>,
@@ -164,7 +166,8 @@ impl RuleValue<'_> {
             || (!parameter.converted.is_array() && is_typed_match(self.raw, parameter.raw))
     }
 
-    /// Reports whether this allowed value is a list with a single item that matches `item`.
+    /// Reports whether this parameter value, which a policy rule allows, is a list whose only item
+    /// matches `item`.
     fn allows_item(&self, item: &Value) -> bool {
         match self.converted.as_ref().and_then(Value::as_array).map(Vec::as_slice) {
             Some([only]) => is_typed_match(only, item),
@@ -183,7 +186,8 @@ fn is_allowed(allowed: &[RuleValue<'_>], parameter: &RequestParameter<'_>) -> bo
         || parameter.converted.as_array().is_some_and(are_allowed)
 }
 
-/// Reports whether a value matches an allowed value of the same type.
+/// Reports whether a request parameter's value matches a value that a policy rule allows. Both must
+/// have the same type.
 fn is_typed_match(allowed: &Value, sent: &Value) -> bool {
     match (allowed, sent) {
         (Value::String(glob), Value::String(text)) => is_glob_match(glob, text),

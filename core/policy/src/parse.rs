@@ -118,7 +118,8 @@ impl Source<'_> {
         item.value.scalar().map(Some).ok_or_else(|| self.type_error(item, "a string"))
     }
 
-    /// Reads the restrictions whose errors take precedence over errors in the capabilities.
+    /// Reads a policy rule's restrictions on parameters and page size. Errors in these restrictions
+    /// take precedence over errors in the capabilities.
     fn restrictions(&self) -> Result<Restrictions> {
         Ok(Restrictions {
             allowed_parameters: self.parameters("allowed_parameters")?,

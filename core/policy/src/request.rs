@@ -27,9 +27,9 @@ pub struct AccessRequest<'a> {
     pub capability: Capability,
     /// Authorization that the endpoint requires.
     pub auth: PathAuth,
-    /// The members of the body and the parameters of the query.
+    /// Parameters of the request, from its body and its query string.
     pub parameters: &'a Map<String, Value>,
-    /// Converts the parameters to the form that the endpoint uses.
+    /// Converter of request parameters to the form that the endpoint uses.
     pub endpoint: &'a dyn ParameterConverter,
     /// The lifetime of the wrapping token, if the client asks for response wrapping.
     pub wrap_ttl: Option<Duration>,

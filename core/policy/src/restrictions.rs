@@ -28,7 +28,7 @@ pub struct Restrictions {
     pub list_filter: Option<Arc<ListFilter>>,
 }
 
-/// Error of a request that does not meet the restrictions.
+/// Error of a request that does not meet the restrictions of a policy rule.
 pub(crate) struct Violation;
 
 impl Restrictions {

@@ -3,7 +3,8 @@
 /// Special characters that the values of policy path templates may contain.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TemplateOptions {
-    /// Whether the value of a template may contain `*`, and segments that are `+`.
+    /// Whether a value that a template inserts into a policy path may contain wildcards: `*`, and
+    /// segments that are `+`.
     pub wildcards: bool,
     /// Whether the value of a policy path template may contain `/`.
     pub slashes: bool,

@@ -25,13 +25,13 @@ impl Authorization {
         Ok(Self { nonce: random::uuid(), authority: Some(authority), quorum })
     }
 
-    /// Begins an operation that is authorized otherwise, because there are no keys yet.
+    /// Begins an operation that the caller must authorize, because there are no recovery keys yet.
     pub(crate) fn without_keys() -> Self {
         Self { nonce: random::uuid(), authority: None, quorum: Quorum::new(1) }
     }
 
-    /// Reports whether the keys that authorize this operation are still in use. Another operation
-    /// may have replaced them.
+    /// Reports whether the unseal or recovery keys that authorize this operation are still in use.
+    /// Another operation may have replaced them.
     pub fn is_current(&self, protection: &Protection) -> bool {
         protection.authority() == self.authority
     }

@@ -20,7 +20,8 @@ pub enum WrapMode {
     /// The seal provider wraps the secret itself. A secret that is too long for it gets an
     /// envelope.
     Direct,
-    /// A data key encrypts the secret, and the provider wraps the data key.
+    /// Envelope encryption: a data key encrypts the secret, and the seal's provider wraps the data
+    /// key.
     Envelope,
 }
 
@@ -62,8 +63,8 @@ impl Auto {
         self.seal.unhealthy_since()
     }
 
-    /// Waits before the next attempt to unseal. Returns as soon as a provider answers that could not
-    /// be reached, and otherwise after this time.
+    /// Waits up to `at_most` before the next attempt to unseal. Returns early if an unreachable
+    /// seal provider answers again.
     pub async fn wait_for_answer(&self, at_most: Duration) {
         self.seal.wait_for_answer(at_most).await;
     }

@@ -16,10 +16,10 @@ pub struct BlobInfo {
     /// Ciphertext of the secret that the seal has wrapped.
     #[prost(bytes = "vec", tag = "1")]
     pub ciphertext: Vec<u8>,
-    /// Nonce, if it is not at the start of `ciphertext`.
+    /// Nonce with which the seal encrypted the secret, if it is not at the start of `ciphertext`.
     #[prost(bytes = "vec", tag = "2")]
     pub iv: Vec<u8>,
-    /// Field of Vault's format that this server does not use.
+    /// HMAC in Vault's format for wrapped secrets. This server does not use it.
     #[prost(bytes = "vec", tag = "3")]
     pub hmac: Vec<u8>,
     /// Field of Vault's format that this server does not use.
@@ -42,7 +42,7 @@ pub struct BlobKeyInfo {
     /// ID of the seal's key version that wrapped the secret.
     #[prost(string, tag = "3")]
     pub key_id: String,
-    /// Field of Vault's format that this server does not use.
+    /// HMAC key ID in Vault's format for wrapped secrets. This server does not use it.
     #[prost(string, tag = "4")]
     pub hmac_key_id: String,
     /// Wrapped data key, if the secret is in an envelope.
@@ -54,7 +54,8 @@ pub struct BlobKeyInfo {
 }
 
 impl BlobInfo {
-    /// Returns the blob of a Shamir seal, whose key information is empty.
+    /// Returns the stored form of a secret that a Shamir seal has wrapped. Its key information is
+    /// empty.
     pub fn shamir(nonce_and_ciphertext: Vec<u8>) -> Self {
         Self {
             ciphertext: nonce_and_ciphertext,
@@ -104,7 +105,7 @@ impl BlobInfo {
         self.key_info.as_ref().map_or("", |info| &info.key_id)
     }
 
-    /// Returns the wrapped data key if the secret is in an envelope.
+    /// Returns the wrapped data key if the blob uses envelope encryption.
     pub fn wrapped_key(&self) -> Option<&[u8]> {
         let info = self.key_info.as_ref()?;
         (!info.wrapped_key.is_empty()).then_some(&info.wrapped_key)
@@ -143,7 +144,7 @@ impl BlobInfo {
         })
     }
 
-    /// Returns the blob as the input of a provider's `unwrap`.
+    /// Converts this stored encrypted secret into the input of a seal provider's `unwrap`.
     pub fn to_blob(&self) -> Blob {
         Blob {
             ciphertext: self.ciphertext.clone(),

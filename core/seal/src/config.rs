@@ -46,7 +46,8 @@ pub struct SealConfig {
 }
 
 impl SealConfig {
-    /// Creates the configuration for a type and its key shares.
+    /// Creates the configuration of a seal or a recovery key from its type and its key share
+    /// settings.
     pub fn new(kind: &str, split: &Split) -> Self {
         Self {
             kind: kind.to_owned(),
@@ -78,7 +79,8 @@ impl SealConfig {
         serde_json::from_slice(stored).map_err(|_| Error::corrupt(key, "not a seal configuration"))
     }
 
-    /// Returns the configuration with the verifier of a combined recovery key.
+    /// Returns this recovery key configuration with an HMAC that verifies the combined recovery
+    /// key.
     #[must_use]
     pub(crate) fn with_verifier(self, key: &Secret<Vec<u8>>) -> Self {
         Self { verifier: Some(Hmac::new(key.expose()).sign_hex(VERIFIER)), ..self }

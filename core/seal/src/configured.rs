@@ -50,12 +50,12 @@ impl ConfiguredSeal {
         Self { name, priority: 1, is_disabled: false, provider }
     }
 
-    /// Returns the type: `shamir`, or the type of the provider.
+    /// Returns the type of the seal: `shamir`, or the type of its provider.
     pub fn kind(&self) -> &str {
         self.provider.as_ref().map_or(SHAMIR, Auto::kind)
     }
 
-    /// Reports whether a record has the name and type of this seal.
+    /// Reports whether a stored seal record has the name and type of this configured seal.
     fn matches(&self, record: &Record) -> bool {
         self.name == record.name() && self.kind() == record.config.kind
     }
@@ -88,10 +88,11 @@ impl Configuration {
         self.enabled().next().cloned().unwrap_or_else(ConfiguredSeal::shamir)
     }
 
-    /// Returns the seal to which the main record belongs, if it is in the configuration.
+    /// Returns the configured seal to which the main seal record belongs, if there is one.
     ///
-    /// Names decide. But records of Vault have no name, and the only seal may have got another name.
-    /// Such a record belongs to a disabled seal of its type, or else to the first one.
+    /// Seals and records are matched by name. But Vault's records have no name, and the only seal
+    /// may have been renamed. Such a record belongs to a disabled seal of its type, or else to the
+    /// first seal of that type.
     pub(crate) fn main(&self, records: &Records) -> Option<&ConfiguredSeal> {
         let config = &records.main.config;
         let has_name = |seal: &ConfiguredSeal| config.name.as_ref() == Some(&seal.name);
@@ -116,8 +117,9 @@ impl Configuration {
         self.known.get().is_none_or(|known| known.contains(&record.name()))
     }
 
-    /// Reports whether the configuration no longer has the seal of a record. Nobody could create a
-    /// Shamir seal again, so only operators remove it.
+    /// Reports whether the seal of a stored record is disabled or was removed from the
+    /// configuration. Always false for a Shamir seal: nobody could create it again, so only
+    /// operators remove it.
     pub(crate) fn has_removed(&self, records: &Records, record: &Record) -> bool {
         let is_enabled = self.owner(records, record).is_some_and(|seal| !seal.is_disabled);
         !record.is_shamir() && !is_enabled && self.knows(record)

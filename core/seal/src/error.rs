@@ -16,7 +16,7 @@ pub enum Error {
     NotApplicable {
         /// Names of the parameters that do not apply to this seal type, separated by commas.
         names: String,
-        /// Type of the seal that the parameters do not apply to.
+        /// Type of the seal that does not accept the request's parameters.
         kind: String,
     },
     /// The numbers of key shares are invalid.
@@ -72,13 +72,13 @@ pub enum Error {
     /// The same unseal or recovery key was entered twice for one operation.
     #[error("given key has already been provided during this generation operation")]
     RepeatedKey,
-    /// The new keys were created and must be verified now.
+    /// The rekey has already created the new keys, which must be verified now.
     #[error("rekey operation already finished; verification must be performed")]
     VerificationPending,
     /// The rekey has no new keys to verify.
     #[error("no rekey verification in progress")]
     NoVerification,
-    /// The keys that were entered are not the new ones.
+    /// The key shares entered to verify a rekey are not the new shares.
     #[error("rekey verification failed; incorrect key shares supplied")]
     NotNewKeys,
     /// The operation needs auto-unseal, but this is a Shamir seal.
@@ -99,13 +99,13 @@ pub enum Error {
     /// The seal unseals with a KMS, not with keys.
     #[error("the seal \"{0}\" has no unseal keys")]
     NoUnsealKeys(SealName),
-    /// Only the configuration can remove the seal of a KMS.
+    /// The seal to remove is a KMS seal, which only a change of the configuration can remove.
     #[error("to remove the seal \"{0}\", remove its stanza from the configuration and reload it")]
     Configured(SealName),
     /// The seal cannot be removed, because no other seal could open the store.
     #[error("no other seal can replace the seal \"{0}\": first add one to the configuration")]
     OnlySeal(SealName),
-    /// A seal is kept, because the seals that would remain do not work. Contains their error.
+    /// A seal cannot be removed, because the remaining seals do not work. Contains their error.
     #[error("the seal is not removed yet, because no remaining seal can unseal the server: {0}")]
     StillNeeded(Box<Self>),
     /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
@@ -148,7 +148,7 @@ impl Error {
     }
 }
 
-/// Purpose of key shares. Part of error texts.
+/// Purpose of a set of key shares, as named in error messages.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Purpose {
     /// Unseal keys of an initialization.

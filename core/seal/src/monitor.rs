@@ -31,7 +31,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// an old one that waits for lost packets.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Time between the end of an outage and the next check.
+/// Time between the end of a seal provider's outage and its next health check.
 const CHECK_DELAY: Duration = Duration::from_secs(1);
 
 /// Timing of a seal provider's health checks.
@@ -39,7 +39,7 @@ const CHECK_DELAY: Duration = Duration::from_secs(1);
 pub struct HealthChecks {
     /// Time between two health checks of a seal provider.
     pub interval: Duration,
-    /// Time between two checks while the provider does not work.
+    /// Time between two health checks while the seal provider does not work.
     pub interval_unhealthy: Duration,
     /// Time limit of a seal provider's health check.
     pub timeout: Duration,
@@ -74,7 +74,8 @@ impl MonitoredSeal {
         }
     }
 
-    /// Returns since when the checks fail, or `None` if the last one has succeeded.
+    /// Returns the time at which the seal's health checks began to fail, or `None` if the last one
+    /// succeeded.
     pub(crate) fn unhealthy_since(&self) -> Option<Timestamp> {
         self.outage.lock().as_ref().map(|outage| outage.since)
     }
@@ -107,7 +108,7 @@ impl MonitoredSeal {
         Err(Error::new(ErrorKind::Internal, message))
     }
 
-    /// Stores the result of a check, and logs it if something has changed.
+    /// Stores the result of a seal's health check, and logs it if something has changed.
     fn update(&self, checked: Result<()>) {
         let (name, now) = (&self.name, Timestamp::now());
         let mut outage = self.outage.lock();

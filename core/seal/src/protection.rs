@@ -360,7 +360,8 @@ fn keys(records: &Records, seal: Option<&SealName>) -> Result<SealConfig> {
     }
 }
 
-/// Checks the numbers of recovery keys. Operators may create these keys later.
+/// Validates the requested number and threshold of recovery keys. Returns `None` for an empty
+/// request, because operators may create these keys later.
 fn recovery_split(request: &SplitRequest) -> Result<Option<Split>> {
     if request.is_empty() { Ok(None) } else { request.check(Purpose::Recovery).map(Some) }
 }

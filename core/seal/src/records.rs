@@ -50,7 +50,7 @@ pub(crate) struct Record {
     pub(crate) becomes_main: bool,
 }
 
-/// Record of the recovery keys.
+/// Stored configuration of the recovery keys, with their encrypted combined key.
 #[derive(Clone)]
 pub(crate) struct Recovery {
     pub(crate) config: SealConfig,
@@ -74,14 +74,14 @@ impl Record {
 }
 
 impl Records {
-    /// Returns records with only a main seal.
+    /// Creates the seal records for a store that has only a main seal.
     pub(crate) fn new(config: SealConfig, root_key: Bytes) -> Self {
         let main = Record { config, root_key, becomes_main: false };
         Self { main, others: Vec::new(), recovery: None }
     }
 
-    /// Reads the seal records. Returns `None` if the store is not initialized. The checks hold as
-    /// long as no record changes.
+    /// Reads the seal records. Also returns version checks that hold as long as no record changes.
+    /// Returns `None` if the store is not initialized.
     pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<(Self, Vec<Check>)>> {
         let mut checks = Vec::new();
         let mut get = async |key: &str| -> Result<Option<Bytes>> {
@@ -117,8 +117,9 @@ impl Records {
         found.map(|(records, _)| records).ok_or(Error::NotInitialized)
     }
 
-    /// Updates the numbers of shares with those in the entry of the root key. A storage without
-    /// atomic batches may contain the new root key, but still the old configuration.
+    /// Takes the seal's threshold and number of key shares from the stored root key entry. A
+    /// storage without atomic batches may contain the new root key, but still the old
+    /// configuration.
     fn read_split(&mut self, storage: &dyn Storage) -> Result<()> {
         if !storage.capabilities().atomic_batch()
             && let Some((threshold, shares)) = self.main.blob()?.split()

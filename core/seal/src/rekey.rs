@@ -23,7 +23,7 @@ const REPEAT_MAX: Duration = Duration::from_secs(600);
 /// Keys that a rekey replaces.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RekeyTarget {
-    /// The root key, and the unseal keys of a Shamir seal.
+    /// The rekey replaces the root key, and the unseal keys of a Shamir seal.
     Root,
     /// The recovery keys of an auto-unseal.
     Recovery,
@@ -37,7 +37,7 @@ pub struct RekeyRequest {
     pub split: SplitRequest,
     /// Whether the server keeps a copy of the encrypted new keys.
     pub backup: bool,
-    /// Whether the new keys take effect only after their holders have entered them.
+    /// Whether the rekey's new keys take effect only after their holders have entered them.
     pub require_verification: bool,
 }
 
@@ -101,7 +101,7 @@ pub struct RekeyStatus {
     pub progress: usize,
     /// Fingerprints of the PGP keys that encrypt the rekey's new key shares.
     pub fingerprints: Vec<String>,
-    /// Whether the server keeps a copy of the encrypted new keys.
+    /// Whether the server keeps a copy of the encrypted keys that the rekey creates.
     pub backup: bool,
     /// Whether the rekey's new keys must be verified.
     pub requires_verification: bool,
@@ -228,8 +228,9 @@ impl Rekey {
         }
     }
 
-    /// Enters a new key, to prove that its holder has received it. The last required key returns
-    /// the change that puts the new keys into effect. The rekey is then over.
+    /// Enters a new key share of a rekey, to prove that its holder has received it. After the last
+    /// required share, returns the change that puts the new keys into effect. The rekey is then
+    /// over.
     pub fn verify_key(&mut self, nonce: &str, key: Secret<Vec<u8>>) -> Result<Option<KeyChange>> {
         let Stage::Verification(verification) = &mut self.stage else {
             return Err(Error::NoVerification);
@@ -262,7 +263,8 @@ impl Rekey {
         }
     }
 
-    /// Discards the new keys that were entered, and changes the ID of the verification.
+    /// Restarts the verification of a rekey: discards the new keys that were entered, and changes
+    /// the nonce.
     pub fn restart_verification(&mut self) {
         if let Stage::Verification(verification) = &mut self.stage {
             verification.quorum.reset();
@@ -295,7 +297,7 @@ impl Rekey {
         Ok(NewKeys { shares, change: Some(change) })
     }
 
-    /// Returns the change that puts a new key into effect.
+    /// Returns the change that puts a rekey's new unseal key or recovery key into effect.
     fn change(&self, key: Secret<Vec<u8>>) -> Result<KeyChange> {
         let split = self.split.as_ref().ok_or(Error::NoVerification)?;
         let config = SealConfig {
@@ -319,8 +321,8 @@ impl RekeyRequest {
         self.split.check(purpose)
     }
 
-    /// Refuses rekey parameters that need new shares. The numbers are ignored, because existing
-    /// clients always send them.
+    /// Refuses rekey parameters that need new key shares. The number of shares and the threshold
+    /// are ignored, because existing clients always send them.
     fn check_without_shares(&self, kind: &str) -> Result<()> {
         let names = [
             (!self.split.pgp_keys.is_empty(), "pgp_keys"),

@@ -15,7 +15,7 @@ use crate::{
 
 /// Storage key for the copy of the main seal's key. Vault has the combined unseal key there.
 pub const SHAMIR_KEK: &str = "core/shamir-kek";
-/// Folder with the copies of the other seals' keys.
+/// Storage folder with copies of the keys of all seals except the main seal.
 const OTHERS: &str = "core/seal-keys/";
 
 /// Reads the key of the main seal. Returns `None` if the barrier does not contain it.

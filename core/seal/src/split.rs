@@ -64,7 +64,7 @@ impl SplitRequest {
         Ok(Split { shares, threshold, pgp_keys })
     }
 
-    /// Reports whether the request contains no numbers and no PGP keys.
+    /// Reports whether the request for key shares has no share count, no threshold and no PGP keys.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }

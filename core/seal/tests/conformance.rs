@@ -102,7 +102,7 @@ impl Factory for Static {
 const CIPHERTEXT: &str = "b471c529ce34c681de97925cf47eda33e318390a45043a4497ca3e299e";
 const NONCE: &str = "000102030405060708090a0b";
 
-/// Secret, additional data and their blob.
+/// A secret, its additional data, and the blob that the test seal has created from them.
 type Kept = (Vec<u8>, Vec<u8>, Blob);
 
 /// Seal with an injected fault.

@@ -24,7 +24,7 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// Starts the log. `options` override the configuration.
+    /// Starts the server's logging to standard error. `options` override the configuration.
     pub(crate) fn start(options: &ServerOptions, config: &config::LogSettings) -> Result<Self> {
         let level = options.log_level.unwrap_or(config.level);
         let (filter, handle) = reload::Layer::new(filter(level));

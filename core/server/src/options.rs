@@ -36,7 +36,8 @@ pub struct DevOptions {
 pub enum DevTls {
     /// The development server's listener speaks plain HTTP.
     Off,
-    /// The certificate is in a temporary folder, which is removed when the server stops.
+    /// The development server's TLS certificate is in a temporary folder, which is removed when the
+    /// server stops.
     Temporary,
     /// The development server's TLS certificate is in this folder.
     Folder(PathBuf),

@@ -23,7 +23,7 @@ impl Error {
 }
 
 impl From<io::Error> for Error {
-    /// Converts an error of the decompressor or of the file.
+    /// Converts a decompression or file error to a snapshot error.
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::invalid("it is incomplete"),

@@ -16,7 +16,7 @@ use crate::{CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry
 
 /// Maximum size of a storage entry in a snapshot, in bytes.
 const ENTRY_BYTES_MAX: u64 = 32 << 20;
-/// Maximum size of the files in the archive other than `state.bin`.
+/// Maximum size in bytes of each file in a snapshot archive, except `state.bin`.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 /// Maximum ratio of a snapshot's sizes after and before decompression. Encrypted data hardly
 /// shrinks, so a larger ratio means that the archive is an attack on the disk of the server.
@@ -129,7 +129,7 @@ fn small_member(input: &mut impl Read, name: &str) -> Result<Vec<u8>> {
     content(input, size)
 }
 
-/// Reads the content of a small file in the archive.
+/// Reads the content of a small file in the snapshot archive.
 fn content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     if size > SMALL_BYTES_MAX {
         return Err(Error::invalid("it contains a file that is too large"));
@@ -149,7 +149,7 @@ fn entry(input: &mut impl Read) -> Result<StoredEntry> {
         .map_err(|error| Error::Invalid(format!("an entry is malformed: {error}")))
 }
 
-/// Reads the length of a message, a number with 7 bits in each byte.
+/// Reads the length of a snapshot entry, which is a varint with 7 bits in each byte.
 fn length(input: &mut impl Read) -> Result<u64> {
     let mut length = 0;
     for shift in (0..64).step_by(7) {

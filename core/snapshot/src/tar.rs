@@ -4,7 +4,7 @@ use std::io::Read;
 
 use crate::{Error, Result};
 
-/// Headers and contents begin at a multiple of this number of bytes.
+/// Tar block size in bytes. Headers and file contents begin at a multiple of it.
 pub(crate) const BLOCK: usize = 512;
 /// Maximum size of an extended tar header, in bytes.
 const EXTENSION_BYTES_MAX: u64 = 64 << 10;
@@ -47,7 +47,8 @@ pub(crate) fn header(name: &str, size: u64, modified: u64) -> Vec<u8> {
     build(&format!("{sum:06o}\0 "))
 }
 
-/// Returns the number of bytes between the end of a file with this size and the next header.
+/// Returns the number of padding bytes between the end of a file with this size and the next tar
+/// header.
 pub(crate) fn padding(size: u64) -> u64 {
     size.next_multiple_of(BLOCK as u64) - size
 }

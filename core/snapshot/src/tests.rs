@@ -70,7 +70,8 @@ fn an_archive_of_openbao_is_read() {
     assert!(!summary.has_checksums(b""));
 }
 
-/// An archive that is read and written again has exactly the bytes of OpenBao's `state.bin`.
+/// Checks that a snapshot archive of OpenBao has exactly the same `state.bin` after it is read and
+/// written again.
 #[test]
 fn an_archive_is_written_again_with_the_same_entries() {
     let (before, entries) = read_all(&golden()).unwrap();
@@ -149,7 +150,7 @@ fn errors_say_what_is_wrong() {
     check(&write(&vec![entry("a//b")]), "empty segment");
 }
 
-/// An archive of a few kilobytes that would fill a gigabyte.
+/// Checks that a small snapshot archive that would expand to a gigabyte is rejected.
 #[test]
 fn an_archive_that_expands_too_much_is_rejected() {
     let meta = br#"{"Index":1,"Term":1}"#;
@@ -161,7 +162,8 @@ fn an_archive_that_expands_too_much_is_rejected() {
     assert!(error.contains("100 times"), "{error}");
 }
 
-/// Go writes sizes of 8 GiB and more into an extended header.
+/// Checks that sizes of 8 GiB and more are read from tar headers, including the extended header
+/// that Go writes for them.
 #[test]
 fn large_sizes_are_read() {
     let size = 9 << 30;

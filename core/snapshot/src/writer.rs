@@ -16,11 +16,12 @@ use crate::{CHECKSUMS, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, check
 
 /// Size of a snapshot's `meta.json`, in bytes. Spaces fill it.
 const META_BYTES: usize = tar::BLOCK;
-/// Uncompressed size of the first part: a header, `meta.json`, and the header of `state.bin`.
+/// Uncompressed size of the first part of a snapshot archive: a tar header, `meta.json`, and the
+/// header of `state.bin`.
 const FRONT_BYTES: u16 = 3 * 512;
 /// Header of a gzip file without a name and time.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
-/// Number of bytes that [`stored`] adds to its content.
+/// Size of the gzip headers and trailer that [`stored`] adds to its content, in bytes.
 const GZIP_OVERHEAD: usize = GZIP_HEADER.len() + 5 + 8;
 
 /// Writes the entries of a snapshot.
@@ -38,7 +39,7 @@ pub struct Writer {
     hash: Sha256,
 }
 
-/// An archive that has all entries, but no encrypted checksums yet.
+/// A snapshot archive that has all entries, but no encrypted checksums yet.
 pub struct Ended {
     output: GzEncoder<BufWriter<File>>,
     now: u64,
@@ -114,13 +115,13 @@ impl Ended {
     }
 }
 
-/// Writes zeros after a file of this size, up to the next header.
+/// Writes zeros after a file of this size, up to the next tar header.
 fn fill(output: &mut impl Write, size: u64) -> Result<()> {
     let zeros = vec![0; usize::try_from(tar::padding(size)).unwrap_or(0)];
     Ok(output.write_all(&zeros)?)
 }
 
-/// Returns a gzip file that contains [`FRONT_BYTES`] without compression.
+/// Wraps `content`, which must be [`FRONT_BYTES`] long, in a gzip file without compression.
 fn stored(content: &[u8]) -> Vec<u8> {
     let mut crc = Crc::new();
     crc.update(content);

@@ -38,7 +38,7 @@ const SHARD_ENTRIES_MIN: usize = 64;
 pub struct CacheOptions {
     /// Maximum number of entries in the storage cache.
     pub entries: usize,
-    /// Maximum size in bytes, including the overhead of each entry.
+    /// Maximum size of the storage cache in bytes, including the overhead of each entry.
     pub bytes: usize,
     /// Prefixes of the storage keys that are never cached.
     pub excluded: Vec<String>,
@@ -118,12 +118,12 @@ impl Cache {
         }
     }
 
-    /// Removes all entries, because other nodes may have changed any key.
+    /// Removes all cache entries, because other nodes may have changed any key.
     pub fn purge(&self) {
         self.shards.iter().for_each(Shard::purge);
     }
 
-    /// Returns the number of entries, including those of missing keys.
+    /// Returns the number of cache entries, including those that record a missing key.
     pub fn entries(&self) -> usize {
         self.shards.iter().map(Shard::entries).sum()
     }

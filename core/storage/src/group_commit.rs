@@ -32,26 +32,29 @@ pub struct GroupCommit {
 struct Shared {
     inner: Arc<dyn Storage>,
     capabilities: Capabilities,
-    /// Time after which waiting batches no longer wait for the end of a slow call.
+    /// Time after which queued write batches stop waiting for a slow storage call to end.
     patience: Duration,
     queue: Mutex<Queue>,
 }
 
 struct Queue {
-    /// Number of storage calls for which new batches wait. A call stops counting after `patience`.
+    /// Number of running storage calls that new write batches wait for. A call no longer counts
+    /// once it has run longer than `patience`.
     in_flight: usize,
     waiting: Vec<Batch>,
     /// Maximum number of write batches in the next group commit.
     group_max: usize,
 }
 
-/// Guard that counts a storage call as in flight. Dropping the last guard starts the next group.
+/// Guard that counts a storage call as in flight. Dropping the last guard starts the next group
+/// commit.
 struct InFlightGuard(Arc<Shared>);
 
 // === impl GroupCommit ===
 
 impl GroupCommit {
-    /// Adds group commit to a storage. If it has no atomic batches, it gets each call at once.
+    /// Adds group commit to a storage. For a storage without atomic batches, each call is passed on
+    /// at once.
     pub fn new(inner: Arc<dyn Storage>) -> Self {
         Self::with_patience(inner, PATIENCE)
     }
@@ -110,7 +113,7 @@ impl Storage for GroupCommit {
     }
 }
 
-/// Returns the error of a batch whose group has ended without a result.
+/// Returns the error for a write batch whose group commit ended without a result.
 fn cut_off() -> Error {
     Error::new(ErrorKind::Cancelled, "the write was interrupted, so its outcome is unknown")
         .maybe_applied()
@@ -119,8 +122,8 @@ fn cut_off() -> Error {
 // === impl Shared ===
 
 impl Shared {
-    /// Lets a batch wait for the next group and returns the receiver of its result. Returns `None`
-    /// if the batch can be sent at once.
+    /// Queues a batch for the next group commit and returns the receiver of its result. Returns
+    /// `None` if the batch can be sent at once.
     fn enqueue(
         &self,
         op: Op,
@@ -140,8 +143,8 @@ impl Shared {
         Some(receiver)
     }
 
-    /// Writes a group of the waiting batches. The others wait for the next group, unless the result
-    /// shows that one of their checks fails.
+    /// Merges waiting batches into one storage write. Batches that are left out wait for the next
+    /// group commit, unless the result shows that one of their checks fails.
     async fn write(
         self: Arc<Self>,
         guard: InFlightGuard,
@@ -181,7 +184,8 @@ impl InFlightGuard {
         Self(Arc::clone(shared))
     }
 
-    /// Waits for a storage call. If it is slow, the next group starts before it has ended.
+    /// Waits for a storage call. If the call is slow, lets the next group commit start in the
+    /// meantime.
     async fn run<T>(self, call: impl Future<Output = T>) -> (Self, T) {
         let mut call = pin!(call);
         if let Ok(result) = timeout(self.0.patience, call.as_mut()).await {

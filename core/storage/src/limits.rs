@@ -45,7 +45,8 @@ impl Limits {
         Self { inner, capabilities, permits }
     }
 
-    /// Waits for a permit and then for the call, both within the deadline.
+    /// Runs a storage call once the concurrency limit allows it. The deadline covers both the wait
+    /// and the call.
     async fn run<T>(&self, op: Op, effect: Effect, call: Call<'_, T>) -> Result<T> {
         let _permit = self.permit(op).await?;
         match timeout_at(Instant::from_std(op.deadline), call).await {
@@ -110,7 +111,8 @@ impl Storage for Limits {
         answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))
     }
 
-    /// Checks the health outside the concurrency limit, because a busy storage is not unhealthy.
+    /// Checks the storage's health. Bypasses the concurrency limit, because a busy storage is not
+    /// unhealthy.
     async fn health(&self, op: Op) -> Result<()> {
         let answer = timeout_at(Instant::from_std(op.deadline), self.inner.health(op)).await;
         answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))

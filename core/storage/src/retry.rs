@@ -59,7 +59,7 @@ impl Retry {
         Ok(())
     }
 
-    /// Returns between 50 % and 100 % of the pause, so that calls which failed together are not
+    /// Returns between 50 % and 100 % of a retry pause, so that calls which failed together are not
     /// repeated together. The golden-ratio sequence spreads them evenly and needs no random
     /// numbers.
     fn jittered(&self, pause: Duration) -> Duration {
@@ -105,12 +105,12 @@ impl Storage for Retry {
         }
     }
 
-    /// Polls for changes without retries, because the caller polls again anyway.
+    /// Polls for changed storage keys without retries, because the caller polls again anyway.
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         self.inner.changes(op, cursor, wait).await
     }
 
-    /// Checks the health without retries, because the caller needs the present state.
+    /// Checks the storage's health without retries, because the caller needs the present state.
     async fn health(&self, op: Op) -> Result<()> {
         self.inner.health(op).await
     }

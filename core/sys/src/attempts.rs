@@ -15,7 +15,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::token_cipher::TokenCipher;
 
-/// Fields of a request that enters a key (see [`entered_key`]).
+/// Fields of a request that enters an unseal key or recovery key (see [`entered_key`]).
 pub(crate) const KEY_FIELDS: &[Field] = &[
     Field::new("key", FieldType::String, "Unseal key or recovery key, in base64 or hexadecimal."),
     Field::new("nonce", FieldType::String, "ID of the operation."),
@@ -105,7 +105,7 @@ impl Attempts {
         }
     }
 
-    /// Returns the generation of a root token in progress.
+    /// Returns the slot that holds the current attempt to generate a root token.
     pub(crate) fn root_token(&self, api: Api) -> &Slot<TokenAttempt> {
         &self.set(api).root_token
     }
@@ -146,7 +146,8 @@ impl<T: Clone + Send + 'static> AttemptChange<T> {
         view.on_commit(Box::new(move || *slot = next));
     }
 
-    /// Applies the change at once, because the request fails and is not committed.
+    /// Updates the progress of a rekey or root token generation at once, for a request that fails
+    /// and is not committed.
     pub(crate) fn apply(self) {
         let Self { mut slot, next } = self;
         *slot = next;

@@ -38,7 +38,8 @@ pub trait Control: Send + Sync {
     /// Returns the metrics of this process.
     fn metrics(&self, format: MetricsFormat) -> Result<Raw>;
 
-    /// Returns the cluster of the storage. Fails if its nodes do not keep the data themselves.
+    /// Returns the interface that manages the storage's cluster. Fails if the server's nodes do not
+    /// keep the data themselves.
     fn storage_cluster(&self) -> Result<&dyn StorageCluster>;
 }
 
@@ -88,7 +89,7 @@ pub enum MetricsFormat {
 }
 
 impl MetricsFormat {
-    /// Chooses the format by the parameter `format`, then by the header `Accept`. The error
+    /// Chooses the metrics format by the parameter `format`, then by the header `Accept`. The error
     /// contains the unknown format.
     pub fn choose<'a>(format: &'a str, accept: &str) -> Result<Self, &'a str> {
         match format {

@@ -27,7 +27,8 @@ pub(crate) fn details(mount: &Mount) -> Data {
     data
 }
 
-/// Returns the details that clients without a token see if `listing_visibility` is `unauth`.
+/// Returns the details of a mount that clients without a token see if `listing_visibility` is
+/// `unauth`.
 pub(crate) fn unauthenticated_details(mount: &Mount) -> Data {
     let record = &mount.record;
     object(json!({

@@ -87,7 +87,7 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
     paths.chain(backup::paths()).collect()
 }
 
-/// The rekey that the path of a request names.
+/// A rekey endpoint, as selected by the request path.
 struct RekeyEndpoint<'s> {
     api: Api,
     target: RekeyTarget,
@@ -125,8 +125,8 @@ impl<'s> RekeyEndpoint<'s> {
         Ok(format::new_keys(self.api, status, &new.shares))
     }
 
-    /// Adds new keys and their backup to the commit of a request. Until then, the backup must
-    /// contain the present keys, because the rekey can still be cancelled.
+    /// Adds a rekey's new keys and their backup to the commit of a request. Until then, the backup
+    /// must contain the current keys, because the rekey can still be cancelled.
     async fn commit(
         &self,
         call: &Call<'_>,

@@ -147,7 +147,8 @@ fn mismatch(row: &Value, (status, got): &(u16, Value)) -> Option<String> {
     ))
 }
 
-/// Sends all recorded requests of a topic, and returns their number.
+/// Replays the recorded `sys/` requests of a topic and checks the responses. Returns the number of
+/// requests sent.
 async fn replay(server: &mut Server, topic: &str) -> usize {
     let mut sent = 0;
     let mut mismatches = Vec::new();

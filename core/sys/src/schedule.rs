@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 /// Storage folder of the snapshot schedules.
 pub(crate) const FOLDER: &str = "core/raft/snapshot-auto/";
-/// Entry that each change of a schedule reads and writes. Two concurrent changes then conflict,
-/// although commits do not check listings.
+/// Storage key that each change of a snapshot schedule reads and writes. Two concurrent changes
+/// then conflict, although commits do not check listings.
 const LAST_CHANGED: &str = "core/raft/snapshot-auto-changed";
 /// Minimum time between two automatic snapshots, in seconds.
 const INTERVAL_MIN: u64 = 60;

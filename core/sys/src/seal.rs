@@ -25,8 +25,8 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
     ]
 }
 
-/// Asks the node to seal itself or step down after the commit. A node that is no longer active
-/// could not commit.
+/// Returns a response that asks the node to seal itself or step down after the commit. A node that
+/// is no longer active could not commit.
 fn then(action: NodeAction) -> Response {
     Response { then: Some(action), ..Response::none() }
 }

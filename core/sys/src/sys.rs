@@ -58,7 +58,8 @@ fn paths(settings: SysSettings) -> Vec<Path<Services>> {
     paths
 }
 
-/// Lists that clients must read without a trailing `/`. These paths do not exist with the slash.
+/// Paths below `sys/` that are rejected because of their trailing `/`. Clients must read these
+/// lists without the slash.
 const NO_TRAILING_SLASH: &[&str] = &["audit/", "auth/", "mounts/"];
 
 /// Deprecated and alternative path prefixes, each with the current prefix.

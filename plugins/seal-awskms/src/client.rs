@@ -6,7 +6,8 @@ use plugin_api::{EnvironmentLookup, Error, ErrorKind, Result};
 
 use crate::{config::Config, environment::variables};
 
-/// Creates a client. If no region is configured, asks the metadata service of the instance.
+/// Creates an AWS KMS client. If no region is configured, gets it from the instance metadata
+/// service.
 pub(crate) async fn connect(config: &Config, environment: &EnvironmentLookup) -> Result<Client> {
     let mut shared = aws_config::defaults(BehaviorVersion::latest())
         .env(variables(config, environment).into())

@@ -22,8 +22,8 @@ pub(crate) struct Config {
 /// Source of the credentials for AWS.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum Credentials {
-    /// The first source that has credentials: environment variables, the default profile, a token
-    /// file, the container, or the instance.
+    /// Uses the first source that has AWS credentials: environment variables, the default profile,
+    /// a token file, the container, or the instance.
     Default,
     /// AWS access key that is set in the `seal` stanza.
     Key { id: Secret<String>, secret: Secret<String>, session_token: Option<Secret<String>> },
@@ -38,7 +38,7 @@ pub(crate) enum Credentials {
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Role {
     pub(crate) arn: String,
-    /// Name of the session in AWS CloudTrail.
+    /// Name of the IAM role session, as shown in AWS CloudTrail.
     pub(crate) session_name: Option<String>,
 }
 

@@ -51,7 +51,8 @@ pub(crate) fn variables(
     variables
 }
 
-/// Returns variables with their new values, or with `None` if they must not be set.
+/// Returns the AWS environment variables that select a source of credentials. A variable with the
+/// value `None` must not be set.
 fn credentials(source: &Credentials) -> Vec<(&'static str, Option<&str>)> {
     match source {
         Credentials::Default => Vec::new(),

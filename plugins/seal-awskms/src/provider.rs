@@ -25,8 +25,8 @@ impl Provider for AwsKmsProvider {
         "awskms"
     }
 
-    /// Reads the settings. The first call of the seal connects to AWS KMS, so a server can start
-    /// while KMS cannot be reached.
+    /// Opens the seal from its settings. The seal does not connect to AWS KMS until its first call,
+    /// so a server can start while KMS is unreachable.
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let config = Config::from_settings(settings, &*self.environment)?;
         let seal = KmsSeal::new(config, self.environment.clone());

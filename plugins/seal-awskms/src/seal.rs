@@ -72,7 +72,9 @@ impl KmsSeal {
     }
 }
 
-/// KMS could authenticate `aad`, but Vault does not let it do so, and blobs of Vault must remain
+/// Wraps and unwraps secrets with AWS KMS, and ignores `aad`.
+///
+/// KMS could authenticate `aad`, but Vault does not use that feature, and Vault's blobs must remain
 /// valid. The server authenticates `aad` with the data key.
 #[async_trait]
 impl Seal for KmsSeal {

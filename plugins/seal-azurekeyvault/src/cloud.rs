@@ -13,7 +13,7 @@ pub(crate) struct Cloud {
 }
 
 impl Cloud {
-    /// Returns a cloud by the name that Vault uses for it.
+    /// Returns the addresses of an Azure cloud by the name that Vault uses for it.
     pub(crate) fn named(
         name: Option<&str>,
         environment: &dyn Fn(&str) -> Option<String>,

@@ -32,7 +32,8 @@ pub(crate) enum Identity {
     Secret(Application, Secret<String>),
     /// A Microsoft Entra application that logs in with a client certificate.
     Certificate(Application, CertificateSource),
-    /// An application that trusts the token in this file, for example of a Kubernetes pod.
+    /// Workload identity: an Azure application that logs in with the token in this file, such as
+    /// the token of a Kubernetes pod.
     Workload(Application, PathBuf),
     /// An identity that Azure has assigned to the machine or service.
     Managed(ManagedIdentity),

@@ -21,8 +21,8 @@ use crate::{
     http::HttpClients,
 };
 
-/// Creates a client of the vault with a new credential, which has no access token yet. Reads the
-/// files of the credential.
+/// Creates an Azure Key Vault client with a new credential, which has no access token yet. Reads
+/// the files of the credential.
 pub(crate) fn connect(config: &Config, http: &HttpClients) -> Result<KeyClient> {
     let client = credential(config, http).and_then(|credential| {
         let client_options = options(config, &http.azure);

@@ -45,7 +45,7 @@ fn kind_of_status(status: u16, is_login: bool, bad_request: ErrorKind) -> ErrorK
     }
 }
 
-/// Returns the first error of the SDK, to which others have only added text.
+/// Returns the innermost error of the Azure SDK. The outer errors only add text.
 fn innermost(error: &azure_core::Error) -> &azure_core::Error {
     let mut current = error;
     while let Some(inner) = current.downcast_ref::<azure_core::Error>() {
@@ -54,7 +54,8 @@ fn innermost(error: &azure_core::Error) -> &azure_core::Error {
     current
 }
 
-/// Returns the text of the last cause, without the request IDs that Microsoft Entra adds.
+/// Returns the text of an Azure error's innermost cause, without the request IDs that Microsoft
+/// Entra adds.
 fn reason(error: &azure_core::Error) -> String {
     let mut cause: &dyn std::error::Error = error;
     while let Some(source) = cause.source() {

@@ -64,8 +64,9 @@ impl AzureSeal {
         })
     }
 
-    /// Replaces the client after a refused credential. Otherwise the SDK would use a revoked access
-    /// token until it expires, and a replaced certificate file only after a restart.
+    /// Replaces the Key Vault client after Azure has refused its credential. Otherwise the SDK
+    /// would use a revoked access token until it expires, and a replaced certificate file only
+    /// after a restart.
     fn renew_credential(&self) {
         match connect(&self.config, &self.http) {
             Ok(client) => *self.client.write() = Arc::new(client),
@@ -158,7 +159,7 @@ fn content(value: Vec<u8>) -> azure_core::Result<RequestContent<KeyOperationPara
     KeyOperationParameters { algorithm, value: Some(value), ..Default::default() }.try_into()
 }
 
-/// Returns the reason why a key cannot encrypt or decrypt.
+/// Returns the reason why a Key Vault key cannot encrypt or decrypt, if there is one.
 fn defect(attributes: &KeyAttributes) -> Option<&'static str> {
     let now = OffsetDateTime::now_utc();
     if attributes.enabled == Some(false) {

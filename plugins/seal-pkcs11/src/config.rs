@@ -65,8 +65,8 @@ impl Config {
     }
 }
 
-/// Removes the settings that only Vault has. Returns an error for those that ask for something else
-/// than the provider does.
+/// Removes the PKCS#11 settings that only Vault has. Fails if a setting asks for behavior that this
+/// provider does not support.
 fn check_settings_of_vault(settings: &mut Settings) -> Result<()> {
     // The provider always opens read-write sessions, sends one request at a time, and encrypts with
     // RSA keys outside of the HSM unless disable_software_encryption is set.

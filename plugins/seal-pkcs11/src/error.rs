@@ -15,7 +15,7 @@ pub(crate) fn convert(error: Pkcs11Error) -> Error {
     Error::new(kind, format!("C_{function:?} returned {}{hint}", name(code)))
 }
 
-/// Returns the kind of an error, and what the operator can do.
+/// Returns the error kind for a PKCS#11 error code, and advice for the operator.
 fn classify(code: RvError, function: Function) -> (ErrorKind, &'static str) {
     match code {
         RvError::PinLocked => (ErrorKind::Unauthenticated, "; unlock the PIN of the token's user"),

@@ -15,13 +15,14 @@ use crate::{error::convert, mechanism::Mechanism};
 pub(crate) struct KeyName {
     /// Label of the HSM key, or empty if the ID is enough.
     label: String,
-    /// Hexadecimal ID as in the configuration, or empty if the label is enough.
+    /// Hexadecimal ID of the HSM key as in the configuration, or empty if the label is enough.
     hex: String,
     id: Vec<u8>,
 }
 
 impl KeyName {
-    /// Creates the name of a key from its label and ID. Returns `None` if `hex` is not hexadecimal.
+    /// Creates the name of an HSM key from its label and ID. Returns `None` if `hex` is not
+    /// hexadecimal.
     pub(crate) fn new(label: &str, hex: &str) -> Option<Self> {
         let id = hex::decode(hex).ok()?;
         Some(Self { label: label.to_owned(), hex: hex.to_owned(), id })

@@ -21,7 +21,7 @@ pub(crate) enum Mechanism {
 }
 
 impl Mechanism {
-    /// All mechanisms, in the order in which the provider looks for their keys.
+    /// All supported PKCS#11 mechanisms, in the order in which the provider looks for their keys.
     pub(crate) const ALL: [Self; 2] = [Self::AesGcm, Self::RsaOaep];
 
     /// Returns the number of the mechanism in the PKCS#11 standard.
@@ -36,7 +36,7 @@ impl Mechanism {
         Self::ALL.into_iter().find(|mechanism| mechanism.number() == number)
     }
 
-    /// Parses the name of a mechanism, with or without `CKM_`, or its number.
+    /// Parses a PKCS#11 mechanism from its name (with or without `CKM_`) or its number.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.strip_prefix("CKM_").unwrap_or(text) {
             "AES_GCM" => Some(Self::AesGcm),

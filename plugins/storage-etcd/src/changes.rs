@@ -92,7 +92,8 @@ impl Feed {
         Ok(Changes { cursor, keys: keys.into_iter().collect(), overflow: false })
     }
 
-    /// Returns a cursor for all changes from now on. `overflow` reports that earlier ones are lost.
+    /// Returns a cursor for all changes of storage keys from now on. `overflow` reports that
+    /// earlier changes are lost.
     async fn start(&self, op: Op, overflow: bool) -> Result<Changes> {
         let root = self.keys.root();
         let request = |client: Arc<Client>| async move {
@@ -135,8 +136,8 @@ impl Watch {
     }
 }
 
-/// Reports whether the changes since a revision are lost or too many. The first message of a watch
-/// has the present revision.
+/// Reports whether the changes since an etcd revision are lost, or too many to catch up on. The
+/// first message of a watch has the present revision.
 fn is_too_late(message: &WatchResponse, revision: i64) -> bool {
     let present = message.header().map_or(0, |header| header.revision());
     message.compact_revision() > 0 || message.created() && present - revision > MISSED_MAX

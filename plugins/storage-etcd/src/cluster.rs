@@ -31,7 +31,7 @@ const CONNECT: Duration = Duration::from_secs(2);
 const PING_INTERVAL: Duration = Duration::from_secs(6);
 /// Maximum time until an etcd member answers a keep-alive ping.
 const PING_TIMEOUT: Duration = Duration::from_secs(4);
-/// Maximum size of a response: a page of keys, or a value.
+/// Maximum size of an etcd response, which contains a page of keys or a value.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// Connections to the members of an etcd cluster.
@@ -55,7 +55,7 @@ struct Member {
     url: String,
     /// Client that has connected to the etcd member.
     client: Mutex<Option<Arc<Client>>>,
-    /// Lock that lets only one task at a time connect to the member.
+    /// Lock that lets only one task at a time connect to the etcd member.
     connecting: tokio::sync::Mutex<()>,
 }
 
@@ -76,8 +76,8 @@ impl Cluster {
         Self::of(Arc::new(Shared { config, id: OnceLock::new(), warned: AtomicBool::new(false) }))
     }
 
-    /// Returns further connections to the same cluster. Watches and locks use their own, because
-    /// large responses can delay others on the same connection (etcd issue 15402).
+    /// Returns separate connections to the same etcd cluster. Watches and locks use their own,
+    /// because large responses can delay others on the same connection (etcd issue 15402).
     pub(crate) fn separate(&self) -> Self {
         Self::of(self.shared.clone())
     }
@@ -87,8 +87,8 @@ impl Cluster {
         Self { members: RwLock::new(members.collect()), preferred: AtomicUsize::new(0), shared }
     }
 
-    /// Connects to the first member that responds. Fails only if the settings are wrong, because
-    /// etcd may start later than the server.
+    /// Connects to the first etcd member that responds. Fails only if the settings are wrong,
+    /// because etcd may start later than the server.
     pub(crate) async fn open(&self) -> Result<()> {
         let members = self.members.read().clone();
         for (index, member) in members.iter().enumerate() {
@@ -117,7 +117,7 @@ impl Cluster {
         self.members.read().iter().for_each(|member| *member.client.lock() = None);
     }
 
-    /// Sends a request to the preferred member, and to others if this one fails.
+    /// Sends a request to the preferred etcd member, and to other members if that fails.
     pub(crate) async fn call<T, F>(
         &self,
         op: Op,
@@ -228,8 +228,8 @@ impl Cluster {
         Ok(client)
     }
 
-    /// Checks that a member belongs to the same cluster as the others. Warns about versions of etcd
-    /// with stale reads.
+    /// Checks that an etcd member belongs to the same cluster as the others. Warns about versions
+    /// of etcd with stale reads.
     fn check(&self, url: &str, status: &StatusResponse) -> Result<(), Failure> {
         let id = status.header().map_or(0, |header| header.cluster_id());
         if *self.shared.id.get_or_init(|| id) != id {
@@ -248,7 +248,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Adds the members that the cluster reports, so that they can replace a failed one.
+    /// Adds the members that the etcd cluster reports to the known members, for failover.
     async fn add_members(&self, url: &str, client: &Client) {
         let reported = match client.cluster_client().member_list().await {
             Ok(reported) => reported,
@@ -280,7 +280,7 @@ impl Member {
         self.client.lock().clone()
     }
 
-    /// Drops a client, so that the next request connects again.
+    /// Drops the cached client of an etcd member, so that the next request reconnects.
     fn forget(&self, client: &Arc<Client>) {
         self.client.lock().take_if(|present| Arc::ptr_eq(present, client));
     }

@@ -30,13 +30,14 @@ pub(crate) struct Config {
     pub(crate) path: String,
     /// Whether the provider offers an HA lock.
     pub(crate) ha_enabled: bool,
-    /// Whether the provider also uses the other members that the cluster reports.
+    /// Whether the provider also uses the members that the etcd cluster reports, besides the
+    /// configured ones.
     pub(crate) sync: bool,
     /// User name and password for etcd.
     pub(crate) credentials: Option<(String, Secret<String>)>,
     /// Certificate and key files for TLS connections to etcd.
     pub(crate) tls: Tls,
-    /// Time after which another member is asked, or a write fails.
+    /// Timeout of an etcd request. After it, another member is asked, or a write fails.
     pub(crate) request_timeout: Duration,
     /// Value of etcd's option `--max-txn-ops`.
     pub(crate) max_txn_ops: usize,

@@ -17,11 +17,12 @@ pub(crate) struct Failure {
 /// Members of etcd on which a failed request can be retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Next {
-    /// The request is not retried, because each member would refuse the request.
+    /// The request is not retried, because every etcd member would refuse it.
     Nowhere,
-    /// The request is retried on another member, because this one cannot serve requests at present.
+    /// The request is retried on another etcd member, because this one cannot serve requests at
+    /// present.
     OtherMember,
-    /// The request is retried on another member, or on the same one over a new connection.
+    /// The request is retried on another etcd member, or on the same member over a new connection.
     NewConnection,
 }
 
@@ -36,8 +37,9 @@ impl Failure {
         Self { error: Error::new(ErrorKind::Unavailable, message).maybe_applied(), next }
     }
 
-    /// Returns the failure of a connection that is made after the provider was opened. A file for
-    /// TLS may have become invalid, but `config_invalid` is an error of `open` only.
+    /// Changes a `config_invalid` error to `unavailable` for etcd connections made after the
+    /// provider was opened. A TLS file may have become invalid, but only `open` may return
+    /// `config_invalid`.
     pub(crate) fn after_opening(mut self) -> Self {
         if self.error.kind == ErrorKind::ConfigInvalid {
             self.error.kind = ErrorKind::Unavailable;

@@ -34,7 +34,8 @@ impl Keys {
         format!("{}/{key}", self.root)
     }
 
-    /// Returns the key of the entry with this etcd key, or `None` if it is no entry.
+    /// Converts an etcd key to a storage key. Returns `None` if the etcd key does not belong to a
+    /// storage entry.
     pub(crate) fn entry_of<'a>(&self, etcd_key: &'a [u8]) -> Option<&'a str> {
         let key = etcd_key.strip_prefix(self.root.as_bytes())?;
         std::str::from_utf8(key).ok().filter(|key| !key.starts_with('/'))

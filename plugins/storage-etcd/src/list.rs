@@ -15,10 +15,11 @@ const PAGE_MAX: usize = 10_000;
 /// Minimum and maximum number of keys that a request reads.
 const KEYS_MIN: usize = 16;
 const KEYS_MAX: usize = 1_024;
-/// Number of keys that a range should not exceed. etcd needs about 5 ms to visit so many.
+/// Soft limit on the number of keys in each etcd key range of a listing. etcd needs about 5 ms to
+/// visit that many keys.
 const RANGE_MAX: usize = 10_000;
 
-/// The range of keys that the next request reads.
+/// The range of etcd keys that the next request of a listing reads.
 ///
 /// etcd before version 3.7 visits all keys of a range to count them, even if a request reads only
 /// some. So a large folder is read in parts. The names in a part have the same first bytes.
@@ -27,7 +28,8 @@ struct Range<'a> {
     folder: &'a str,
     from: Vec<u8>,
     to: Vec<u8>,
-    /// Length in bytes of the prefix that all names in the range share. 0 means the whole folder.
+    /// Length in bytes of the prefix that all names in the listed key range share. 0 means the
+    /// whole folder.
     depth: usize,
 }
 
@@ -90,16 +92,19 @@ impl<'a> Range<'a> {
         Self { folder, from: first_key(folder, after), to: behind(folder.as_bytes()), depth: 0 }
     }
 
-    /// Moves on to the keys after a response, which was limited to `count` keys. Returns `false` if
-    /// there are none.
+    /// Advances the listing past an etcd response that was limited to `count` keys. Returns `false`
+    /// if no keys remain.
     fn advance(&mut self, response: &GetResponse, count: usize) -> bool {
         let visited = usize::try_from(response.count()).unwrap_or_default();
         let last = response.kvs().last().filter(|_| response.more());
         self.advance_after(last.map(|last| last.key()), visited, count)
     }
 
-    /// Moves the key range of a listing past an etcd response. `last` is the last key of the
-    /// response if the range has more keys. `visited` is the number of keys in the range.
+    /// Advances the key range of a listing after an etcd response. Returns `false` at the end of
+    /// the folder.
+    ///
+    /// `last` is the last key of the response if the range has more keys. `visited` is the number
+    /// of keys in the range.
     fn advance_after(&mut self, last: Option<&[u8]>, visited: usize, count: usize) -> bool {
         let own = self.from.len() - self.folder.len();
         if let Some(last) = last {
@@ -148,7 +153,8 @@ fn behind(subtree: &[u8]) -> Vec<u8> {
     key
 }
 
-/// Returns the first possible key whose name is greater than `after`.
+/// Returns the first possible etcd key for a listing of the names in `folder` that are greater than
+/// `after`.
 fn first_key(folder: &str, after: &str) -> Vec<u8> {
     match after.split_once('/') {
         Some((subtree, _)) => behind(format!("{folder}{subtree}/").as_bytes()),
@@ -157,7 +163,8 @@ fn first_key(folder: &str, after: &str) -> Vec<u8> {
     }
 }
 
-/// Returns the first possible key that belongs to another child than this key.
+/// Returns the first possible etcd key after the child of `folder` (entry or subfolder) that `key`
+/// belongs to.
 fn key_after(folder: &str, key: &[u8]) -> Vec<u8> {
     let name = key.get(folder.len()..).unwrap_or_default();
     match name.iter().position(|byte| *byte == b'/') {
@@ -166,8 +173,8 @@ fn key_after(folder: &str, key: &[u8]) -> Vec<u8> {
     }
 }
 
-/// Returns the child of a folder to which a key belongs. Keys with an empty segment belong to
-/// locks.
+/// Returns the name of the entry or subfolder in `folder` that an etcd key belongs to. Keys with an
+/// empty segment belong to locks.
 fn child<'a>(folder: &str, key: &'a [u8]) -> Option<&'a str> {
     let path = std::str::from_utf8(key.strip_prefix(folder.as_bytes())?).ok()?;
     let name = match path.find('/') {

@@ -22,7 +22,7 @@ use crate::{
 
 /// Maximum length of a storage key, in bytes.
 const KEY_BYTES_MAX: usize = 2_048;
-/// Part of a request that is reserved for checks and for the framing of its parts, in bytes.
+/// Number of bytes in an etcd request that are reserved for checks and framing.
 const OVERHEAD_BYTES: usize = 128 << 10;
 
 /// An open storage on an etcd cluster.

@@ -36,7 +36,8 @@ pub(crate) fn transaction(keys: &Keys, checks: &[Check], writes: &[Write]) -> Tx
         .or_else(reads.collect::<Vec<_>>())
 }
 
-/// Returns the versions of the written keys, or the error that names the failed check.
+/// Converts the response to an etcd transaction into the versions of the written keys, or an error
+/// that names the failed check.
 pub(crate) fn outcome(
     checks: &[Check],
     writes: &[Write],
@@ -57,7 +58,7 @@ pub(crate) fn outcome(
     })
 }
 
-/// Returns the version of each write of a batch. All values of a batch have the same one.
+/// Returns the version of each write in a batch: `version` for a put, and no version for a delete.
 pub(crate) fn versions(writes: &[Write], version: Version) -> Vec<Version> {
     let written = |write: &Write| match write {
         Write::Put(..) => version,
@@ -71,7 +72,8 @@ pub(crate) fn version(revision: i64) -> Version {
     Version::from(revision.cast_unsigned())
 }
 
-/// Returns the revision of a version, or `None` if no entry of etcd can have this version.
+/// Converts a storage version to an etcd revision. Returns `None` if no etcd entry can have this
+/// version.
 fn revision_of(version: &Version) -> Option<i64> {
     let revision = u64::from_be_bytes(version.as_bytes().try_into().ok()?);
     i64::try_from(revision).ok().filter(|revision| *revision > 0)

@@ -47,7 +47,7 @@ pub(crate) use crate::engine::layout::KEY_BYTES_MAX;
 const JOURNAL_BYTES_MAX: u64 = 4 << 20;
 /// Number of unsynced files that triggers a checkpoint.
 const UNSYNCED_MAX: usize = 512;
-/// Size at which a group of batches is complete, in bytes.
+/// Size in bytes at which a group commit takes no further write batches.
 const GROUP_BYTES_MAX: usize = 8 << 20;
 /// Maximum number of names in a page of a listing.
 const PAGE_MAX: usize = 100_000;
@@ -63,7 +63,7 @@ pub(crate) struct Engine {
     queue: Mutex<VecDeque<PendingBatch>>,
 }
 
-/// The state of the store, with the cause of a failure.
+/// Health of the file storage, with the cause of a failure.
 enum Health {
     Healthy,
     /// A sync failed. Writes are refused, because earlier data may be missing on the disk.
@@ -81,7 +81,7 @@ struct Writer {
     unsynced: BTreeSet<PathBuf>,
 }
 
-/// The last value of each key in a group, or `None` if the key is deleted.
+/// The last value of each storage key in a group of batches, or `None` if the key is deleted.
 type Changes = BTreeMap<String, Option<Bytes>>;
 
 /// A batch of storage writes that waits for its commit.

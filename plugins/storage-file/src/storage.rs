@@ -114,7 +114,7 @@ async fn blocking<T: Send + 'static>(
     }
 }
 
-/// Runs a storage call directly. A component has no threads and no other tasks.
+/// Runs a storage call directly, because a WASM component has no threads and no other tasks.
 #[cfg(target_family = "wasm")]
 async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T> + Send + 'static,

@@ -108,18 +108,18 @@ fn child() {
     });
 }
 
-/// The time at which the child process is killed.
+/// The moment at which the crash test kills the writing child process.
 #[derive(Clone, Copy)]
 enum Moment {
-    /// Kill this long after the start of the process, while it opens the store and applies the
-    /// journal.
+    /// The writing process is killed this long after its start, while it opens the store and
+    /// applies the journal.
     Starting(Duration),
-    /// Kill this long after the first acknowledged batch of the process.
+    /// The writing process is killed this long after its first acknowledged batch.
     Writing(Duration),
 }
 
-/// Lets the child write into the folder and kills it. Returns the last acknowledged batch of each
-/// writer.
+/// Starts a child process that writes to the storage folder, and kills it. Returns the last
+/// acknowledged batch of each writer.
 fn crash(folder: &Path, moment: Moment) -> Vec<u64> {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["child", "--exact", "--ignored", "--nocapture"])

@@ -98,7 +98,7 @@ impl<'a> Batch<'a> {
 mod tests {
     use super::{parent, split};
 
-    /// Keys must be split into the same table columns as in Vault.
+    /// Checks that storage keys are split into the same PostgreSQL columns as in Vault.
     #[test]
     fn keys_are_split_as_in_vault() {
         for (key, parent_path, path, name) in [

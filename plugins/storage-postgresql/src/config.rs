@@ -8,8 +8,8 @@ use crate::{address::Address, error::invalid, query::Tables};
 
 /// Default of `max_parallel`. PostgreSQL accepts 100 connections by default.
 const CONNECTIONS_MAX: u32 = 64;
-/// Maximum length of a table name. The names of other tables are longer, and PostgreSQL cuts names
-/// after 63 bytes.
+/// Maximum length of a configured table name. Names derived from it are longer, and PostgreSQL cuts
+/// names after 63 bytes.
 const TABLE_NAME_BYTES_MAX: usize = 55;
 /// Settings of OpenBao that are accepted without effect, with the reason.
 const WITHOUT_EFFECT: [(&str, &str); 2] = [
@@ -69,7 +69,8 @@ fn take_number<T: FromStr>(settings: &mut Settings, name: &str) -> Result<Option
     }
 }
 
-/// Removes a setting with the name of a table. Statements contain the name without escaping.
+/// Takes a table name from the settings and validates it, because SQL statements contain the name
+/// without escaping.
 fn take_table(settings: &mut Settings, name: &str, default: &str) -> Result<String> {
     let table = settings.take(name).unwrap_or_else(|| default.to_owned());
     let is_plain = table.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');

@@ -14,7 +14,7 @@ use crate::{
     query::{Query, Tables},
 };
 
-/// Time after which a statement is cancelled whose caller has gone.
+/// Time after which an SQL statement is cancelled if its caller no longer waits for it.
 const FINISH_TIME: Duration = Duration::from_millis(500);
 /// Maximum time for cancelling an SQL statement.
 const CANCEL_TIME: Duration = Duration::from_secs(1);
@@ -40,7 +40,7 @@ const CHECK_SESSION: &str = "
 const STANDBY: &str = "the database server is a standby; connect to the primary server, or name all \
      servers in \"connection_url\": postgres://HOST1,HOST2/DATABASE";
 
-/// A database server and the tables to use there.
+/// Address of a PostgreSQL server, and the names of the tables to use.
 pub(crate) struct Server {
     address: Address,
     tables: Tables,
@@ -51,7 +51,8 @@ pub(crate) struct Connection {
     client: Client,
     server: Arc<Server>,
     prepared: Mutex<HashMap<Query, Statement>>,
-    /// Task that owns the socket. It ends when `client` is dropped and no response is outstanding.
+    /// Task that owns the socket to PostgreSQL. It ends when `client` is dropped and no response is
+    /// outstanding.
     task: AbortHandle,
 }
 

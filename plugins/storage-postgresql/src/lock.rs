@@ -13,7 +13,8 @@ use crate::{connection::Server, pool::Pool, query::Query};
 
 /// Time between two attempts to acquire the HA lock.
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(100);
-/// Number of connections: one for acquiring or renewing, and one for releasing.
+/// Number of database connections of the HA lock: one for acquiring or renewing, and one for
+/// releasing.
 const CONNECTIONS_MAX: u32 = 2;
 
 /// An HA lock that is stored in a PostgreSQL table.

@@ -42,8 +42,8 @@ struct PooledConnection {
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum State {
     Usable,
-    /// The caller has dropped the call, or its deadline has passed. The connection is usable again
-    /// when the statement has ended.
+    /// An SQL statement is running. If the call is dropped or times out, the connection is usable
+    /// again only when the statement has ended.
     Running,
     Broken,
 }
@@ -149,7 +149,8 @@ impl Pool {
         })
     }
 
-    /// Takes the connection that was used last, so that the others can be closed.
+    /// Takes the most recently used idle connection from the pool, so that the others can be
+    /// closed.
     fn take_idle(&self) -> Option<Arc<Connection>> {
         let mut idle = self.idle.lock();
         std::iter::from_fn(|| idle.pop()).find(|connection| !connection.is_closed())

@@ -32,11 +32,11 @@ pub(crate) enum Query {
     Get,
     /// SQL query that lists a storage folder. `batch.rs` and `storage.rs` explain the arguments.
     List,
-    /// Applies a batch without deletions, which is the most frequent one.
+    /// SQL statement that applies a batch without deletions, the most frequent kind of batch.
     Put,
     /// SQL statement that applies a storage batch, including deletions.
     Apply,
-    /// Reports the keys that were changed after the snapshot `$1`.
+    /// SQL query for the storage keys that were changed after the database snapshot `$1`.
     Changes,
     /// SQL statement that deletes old rows from the table of changed keys.
     TrimChanges,
@@ -49,7 +49,8 @@ pub(crate) enum Query {
 }
 
 impl Query {
-    /// Reports whether the statement writes something that the caller depends on.
+    /// Reports whether the SQL statement writes data that the caller depends on: storage entries or
+    /// HA locks.
     pub(crate) fn is_write(self) -> bool {
         matches!(self, Self::Put | Self::Apply | Self::Acquire | Self::Renew | Self::Release)
     }
@@ -142,7 +143,8 @@ fn apply(Tables { entries, changes, .. }: &Tables, delete: &str) -> String {
     )
 }
 
-/// Deletes the entries with the folders `$10` and the names `$11`.
+/// Returns the SQL clause that deletes the storage entries with the folders `$10` and the names
+/// `$11`.
 fn delete(entries: &str) -> String {
     format!(
         ", deleted AS (
@@ -158,7 +160,8 @@ fn delete(entries: &str) -> String {
     )
 }
 
-/// Returns the present snapshot, whether changes are missing, and the changed keys.
+/// Returns the SQL query for the current snapshot, whether changes are missing, and the changed
+/// keys.
 ///
 /// A snapshot is a cursor: it tells exactly which transactions were visible, even if they commit in
 /// another order than they began. A deleted change is older than all that remain. So none is

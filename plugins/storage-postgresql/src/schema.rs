@@ -15,8 +15,8 @@ use crate::{
 /// Maximum time for connecting and looking for the PostgreSQL tables.
 const OPEN_TIME: Duration = Duration::from_secs(10);
 
-/// Connects and checks that the tables exist. Creates them if the settings allow it. Returns the
-/// connection and a random ID.
+/// Connects to PostgreSQL and checks that the tables exist. Creates them if the settings allow it.
+/// Returns the connection and a random ID.
 pub(crate) async fn open(server: &Arc<Server>, config: &Config) -> Result<(Connection, Vec<u8>)> {
     let look = async {
         let connection = server.connect().await?;
@@ -58,7 +58,8 @@ pub(crate) async fn open(server: &Arc<Server>, config: &Config) -> Result<(Conne
     Ok((connection, id))
 }
 
-/// Reports whether all tables and columns exist, and returns a random ID.
+/// Reports whether all required PostgreSQL tables and columns exist. Also returns a random UUID
+/// that the database generates.
 async fn look(connection: &Connection, config: &Config) -> Result<(bool, Vec<u8>)> {
     let Tables { entries, changes, locks } = &config.tables;
     let lock_column = match config.ha_enabled {
@@ -78,7 +79,7 @@ async fn look(connection: &Connection, config: &Config) -> Result<(bool, Vec<u8>
     row.and_then(|row| Ok((row.try_get(0)?, row.try_get(1)?))).map_err(|error| convert(&error))
 }
 
-/// Returns the statements that create everything that is missing.
+/// Returns the SQL statements that create the missing parts of the database schema.
 ///
 /// The first table and the last one are those of OpenBao, which adds an index on `parent_path`. The
 /// column `version` is added to existing entries with a different random value for each.

@@ -90,7 +90,8 @@ impl Provider for PostgresqlProvider {
 // === impl PostgresqlStorage ===
 
 impl PostgresqlStorage {
-    /// Returns a version that no other batch has. Sometimes starts to delete old changes.
+    /// Returns a unique version for a write batch. Once every `TRIM_INTERVAL` batches, also starts
+    /// to delete old records of changed keys.
     fn next_version(&self) -> Result<Version> {
         let number = self.batches.fetch_add(1, Ordering::Relaxed);
         if number.is_multiple_of(TRIM_INTERVAL) {
@@ -204,7 +205,7 @@ fn column<T: FromSqlOwned>(row: &Row, index: usize) -> Result<T> {
     row.try_get(index).map_err(|_wrong_type| unexpected("a column"))
 }
 
-/// Returns the error of a response that the statements cannot cause.
+/// Returns the error for a database response of an unexpected type.
 fn unexpected(what: &str) -> Error {
     let message = format!("the database returned {what} of an unexpected type; check its tables");
     Error::new(ErrorKind::Corrupt, message)

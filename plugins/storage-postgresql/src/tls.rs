@@ -26,7 +26,7 @@ pub(crate) enum Trust {
     Everyone,
     /// Accepts server certificates of a trusted authority, for any host name.
     AnyName,
-    /// Certificates of a trusted authority for the name of the host.
+    /// Accepts only server certificates that a trusted authority has issued for the host name.
     SameName,
 }
 
@@ -101,7 +101,8 @@ fn certificates(file: &str) -> Result<Vec<CertificateDer<'static>>> {
 /// Checks the certificate of the database server.
 #[derive(Debug)]
 struct Verifier {
-    /// Check against the trusted authorities, or `None` to accept every certificate.
+    /// Verifier that checks certificates against the trusted authorities, or `None` to accept every
+    /// certificate.
     authorities: Option<Arc<WebPkiServerVerifier>>,
     checks_name: bool,
     algorithms: WebPkiSupportedAlgorithms,

@@ -3,8 +3,8 @@
 #[cfg(test)]
 use std::cell::Cell;
 
-/// Reports whether a test has switched on a bug: for its thread, or for the value whose field `bug`
-/// is read.
+/// Reports whether a test has enabled a deliberate bug, either for the current thread or in the
+/// field `bug` of a given value.
 #[cfg(test)]
 macro_rules! sabotaged {
     ($bug:ident) => {
@@ -27,7 +27,7 @@ macro_rules! sabotaged {
 
 #[cfg(test)]
 thread_local! {
-    /// The bug in the log that the test on this thread has switched on.
+    /// The deliberate bug in the Raft log that the test on this thread has switched on.
     pub(crate) static ACTIVE: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
@@ -44,32 +44,36 @@ pub(crate) enum Bug {
     NoChecksum,
     /// Deliberate bug: the file name of a new Raft log segment is not synced.
     FolderNotSynced,
-    /// The log does not store up to which entry it was purged.
+    /// Deliberate bug: the Raft log does not store up to which entry it was purged.
     PurgeNotStored,
     /// Deliberate bug: Raft log segments are deleted before the purge is synced.
     EarlyDeletion,
-    /// Recovery uses a group that it has read from the page cache, without syncing it.
+    /// Deliberate bug: recovery uses a group of Raft log records from the page cache without
+    /// syncing it.
     TailNotSynced,
     /// Deliberate bug: recovery leaves an incomplete group of records in the Raft log file.
     TailNotCleared,
 
     // Found by `state::tests::the_deliberate_bug_in_checks_is_found`.
-    /// The checks of a write ignore earlier writes in the same group of log entries.
+    /// Deliberate bug: the checks of a write ignore earlier writes in the same group of Raft log
+    /// entries.
     StaleChecks,
 
     // Found by `state::tests::power::the_deliberate_bug_in_checkpoints_is_found`.
-    /// Log entries are deleted although the state after them is not synced.
+    /// Deliberate bug: Raft log entries are deleted before the resulting state is synced to disk.
     CheckpointWithoutSync,
 
     // Found by `snapshot::tests::the_deliberate_bug_in_snapshots_is_found`.
-    /// A follower does not store the versions of the entries in a snapshot.
+    /// Deliberate bug: a Raft follower does not store the versions of the entries in a snapshot.
     SnapshotWithoutVersions,
 
     // Found by `tests::lease::the_tests_find_deliberate_bugs`.
-    /// The leader keeps its lease although no majority confirms it.
+    /// Deliberate bug: the Raft leader keeps its lease although no majority confirms it.
     LeaseWithoutMajority,
-    /// The leader gives the HA lock to its own server while it transfers the leadership.
+    /// Deliberate bug: the Raft leader gives the HA lock to its own server while it transfers the
+    /// leadership.
     LockDuringTransfer,
-    /// A restarted node votes at once, although it may have confirmed a lease that has not ended.
+    /// Deliberate bug: a restarted Raft node votes at once, although it may have confirmed a leader
+    /// lease that has not ended.
     VoteAfterRestart,
 }

@@ -15,7 +15,7 @@ use crate::{
     types::{NodeId, NodeInfo, Outcome},
 };
 
-/// Time for which an import may wait for each part.
+/// Timeout of each Raft write during a snapshot import, and of changing a member's address.
 const IMPORT_STEP_MAX: Duration = Duration::from_secs(60);
 
 /// Management of the Raft cluster through this node: members, leadership and snapshots.

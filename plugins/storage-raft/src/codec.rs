@@ -34,7 +34,7 @@ impl From<LogId> for types::LogId {
     }
 }
 
-/// The vote of a node, or the leadership of a node.
+/// Encoded Raft vote for a node in a term. A committed vote means that this node is the leader.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Vote {
     #[prost(uint64, tag = "1")]

@@ -16,8 +16,8 @@ pub(crate) struct Command(pub(crate) Bytes);
 pub(crate) enum Change {
     /// Raft command that applies all writes if all checks hold.
     Apply { checks: Vec<Check>, writes: Vec<Write> },
-    /// Stores entries of a snapshot that an operator restores, without showing them yet. The
-    /// number distinguishes an import from earlier ones.
+    /// Stores entries of a snapshot that an operator restores, but keeps them invisible to readers.
+    /// `import` distinguishes this import from earlier ones.
     Stage { import: u64, entries: Vec<(String, Bytes)> },
     /// Replaces all storage entries by those of a snapshot import. Fails if not exactly `entries`
     /// of them are staged, for example because another import has begun.

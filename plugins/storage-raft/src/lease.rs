@@ -18,10 +18,10 @@ pub(crate) struct Leadership {
     pub(crate) remaining: Duration,
 }
 
-/// Notices that the machine was suspended.
+/// Detector for suspensions of the machine.
 ///
-/// openraft measures the lease with a clock that stops during a suspension. After one, an earlier
-/// confirmation of the lease counts no more.
+/// openraft measures the leader lease with a clock that stops during a suspension. After a
+/// suspension, an earlier confirmation of the lease is no longer valid.
 #[derive(Default)]
 pub(crate) struct SuspensionWatch(Mutex<Suspension>);
 

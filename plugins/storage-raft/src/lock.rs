@@ -24,7 +24,7 @@ use crate::{
 
 /// Interval at which a waiting node tells the leader that it can be active.
 const READY_PERIOD: Duration = Duration::from_secs(1);
-/// Time after its last message at which a waiting node counts as unavailable.
+/// Time without a message after which a node that waits for the HA lock counts as unavailable.
 const READY_MAX: Duration = Duration::from_secs(3);
 /// Timeout for transferring the Raft leadership to another node.
 const TRANSFER_MAX: Duration = Duration::from_secs(1);

@@ -20,7 +20,7 @@ pub(crate) struct LockState {
     holders: Mutex<Holders>,
     /// Number of calls that wait for the HA lock.
     pub(crate) waiting: AtomicUsize,
-    /// Nodes that can be active, and when they have said so.
+    /// Nodes that have reported that they can become active, each with the time of its last report.
     pub(crate) ready: Mutex<BTreeMap<NodeId, Instant>>,
     pub(crate) suspensions: SuspensionWatch,
 }
@@ -78,8 +78,8 @@ impl LockState {
         self.holders.lock().transferred >= term
     }
 
-    /// Makes sure that this node gives no lock to anybody in this term. Returns `false` if somebody
-    /// holds one.
+    /// Stops this node from granting HA locks in this Raft term, before a leadership transfer.
+    /// Returns `false` if somebody holds a lock.
     pub(crate) fn begin_transfer(&self, term: u64) -> bool {
         let mut holders = self.holders.lock();
         let is_free = !holders.is_held();

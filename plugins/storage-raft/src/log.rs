@@ -49,8 +49,8 @@ use crate::log::{shared::Shared, writer::Writer};
 #[derive(Clone, Copy, Debug)]
 struct Sizes {
     segment: usize,
-    /// Space at the end of each segment that commands do not use. If the disk is full, a node can
-    /// still write its vote and the entries that Raft itself creates.
+    /// Space at the end of each Raft log segment that commands do not use. If the disk is full, a
+    /// node can still write its vote and the entries that Raft itself creates.
     reserve: usize,
     /// Total size of the newest Raft log entries that stay in memory, in bytes.
     cache: usize,
@@ -62,11 +62,11 @@ const SIZES: Sizes = Sizes { segment: 16 << 20, reserve: 64 << 10, cache: 4 << 2
 #[derive(Clone)]
 pub(crate) struct LogStore(Arc<Handle>);
 
-/// Closes the log when the last [`LogStore`] is dropped.
+/// Shared handle that closes the Raft log when the last [`LogStore`] is dropped.
 struct Handle {
     shared: Arc<Shared>,
     writer: Mutex<Option<thread::JoinHandle<()>>>,
-    /// Members that replace those in older entries during a recovery.
+    /// Cluster members that replace those in older Raft log entries during a recovery.
     new_members: OnceLock<NewMembers>,
 }
 
@@ -76,7 +76,7 @@ impl Drop for Handle {
     }
 }
 
-/// Members that replace those in all log entries up to `last`.
+/// Cluster membership that replaces the membership in all Raft log entries up to `last`.
 struct NewMembers {
     last: Option<LogId>,
     members: Membership,
@@ -93,9 +93,9 @@ impl NewMembers {
 }
 
 impl LogStore {
-    /// Opens the log in a folder, which must contain no other files. Creates the folder if it does
-    /// not exist. `lock` makes sure that only one process uses it, and is dropped after the last
-    /// write.
+    /// Opens the Raft log in a folder, which must contain no other files. Creates the folder if it
+    /// does not exist. `lock` makes sure that only one process uses the folder, and is dropped
+    /// after the last write.
     pub(crate) fn open(folder: &Path, lock: impl Send + 'static) -> Result<Self, LogError> {
         let failed = |doing| move |error| LogError::io(doing, folder.to_owned(), error);
         let disk = Folder::open(folder).map_err(failed("open the folder"))?;
@@ -133,7 +133,8 @@ impl LogStore {
         self.0.shared.with(|log| log.contents.last()).map(Into::into)
     }
 
-    /// Replaces the members in the entries up to `last` for all readers. The files do not change.
+    /// Replaces the cluster membership that readers see in the Raft log entries up to `last`. The
+    /// log files do not change.
     pub(crate) fn replace_members(&self, last: Option<LogId>, members: Membership) {
         self.0.new_members.get_or_init(|| NewMembers { last, members });
     }

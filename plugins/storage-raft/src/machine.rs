@@ -23,8 +23,9 @@ mod tests;
 
 /// Maximum number of log entries that are applied at once. Their results are sent afterwards.
 const ENTRIES_MAX: usize = 256;
-/// Size of the changes after which a checkpoint begins, in bytes. While it runs, the changes can
-/// reach twice this size. Larger checkpoints write fewer pages per change, but need more memory.
+/// Size of the Raft state machine's unsaved changes that triggers a checkpoint, in bytes. During
+/// the checkpoint, the changes can reach twice this size. Larger checkpoints write fewer pages per
+/// change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
 
 /// Handle of an openraft node that uses this crate's state machine.

@@ -23,8 +23,8 @@ use crate::{
 pub(crate) struct Members {
     /// Raft metrics of this node. They exist after openraft was started.
     metrics: OnceLock<Metrics>,
-    /// The newest members that another member has reported. They count only while the log of this
-    /// node has older ones, and never for a majority.
+    /// The newest Raft membership that another member has reported. It counts only while this
+    /// node's log has an older one, and never for a majority.
     reported: Mutex<Arc<StoredMembership>>,
     /// The last log entry that was seen to list this node as a member.
     listed_at: Mutex<Option<LogId>>,
@@ -41,14 +41,16 @@ impl Members {
         Some(self.newest().get_node(id)?.address.clone())
     }
 
-    /// Returns the members in the log of this node, or the reported members if they are newer.
+    /// Returns the members in this node's Raft log, or the list that another member has reported if
+    /// it is newer.
     pub(crate) fn newest(&self) -> Arc<StoredMembership> {
         let reported = self.reported.lock().clone();
         let own = self.metrics.get().map(|it| it.borrow_watched().membership_config.clone());
         own.filter(|own| own.log_id() >= reported.log_id()).unwrap_or(reported)
     }
 
-    /// Stores the members that another member has reported, unless an earlier report was newer.
+    /// Stores the list of Raft members that another member has reported, unless an earlier report
+    /// was newer.
     pub(crate) fn record(&self, list: MemberList) {
         let log_id = list.log_id.map(LogId::from);
         let mut reported = self.reported.lock();

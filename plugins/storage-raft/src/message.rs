@@ -157,7 +157,8 @@ pub(crate) struct Done {}
 pub(crate) struct Refused {
     #[prost(string, tag = "1")]
     pub(crate) reason: String,
-    /// If the sender is not a member: the last committed log entry with members.
+    /// ID of the last committed Raft membership entry. Set only if that membership does not include
+    /// the refused node.
     #[prost(message, optional, tag = "2")]
     pub(crate) members_at: Option<LogId>,
 }

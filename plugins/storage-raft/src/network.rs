@@ -91,7 +91,7 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
     }
 }
 
-/// Sends the requests of a stream without waiting for each reply.
+/// A pipeline that sends append requests to a Raft member without waiting for each reply.
 struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
     /// Connection to the Raft member. `None` after an error.
@@ -103,7 +103,8 @@ struct Pipeline<'s, S> {
 }
 
 impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S> {
-    /// Returns the next result, or `None` when all requests are answered.
+    /// Returns the result of the next Raft append request, or `None` when all requests are
+    /// answered.
     async fn next(&mut self) -> Option<AppendResult> {
         loop {
             let open = self.open.as_mut()?;
@@ -151,7 +152,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
     }
 }
 
-/// Keeps the connection, although nobody waits for the last replies.
+/// Keeps the connection to the Raft member for reuse, although nobody waits for the last replies.
 impl<S> Drop for Pipeline<'_, S> {
     fn drop(&mut self) {
         if let Some(mut open) = self.open.take() {
@@ -263,8 +264,8 @@ impl PeerClient {
         }
     }
 
-    /// Returns the error for an answer that does not fit the request. A node also refuses to serve
-    /// this one after it was removed from the cluster.
+    /// Returns the error for a Raft member's refusal or unexpected reply. A refusal can mean that
+    /// this node was removed from the cluster.
     fn unexpected(&self, answer: ReplyBody) -> RpcError {
         let reason = match answer {
             ReplyBody::Refused(refused) => {

@@ -31,8 +31,8 @@ use crate::{
     types::{Membership, Metrics, NodeId, NodeInfo, Outcome, TypeConfig},
 };
 
-/// Free space that the log and the state machine need, in bytes. Below it, the node accepts no
-/// entries.
+/// Free disk space that the Raft log and state machine need, in bytes. With less, the node accepts
+/// no entries.
 const RESERVE: u64 = 128 << 20;
 
 /// A node of the Raft cluster.
@@ -58,7 +58,8 @@ pub(crate) struct Node {
     /// Mutex that allows only one change of the Raft membership at a time.
     pub(crate) member_change: tokio::sync::Mutex<()>,
     pub(crate) recovery: Mutex<Option<Recovery>>,
-    /// Time at which this node last accepted entries or a heartbeat, or was started.
+    /// Time at which this node last accepted log entries or a heartbeat from the Raft leader, or
+    /// was started.
     pub(crate) leader_contact: Mutex<Instant>,
     pub(crate) is_full: Arc<AtomicBool>,
     #[cfg(test)]

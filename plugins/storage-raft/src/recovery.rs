@@ -28,7 +28,8 @@ const FILE: &str = "peers.json";
 /// A recovery of the Raft cluster from `peers.json` that is in progress.
 pub(crate) struct Recovery {
     pub(crate) file: PathBuf,
-    /// The last log entry when the node was started. The new members are in a later one.
+    /// ID of the last Raft log entry when the node started. A later entry contains the new members
+    /// of the recovered cluster.
     pub(crate) last: Option<LogId>,
 }
 
@@ -43,7 +44,8 @@ struct Peer {
 }
 
 impl Recovery {
-    /// Replaces the members that the log and the state machine return, if there is a file.
+    /// Begins a cluster recovery if `peers.json` exists: replaces the members that the Raft log and
+    /// the state machine return.
     pub(crate) async fn begin(
         folder: &Path,
         own: &NodeId,

@@ -81,7 +81,8 @@ impl Node {
         Ok(())
     }
 
-    /// Appends log entries, and answers each request when its entries are durable.
+    /// Appends the Raft log entries that the leader sends, and answers each request when its
+    /// entries are durable.
     async fn serve_appends(
         &self,
         first: Append,
@@ -193,8 +194,8 @@ impl Node {
         self.is_seeking_election.store(false, Ordering::SeqCst);
     }
 
-    /// Asks again and again whether the others would vote for this node. They refuse while the lease
-    /// of the leader lasts, so a leader that has only reconnected is not disturbed.
+    /// Repeatedly asks the other Raft members whether they would vote for this node. They refuse
+    /// while the leader's lease lasts, so a leader that has only reconnected is not disturbed.
     async fn seek_election(&self, rank: usize, is_leader_unchanged: impl Fn(&Self) -> bool) {
         let timing = self.settings.timing;
         let lag = timing.heartbeat / 5 * u32::try_from(rank).unwrap_or_default();

@@ -31,8 +31,8 @@ pub(crate) struct RaftSettings {
     pub(crate) max_entry_bytes: usize,
     pub(crate) max_batch_bytes: usize,
     pub(crate) timing: Timing,
-    /// Size of the log after the last checkpoint at which the next one is made. A restarted node
-    /// reads about so much again.
+    /// Growth of the Raft log, in bytes, that triggers the next checkpoint. A restarted node reads
+    /// about this much of the log again.
     pub(crate) checkpoint_bytes: u64,
     #[cfg(test)]
     pub(crate) bug: Option<crate::bugs::Bug>,

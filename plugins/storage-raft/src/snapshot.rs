@@ -32,9 +32,9 @@ use crate::bugs::Bug;
 #[cfg(test)]
 mod tests;
 
-/// A transfer fails if no message arrives for so long.
+/// Maximum wait for the next message before a snapshot transfer fails.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Number of messages after which the received entries are synced.
+/// Number of snapshot messages after which the received entries are synced to disk.
 const MESSAGES_PER_SYNC: u64 = 64;
 
 /// A snapshot as openraft handles it.
@@ -44,7 +44,7 @@ pub(crate) type Snapshot = openraft::Snapshot<LeaderTerm, NodeId, NodeInfo, Snap
 pub(crate) enum SnapshotData {
     /// A local snapshot: this node's Raft state machine at a checkpoint.
     Local(View),
-    /// The state of another node, which is not installed yet.
+    /// A Raft snapshot that was received from another node and is not installed yet.
     Received(Received),
 }
 
@@ -94,7 +94,7 @@ impl SnapshotData {
 }
 
 impl View {
-    /// Returns the messages that transfer this state to another node.
+    /// Returns the messages that transfer this Raft snapshot to another node.
     pub(crate) fn messages(self) -> Messages {
         Messages(produce(move |send| {
             let (mut checksum, mut records) = (Hasher::new(), 0);
@@ -186,7 +186,8 @@ impl State {
         })
     }
 
-    /// Replaces the present state by a received one, and makes it durable.
+    /// Replaces the contents of the Raft state machine with a received snapshot, and makes them
+    /// durable.
     pub(crate) fn install(&self, received: Received) -> Result<(), StateError> {
         self.install_received(received.position)
     }

@@ -96,7 +96,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Starts the periodic maintenance. The node takes part in elections after `pause`.
+    /// Starts the Raft node's periodic maintenance. The node takes part in elections after `pause`.
     async fn start_work(self: &Arc<Self>, pause: Duration) -> Result<()> {
         self.update_free_space();
         let is_alone = self.members().voter_ids().eq([self.id.clone()]);

@@ -53,14 +53,14 @@ pub(crate) mod record;
 pub(crate) mod tests;
 mod view;
 
-/// A table of entries: from keys to versions and values.
+/// A database table that maps storage keys to versions and values.
 pub(crate) type Table = TableDefinition<'static, &'static str, &'static [u8]>;
 
 /// Database table of the storage entries that reads return.
 pub(crate) const ENTRIES: Table = TableDefinition::new("entries");
-/// The entries of an operator's snapshot, until all of them have arrived.
+/// Database table that holds the entries of an operator's snapshot until all of them have arrived.
 pub(crate) const STAGED: Table = TableDefinition::new("staged");
-/// The entries of another node's snapshot, until it is installed.
+/// Database table that holds the entries of another node's snapshot until it is installed.
 pub(crate) const RECEIVED: Table = TableDefinition::new("received");
 /// The staged entries of another node's snapshot, until it is installed.
 pub(crate) const RECEIVED_STAGED: Table = TableDefinition::new("received-staged");
@@ -79,7 +79,7 @@ struct Inner {
     /// Database that contains the Raft state machine as of the last checkpoint.
     db: Arc<Database>,
     unsaved: RwLock<Unsaved>,
-    /// Locked while the database gets a later position in the log.
+    /// Lock that is held while the state database advances to a later position in the Raft log.
     saving: Mutex<()>,
     /// Locked while a snapshot is received, until it is installed.
     receiving: Arc<tokio::sync::Mutex<()>>,
@@ -167,7 +167,8 @@ impl State {
         })
     }
 
-    /// Returns the message of the first read that has found the file damaged or unreadable.
+    /// Returns the error message of the first read that found the Raft state database damaged or
+    /// unreadable.
     pub(crate) fn read_failure(&self) -> Option<&str> {
         self.0.read_failure.message()
     }
@@ -189,7 +190,8 @@ impl State {
         self.view()
     }
 
-    /// Writes the changes in memory to the database. The caller has locked `saving`.
+    /// Writes the unsaved changes of the Raft state to the database. The caller has locked
+    /// `saving`.
     fn save(&self) -> Result<(), StateError> {
         let (changes, position) = self.0.unsaved.write().save();
         self.write(|write| {
@@ -251,7 +253,8 @@ impl State {
         })
     }
 
-    /// Replaces the whole state by the received one, which has this position.
+    /// Replaces the whole Raft state machine with the received snapshot, which has this log
+    /// position.
     pub(crate) fn install_received(&self, position: Position) -> Result<(), StateError> {
         let _saving = self.0.saving.lock();
         self.write(|write| {
@@ -263,13 +266,14 @@ impl State {
         Ok(())
     }
 
-    /// Waits until no other snapshot is received, and returns a guard that prevents this.
+    /// Waits until no other Raft snapshot is being received. Returns a guard that makes further
+    /// incoming snapshots wait.
     pub(crate) async fn lock_receiving(&self) -> tokio::sync::OwnedMutexGuard<()> {
         self.0.receiving.clone().lock_owned().await
     }
 }
 
-/// Replaces the entries of a table by those of another one, which is empty afterwards.
+/// Replaces the entries of a database table by those of the table `new`, which is empty afterwards.
 fn replace(write: &WriteTransaction, table: Table, new: Table) -> Result<(), StateError> {
     write.delete_table(table)?;
     write.rename_table(new, table)?;

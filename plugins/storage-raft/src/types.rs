@@ -56,7 +56,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// The test suite of openraft creates node IDs from numbers.
+/// Creates a node ID from a number, as the test suite of openraft requires.
 #[cfg(test)]
 impl From<u64> for NodeId {
     fn from(number: u64) -> Self {
@@ -64,7 +64,7 @@ impl From<u64> for NodeId {
     }
 }
 
-/// A member of the cluster, as the log stores it.
+/// A cluster member, as stored in the Raft log.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct NodeInfo {
     /// Name of the node (`node_id` in the configuration).
@@ -75,12 +75,12 @@ pub(crate) struct NodeInfo {
     pub(crate) is_non_voter: bool,
 }
 
-/// The result of a command, which is the same on all nodes.
+/// The result of a Raft command, which is the same on all nodes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
-    /// The writes took effect. Their version is the index of the log entry.
+    /// The writes of the Raft command took effect. Their version is the index of the log entry.
     Applied,
-    /// The check with this index failed, so nothing was written.
+    /// The batch precondition with this index failed, so nothing was written.
     CheckFailed(usize),
 }
 

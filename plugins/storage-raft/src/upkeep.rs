@@ -19,8 +19,8 @@ use crate::{
 const PERIOD: Duration = Duration::from_secs(1);
 /// Time after which a member that does not respond is reported in the log.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// Size of the log at which entries are deleted although `trailing_logs` are not reached, as a
-/// multiple of the size at which a checkpoint is made.
+/// Size limit of the Raft log, as a multiple of the size that triggers a checkpoint. Above the
+/// limit, entries are deleted even if fewer than `trailing_logs` remain.
 const CHECKPOINTS_MAX: u64 = 8;
 
 /// Runs the periodic maintenance until the node is dropped. The node takes part in elections after
@@ -81,7 +81,7 @@ impl Node {
         }
     }
 
-    /// Deletes the file of a recovery if this node has received the new members.
+    /// Deletes the Raft recovery file `peers.json` once this node has received the new members.
     async fn complete_recovery(&self) {
         let stored = self.state.position().membership_log_id.map(LogId::from);
         if self.recovery.lock().as_ref().is_none_or(|recovery| stored <= recovery.last) {
@@ -155,7 +155,8 @@ impl Node {
         }
     }
 
-    /// Tells the leader the address of this node if the members have another one.
+    /// Tells the Raft leader this node's address if the member list has a different address for
+    /// this node.
     async fn announce_address(&self) {
         let address = self.transport.address();
         let members = self.directory.newest();

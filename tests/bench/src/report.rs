@@ -9,7 +9,7 @@ use crate::Outcome;
 pub struct Row {
     /// Name of the measurement in the benchmark report.
     pub name: String,
-    /// Throughput and latencies of each round.
+    /// Throughput and latencies of each benchmark round.
     pub rounds: Vec<Outcome>,
     /// Processor time of the server per response, in microseconds.
     pub processor: f64,
@@ -52,7 +52,8 @@ impl Report {
 }
 
 impl Row {
-    /// Formats the medians of all rounds, and the longest latency of any round.
+    /// Formats a row of the benchmark's table: the medians of all rounds, and the longest latency
+    /// of any round.
     fn line(&self, ratio: &str) -> String {
         let typical = |value: fn(&Outcome) -> f64| median(self.rounds.iter().map(value));
         format!(
@@ -67,7 +68,8 @@ impl Row {
         )
     }
 
-    /// Returns the median of the throughput relative to that of the baseline in the same round.
+    /// Returns the median ratio of the measured throughput to the baseline's throughput in the same
+    /// benchmark round.
     fn ratio(&self, baseline: &Self) -> f64 {
         let pairs = self.rounds.iter().zip(&baseline.rounds);
         median(pairs.map(|(own, base)| own.per_second / base.per_second))

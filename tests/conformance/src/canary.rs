@@ -32,7 +32,7 @@ impl Canaries {
         }
     }
 
-    /// Returns the name of a secret that a text contains.
+    /// Returns the name of a test secret that has leaked into the text, if any.
     pub(crate) fn found_in(&self, text: &str) -> Option<String> {
         let leaked = |planted: &&Planted| {
             planted.encodings.iter().any(|encoding| text.contains(encoding.as_str()))

@@ -57,8 +57,8 @@ pub(crate) fn refused<T: Debug>(what: &str, result: Result<T>, kind: ErrorKind) 
     }
 }
 
-/// Fails the case if a batch was not refused because of a failed check, or if its error names
-/// another check. `holds` contains the expected result of each check.
+/// Fails the test case unless a storage batch was refused with a conflict that names a failed
+/// check. `holds` contains the expected result of each check.
 pub(crate) fn refused_check<T: Debug>(what: &str, result: Result<T>, holds: &[bool]) -> Verdict {
     let named = result.as_ref().err().and_then(|error| error.failed_check);
     refused(what, result, ErrorKind::Conflict)?;
@@ -68,7 +68,7 @@ pub(crate) fn refused_check<T: Debug>(what: &str, result: Result<T>, holds: &[bo
     })
 }
 
-/// Waits for all tasks. Fails the case if one of them fails.
+/// Waits for all tasks. Fails the conformance case if a task fails.
 pub(crate) async fn joined(mut tasks: JoinSet<Verdict>) -> Verdict {
     while let Some(ended) = tasks.join_next().await {
         finished(ended)?;
@@ -76,7 +76,7 @@ pub(crate) async fn joined(mut tasks: JoinSet<Verdict>) -> Verdict {
     Ok(())
 }
 
-/// Returns the result of a task. A panic fails the case.
+/// Returns the result of a finished task. A panic in the task fails the conformance case.
 pub(crate) fn finished<T>(ended: Result<Verdict<T>, JoinError>) -> Verdict<T> {
     ended.unwrap_or_else(|error| fail(format!("a client panicked: {error}")))
 }
@@ -91,7 +91,7 @@ pub(crate) fn shown(value: &impl Debug) -> String {
     }
 }
 
-/// Returns the failure of a case because of an error in the suite or the system.
+/// Converts an error of the conformance suite itself, or of the system, to a test case failure.
 pub(crate) fn suite_error(error: impl std::fmt::Display) -> Stop {
     Stop::Fail(format!("the suite itself failed: {error}"))
 }

@@ -45,19 +45,20 @@ struct Suite<'a> {
     runner: Runner<'a>,
 }
 
-/// The context of a case: a free lock, as seen by two nodes.
+/// Context of a conformance case: a free HA lock, as seen by two nodes.
 struct Context<'a> {
     factory: &'a dyn Factory,
     class: Class,
     seed: u64,
     /// Key of the HA lock.
     key: String,
-    /// Time to live for an HA lock that must expire in the case.
+    /// Time to live for an HA lock that must expire during a conformance case.
     ttl: Duration,
-    /// Time to live for an HA lock that must not expire in the case.
+    /// Time to live for an HA lock that must not expire during the conformance case.
     long_ttl: Duration,
     lock: Arc<dyn HaLock>,
-    /// The lock as seen by another node. The same instance if the factory cannot open a second one.
+    /// The HA lock as seen by another node. It is the first node's instance if the factory cannot
+    /// open a second one.
     other: Arc<dyn HaLock>,
 }
 
@@ -97,7 +98,7 @@ impl Suite<'_> {
 }
 
 impl Context<'_> {
-    /// Tries to acquire the HA lock. Waits this long for its release.
+    /// Tries to acquire the HA lock. Waits up to `wait` for its release.
     async fn try_acquire(
         &self,
         lock: &Arc<dyn HaLock>,
@@ -155,7 +156,7 @@ impl Grant {
     }
 }
 
-/// Tries to acquire an HA lock. Waits this long for its release.
+/// Tries to acquire an HA lock. Waits up to `wait` for its release.
 async fn try_acquire(
     lock: &Arc<dyn HaLock>,
     key: &str,

@@ -19,14 +19,16 @@ pub trait Factory: Send + Sync {
     /// Opens the plugin. Every call may return the same instance.
     async fn open(&self) -> Result<Opened>;
 
-    /// Returns the exported symbols and the name of the entry point, or `None` for a component.
+    /// Returns the plugin's exported symbols and the name of its entry point, or `None` for a WASM
+    /// component.
     fn symbols(&self) -> Option<(Vec<String>, String)>;
 
-    /// Returns the state of the process before the file was loaded, or `None` for a component.
+    /// Returns the state of the process before the plugin file was loaded, or `None` for a WASM
+    /// component.
     fn before(&self) -> Option<ProcessState>;
 
-    /// Loads a copy of the file in a simulated server version and opens it. Returns `None` if the
-    /// version does not affect this form of plugin.
+    /// Loads a copy of the plugin file in a simulated server version and opens it. Returns `None`
+    /// if the version does not affect this form of plugin.
     async fn copy(&self, host: Host) -> Option<Result<Opened>>;
 }
 

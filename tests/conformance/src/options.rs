@@ -32,7 +32,7 @@ pub struct Options {
     pub class: Class,
     /// Seed of all random numbers in the conformance run.
     pub seed: u64,
-    /// IDs of the cases (`S01`) and groups (`S`) to run. If empty, all cases run.
+    /// IDs of the conformance cases (`S01`) and groups (`S`) to run. If empty, all cases run.
     pub only: Vec<String>,
     /// Conformance cases that are known to fail, with their reasons.
     pub exceptions: Vec<Exception>,
@@ -74,13 +74,14 @@ impl Options {
     }
 }
 
-/// Reports whether a name is the ID of a case or of its group.
+/// Reports whether a name is the ID of a conformance case or of its group.
 fn matches(name: &str, id: &str) -> bool {
     name == id || (!name.is_empty() && name == id.trim_end_matches(|c: char| c.is_ascii_digit()))
 }
 
 impl Class {
-    /// Returns a count for this run size: `quick`, `full` or ten times `full`.
+    /// Chooses a count by the size of the conformance run: `quick`, `full`, or ten times `full` for
+    /// a soak run.
     pub(crate) fn sized(self, quick: usize, full: usize) -> usize {
         match self {
             Self::Quick => quick,

@@ -25,7 +25,8 @@ impl ProcessState {
         }
     }
 
-    /// Describes the first difference from an earlier snapshot, without values of variables.
+    /// Describes the first difference from an earlier state of the process. Omits the values of
+    /// environment variables.
     pub(crate) fn difference(&self, before: &Self) -> Option<String> {
         if self.signals != before.signals {
             let (was, is) = (before.signals.join(", "), self.signals.join(", "));

@@ -67,7 +67,8 @@ struct State {
     cut_off: Vec<IpAddr>,
 }
 
-/// A number of bytes in a direction, and what the proxy does after them.
+/// A limit on the bytes that the proxy forwards in one direction, and the action when it is
+/// reached.
 #[derive(Clone, Copy)]
 struct Limit {
     direction: Direction,
@@ -231,8 +232,8 @@ impl Shared {
         }
     }
 
-    /// Returns how many of these bytes are forwarded before the limit, and what follows. Returns
-    /// `None` if all of them are.
+    /// Returns how many of these bytes the proxy forwards before its byte limit, and what it does
+    /// then. Returns `None` if it forwards all of them.
     fn reached(&self, direction: Direction, bytes: usize) -> Option<(usize, AfterLimit)> {
         let mut limit = self.limit.lock();
         let current = limit.as_mut().filter(|limit| limit.direction == direction)?;

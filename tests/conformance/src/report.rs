@@ -121,7 +121,8 @@ impl Report {
         })
     }
 
-    /// Appends the report of another contract of the same provider.
+    /// Appends the conformance report for another contract (such as the HA lock) of the same
+    /// provider.
     pub fn append(&mut self, other: Self) {
         // The tests of a plugin file belong to no contract.
         if !other.contract.is_empty() {

@@ -78,7 +78,7 @@ impl Context<'_> {
     }
 }
 
-/// Fails the case if a blob does not decrypt to the expected plaintext.
+/// Fails the conformance case if the seal does not decrypt a blob to the expected plaintext.
 async fn opens(seal: &Arc<dyn Seal>, blob: &Blob, aad: &[u8], want: &[u8], what: &str) -> Verdict {
     let plaintext = seal.unwrap(op(), blob, aad).await?;
     // The message must not contain the plaintexts, because some may be real secrets.

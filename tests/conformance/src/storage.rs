@@ -70,12 +70,12 @@ struct Setup<'a> {
     factory: &'a dyn Factory,
     class: Class,
     caps: Capabilities,
-    /// Prefix for the keys of the case, which ends in `/`.
+    /// Prefix for the storage keys of the conformance case. It ends in `/`.
     prefix: String,
     seed: u64,
 }
 
-/// The context of a case: its parameters and an open storage.
+/// The context of a conformance case: its parameters and an open storage.
 struct Context<'a> {
     storage: Arc<dyn Storage>,
     setup: Setup<'a>,
@@ -97,7 +97,8 @@ impl Suite<'_> {
         self.attempt(id, title, body).await;
     }
 
-    /// Runs a case that owns its storage instance, so that it can close and reopen the storage.
+    /// Runs a conformance case that owns its storage instance, so that it can close and reopen the
+    /// storage.
     async fn case_with_instances(
         &mut self,
         id: &'static str,
@@ -266,7 +267,7 @@ impl Context<'_> {
         Write::Put(self.key(name), Bytes::copy_from_slice(value.as_bytes()))
     }
 
-    /// Lists all names in a folder below the prefix of the case.
+    /// Lists all names in a folder below the storage prefix of the conformance case.
     async fn list(&self, folder: &str) -> Verdict<Vec<String>> {
         walk(&*self.storage, &self.key(folder), 0).await
     }

@@ -44,7 +44,8 @@ struct Running {
 /// Access of one test to the shared server. The test has its own mounts, policies and secrets.
 struct Shared {
     running: Arc<Running>,
-    /// A client of this test: its connections end with the runtime of the test that opened them.
+    /// API client with the root token. Each test has its own, because connections end with the
+    /// runtime of the test that opened them.
     root: Client,
 }
 

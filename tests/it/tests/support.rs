@@ -44,7 +44,7 @@ pub(crate) struct TestServer {
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Scheme {
     Http,
-    /// TLS with the certificate in the server's folder.
+    /// The test server uses HTTPS, with the certificate in its folder.
     Https,
 }
 

@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 /// Maximum length of the error in the record of a lease, in bytes.
 const ERROR_BYTES_MAX: usize = 1024;
 
-/// The background worker of the node repeats these steps:
+/// Expiry of leases. The background worker of the node repeats these steps:
 ///
 /// 1. [`due`](Self::due) returns the leases that have expired.
 /// 2. [`expire`](Self::expire) ends each of them in its own transaction.
@@ -48,7 +48,7 @@ impl Leases {
         self.records.timers.changed().await;
     }
 
-    /// Sets the timer of a lease again, because its end could not be committed.
+    /// Schedules another attempt to end a lease, after a failed commit.
     pub fn retry_at(&self, id: &LeaseId, at: Timestamp) {
         self.records.timers.set(id, TimerState::Unset, TimerState::At(at));
     }
@@ -113,8 +113,8 @@ impl Leases {
     }
 }
 
-/// Returns the text of an error and its cause, shortened to the maximum length. Only operators see
-/// it.
+/// Returns the text of an error and its cause, shortened to fit into a lease record. Only operators
+/// see this text.
 fn brief(error: &logical::Error) -> String {
     let mut text = match &error.source {
         Some(source) => format!("{error}: {source}"),

@@ -70,17 +70,18 @@ pub struct Renewed {
 /// Mode of a lease revocation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RevokeMode {
-    /// The background worker calls the backend soon after the request.
+    /// The background worker calls the backend to revoke the lease soon after the request.
     Queued,
     /// The request calls the backend to revoke the lease. If the backend fails, the request fails
     /// too.
     Inline,
-    /// The background worker calls the backend, and deletes the lease even if the backend fails.
+    /// Forced revocation: the background worker calls the backend, and deletes the lease even if
+    /// the backend fails.
     Forced,
 }
 
 impl Leases {
-    /// Creates the lease service for these tokens.
+    /// Creates the lease service on top of the token store.
     pub fn new(tokens: Arc<Tokens>, mounts: Arc<dyn MountLookup>) -> Self {
         let records = tokens.leases().clone();
         Self { tokens, mounts, records }

@@ -34,8 +34,8 @@ pub(crate) struct LeaseRecords {
 }
 
 impl LeaseRecords {
-    /// Returns the leases of a store. Their timers are started by
-    /// [`Leases::load`](crate::Leases::load).
+    /// Opens the lease records of a store. [`Leases::load`](crate::Leases::load) starts their
+    /// timers.
     pub(crate) async fn open(view: &dyn View) -> Result<Self> {
         let records = Self::default();
         for intent in Intent::prefixes(&PeekView(view)).await? {
@@ -156,7 +156,7 @@ fn key(id: &str) -> String {
     format!("{LEASES}{id}")
 }
 
-/// Returns the key of the marker that each new lease of a token changes.
+/// Returns the storage key of a marker entry that changes whenever the token gets a new lease.
 pub(crate) fn lease_marker(token: &str) -> String {
     format!("{BY_TOKEN}{token}")
 }

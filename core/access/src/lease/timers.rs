@@ -91,7 +91,7 @@ impl Timers {
         self.changed.notify_one();
     }
 
-    /// Adds a lease whose record must be read.
+    /// Queues a lease whose record must still be read from the storage.
     pub(crate) fn add_unread(&self, id: LeaseId) {
         self.state.lock().unread.push_back(id);
     }

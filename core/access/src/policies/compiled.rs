@@ -83,7 +83,7 @@ impl PolicyCache {
         compiled.is_good(self.generation(), now).then(|| compiled.clone())
     }
 
-    /// Adds a policy, unless any policy has changed since `generation`.
+    /// Adds a parsed policy to the cache, unless any policy has changed since `generation`.
     pub(crate) fn keep_parsed(&self, name: &str, parsed: &Option<Parsed>, generation: u64) {
         let mut state = self.state.write();
         if generation != self.generation() {
@@ -95,7 +95,7 @@ impl PolicyCache {
         state.policies.insert(name.to_owned(), parsed.clone());
     }
 
-    /// Adds an access control list, unless any policy has changed since its generation.
+    /// Caches an access control list, unless any policy has changed since the list was compiled.
     pub(crate) fn keep_compiled(&self, names: &[String], compiled: &Compiled) {
         let mut state = self.state.write();
         if compiled.generation != self.generation() {
@@ -107,7 +107,7 @@ impl PolicyCache {
         state.acls.insert(names.to_owned(), compiled.clone());
     }
 
-    /// Removes a changed policy and all access control lists.
+    /// Removes a changed policy and all access control lists from the cache.
     pub(crate) fn forget(&self, name: &str) {
         let mut state = self.state.write();
         self.generation.fetch_add(1, Ordering::AcqRel);

@@ -36,7 +36,7 @@ pub struct PolicyWrite<'a> {
     pub text: &'a str,
     /// Expected version; -1 or 0 if the policy must not exist.
     pub cas: Option<i64>,
-    /// Whether later changes must name the present version; `None` keeps the setting.
+    /// Whether later changes of the policy must name its current version; `None` keeps the setting.
     pub cas_required: Option<bool>,
     /// Expiry time of the policy.
     pub expiration: Option<Timestamp>,

@@ -173,7 +173,7 @@ async fn all_leases_below_a_prefix_are_revoked() -> Result<()> {
     Ok(())
 }
 
-/// The revocation of a prefix does not affect leases that are created later.
+/// Checks that the revocation of a lease prefix does not affect leases that are created later.
 #[tokio::test]
 async fn later_leases_survive_the_revocation_of_a_prefix() -> Result<()> {
     let server = TestServer::new().await?;
@@ -238,7 +238,8 @@ async fn failed_revocations_are_repeated() -> Result<()> {
     Ok(())
 }
 
-/// Failures of the store do not count as failed revocations of the backend.
+/// Checks that a storage failure during a lease's revocation does not count as a failure of the
+/// backend.
 #[tokio::test]
 async fn store_failures_do_not_count_as_failed_revocations() -> Result<()> {
     let server = TestServer::new().await?;

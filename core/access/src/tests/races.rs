@@ -71,8 +71,8 @@ async fn a_child_is_created_while_its_parent_is_revoked() -> Result<()> {
     Ok(())
 }
 
-/// A client that constantly renews a token, or creates children and leases, cannot delay its
-/// revocation.
+/// Checks that a client cannot delay a token's revocation by constantly renewing it or creating
+/// children and leases.
 #[tokio::test]
 async fn constant_changes_do_not_delay_a_revocation() -> Result<()> {
     let race = Race::new(json!({"policies": ["root"], "ttl": "1h"})).await?;
@@ -147,7 +147,7 @@ async fn concurrent_last_uses_conflict() -> Result<()> {
     Ok(())
 }
 
-/// Data that was read before a change is not cached after the change.
+/// Checks that a token entry which was read before the token's revocation is not cached afterwards.
 #[tokio::test]
 async fn identities_read_during_a_change_are_not_cached() -> Result<()> {
     let race = Race::new(json!({"policies": ["default"]})).await?;

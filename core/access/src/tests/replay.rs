@@ -15,7 +15,7 @@ use crate::tests::{
 
 const CORPUS: &str = include_str!("../../tests/corpus/tokens.jsonl");
 
-/// Calls whose warnings have another text than in OpenBao.
+/// Numbers of the recorded requests whose warnings are worded differently than in OpenBao.
 const OWN_WORDS: &[u32] = &[37, 57, 137, 138];
 
 const P1: &str = r#"path "secret/*" { capabilities = ["read"] }

@@ -13,14 +13,15 @@ use crate::{
     },
 };
 
-/// A tree of tokens that one transaction cannot delete.
+/// A tree of test tokens that is too large to delete in one transaction.
 struct Family {
     head: String,
     accessor: String,
-    /// Service tokens below the first token. Some are children of others.
+    /// Service tokens that descend from the top token of the test tree. Some are children of
+    /// others.
     descendants: Vec<String>,
     batch: String,
-    /// Leases of a descendant and of the batch token.
+    /// Leases in the test's token tree: those of a descendant token and of the batch token.
     leases: Vec<String>,
 }
 
@@ -85,7 +86,8 @@ async fn revoke_prefix(server: &TestServer, prefix: &str, mode: RevokeMode) -> R
     commit(view)
 }
 
-/// Ends the first token of a family in the given way, without the later deletion of records.
+/// Revokes the top token of a token tree or lets it expire, depending on `way`. Does not run the
+/// later deletion of records.
 async fn end(server: &TestServer, family: &Family, way: &str) -> Result<()> {
     let (root, path) = (&server.root, format!("auth/token/{way}"));
     match way {
@@ -128,7 +130,7 @@ async fn revocation_invalidates_all_descendants() -> Result<()> {
     Ok(())
 }
 
-/// A token that is created while an ancestor is revoked is never valid.
+/// Checks that a token is never valid if it is created while an ancestor is being revoked.
 #[tokio::test]
 async fn new_children_of_revoked_tokens_are_invalid() -> Result<()> {
     let server = TestServer::new().await?;
@@ -170,8 +172,8 @@ async fn orphans_outlive_their_parent() -> Result<()> {
     Ok(())
 }
 
-/// A request reads the record of a child before the child becomes an orphan, and the record of the
-/// parent after that.
+/// Checks that a token stays valid if it becomes an orphan between the reads of its own record and
+/// its parent's record.
 #[tokio::test]
 async fn a_token_is_read_while_it_becomes_an_orphan() -> Result<()> {
     let server = TestServer::new().await?;
@@ -193,8 +195,8 @@ async fn a_token_is_read_while_it_becomes_an_orphan() -> Result<()> {
     Ok(())
 }
 
-/// The logins of a disabled auth method are orphan tokens. Here one transaction cannot delete them
-/// all.
+/// Checks that revoking an auth method's prefix invalidates all tokens from its logins. These
+/// tokens are orphans, and there are too many to delete in one transaction.
 #[tokio::test]
 async fn revocation_by_prefix_invalidates_all_logins_of_a_mount() -> Result<()> {
     let server = TestServer::new().await?;
@@ -250,7 +252,8 @@ async fn a_child_expires_with_its_parent() -> Result<()> {
     Ok(())
 }
 
-/// A revoked token with a custom ID is created again. Its old children stay invalid.
+/// Checks that the children of a revoked token stay invalid when a new token gets the same custom
+/// ID.
 #[tokio::test]
 async fn a_new_token_with_an_old_id_has_no_children() -> Result<()> {
     let server = TestServer::new().await?;

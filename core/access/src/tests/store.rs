@@ -27,7 +27,8 @@ struct Shared {
 pub(crate) struct Transaction {
     store: Store,
     state: Mutex<State>,
-    /// A key, and another transaction that is committed when this one reads the key.
+    /// Simulated concurrent writer: a storage key, and another transaction that commits when this
+    /// transaction reads the key.
     other: Mutex<Option<(String, Box<Self>)>>,
 }
 
@@ -68,7 +69,7 @@ impl Store {
 }
 
 impl Transaction {
-    /// Commits another transaction just before this one reads a key.
+    /// Arranges that another transaction commits just before this transaction reads `key`.
     pub(crate) fn before(self, key: &str, other: Self) -> Self {
         Self { other: Mutex::new(Some((key.to_owned(), Box::new(other)))), ..self }
     }

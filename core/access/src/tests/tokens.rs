@@ -26,7 +26,8 @@ async fn cached_tokens_need_no_storage_reads() -> Result<()> {
     Ok(())
 }
 
-/// Only the initial root token lacks these fields, as in the recorded session.
+/// Checks that a token lookup shows `issue_time` and `renewable`. Only the initial root token lacks
+/// these fields, as in the recorded session.
 #[tokio::test]
 async fn a_lookup_shows_the_issue_time() -> Result<()> {
     let server = TestServer::new().await?;
@@ -72,7 +73,7 @@ async fn revocations_take_effect_immediately() -> Result<()> {
     Ok(())
 }
 
-/// The revocation of a token deletes all its records.
+/// Checks that the revocation of a token deletes all its records.
 #[tokio::test]
 async fn a_revocation_deletes_all_records() -> Result<()> {
     let server = TestServer::new().await?;
@@ -89,8 +90,8 @@ async fn a_revocation_deletes_all_records() -> Result<()> {
     Ok(())
 }
 
-/// One transaction cannot delete this tree. The first token is revoked at once, and the worker
-/// deletes the others.
+/// Checks the revocation of a token tree that is too large for one transaction. The top token is
+/// revoked at once, and the background worker deletes the others.
 #[tokio::test]
 async fn large_token_trees_are_revoked_completely() -> Result<()> {
     let server = TestServer::new().await?;
@@ -173,7 +174,7 @@ async fn batch_tokens_end_with_their_parents() -> Result<()> {
     Ok(())
 }
 
-/// Tokens that are too long to be used are not created.
+/// Checks that the server refuses to create a batch token that is too long to be used.
 #[tokio::test]
 async fn long_batch_tokens_are_rejected() -> Result<()> {
     let server = TestServer::new().await?;

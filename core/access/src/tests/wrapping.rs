@@ -42,7 +42,7 @@ async fn unwrap(server: &TestServer, token: &str) -> Result<String> {
     Ok(body.expose().clone())
 }
 
-/// Returns the error in the recorded session.
+/// Returns the HTTP status and the error text of the recorded response with this note.
 fn recorded(note: &str) -> Option<(u16, String)> {
     let line = lines(CORPUS).into_iter().find(|line| line.note == note)?;
     let text = line.response.get("errors")?.get(0)?.as_str()?.to_owned();

@@ -10,7 +10,7 @@ use crate::{TokenEntry, Tokens, time::whole};
 pub(crate) const PREFIX: &str = "b.";
 
 impl Tokens {
-    /// Creates the batch token of a record.
+    /// Encrypts a token's record and returns it as a batch token.
     pub(crate) fn seal_batch(&self, entry: &TokenEntry) -> Result<Secret<String>> {
         let record = serde_json::to_vec(entry).map_err(logical::Error::internal)?;
         let blob = self.blobs.encrypt(&record)?;

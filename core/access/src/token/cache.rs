@@ -36,7 +36,7 @@ pub(crate) struct TokenCache {
     hasher: RandomState,
     shards: Vec<RwLock<Shard>>,
     index: Mutex<Index>,
-    /// Number of tokens with children that have ended. Changes only while `index` is locked.
+    /// Number of parent tokens that have ended. Changes only while `index` is locked.
     ended_parents: AtomicU64,
 }
 
@@ -44,14 +44,16 @@ type Shard = HashMap<u64, Cached, BuildHasherDefault<PassthroughHasher>>;
 
 struct Cached {
     identity: Arc<Identity>,
-    /// Value of [`TokenCache::ended_parents`] when all ancestors were valid.
+    /// Value of the counter [`TokenCache::ended_parents`] when all ancestors of the cached token
+    /// were known to be valid.
     ended_parents: u64,
 }
 
 /// Finds cached identities by token ID.
 #[derive(Default)]
 struct Index {
-    /// Number of changes of tokens.
+    /// Counter of token changes. It keeps an identity that was read before a change out of the
+    /// cache.
     generation: u64,
     hashes: HashMap<Arc<str>, u64>,
 }
@@ -81,7 +83,7 @@ impl TokenCache {
         self.index.lock().generation
     }
 
-    /// Adds an identity, unless any token has changed since `generation`.
+    /// Caches the identity of a token, unless any token has changed since `generation`.
     pub(crate) fn insert(&self, identity: &Arc<Identity>, token: &str, generation: u64) {
         let hash = self.hasher.hash_one(token);
         let mut index = self.index.lock();
@@ -113,7 +115,7 @@ impl TokenCache {
         }
     }
 
-    /// Invalidates the identities of all tokens with a parent.
+    /// Invalidates the cached identities of all tokens that have a parent.
     pub(crate) fn forget_descendants(&self) {
         let mut index = self.index.lock();
         index.generation += 1;

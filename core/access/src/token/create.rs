@@ -76,7 +76,7 @@ pub(crate) struct CreateRequest {
 pub(crate) struct Parent<'a> {
     pub id: &'a str,
     pub entry: &'a TokenEntry,
-    /// Whether the parent has the root policy, or `sudo` on the path of the request.
+    /// Whether the parent token has the root policy, or `sudo` on the path of the request.
     pub sudo: bool,
     /// Whether the endpoint creates orphan tokens.
     pub orphan: bool,
@@ -86,7 +86,7 @@ pub(crate) struct Parent<'a> {
     pub now: Timestamp,
 }
 
-/// Entry of a token that was permitted and is not stored yet.
+/// A new token that has passed the permission checks, but is not stored yet.
 #[derive(Clone, Debug)]
 pub(crate) struct NewToken {
     pub entry: TokenEntry,

@@ -13,7 +13,7 @@ use crate::{
     time::{seconds, until},
 };
 
-/// Path in the entries of root tokens that the server has created.
+/// Creation path that is recorded for root tokens that the server itself has created.
 pub(crate) const ROOT_PATH: &str = "auth/token/root";
 
 /// Record of a token.
@@ -45,7 +45,7 @@ pub struct TokenEntry {
     /// Time of the last renewal of the token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed: Option<Timestamp>,
-    /// Initial lifetime, and the default of renewals; zero for no expiry.
+    /// Initial lifetime of the token, and the default for renewals; zero for no expiry.
     #[serde(default, with = "seconds", skip_serializing_if = "Duration::is_zero")]
     pub ttl: Duration,
     /// Maximum lifetime of a login with renewals; zero for the maximum of the mount.
@@ -60,7 +60,7 @@ pub struct TokenEntry {
     /// Whether the token can be renewed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub renewable: bool,
-    /// Remaining uses; 0 for no limit, -1 during the last use.
+    /// Remaining uses of the token; 0 for no limit, -1 during the last use.
     #[serde(default, skip_serializing_if = "is_default")]
     pub num_uses: i64,
     /// Initial number of uses of the token; 0 for no limit.

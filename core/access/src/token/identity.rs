@@ -46,7 +46,7 @@ impl Identity {
         self.until.is_none_or(|end| end > now)
     }
 
-    /// Reports whether this is the identity of a token. The comparison takes constant time.
+    /// Reports whether this caller identity belongs to `token`. The comparison takes constant time.
     pub(crate) fn is_of(&self, token: &str) -> bool {
         crypto::ct_eq(self.token.expose().as_bytes(), token.as_bytes())
     }

@@ -27,7 +27,7 @@ const NAME_LENGTH: usize = 24;
 /// Length of a new service token in characters.
 pub const SERVICE_TOKEN_LENGTH: usize = SERVICE_PREFIX.len() + NAME_LENGTH;
 
-/// A new token. Only this value contains the token itself.
+/// A newly issued token. Only this value contains the token's secret text.
 #[derive(Clone, Debug)]
 pub struct Issued {
     /// Text of the new token, which the client receives.
@@ -98,9 +98,10 @@ impl Tokens {
         Ok((issued.auth(), lifetime.warnings))
     }
 
-    /// Creates the token of an entry. `custom` is the custom token, if the client chose one.
+    /// Issues the token that `entry` describes. `custom` is the token's text, if the client chose
+    /// one.
     ///
-    /// The commit fails if the parent was revoked in the meantime.
+    /// The commit fails if the parent token was revoked in the meantime.
     pub(crate) async fn issue(
         &self,
         view: &dyn View,

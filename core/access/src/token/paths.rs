@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// Fields of a lookup with times, which audit entries contain in clear text.
+/// Time fields of a token lookup, which audit entries contain in clear text.
 const TIMES: &[&str] = &["expire_time", "issue_time", "last_renewal"];
 
 const TOKEN: Field = Field::new("token", FieldType::String, "Token.");
@@ -39,7 +39,7 @@ struct Handlers {
 /// The way in which a request identifies its target token.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Target {
-    /// The parameter `token` contains the target token.
+    /// The endpoint acts on the token in the request parameter `token`.
     Token,
     /// The request is about the caller's own token.
     Own,

@@ -21,7 +21,7 @@ use crate::{
     token::{child_key, children_marker, id_key},
 };
 
-/// Number of writes to end one token.
+/// Number of storage writes needed to revoke one token.
 const TOKEN_WRITES: usize = 5;
 
 impl Tokens {
@@ -46,8 +46,8 @@ impl Tokens {
         self.start(view, (id, Children::Revoke), now, budget).await
     }
 
-    /// Deletes remaining records of a revoked token. Writes an intent if the budget does not
-    /// suffice.
+    /// Deletes the remaining records of a revoked token. If the write budget runs out, stores an
+    /// intent to continue later.
     pub(crate) async fn finish(
         &self,
         view: &dyn View,
@@ -157,8 +157,8 @@ impl Tokens {
         self.settle(view, parent, more)
     }
 
-    /// Returns the IDs of as many children as the budget allows, and whether there are more.
-    /// Returns `None` if the token never had children.
+    /// Returns the IDs of as many child tokens as the write budget allows, and whether there are
+    /// more. Returns `None` if the parent never had children.
     async fn children(
         &self,
         view: &dyn View,
@@ -207,8 +207,8 @@ impl Tokens {
     }
 }
 
-/// Reports whether a token has a marker, and so has had children or leases. The commit checks only
-/// that a missing marker is still missing.
+/// Reports whether a token has had children or leases, as shown by its marker entry. The commit
+/// checks only that a missing marker is still missing.
 async fn is_marked(view: &dyn View, marker: &str) -> Result<bool> {
     Ok(view.peek(marker).await?.is_some() || view.get(marker).await?.is_some())
 }

@@ -10,7 +10,7 @@ use crate::{Error, Identity, Tokens};
 pub enum Use {
     /// The token's number of uses is not limited.
     Unlimited,
-    /// The token can be used again.
+    /// This use of the token was counted, and the token has uses left.
     Counted,
     /// This was the last use of the token. The caller must revoke the token at the end of the
     /// request, in the same transaction.

@@ -15,8 +15,8 @@ fn request(ttl: u64, period: u64, explicit_max: u64) -> TtlRequest {
     TtlRequest { ttl, period, explicit_max, max: Duration::ZERO }
 }
 
-/// Checks the lifetime and the warnings of a renewal at this age. All numbers are hours. The mount
-/// has a default of 10 and a maximum of 768.
+/// Checks the lifetime and the warnings when a lease is renewed at the given age. All numbers are
+/// hours. The mount has a default TTL of 10 and a maximum of 768.
 fn check(request: TtlRequest, age: u64, want: Option<(u64, &[&str])>) {
     let limits =
         TtlLimits { default: Duration::from_secs(10 * HOUR), max: Duration::from_secs(768 * HOUR) };

@@ -25,7 +25,7 @@ const HEADER: &str = r#"{"alg":"ES512","typ":"JWT"}"#;
 /// Value of the JWT claim `type` in a wrapping token.
 const TYPE: &str = "wrapping";
 
-/// Base of the groups in [`decimal`]: nine decimal digits.
+/// Number base in which [`decimal`] converts a large number: each group has nine decimal digits.
 const GROUP: u64 = 1_000_000_000;
 
 /// Creates and verifies wrapping tokens in JWT format.
@@ -65,7 +65,7 @@ pub struct PublicPoint {
 }
 
 impl Jwts {
-    /// Loads the signing key, or creates one in a new store.
+    /// Loads the key that signs JWT wrapping tokens, or creates one in a new store.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
         let unusable = |error: crypto::Error| logical::Error::internal(error);
         if let Some(record) = json::get::<Record>(view, KEY).await? {

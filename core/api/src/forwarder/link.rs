@@ -41,7 +41,7 @@ pub(crate) enum Sent {
     Unsent(RequestBody),
 }
 
-/// Returns the body of a request that is in memory.
+/// Creates a request body from bytes in memory.
 pub(crate) fn complete(body: Bytes) -> RequestBody {
     Full::new(body).map_err(|never: Infallible| -> BoxError { match never {} }).boxed_unsync()
 }

@@ -10,7 +10,7 @@ use crate::json::{JSON_DEPTH_MAX, undecodable};
 /// Estimated memory for a JSON value in bytes, without its text.
 const NODE_BYTES: u64 = 64;
 
-/// State of the scanner: the syntax element that it expects next.
+/// State of the JSON scanner: the syntax element that it expects next.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Next {
     Top,
@@ -26,7 +26,8 @@ enum Next {
 }
 
 impl Next {
-    /// Returns the end of the error text for an unexpected character in this state.
+    /// Returns the end of the error text for an unexpected character in this state of the JSON
+    /// scanner.
     const fn context(self) -> &'static str {
         match self {
             Self::Top | Self::FirstEntry | Self::Entry | Self::Member | Self::End => {
@@ -57,7 +58,8 @@ pub(super) fn check(text: &[u8], limits: &RequestLimits) -> Result<u64, Error> {
 struct Scan<'a> {
     text: &'a [u8],
     at: usize,
-    /// Open arrays and objects around the current position. `true` means an object.
+    /// Stack of the JSON arrays and objects that are open at the scanner's position. `true` means
+    /// an object.
     open: Vec<bool>,
     strings: u64,
     memory: u64,

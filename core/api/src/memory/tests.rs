@@ -6,7 +6,7 @@ use config::RequestLimits;
 
 use super::{MemoryBudget, SMALL_REQUEST_BYTES, Share};
 
-/// Size of the largest request in bytes. The budget is four times as large.
+/// Size of the largest request in bytes. The memory budget is four times as large.
 const LARGEST: u64 = 4 << 20;
 
 fn memory() -> Arc<MemoryBudget> {

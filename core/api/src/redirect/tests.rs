@@ -6,7 +6,8 @@ use super::*;
 
 const OWN: &str = "https://node-2:8200";
 
-/// Checks the `Location` of a redirect; `None` means that it would lead back.
+/// Checks the `Location` of a redirect to the active node. `None` expects an error, because the
+/// redirect would lead back to a standby.
 fn check(api_addr: &str, own: &str, uri: &str, host: &str, location: Option<&str>) {
     let request = Request::get(uri).header(HOST, host).body(()).unwrap();
     let (api_addr, cluster_addr) = (api_addr.to_owned(), String::new());

@@ -39,7 +39,8 @@ async fn body_size_is_limited() {
     assert!(got.starts_with("HTTP/1.1 413"), "{got}");
 }
 
-/// Archives are snapshots. The server checks the token before it reads the archive.
+/// Checks that snapshot archives may exceed the request size limit, and that the server checks the
+/// token before it reads an archive.
 #[tokio::test]
 async fn archives_may_exceed_the_size_limit() {
     let fixture = limited(RequestLimits { max_request_size: 100, ..RequestLimits::DEFAULT }).await;

@@ -18,7 +18,7 @@ use crate::{ClusterPort, Forwarder};
 const TTL: Duration = Duration::from_secs(60);
 const LONG: Duration = TEST_TIMEOUT;
 const SHORT: Duration = Duration::from_millis(300);
-/// Echo of a request whose body is `{"x":1.50}`.
+/// Expected response data when the test node echoes a request whose body is `{"x":1.50}`.
 const ECHO: &str = r#""data":{"client":"127.0.0.1","data":{"x":1.50},"operation":"update","path":"kv/a b","serial":null,"token":"s.t"}"#;
 
 struct Cluster {

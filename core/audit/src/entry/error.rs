@@ -10,22 +10,23 @@ use crate::{
     entry::{format::EntryFormat, path},
 };
 
-/// Maximum length of a text that is searched, in bytes. Longer texts are hashed as a whole.
+/// Maximum length in bytes of an audited error text that is searched for request values. Longer
+/// texts are hashed as a whole.
 const TEXT_BYTES_MAX: usize = 1024;
 
 /// Maximum number of request values that are hashed one by one in an audited error text. A text
 /// with more of them is hashed as a whole.
 const REPEATED_MAX: usize = 64;
 
-/// Maximum size of the sent values that quoted parts are compared with. With more data, all quoted
-/// parts are hashed.
+/// Maximum total size of a client's values that are compared with the quoted parts of an audited
+/// error text. With more data, all quoted parts are hashed.
 const SENT_BYTES_MAX: usize = 16 * 1024;
 
-/// Minimum length of a value that is searched for outside quotes, in bytes. Shorter values would
-/// match ordinary words.
+/// Minimum length in bytes of a request value that is searched for outside quotes in audited error
+/// texts. Shorter values would match ordinary words.
 const WORD_BYTES_MIN: usize = 3;
 
-/// Search for request values that an audited error text repeats.
+/// State of a search for the client's request values in the error text of an audit entry.
 struct Sent<'t> {
     /// Error text in lower case.
     text: &'t str,
@@ -57,7 +58,7 @@ impl EntryFormat {
         self.hide_quoted(shown, &sent)
     }
 
-    /// Hashes each quoted part that is also a part of a sent value.
+    /// Hashes each quoted part of an error text that also occurs in a value sent by the client.
     fn hide_quoted<'t>(&self, text: Cow<'t, str>, sent: &Sent<'_>) -> Cow<'t, str> {
         if !text.contains('"') {
             return text;
@@ -117,7 +118,7 @@ impl<'t> Sent<'t> {
         }
     }
 
-    /// Reports whether a text is part of a sent value, or may be one.
+    /// Reports whether a text is, or may be, part of a value that the client sent.
     fn has(&self, part: &str) -> bool {
         let part = part.to_lowercase();
         self.bytes > SENT_BYTES_MAX || self.all.iter().any(|value| value.contains(&part))

@@ -25,9 +25,11 @@ pub(super) struct PlainText<'a> {
     pub keys: &'a [String],
     /// Keys, at any depth, whose values are not secret and are not hashed in audit entries.
     pub plain: &'a [&'a str],
-    /// Keys with data that clients have written, at any depth. All values below them are hashed.
+    /// Names of fields, at any depth, that contain data written by clients. Audit entries hash all
+    /// values below these fields.
     pub written: &'a [&'a str],
-    /// Whether numbers and booleans are in plain text, because they are settings of the server.
+    /// Whether the audit entry shows numbers and booleans in plain text, because they are settings
+    /// of the server.
     pub numbers: bool,
 }
 

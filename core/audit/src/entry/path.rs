@@ -26,7 +26,7 @@ const ACCESSORS: &[&str] =
 /// the path that created the lease.
 const LEASES: &[&str] = &["sys/leases/renew/", "sys/leases/revoke/", "sys/renew/", "sys/revoke/"];
 
-/// Prefixes of tokens.
+/// Prefixes by which the audit log recognizes tokens in request paths.
 const TOKEN_PREFIXES: &[&str] = &["s.", "b.", "r.", "hvs.", "hvb.", "hvr."];
 
 /// Minimum length of a token's random part, in bytes.
@@ -47,7 +47,7 @@ impl<'p> Hidden<'p> {
     }
 }
 
-/// A path in three parts: before the hidden part, the hidden part, and the rest.
+/// An audited request path in three parts: the start, the secret or accessor to hide, and the rest.
 type Split<'p> = (&'p str, Hidden<'p>, &'p str);
 
 /// Reports whether a path belongs to response wrapping, whose data may be secrets of clients.
@@ -55,7 +55,7 @@ pub(super) fn is_wrapping(path: &str) -> bool {
     path.starts_with("sys/wrapping/")
 }
 
-/// Finds the first part of a path that must be hashed.
+/// Finds the first part of a request path that must be hashed in the audit log.
 pub(super) fn split(path: &str) -> Option<Split<'_>> {
     if path.starts_with("auth/token/") || path.starts_with("sys/") {
         // The path of a list request ends with a slash.

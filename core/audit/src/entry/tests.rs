@@ -9,13 +9,13 @@ use crate::Permission;
 
 const CORPUS: &str = include_str!("../../tests/corpus/audit-lines.jsonl");
 
-/// Numbers of recorded entries that are not compared, with the reason.
+/// Numbers of the recorded OpenBao audit entries that the test skips, each with the reason.
 const SKIPPED: &[(u64, &str)] = &[
     (45, "the entity of a login is made by the identity store"),
     (70, "a seal is logged before anybody has worked out the client"),
 ];
 
-/// Keys with plain values in responses of the token store and of KV version 2.
+/// Keys in token store responses whose values are not hashed in audit entries.
 const TIMES: &[&str] = &["expire_time", "issue_time"];
 const KV2: &[&str] = &["created_time", "destroyed", "version"];
 
@@ -41,7 +41,8 @@ const STRICTER: &[(&str, &str)] = &[
     ("\"cas\":0", "\"cas\":\"hmac-sha256:$HMAC\""),
 ];
 
-/// Returns a recorded entry without white space, and with fixed values instead of placeholders.
+/// Returns a recorded audit entry without white space, and with fixed values instead of
+/// placeholders.
 fn golden(row: &str) -> String {
     let (_, line) = row.split_once("\"line\": ").unwrap();
     let line = line.strip_suffix('}').unwrap();
@@ -61,7 +62,7 @@ fn golden(row: &str) -> String {
         .replace("$TIME", "2026-01-02T03:04:05.678901234Z")
 }
 
-/// Returns an entry with placeholders instead of hashes and random values.
+/// Returns an audit entry with placeholders instead of hashes and random values.
 fn masked(line: Vec<u8>, want: &str) -> String {
     let text = String::from_utf8(line).unwrap();
     let mut out = String::new();
@@ -84,7 +85,8 @@ fn masked(line: Vec<u8>, want: &str) -> String {
     }
 }
 
-/// Returns a value that results in the recorded one when it is hashed.
+/// Replaces the placeholders in a recorded audit value with sample data, so that hashing it gives
+/// the recorded value again.
 fn unhashed(value: &Value) -> Value {
     match value {
         Value::String(text) if text == HASHED => "secret".into(),

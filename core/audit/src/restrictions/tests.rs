@@ -30,7 +30,7 @@ impl Machine {
         self.root.path().join(path)
     }
 
-    /// Returns restrictions that allow files in `audit`.
+    /// Returns audit device restrictions that allow files in the folder `audit`.
     fn limits(&self) -> DeviceRestrictions {
         let protected = vec![self.path("audit/store"), self.path("plugins")];
         DeviceRestrictions {
@@ -131,7 +131,8 @@ async fn a_link_that_appears_later_is_not_followed() {
     assert_eq!(fs::read_dir(machine.path("elsewhere")).unwrap().count(), 0);
 }
 
-/// The device may be older than the restrictions, or written to the store by an attacker.
+/// Checks that the restrictions on audit devices also apply to a stored device. It may be older
+/// than the restrictions, or written to the store by an attacker.
 #[tokio::test]
 async fn a_stored_device_has_the_same_limits() {
     let machine = Machine::new();

@@ -34,7 +34,7 @@ async fn commit(barrier: &Barrier) -> Result<(), Error> {
     t.commit().await
 }
 
-/// Reports whether the commit took effect. All reads and listings must agree.
+/// Reports whether the test's commit took effect. Panics unless all reads and listings agree.
 async fn is_new(barrier: &Barrier, context: &str) -> bool {
     let get = async |key: &str| barrier.get(key).await.unwrap();
     let new = get("f/changed").await.unwrap() == "new";
@@ -86,7 +86,7 @@ async fn commits() {
     }
 }
 
-/// Reports whether a commit needs more writes than `power` allows.
+/// Reports whether the simulated power failure `power` interrupts the writes of a commit.
 async fn was_cut(original: &Arc<FlakyStorage>, power: Power) -> bool {
     let storage = original.copy();
     let barrier = Barrier::open(storage.clone(), &root()).await.unwrap();
@@ -95,7 +95,8 @@ async fn was_cut(original: &Arc<FlakyStorage>, power: Power) -> bool {
     barrier.get("f/changed").await.is_err() || barrier.list("f/", "", 0).await.is_err()
 }
 
-/// Checks the state after the storage works again, without a restart of the process.
+/// Checks that the barrier is consistent and usable after its failed storage works again, without a
+/// restart of the process.
 async fn still_running(
     storage: &Arc<FlakyStorage>,
     barrier: &Barrier,
@@ -241,7 +242,8 @@ async fn root_key_changes() {
     }
 }
 
-/// The store is deleted and initialized again before all writes of a commit were applied.
+/// Checks that a commit's unapplied writes are discarded when the store is deleted and initialized
+/// again.
 #[tokio::test]
 async fn an_initialization_drops_unfinished_work() {
     let storage = FlakyStorage::new(Kind::Plain);

@@ -81,7 +81,7 @@ async fn rotation_settings_are_kept() {
     assert_eq!(reopened.rotation_due(at(48)).unwrap(), Some(RotationReason::Interval));
 }
 
-/// If the commit of a transaction fails, the key is not rotated.
+/// Checks that the barrier key is not rotated if the commit of the transaction fails.
 #[tokio::test]
 async fn a_conflict_rotates_nothing() {
     for kind in KINDS {
@@ -147,7 +147,8 @@ async fn another_root_key() {
     }
 }
 
-/// The record of the seal was changed by somebody else. Nothing is written, and the keys stay.
+/// Checks that a root key change fails with a conflict if another writer has changed the seal's
+/// record. The storage and the keys stay unchanged.
 #[tokio::test]
 async fn a_changed_seal_record_is_a_conflict() {
     for kind in KINDS {
@@ -164,7 +165,7 @@ async fn a_changed_seal_record_is_a_conflict() {
     }
 }
 
-/// A standby takes over any sequence of rotations and root key changes.
+/// Checks that a standby follows any sequence of key rotations and root key changes.
 #[tokio::test]
 async fn standbys_follow() {
     for steps in ["r", "k", "rk", "kr", "rrkrr", "krkrk"] {
@@ -195,7 +196,8 @@ async fn standbys_follow() {
     }
 }
 
-/// Two nodes rotate the key at the same time. One of them gets a conflict, and no key is lost.
+/// Checks that no key is lost if two nodes rotate the encryption key at the same time. One of the
+/// nodes gets a conflict.
 #[tokio::test]
 async fn rotations_at_once() {
     let (storage, one) = fresh(Kind::Checked).await;

@@ -57,7 +57,8 @@ async fn names_appear_and_vanish() {
     }
 }
 
-/// After random changes the listings before and after the commit are equal.
+/// Checks that a transaction with random changes lists the same names as the barrier does after the
+/// commit.
 #[tokio::test]
 async fn listings_are_equal_before_and_after_the_commit() {
     let (_, barrier) = fresh(Kind::Checked).await;

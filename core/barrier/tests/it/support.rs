@@ -46,13 +46,14 @@ struct State {
     power: Power,
 }
 
-/// Power supply of the storage, which decides the outcome of the next calls.
+/// Simulated power supply of the test storage, which decides whether the next calls fail.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) enum Power {
     /// All calls of the test storage succeed.
     #[default]
     On,
-    /// This number of writes to the test storage succeed. All later calls fail and have no effect.
+    /// Simulated power cut after this number of successful writes. All later storage calls fail and
+    /// have no effect.
     CutAfter(usize),
     /// This number of writes to the test storage succeed. The next write takes effect, but returns
     /// an error. All later calls fail and have no effect.
@@ -92,7 +93,7 @@ impl FlakyStorage {
         self.holds.store(true, SeqCst);
     }
 
-    /// Waits until a write is held back.
+    /// Waits until the test storage holds back a write.
     pub(crate) async fn held(&self) {
         self.held.notified().await;
     }
@@ -254,14 +255,14 @@ pub(crate) async fn fresh(kind: Kind) -> (Arc<FlakyStorage>, Barrier) {
     (storage, barrier)
 }
 
-/// Claims the store for a new activation.
+/// Writes a new claim (fencing token) to the store, as a node does when it becomes active.
 pub(crate) async fn claim(barrier: &Barrier) -> Claim {
     let found = barrier.find_claim("core/activation").await.unwrap();
     barrier.claim(found).await.unwrap()
 }
 
-/// Changes the root key and `f/changed` in a transaction of its own. The records must not have
-/// changed in the meantime.
+/// Changes the root key and writes the entry `f/changed` in one new transaction. Fails if the
+/// stored seal records change in the meantime.
 pub(crate) async fn change_root_key(
     storage: &FlakyStorage,
     barrier: &Barrier,
@@ -279,7 +280,7 @@ pub(crate) async fn change_root_key(
     t.commit().await
 }
 
-/// Rotates the key in a transaction of its own, and returns the new term.
+/// Rotates the barrier's encryption key in a transaction of its own, and returns the new term.
 pub(crate) async fn rotate(barrier: &Barrier, now: Timestamp) -> barrier::Result<Term> {
     let t = barrier.begin();
     t.rotate(now);

@@ -51,7 +51,8 @@ async fn dropped_is_undone() {
     }
 }
 
-/// Another request writes between the read and the commit of a transaction.
+/// Checks that a commit conflicts only if another request has changed a key that the transaction
+/// read.
 #[tokio::test]
 async fn conflicts() {
     for kind in KINDS {
@@ -325,7 +326,7 @@ async fn blobs() {
     assert_eq!(barrier.decrypt_blob(b"a/b", &entry), Err(Error::Blob));
 }
 
-/// Commits fail after another activation has replaced the claim.
+/// Checks that commits fail after another activation has replaced the claim (fencing token).
 #[tokio::test]
 async fn commits_fail_after_a_newer_claim() {
     for kind in KINDS {
@@ -348,7 +349,7 @@ async fn commits_fail_after_a_newer_claim() {
     }
 }
 
-/// Unencrypted entries are written only if their check holds.
+/// Checks that a transaction writes an unencrypted entry only if its precondition holds.
 #[tokio::test]
 async fn plain_entries_are_replaced_by_compare_and_set() {
     for kind in KINDS {
@@ -367,8 +368,8 @@ async fn plain_entries_are_replaced_by_compare_and_set() {
     }
 }
 
-/// A commit is under way while its barrier is sealed and opened again. The commit ends before the
-/// new barrier reads, or it fails.
+/// Checks a commit that is under way while its barrier is sealed and opened again. The commit must
+/// end before the new barrier reads, or fail.
 #[tokio::test]
 async fn a_commit_under_way_during_a_seal_overwrites_nothing() {
     for kind in KINDS {

@@ -210,7 +210,7 @@ struct SecretPath {
 }
 
 impl SecretPath {
-    /// Requests the mount of the first argument from the server.
+    /// Asks the server which mount holds the secret that the first command-line argument names.
     fn find(args: &Args, session: &Session) -> Outcome<Self> {
         let path = args.path(0);
         let mount = args.flags.text("mount").map(|mount| mount.trim_matches('/').to_owned());

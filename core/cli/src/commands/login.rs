@@ -54,9 +54,9 @@ pub(super) const COMMANDS: &[Command] = &[Command {
 /// Form of the login request of an auth method.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum LoginForm {
-    /// The path ends with the username, and the body contains the password.
+    /// Login with the username at the end of the path and the password in the body.
     Password,
-    /// The body of the login request contains all given fields.
+    /// A login that sends all given fields in the request body.
     Fields,
 }
 

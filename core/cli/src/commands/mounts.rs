@@ -15,7 +15,7 @@ use crate::{
     show::{self, Document, table, text},
 };
 
-/// Maximum number of status requests during a move, one per [`MOVE_STEP`].
+/// Maximum number of status requests while a mount is moved, one per [`MOVE_STEP`].
 const MOVE_STEPS_MAX: usize = 600;
 const MOVE_STEP: Duration = Duration::from_secs(1);
 

@@ -10,7 +10,7 @@ pub(super) enum Token<'a> {
     Comma,
     /// An assignment sign in a policy: `=` or `:`.
     Equals(&'a str),
-    /// A name, number, string or here-document, with its quotes.
+    /// A name, number, string or here-document in a policy file, with its quotes.
     Text(&'a str),
     /// A comment to the end of its line, or between `/*` and `*/`.
     Comment(&'a str),
@@ -44,7 +44,8 @@ pub(super) fn split(text: &str) -> Result<Vec<Token<'_>>, String> {
     Ok(tokens)
 }
 
-/// Reads a token of more than one character, and returns its length in bytes.
+/// Reads a multi-character lexical token from a policy file. Returns the token and its length in
+/// bytes.
 fn long_token(rest: &str) -> Result<(Token<'_>, usize), &'static str> {
     let take = |length: usize| rest.get(..length).unwrap_or_default();
     if rest.starts_with('#') || rest.starts_with("//") {

@@ -18,8 +18,8 @@ pub(crate) enum Document {
 }
 
 impl Document {
-    /// Creates an object whose first members have the order of `first`. The others follow, sorted
-    /// by name.
+    /// Creates a JSON object that begins with the members named in `first`, in that order. The
+    /// others follow, sorted by name.
     pub(crate) fn ordered(object: &Map<String, Value>, first: &[&str]) -> Self {
         let leaf = |name: &str, value: &Value| (name.to_owned(), Self::Leaf(value.clone()));
         let mut members: Vec<(String, Self)> =
@@ -29,7 +29,7 @@ impl Document {
         Self::Members(members)
     }
 
-    /// Replaces the value of a member, if the member exists.
+    /// Replaces the value of a JSON object's member, if the member exists.
     pub(crate) fn replace(&mut self, name: &str, document: Self) {
         let Self::Members(members) = self else { return };
         if let Some((_, value)) = members.iter_mut().find(|(member, _)| member == name) {
@@ -48,7 +48,7 @@ impl Document {
             .replace('\u{2029}', "\\u2029")
     }
 
-    /// Converts the document to a value, whose members are sorted by name.
+    /// Converts the document to a JSON value, in which object members are sorted by name.
     pub(crate) fn value(&self) -> Value {
         match self {
             Self::Leaf(value) => value.clone(),

@@ -73,7 +73,8 @@ impl Secret {
         &self.raw
     }
 
-    /// Returns the value of a field: a member of the envelope under its usual name, or of the data.
+    /// Returns a field of the API response by name. Names such as `token` and `lease_id` are looked
+    /// up in the response envelope first, other names only in the response data.
     pub(crate) fn field(&self, name: &str) -> Option<Value> {
         let auth = |member: &str| self.auth()?.get(member).cloned();
         let wrap = |member: &str| self.wrap_info()?.get(member).cloned();

@@ -9,7 +9,7 @@ pub(crate) fn pairs(rows: &[(impl AsRef<str>, String)]) -> String {
     with_header(&["Key", "Value"], rows)
 }
 
-/// Formats names and values without a header.
+/// Formats names and values as a table without a header.
 pub(crate) fn plain_pairs(rows: &[(&str, String)]) -> String {
     let rows = rows.iter().map(|(name, value)| vec![(*name).to_owned(), value.clone()]);
     plain(&rows.collect::<Vec<_>>())

@@ -23,7 +23,7 @@ pub(crate) fn of(value: &Value) -> String {
     }
 }
 
-/// Returns the text of a member; empty if it is null or missing.
+/// Returns a field of a JSON object as text; empty if the field is null or missing.
 pub(crate) fn of_member(object: &Map<String, Value>, name: &str) -> String {
     object.get(name).filter(|value| !value.is_null()).map(of).unwrap_or_default()
 }

@@ -19,7 +19,8 @@ pub(crate) fn write(value: &Value) -> String {
     text
 }
 
-/// Appends a non-empty object or list at the end of the current line. Further lines are indented.
+/// Appends a non-empty object or list as YAML at the end of the current line. Further lines are
+/// indented.
 fn block(text: &mut String, value: &Value, indent: usize) {
     let margin = " ".repeat(indent);
     let mut first = true;

@@ -63,7 +63,8 @@ fn client(base: &str) -> Result<Client, Error> {
     Client::from_settings(settings)
 }
 
-/// Sends one request and compares its result and the request lines that the server received.
+/// Sends one request to a test server. Checks the result and the request lines that the server
+/// received.
 async fn check(request: Request, answers: &[&str], expected: &str, seen: &[&str]) {
     let (base, asked) = canned(answers).expect("a port is free");
     let reply = client(&base).expect("the settings are good").send(&request).await;

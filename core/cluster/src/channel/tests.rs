@@ -33,7 +33,8 @@ use crate::{ClusterListener, ClusterSecret, ConnectError, Members, serve};
 
 type Text = Full<Bytes>;
 
-/// A node that returns the body of each request. For the path `/wait` it waits before.
+/// A test node that echoes the body of each request. For the path `/wait`, it waits before it
+/// responds.
 struct TestNode {
     address: String,
     events: Arc<Events>,
@@ -47,7 +48,7 @@ struct Events {
     arrived: Notify,
     /// Lets the node answer a request with the path `/wait`.
     answer: Notify,
-    /// Lets the node close its connections. It still accepts new ones.
+    /// Signal that makes the test node close its connections. The node still accepts new ones.
     close: Notify,
 }
 
@@ -163,8 +164,8 @@ async fn an_unsent_request_is_returned() {
     assert_eq!(text(channel.send(*request).await).await, "two");
 }
 
-/// Sends a request until its outcome is known. A request can be sent on a connection whose end has
-/// not been noticed yet.
+/// Retries a request until its outcome is known. An attempt may use a connection that has closed
+/// without being noticed.
 async fn retry_lost(
     channel: &Channel<Text>,
     body: &'static str,

@@ -45,7 +45,8 @@ async fn accept_one(listener: &TcpListener, secret: &ClusterSecret) -> Result<St
     accept_within(TIMEOUT, listener, secret).await
 }
 
-/// Connects to a server that handles one connection with `serve`, and returns the error.
+/// Tries a cluster handshake with a server that handles one connection with `serve`. Returns the
+/// client's error.
 async fn refused<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError {
     let (listener, address) = bind().await;
     let server = async { serve(listener.accept().await.unwrap().0).await };
@@ -92,7 +93,8 @@ async fn a_node_of_another_cluster_is_refused() {
     assert!(matches!(server, Err(AcceptError::OtherCluster { .. })), "{server:?}");
 }
 
-/// An attacker decrypts the connection and passes all messages on, over a TLS session of its own.
+/// Checks that the cluster handshake fails if an attacker decrypts the connection and relays all
+/// messages over a second TLS session.
 #[tokio::test]
 async fn a_relay_between_two_tls_sessions_is_refused() {
     let (listener, address) = bind().await;

@@ -19,7 +19,7 @@ use tokio::{
 
 use super::{Service, TIMEOUT, TestNode};
 
-/// Returns a node, and both ends of a connection to it. The other end belongs to the same node.
+/// Returns a test node, and both ends of a connection from this node to itself.
 async fn connected() -> (TestNode, Connection, Connection) {
     let node = TestNode::start().await;
     let (fingerprint, mut connections) = node.open_storage();
@@ -64,7 +64,7 @@ async fn a_node_with_another_key_is_refused() {
     }
 }
 
-/// Returns a message whose length depends on its number.
+/// Returns a test message whose length and content depend on `number`.
 fn message(number: usize) -> Bytes {
     let length = match number {
         1 => MESSAGE_BYTES_MAX,
@@ -74,7 +74,7 @@ fn message(number: usize) -> Bytes {
     Bytes::from(vec![number.to_le_bytes()[0]; length])
 }
 
-/// Sends and receives messages at the same time.
+/// Sends and receives test messages on a connection at the same time, and checks the received ones.
 async fn exchange(connection: &mut Connection) {
     const MESSAGES: usize = 2000;
     let Connection { sender, receiver, .. } = connection;

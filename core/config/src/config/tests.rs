@@ -10,7 +10,7 @@ use crate::{
 mod listeners;
 mod raft;
 
-/// Loads a text, to which a storage stanza is added.
+/// Loads a configuration from `text`, with an in-memory storage stanza added.
 fn load(text: &str) -> Result<LoadedConfig, String> {
     load_whole("c.hcl", &format!("storage \"inmem\" {{}} {text}"))
 }
@@ -26,7 +26,7 @@ fn load_whole(name: &str, text: &str) -> Result<LoadedConfig, String> {
     Ok(loaded)
 }
 
-/// Checks a value of the configuration of a text, which must load without warnings.
+/// Loads a configuration text and checks one of its values. Fails if there are warnings.
 fn check<T: Debug + PartialEq>(text: &str, see: impl Fn(&Config) -> T, want: T) {
     let loaded = load(text).unwrap_or_else(|error| panic!("{text}: {error}"));
     assert_eq!(see(&loaded.config), want, "{text}");

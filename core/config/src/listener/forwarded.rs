@@ -9,11 +9,12 @@ use crate::{error::Result, section::Section};
 pub struct ForwardedFor {
     /// Networks of trusted proxies.
     pub authorized: Vec<IpNet>,
-    /// Number of addresses to skip at the end of the header.
+    /// Number of addresses to skip at the end of the header `X-Forwarded-For`.
     pub hop_skips: u64,
-    /// Whether a request from a trusted proxy without the header is refused.
+    /// Whether a request from a trusted proxy is refused if it has no `X-Forwarded-For` header.
     pub reject_not_present: bool,
-    /// Whether a request with the header from any other address is refused.
+    /// Whether a request with `X-Forwarded-For` is refused if it does not come from a trusted
+    /// proxy.
     pub reject_not_authorized: bool,
 }
 

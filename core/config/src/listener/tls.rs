@@ -50,7 +50,7 @@ pub enum CertificateFiles {
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Password(pub String);
 
-/// Hides the password.
+/// Hides the password in debug output.
 impl fmt::Debug for Password {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Password")

@@ -29,7 +29,7 @@ fn load(paths: &[&Path]) -> Result<LoadedConfig, Error> {
     Config::load(&paths, &no_env)
 }
 
-/// Loads a text with environment variables, each written as `NAME=value`.
+/// Loads a configuration text with these environment variables, each written as `NAME=value`.
 fn with_env(text: &str, variables: &[&str]) -> Result<Config, String> {
     let folder = folder(&[("a.hcl", text)]);
     let variables: BTreeMap<_, _> =

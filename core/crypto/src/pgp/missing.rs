@@ -2,7 +2,8 @@
 
 use crate::{Error, Result};
 
-/// The PGP subkey of an operator. No value exists in this build.
+/// Placeholder for an operator's PGP subkey in a build without the feature `pgp`. The type has no
+/// values.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Recipient {}
 

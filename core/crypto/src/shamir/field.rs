@@ -11,7 +11,7 @@ pub(super) fn multiply(a: u8, b: u8) -> u8 {
     product
 }
 
-/// Returns the inverse of an element, and zero for zero.
+/// Returns the multiplicative inverse in GF(2⁸), and zero for zero.
 pub(super) fn invert(a: u8) -> u8 {
     // a²⁵⁴, as the product of a to the powers 2, 4, …, 128.
     let mut power = a;

@@ -93,7 +93,7 @@ impl Backend for Kv2 {
     }
 }
 
-/// Reports whether the path is an endpoint without the path of a secret.
+/// Reports whether a path names only a KV endpoint, such as `data/`, and no secret.
 fn is_root(path: &str) -> bool {
     matches!(
         path.strip_suffix('/').unwrap_or(path),
@@ -101,7 +101,8 @@ fn is_root(path: &str) -> bool {
     )
 }
 
-/// Removes the prefix of validation errors, which clients do not expect from an existence check.
+/// Removes the prefix `Field validation failed: ` from an error, because clients do not expect it
+/// from an existence check.
 fn unprefixed(mut error: Error) -> Error {
     if let Some(text) = error.public.strip_prefix("Field validation failed: ") {
         error.public = text.to_owned().into();

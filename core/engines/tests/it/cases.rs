@@ -221,8 +221,9 @@ fn unknown_engine_versions_are_rejected() {
     check(Some("v2"), false);
 }
 
-/// A storage accepts a limited number of writes per batch. A new secret may replace the old one
-/// before all versions of the old one are removed.
+/// Checks that the versions of a secret are removed in steps if there are many, because a storage
+/// limits the writes per batch. A new secret may replace the old one before all old versions are
+/// removed.
 #[tokio::test]
 async fn many_versions_are_removed_in_steps() {
     for way in ["max_versions", "destroy", "metadata"] {

@@ -11,7 +11,7 @@ use logical::{Entries, Result, View, testing};
 pub(crate) struct Memory {
     inner: testing::Memory,
     reads: AtomicUsize,
-    /// Number of reads after which other futures run once.
+    /// Number of reads after which the test store yields once, so that other futures can run.
     pub(crate) yield_after: Option<usize>,
 }
 

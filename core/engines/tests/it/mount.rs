@@ -117,7 +117,7 @@ impl Mount {
     }
 }
 
-/// Returns the grant of a request to a path that needs no token.
+/// Authorizes a test request as if its path needed no token, and returns the grant.
 fn granted(request: &Request) -> Grant {
     let asked = AccessRequest {
         path: &request.path,

@@ -13,7 +13,7 @@ const KV1: &str = include_str!("../corpus/kv1.jsonl");
 const KV2: &str = include_str!("../corpus/kv2.jsonl");
 const CUBBYHOLE: &str = include_str!("../corpus/cubbyhole.jsonl");
 
-/// Calls that are not repeated, by topic and number, with the reason.
+/// Recorded OpenBao calls that the replay test skips, by topic and number, with the reason.
 const SKIPPED: &[(&str, &[u32], &str)] = &[
     ("kv1", &[11, 12, 13, 15], "the HTTP layer refuses a body that is not a JSON object"),
     ("kv1", &[31], "the HTTP layer refuses a value of ?list"),
@@ -81,7 +81,7 @@ impl Server {
         Self { mounts: mounts.into_iter().collect() }
     }
 
-    /// Makes the calls that the recorder made before this one without recording them.
+    /// Makes the unrecorded setup calls that preceded call `n` of a recorded OpenBao session.
     async fn prepare(&mut self, topic: &str, n: u32) {
         match (topic, n) {
             ("kv1", 26) => {

@@ -16,7 +16,7 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// down for a long time.
 #[derive(Default)]
 struct Service {
-    /// Time for which each call grants the HA lock.
+    /// Time for which the test's lock service grants the HA lock on each call.
     granted: Duration,
     owner: Mutex<Option<String>>,
     is_down: AtomicBool,
@@ -70,7 +70,8 @@ async fn acquire(service: &Arc<Service>) -> HeldLock {
     Lock::new(service.clone(), TTL).acquire(TEST_TIMEOUT).await.unwrap().unwrap()
 }
 
-/// With the interval of the TTL, the first renewal would come 20 minutes too late.
+/// Checks that the HA lock is renewed within the granted time. With an interval based on the TTL,
+/// the first renewal would come 20 minutes too late.
 #[tokio::test]
 async fn a_lock_is_renewed_before_the_granted_time_ends() {
     let service = Service::granting(Duration::from_millis(1500));

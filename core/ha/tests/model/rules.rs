@@ -2,7 +2,7 @@
 
 use crate::world::{Bounds, Mistake, Model, Search};
 
-/// Time for which a lock is granted that excludes other nodes.
+/// Time for which the HA model grants an exclusive lock.
 const GRANT: u8 = 2;
 
 fn bounds() -> Bounds {
@@ -16,7 +16,7 @@ fn bounds() -> Bounds {
     }
 }
 
-/// Explores the model with all rules, and expects no wrong result.
+/// Explores the HA model without deliberate bugs, and asserts that there is no counterexample.
 fn is_safe(grant: u8) {
     let Search { states, counterexample } =
         Model { grant, bounds: bounds(), mistake: None }.search();
@@ -26,7 +26,7 @@ fn is_safe(grant: u8) {
     }
 }
 
-/// Explores the model with one rule dropped, and expects a wrong result.
+/// Explores the HA model with one protocol rule dropped, and expects a counterexample.
 fn is_caught(grant: u8, mistake: Mistake) {
     let model = Model { grant, bounds: bounds(), mistake: Some(mistake) };
     let Search { states, counterexample } = model.search();

@@ -12,7 +12,7 @@ pub(crate) struct Model {
     /// Time for which the HA lock excludes other nodes. With 0 it excludes nobody.
     pub(crate) grant: u8,
     pub(crate) bounds: Bounds,
-    /// The rule that the nodes or the services break.
+    /// Deliberate bug in the HA model: the rule that the nodes or the services break.
     pub(crate) mistake: Option<Mistake>,
 }
 
@@ -30,36 +30,44 @@ pub(crate) struct Bounds {
     pub(crate) renewals: u8,
 }
 
-/// A rule that is dropped, named by what happens instead.
+/// A deliberate violation of one rule of the HA protocol in the model. Each variant names the wrong
+/// behavior.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mistake {
-    /// The deadline of a node counts from the answer of `acquire`, not from the start of the call.
+    /// Deliberate bug: a node counts the deadline of its HA lock from the answer of `acquire`, not
+    /// from the start of the call.
     DeadlineFromAnswer,
     /// A node writes its fencing token without checking the deadline of its HA lock.
     ClaimAfterDeadline,
     /// A node releases the HA lock and still answers requests.
     ReleaseWhileActive,
-    /// All acquisitions of a node have the same owner ID.
+    /// Deliberate bug: a node uses the same owner ID each time it acquires the HA lock.
     SharedOwnerId,
-    /// A node loads its state before its claim takes effect.
+    /// Deliberate bug: a node loads its state before its claim (fencing token) takes effect.
     LoadBeforeClaim,
-    /// The store does not check the claim of a commit.
+    /// Deliberate bug: the store does not check the claim (fencing token) of a commit.
     ClaimUnchecked,
-    /// The store checks the claim of a commit first and writes later.
+    /// Deliberate bug: the store checks a commit's claim (fencing token) first, and writes in a
+    /// later step.
     CheckBeforeWrite,
-    /// The lock becomes free before its time, for example because a connection breaks.
+    /// Deliberate bug: the HA lock becomes free before it expires, for example because a connection
+    /// breaks.
     LockFreedEarly,
-    /// A node acquires the lock again and continues its activation.
+    /// Deliberate bug: a node acquires the HA lock again and stays active with its old state.
     ActivationKept,
-    /// After an unknown outcome, a node loads its state again but keeps its claim.
+    /// Deliberate bug: after a write with an unknown outcome, a node reloads its state but keeps
+    /// its claim (fencing token).
     ClaimKept,
-    /// After an unknown outcome, a node replaces any claim, not only its own.
+    /// Deliberate bug: after a write with an unknown outcome, a node replaces any claim (fencing
+    /// token), not only its own.
     AnyClaimReplaced,
-    /// A slow read from the store of an old activation fills the cache of a new one.
+    /// Deliberate bug: a slow storage read from a node's previous active period fills the cache of
+    /// the new period.
     CacheShared,
-    /// A request of an old activation is answered by a new one.
+    /// Deliberate bug: a node that has become active again answers a request from its previous
+    /// active period.
     RequestKept,
-    /// Injected bug: a node answers a read from memory without checking its stored fencing token or
+    /// Deliberate bug: a node answers a read from memory without checking its stored fencing token or
     /// the deadline of its HA lock.
     AnswerWithoutLook,
 }
@@ -69,11 +77,11 @@ pub(crate) enum Mistake {
 struct World {
     now: u8,
     lock: Option<Lock>,
-    /// Content of the entry `core/activation`.
+    /// The stored claim (fencing token): the content of the entry `core/activation`.
     claim: Option<Id>,
     /// The only value in the storage of the HA model. It counts the commits.
     value: u8,
-    /// Highest value that any client has seen.
+    /// Highest stored value that any client in the HA model has seen.
     seen: u8,
     a: Node,
     b: Node,
@@ -96,7 +104,7 @@ enum Name {
     B,
 }
 
-/// An owner ID of the lock or a claim: the first, second, … of a node.
+/// ID of a lock owner or of a storage claim in the HA model: a node and a sequence number.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 struct Id {
     node: Name,
@@ -106,9 +114,9 @@ struct Id {
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct Node {
     phase: Phase,
-    /// The node answers from memory only before this time.
+    /// Time until which the node may answer requests from memory.
     deadline: u8,
-    /// The value in memory, while the node is active.
+    /// The model node's in-memory copy of the stored value, while the node is active.
     memory: u8,
     /// Number of acquisitions of the HA lock. The last one is the current owner ID.
     acquisitions: u8,
@@ -125,18 +133,20 @@ enum Phase {
     Standby,
     /// The HA lock is acquired. The node does not know it yet.
     Acquired,
-    /// The node has the lock, and has read which claim it must replace.
+    /// The node holds the HA lock, and has read the stored claim (fencing token) that it must
+    /// replace.
     ClaimRead(Option<Id>),
-    /// The node's claim (fencing token) is under way.
+    /// The node is writing its claim (fencing token) to the store.
     Claiming,
     /// The node's claim (fencing token) has taken effect. It must load its state.
     Claimed,
     Active,
-    /// The outcome of a commit is unknown. The node answers nothing.
+    /// Phase in which the node answers no requests, because the outcome of a commit is unknown.
     InDoubt,
 }
 
-/// A client's request that has taken its value from memory and is not answered yet.
+/// A client's read in the HA model. The node has taken the value from memory, but has not answered
+/// yet.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Read {
     value: u8,
@@ -144,15 +154,17 @@ struct Read {
     is_old: bool,
 }
 
-/// A request to the lock or to the store. It may take effect at any later time, or never.
+/// A request to the lock or to the store in the HA model. It may take effect at any later time, or
+/// never.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 enum Message {
-    /// Replaces a claim, if it is still the expected one.
+    /// Request to replace the stored claim (fencing token), if it is still the expected one.
     Claim {
         expected: Option<Id>,
         new: Id,
     },
-    /// Replaces the value by the next one, if the claim is still `claim`.
+    /// Request to increment the HA model's stored value, if the stored claim (fencing token) is
+    /// still `claim`.
     Commit {
         claim: Id,
         number: u8,
@@ -168,20 +180,23 @@ enum Message {
     Release {
         owner: Id,
     },
-    /// A value on its way to the cache of a node. Only [`Mistake::CacheShared`] has this.
+    /// A message that puts a value into a node's cache. Occurs only with the deliberate bug
+    /// [`Mistake::CacheShared`].
     CacheFill {
         claim: Id,
         value: u8,
     },
 }
 
-/// Number of messages that can be under way at a time. [`World::send`] fails if it is too small.
+/// Maximum number of messages in transit in the HA model. [`World::send`] fails if this limit is
+/// too small.
 const MESSAGES_MAX: usize = 8;
 
-/// The messages under way, in a fixed order, so that equal states are recognized.
+/// The messages in transit in the HA model. Their order is fixed, so that equal states are
+/// recognized.
 type Messages = [Option<Message>; MESSAGES_MAX];
 
-/// Numbers of writes, reads and renewals so far, which the [`Bounds`] limit.
+/// Numbers of writes, reads and renewals so far in the HA model. [`Bounds`] limits them.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct Used {
     writes: u8,
@@ -189,7 +204,7 @@ struct Used {
     renewals: u8,
 }
 
-/// A result that no client may ever see.
+/// A consistency violation in the HA model, which no client may ever see.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Wrong {
     StaleRead,
@@ -224,7 +239,7 @@ impl World {
         self.sort_messages();
     }
 
-    /// Removes the messages for which `keep` returns false.
+    /// Removes the HA model's messages in transit for which `keep` returns false.
     fn retain_messages(&mut self, keep: impl Fn(&Self, Message) -> bool) {
         let before = *self;
         for slot in &mut self.messages {

@@ -2,7 +2,7 @@
 
 use crate::{NESTING_MAX, Value, parse, parse_hcl, parse_json};
 
-/// Both texts must say the same to a reader of `key` blocks with this many names.
+/// Checks that a JSON text and an HCL text have the same `key` blocks with this number of labels.
 fn check(json: &str, hcl: &str, key: &str, labels: usize) {
     let (json, hcl) = (parse(json).unwrap(), parse_hcl(hcl).unwrap());
     let show = |body: &crate::Body| -> Vec<String> {

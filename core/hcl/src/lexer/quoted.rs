@@ -115,7 +115,8 @@ fn line<'a>(cursor: &mut Cursor<'a>) -> &'a str {
     cursor.take_while(|c| c != '\n')
 }
 
-/// Removes the indentation of the closing name from each line, if every line has it.
+/// Removes the indentation of a heredoc's closing marker from each line, if every non-blank line
+/// has this indentation.
 fn without_margin(lines: &[&str], margin: &str) -> String {
     let common = lines.iter().all(|line| line.starts_with(margin) || line.trim().is_empty());
     let margin = if common { margin } else { "" };

@@ -6,7 +6,7 @@ use proptest::prelude::{ProptestConfig, any, proptest};
 
 use crate::{Body, INPUT_BYTES_MAX, NESTING_MAX, Value, parse, parse_hcl};
 
-/// The items of a text on one line: `key "label"=value;`.
+/// Formats parsed HCL items on one line: `key "label"=value;`.
 fn show(body: &Body) -> String {
     let mut out = String::new();
     for item in &body.items {

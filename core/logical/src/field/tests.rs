@@ -40,7 +40,8 @@ fn values_are_converted_to_the_field_type() {
     );
 }
 
-/// The error text matches the recorded responses: it lists every invalid item with its index.
+/// Checks that the error for a list parameter names every invalid item with its index, as the
+/// recorded responses do.
 #[test]
 fn list_errors_name_the_index() {
     const FAILED: &str = "decoding failed due to the following error(s):\n\n";

@@ -45,7 +45,7 @@ pub(crate) async fn fresh() -> (Memory, MountTable) {
     (store, table)
 }
 
-/// Returns "ok" or the text of the error.
+/// Returns "ok" for a successful result, or else the text of its error.
 pub(crate) fn text<T>(result: Result<T>) -> String {
     result.map_or_else(|error| error.public.into_owned(), |_| "ok".to_owned())
 }

@@ -43,7 +43,7 @@ impl Audited {
         lines.filter(|line: &Value| line["request"]["path"] == path).collect()
     }
 
-    /// Returns the request entry and the response entry of the only request to a path.
+    /// Returns the request and response audit entries of the only request to a path.
     fn pair(&self, path: &str) -> [Value; 2] {
         let [request_entry, response_entry] = self.audit_entries(path).try_into().unwrap();
         assert_eq!(
@@ -105,7 +105,7 @@ async fn invalid_wrapping_tokens_are_audited() {
     audited.server.check(request, Err(Code::Internal)).await;
 }
 
-/// Covers secrets in numbers, paths and error texts.
+/// Checks that audit entries contain no secrets, not even in numbers, paths or error texts.
 #[tokio::test]
 async fn audit_entries_contain_no_secrets() {
     let audited = Audited::start().await;

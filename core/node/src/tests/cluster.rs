@@ -31,7 +31,8 @@ struct NodeLock {
     service: InmemLock,
     /// The node cannot reach the HA lock service.
     is_cut_off: AtomicBool,
-    /// The lock promises nothing, like one that a broken connection releases.
+    /// Whether the test HA lock may be lost at any time, like a lock that a broken connection
+    /// releases.
     promises_nothing: bool,
 }
 
@@ -152,7 +153,8 @@ async fn a_standby_takes_over_after_a_seal() {
     cluster.second.check(read(), Ok(("/k", json!("old")))).await;
 }
 
-/// The lock expires, although the node still reaches the storage.
+/// Checks that a node stops answering when its HA lock expires, although it still reaches the
+/// storage.
 #[tokio::test]
 async fn a_node_without_a_lock_service_answers_nothing() {
     let cluster = Cluster::start(false).await;
@@ -160,7 +162,8 @@ async fn a_node_without_a_lock_service_answers_nothing() {
     cluster.check_takeover().await;
 }
 
-/// The node must not change another system any more, because the next active node does so.
+/// Checks that a node cancels an awaited intent when it loses the HA lock. The node must not change
+/// another system any more, because the next active node does so.
 #[tokio::test]
 async fn an_awaited_intent_is_cancelled_with_the_lease() {
     let cluster = Cluster::start(false).await;
@@ -176,7 +179,8 @@ async fn an_awaited_intent_is_cancelled_with_the_lease() {
     database.wait_for_users(1).await;
 }
 
-/// The first node does not notice anything, like a process that was stopped and goes on.
+/// Checks that a node neither writes nor answers after it has lost the HA lock without noticing, as
+/// a paused process can.
 #[tokio::test]
 async fn a_deposed_node_neither_writes_nor_answers() {
     let cluster = Cluster::start(true).await;
@@ -200,7 +204,7 @@ async fn a_standby_takes_over_with_a_new_root_key() {
     cluster.check_takeover().await;
 }
 
-/// A commit without an answer must not end the activation for good.
+/// Checks that the active node reloads its state and stays active after a commit times out.
 #[tokio::test]
 async fn an_active_node_reloads_its_state_after_a_storage_timeout() {
     let cluster = Cluster::start(false).await;
@@ -210,7 +214,8 @@ async fn an_active_node_reloads_its_state_after_a_storage_timeout() {
     assert_eq!(cluster.second.node.health().state, HealthState::Standby);
 }
 
-/// Another node would count the use a second time, so the request must not be sent there.
+/// Checks that a node whose leader lease has ended still answers a failed request that consumed a
+/// token use. Another node would count the use a second time.
 #[tokio::test]
 async fn a_failed_request_that_has_used_its_token_is_answered_after_the_lease() {
     let server = Server::start().await;

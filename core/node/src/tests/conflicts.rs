@@ -40,8 +40,8 @@ impl Backend for Engine {
     }
 }
 
-/// An engine with one entry, which each request reads and replaces. Between these steps, other tasks
-/// run as often as the client says.
+/// A test engine with one storage entry, which each request reads and replaces. Between these
+/// steps, it yields to other tasks as often as the request specifies.
 struct Entry;
 
 #[async_trait]
@@ -91,7 +91,7 @@ async fn start(engine: Arc<dyn Backend>) -> Server {
     server
 }
 
-/// An engine may wrap a conflict in its own error type.
+/// Checks that a request is retried if a secrets engine wraps a conflict in its own error type.
 #[tokio::test]
 async fn a_wrapped_conflict_is_retried() {
     let engine = Arc::new(Engine::default());
@@ -100,7 +100,8 @@ async fn a_wrapped_conflict_is_retried() {
     assert_eq!(engine.calls.load(Ordering::SeqCst), 3);
 }
 
-/// The fast writes change the entry during each attempt of the slow one.
+/// Checks that a slow write succeeds although fast writes change the same entry during each of its
+/// attempts.
 #[tokio::test]
 async fn a_slow_write_succeeds_during_fast_ones() {
     let server = start(Arc::new(Entry)).await;

@@ -23,7 +23,8 @@ use tokio::{sync::Notify, time::sleep};
 
 use crate::tests::server::{Server, TestRequest};
 
-/// The simulated databases, by the UUID of their mount. All nodes of a cluster use the same one.
+/// The simulated databases, by the UUID of their mount. All nodes of a cluster share a mount's
+/// database.
 static DATABASES: Mutex<BTreeMap<String, Arc<Database>>> = Mutex::new(BTreeMap::new());
 
 /// A simulated database outside the server.
@@ -32,7 +33,8 @@ pub(super) struct Database {
     pub(super) users: Mutex<BTreeSet<String>>,
     /// The simulated database is unreachable.
     is_away: AtomicBool,
-    /// Each call ends with a conflict, as if another request had changed data that it has read.
+    /// Whether each attempt to carry out a database intent ends with a conflict, as if another
+    /// request had changed data that the attempt has read.
     has_conflicts: AtomicBool,
     /// Number of further database calls that are never answered.
     unanswered: AtomicUsize,
@@ -54,7 +56,7 @@ fn open(record: &MountRecord) -> Result<Arc<dyn Backend>> {
 }
 
 impl Database {
-    /// Mounts the engine at `db/` and returns its database.
+    /// Mounts the test database engine at `db/` and returns its database.
     pub(super) async fn mount(server: &Server) -> Arc<Self> {
         server.write("sys/mounts/db", json!({"type": "database"})).await;
         let uuid = server.active().mounts.at("db").unwrap().record.uuid.clone();
@@ -82,8 +84,8 @@ impl Backend for Engine {
         Ok(Response { lease: Some(lease), awaited_intent: Some(user), ..Response::data(data) })
     }
 
-    /// Uses the same intent name as the creation, so that a creation that is still pending is
-    /// replaced.
+    /// Adds an intent that drops the lease's database user. It has the same name as the intent that
+    /// creates the user, so it replaces a pending creation.
     async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
         let user = call.internal["user"].as_str().unwrap();
         call.view.add_intent(user, Bytes::from(format!("drop {user}")))
@@ -173,7 +175,8 @@ async fn database_users_are_created_and_dropped() {
     }
 }
 
-/// The request is committed, so the pipeline must not run it again after the conflict.
+/// Checks that a committed request is not run again when the intent that it waits for has a
+/// conflict.
 #[tokio::test]
 async fn a_conflict_in_an_awaited_intent_does_not_repeat_the_request() {
     let server = Server::start().await;
@@ -184,8 +187,8 @@ async fn a_conflict_in_an_awaited_intent_does_not_repeat_the_request() {
     assert_eq!(server.names(&intents).await.len(), 1);
 }
 
-/// A call of a crashed server takes effect after its successor has dropped the user. The successor
-/// carries out the intent a second time.
+/// Checks that a dropped database user is dropped again if a delayed call from a crashed server
+/// recreates it. The next server carries out the intent a second time.
 #[tokio::test]
 async fn a_late_call_of_the_previous_activation_is_undone() {
     let server = Server::start().await;

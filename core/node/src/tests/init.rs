@@ -52,7 +52,8 @@ async fn initialization_is_cleaned_up_after_a_timeout() {
     Server::initialize(storage, node).await;
 }
 
-/// The keys could not be returned after the initialization.
+/// Checks that initialization refuses invalid PGP keys before it writes anything. Otherwise the
+/// generated keys could not be returned.
 #[tokio::test]
 async fn invalid_pgp_keys_are_refused_before_anything_is_written() {
     let invalid = vec!["AAAA".to_owned()];
@@ -68,8 +69,8 @@ async fn invalid_pgp_keys_are_refused_before_anything_is_written() {
     }
 }
 
-/// Two servers initialize the same storage. The second one fails and must not remove the data of
-/// the first one.
+/// Checks that a second server fails to initialize the same storage, and does not remove the data
+/// of the first server.
 #[tokio::test]
 async fn cleanup_keeps_the_data_of_another_server() {
     let storage = Arc::new(FlakyStorage::default());

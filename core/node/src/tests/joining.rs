@@ -27,11 +27,13 @@ use crate::{
     },
 };
 
-/// Reaches all nodes of a test. The address of a node is its number.
+/// Simulated network through which the nodes of a test reach each other before they are cluster
+/// members. The address of a node is its number.
 #[derive(Default)]
 struct TestContact {
     nodes: Mutex<Vec<Arc<Node>>>,
-    /// Whether an attacker forwards the messages, and wants to join with an own key.
+    /// Whether a simulated attacker relays the join messages and tries to join the cluster with its
+    /// own key.
     has_relay: AtomicBool,
     /// Wrapped value and its plain text, with which an attacker answers in place of the cluster.
     forged: Mutex<Option<(Vec<u8>, Vec<u8>)>>,
@@ -77,7 +79,7 @@ impl ClusterContact for TestContact {
     }
 }
 
-/// Nodes that have the addresses of all nodes in their configuration.
+/// Setup of a test cluster in which each node is configured with the addresses of all nodes.
 #[derive(Default)]
 struct Setup {
     cluster: Arc<TestCluster>,
@@ -154,7 +156,7 @@ async fn until(node: &Node, state: HealthState) {
     reached.unwrap_or_else(|_| panic!("{:?} instead of {state:?}", node.health_state()));
 }
 
-/// Lets a node join in the background, as the server does.
+/// Lets a node join the cluster in the background, as the server does.
 fn run(node: &Arc<Node>) {
     let node = Arc::clone(node);
     tokio::spawn(async move { node.auto_unseal().await });
@@ -250,7 +252,8 @@ async fn a_second_cluster_is_refused() {
     check("belongs to a cluster").await;
 }
 
-/// The process has ended after it had created the cluster, and before it wrote any data.
+/// Checks that an initialization can be repeated if the process ended after creating the cluster,
+/// but before writing any data.
 #[tokio::test]
 async fn an_interrupted_initialization_can_be_repeated() {
     let setup = Setup::with_auto_seal();

@@ -24,7 +24,8 @@ const READ: Operation = Operation::Read;
 const WRITE: Operation = Operation::Update;
 const WRAPPED: &str = "core/hsm/barrier-unseal-keys";
 
-/// The first attempt conflicts with another request that uses the same token.
+/// Checks that a retried key rotation rotates only once. The first attempt conflicts with another
+/// request that uses the same token.
 #[tokio::test]
 async fn a_retried_rotation_rotates_once() {
     let server = Server::start().await;
@@ -47,7 +48,8 @@ async fn a_retried_rotation_rotates_once() {
     server.check(lookup, Ok(("/num_uses", json!(3)))).await;
 }
 
-/// The new key is stored, but the client gets an error because the storage call times out.
+/// Checks that a key rotation takes effect once the new key is stored, even if the client gets an
+/// error from a storage timeout.
 #[tokio::test]
 async fn a_rotation_takes_effect_despite_a_timeout() {
     let server = Server::start().await;
@@ -55,8 +57,9 @@ async fn a_rotation_takes_effect_despite_a_timeout() {
     server.check(TestRequest::new(READ, "sys/key-status"), Ok(("/term", json!(2)))).await;
 }
 
-/// The entry is the new key, encrypted with the old one. With it, everybody who knows an old key could
-/// decrypt all later data.
+/// Checks that the upgrade entry of a key rotation is deleted. The entry holds the new key,
+/// encrypted with the old one. Anyone who knows an old key could use the entry to decrypt all later
+/// data.
 #[tokio::test]
 async fn the_upgrade_entry_of_a_rotation_is_deleted() {
     let server = Server::start().await;
@@ -87,12 +90,13 @@ async fn concurrent_changes_of_rotation_settings_are_merged() {
     server.check(read(), Ok(("/interval", json!("48h0m0s")))).await;
 }
 
-/// Version of a KMS that does not answer.
+/// Key version that makes the test KMS stop answering.
 const SILENT: usize = 0;
-/// While the KMS wraps with this version, another writer changes the stored keys.
+/// Key version at which the test KMS simulates a concurrent writer: it changes the stored keys
+/// while it wraps a secret.
 const RACING: usize = 3;
 
-/// A KMS with key versions.
+/// A simulated KMS whose key version the test can change.
 struct Kms {
     storage: Arc<FlakyStorage>,
     version: AtomicUsize,

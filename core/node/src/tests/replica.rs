@@ -13,13 +13,13 @@ use storage::{Inmem, InmemLock};
 
 use crate::Lock;
 
-/// A cluster, and the nodes that want to join it.
+/// An in-memory test cluster, and the nodes that want to join it.
 #[derive(Default)]
 pub(super) struct TestCluster {
     data: Inmem,
     lock: InmemLock,
     members: Mutex<Vec<NodeIdentity>>,
-    /// Nodes from which the others accept connections, by the ID of the other node.
+    /// Nodes from which each joining node accepts connections, by the ID of the joining node.
     trusted: Mutex<BTreeMap<String, Vec<NodeIdentity>>>,
     /// ID of a member that has not received the data yet.
     late: Mutex<String>,
@@ -36,7 +36,7 @@ impl TestCluster {
         self.members.lock().iter().map(|node| node.id.clone()).collect()
     }
 
-    /// Sets the member that has not received the data yet.
+    /// Marks a member of the test cluster as not having received the cluster's data yet.
     pub(super) fn set_late(&self, id: &str) {
         *self.late.lock() = id.to_owned();
     }
@@ -50,7 +50,8 @@ impl TestCluster {
 pub(super) struct Replica {
     cluster: Arc<TestCluster>,
     id: String,
-    /// Data of the node before it is a member.
+    /// Storage that the test node uses until it is a cluster member and has received the cluster's
+    /// data.
     empty: Inmem,
 }
 
@@ -67,7 +68,7 @@ impl Replica {
         }
     }
 
-    /// Returns all entries in the order of their keys.
+    /// Returns all storage entries in the order of their keys.
     async fn entries(&self, op: Op) -> Result<Vec<(String, Bytes)>> {
         let (mut folders, mut entries) = (vec![String::new()], Vec::new());
         while let Some(folder) = folders.pop() {

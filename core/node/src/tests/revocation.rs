@@ -16,7 +16,7 @@ fn root_token_options() -> Value {
     json!({"policies": ["root"], "ttl": "1h"})
 }
 
-/// All child tokens are in the cache when their parent is revoked.
+/// Checks that cached child tokens are invalid as soon as the revocation of their parent returns.
 #[tokio::test]
 async fn child_tokens_are_invalid_when_the_revocation_returns() {
     let server = Server::start().await;
@@ -46,7 +46,8 @@ async fn child_tokens_are_invalid_when_the_revocation_returns() {
     }
 }
 
-/// A batch token has no stored record that could be deleted.
+/// Checks that a batch token is invalid without its auth method, although the token has no stored
+/// record to delete.
 #[tokio::test]
 async fn batch_tokens_are_invalid_without_their_auth_method() {
     let server = Server::start().await;
@@ -65,8 +66,8 @@ async fn batch_tokens_are_invalid_without_their_auth_method() {
     }
 }
 
-/// Clients that constantly create child tokens and renew their token can neither delay its
-/// revocation nor keep a child token.
+/// Checks that clients cannot delay their token's revocation or keep a child token by constantly
+/// renewing the token and creating children.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn concurrent_requests_cannot_evade_a_revocation() {
     let server = Arc::new(Server::start().await);

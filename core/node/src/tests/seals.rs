@@ -47,7 +47,8 @@ async fn until(what: &str, is_reached: impl Fn() -> bool) {
     tokio::time::timeout(Duration::from_secs(20), reached).await.expect(what);
 }
 
-/// Each node is restarted with the new configuration, and operators enter the present unseal key.
+/// Checks that a cluster migrates to another seal. Each node is restarted with the new
+/// configuration, and operators enter the current unseal key.
 #[tokio::test]
 async fn a_cluster_migrates_to_another_seal() {
     let service = InmemLock::new();
@@ -80,8 +81,9 @@ async fn a_cluster_migrates_to_another_seal() {
     assert_eq!(third.health_state(), HealthState::Standby);
 }
 
-/// A migration has three commits: it adds the new seal, removes the old one, and replaces the root
-/// key. The active node stops after one of them, without learning its result.
+/// Checks that another node resumes an interrupted seal migration. A migration has three commits:
+/// it adds the new seal, removes the old one, and replaces the root key. The active node stops
+/// after one of them, without learning its result.
 #[tokio::test]
 async fn another_node_resumes_an_interrupted_migration() {
     for entry in ["core/seal-keys/static", "core/retired-root-key", "core/root-key"] {

@@ -33,21 +33,22 @@ pub(super) struct FlakyStorage {
     inner: Inmem,
     times_out: AtomicBool,
     disconnects: AtomicBool,
-    /// Number of batches until one is rejected; 0 for never.
+    /// Number of write batches until the test storage rejects one; 0 for never.
     rejects_in: AtomicUsize,
     is_disconnected: AtomicBool,
     conflicts: AtomicBool,
     full: AtomicBool,
     deleted_next: Mutex<Option<String>>,
-    /// Reading a key with this ending panics.
+    /// Key suffix that injects a fault: the test storage panics when a matching key is read.
     panics: Mutex<Option<String>>,
     /// Number of write batches that the test storage has received.
     batches: AtomicUsize,
     /// Maximum number of checks and of writes per batch; 0 for the default limit.
     batch_max: AtomicUsize,
-    /// The next call with a key that has this ending blocks.
+    /// Key suffix that makes the next matching storage call block.
     blocked_key: Mutex<Option<String>>,
-    /// The next batch with a key that has this ending is applied, but its call then blocks.
+    /// Key suffix that injects a fault: the next batch with a matching key is applied, but its call
+    /// then blocks.
     blocked_return: Mutex<Option<String>>,
     arrived: Notify,
     released: Notify,
@@ -131,7 +132,7 @@ impl Server {
         Node::start(components).await.unwrap()
     }
 
-    /// Returns the components of a node that is alone.
+    /// Returns the components for a test node without a cluster.
     pub(super) fn components(storage: Arc<dyn Storage>, protection: Protection) -> NodeComponents {
         let settings = NodeSettings {
             cluster_name: None,
@@ -266,7 +267,7 @@ impl Server {
 }
 
 impl FlakyStorage {
-    /// The next batch is applied, but its call returns a timeout.
+    /// Makes the test storage apply the next batch, but return a timeout.
     pub(super) fn time_out_next(&self) {
         self.times_out.store(true, Ordering::SeqCst);
     }
@@ -281,7 +282,7 @@ impl FlakyStorage {
         self.conflicts.store(true, Ordering::SeqCst);
     }
 
-    /// Another writer deletes this key just before the next batch.
+    /// Simulates another writer that deletes this storage key just before the next batch.
     pub(super) fn delete_before_next_batch(&self, key: String) {
         *self.deleted_next.lock() = Some(key);
     }
@@ -295,12 +296,12 @@ impl FlakyStorage {
         self.batches.load(Ordering::SeqCst)
     }
 
-    /// Rejects the batch with this number, counted from 1 for the next batch.
+    /// Makes the test storage reject a future write batch. `number` is 1 for the next batch.
     pub(super) fn reject_batch(&self, number: usize) {
         self.rejects_in.store(number, Ordering::SeqCst);
     }
 
-    /// Reports whether the batch to reject is still to come.
+    /// Reports whether the test storage is still set to reject a future batch.
     pub(super) fn will_reject_batch(&self) -> bool {
         self.rejects_in.load(Ordering::SeqCst) > 0
     }
@@ -313,7 +314,8 @@ impl FlakyStorage {
         self.batch_max.store(max, Ordering::SeqCst);
     }
 
-    /// Blocks the next call with a key that has this ending until [`unblock`](Self::unblock).
+    /// Blocks the next storage call whose key ends with `ending`, until [`unblock`](Self::unblock)
+    /// is called.
     pub(super) fn block_at(&self, ending: &str) {
         *self.blocked_key.lock() = Some(ending.to_owned());
     }
@@ -323,7 +325,8 @@ impl FlakyStorage {
         self.block_return_at("");
     }
 
-    /// Applies the next batch that writes a key with this ending, but blocks its call.
+    /// Makes the test storage apply the next batch that writes a key with this suffix, and then
+    /// block instead of returning.
     pub(super) fn block_return_at(&self, ending: &str) {
         *self.blocked_return.lock() = Some(ending.to_owned());
     }
@@ -337,8 +340,8 @@ impl FlakyStorage {
         self.released.notify_one();
     }
 
-    /// Waits until a call is blocked, and unblocks it after other requests have proceeded as far as
-    /// possible.
+    /// Waits until a storage call is blocked, and unblocks it after other requests have proceeded
+    /// as far as possible.
     pub(super) async fn unblock_late(&self) {
         self.call_blocked().await;
         for _ in 0..100 {
@@ -390,7 +393,7 @@ impl Storage for FlakyStorage {
         self.inner.get(op, key).await
     }
 
-    /// Returns at most two names per call, to test pagination.
+    /// Lists a storage folder with at most two names per page, to test pagination.
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page, Error> {
         self.check_connection()?;
         let few = if limit == 0 { 2 } else { limit.min(2) };

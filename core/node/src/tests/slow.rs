@@ -35,7 +35,7 @@ async fn sealing_does_not_wait_for_the_storage() {
     server.check(TestRequest::new(READ, "kv/a"), Ok(("/k", json!("v")))).await;
 }
 
-/// A node can be sealed while it reads its state again after a storage timeout.
+/// Checks that a node can be sealed while it reloads its state after a storage timeout.
 #[tokio::test]
 async fn a_node_can_be_sealed_while_it_reloads() {
     let server = start().await;
@@ -54,7 +54,8 @@ async fn a_node_can_be_sealed_while_it_reloads() {
     server.check(TestRequest::new(READ, "kv/a"), Ok(("/k", json!("w")))).await;
 }
 
-/// The metadata still lists the version, but its data is deleted before the handler reads it.
+/// Checks that reading a KV version returns no error if its data is deleted after the handler has
+/// read the metadata.
 #[tokio::test]
 async fn a_version_is_deleted_while_it_is_read() {
     let server = Server::start().await;
@@ -74,7 +75,8 @@ async fn a_version_is_deleted_while_it_is_read() {
     tokio::join!(server.check(read(), Ok(("", json!({})))), writing);
 }
 
-/// Uses the batch limit of etcd. The reads of an activation must not count towards the limit.
+/// Checks that a server with many mounts can be unsealed under the batch limit of etcd. The reads
+/// of an activation must not count towards the limit.
 #[tokio::test]
 async fn many_mounts_on_a_storage_with_small_batches() {
     let server = Server::start().await;
@@ -94,7 +96,8 @@ async fn many_mounts_on_a_storage_with_small_batches() {
     server.write("m129/a", json!({"k": "v"})).await;
 }
 
-/// The in-memory state of the first server is outdated from then on.
+/// Checks that a server seals itself when another server takes over its storage, because its
+/// in-memory state is then outdated.
 #[tokio::test]
 async fn a_server_whose_storage_is_taken_over_is_sealed() {
     let first = start().await;
@@ -106,7 +109,8 @@ async fn a_server_whose_storage_is_taken_over_is_sealed() {
     second.check(write(), Ok(("", json!({})))).await;
 }
 
-/// The cache of the first server does not contain the writes of the second server.
+/// Checks that a server empties its storage cache when it becomes active again, because the cache
+/// lacks the writes of another server.
 #[tokio::test]
 async fn a_cache_is_emptied_when_the_server_becomes_active_again() {
     let storage = Arc::new(FlakyStorage::default());
@@ -122,8 +126,8 @@ async fn a_cache_is_emptied_when_the_server_becomes_active_again() {
     first.check(TestRequest::new(READ, "kv/a"), Ok(("/k", json!("w")))).await;
 }
 
-/// A node that is unsealed on a full storage serves reads. It must claim the storage before it
-/// writes.
+/// Checks that a node that is unsealed on a full storage serves reads, and stores its claim
+/// (fencing token) before it writes.
 #[tokio::test]
 async fn a_full_storage_is_claimed_before_it_is_written() {
     let server = start().await;
@@ -139,7 +143,8 @@ async fn a_full_storage_is_claimed_before_it_is_written() {
     assert!(server.active().claim.is_some());
 }
 
-/// Two storage calls return in a different order than their batches were applied.
+/// Checks that no change is lost if two storage calls return in a different order than their
+/// batches were applied.
 #[tokio::test]
 async fn out_of_order_storage_calls_lose_no_changes() {
     let server = Server::start().await;

@@ -11,7 +11,7 @@ use crate::{
     native::{host::Host, instance::Instance},
 };
 
-/// The answer of a successful call without a result.
+/// A native plugin's answer to a successful call that returns no value.
 const NOTHING: SrAnswer = SrAnswer {
     struct_size: struct_size::<SrAnswer>(),
     kind: abi::OK,
@@ -34,7 +34,8 @@ pub(super) struct Responder {
 }
 
 impl Responder {
-    /// Completes the call with the struct that the header names for its function.
+    /// Completes a plugin call successfully. `out` is the result struct that the C header specifies
+    /// for the called function.
     fn succeed<T>(&self, out: &T) {
         self.done(&SrAnswer { out: ptr::from_ref(out).cast(), ..NOTHING });
     }
@@ -188,7 +189,7 @@ impl CallOutput for Arc<Instance> {
     }
 }
 
-/// Encodes names or versions as the header describes it for `sr_page`.
+/// Encodes names or versions, each with a length prefix, as the C header describes for `sr_page`.
 fn pack<'a>(items: impl Iterator<Item = &'a [u8]> + Clone) -> Vec<u8> {
     let mut packed = Vec::with_capacity(items.clone().map(|item| item.len() + 4).sum());
     for item in items {

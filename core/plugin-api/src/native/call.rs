@@ -19,8 +19,8 @@ use crate::{
     },
 };
 
-/// Time after its deadline at which a call is cancelled, if the server has not done so. This ends
-/// calls whose cancellation arrived before they had begun.
+/// Time after a call's deadline at which the plugin cancels the call, if the server has not done
+/// so. This ends calls whose cancellation arrived before they had begun.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Whether a call to the plugin can change data. A write that ends with a panic may have taken
@@ -63,7 +63,7 @@ impl IncomingCall {
         })
     }
 
-    /// Returns the error of a call that did not run to its end.
+    /// Returns the error for an interrupted plugin call.
     fn interrupted(&self, kind: ErrorKind, message: &str) -> Error {
         let error = Error::new(kind, message);
         if self.effect == Effect::Writes { error.maybe_applied() } else { error }

@@ -1,7 +1,8 @@
 //! Code that `wit-bindgen` generates from `wit/`. Each interface has its own module, so that a
 //! component exports only the interfaces that its provider implements.
 
-/// The shared types, and the log and metrics functions of the server.
+/// WASM bindings for the shared types of the plugin interfaces, and for the server's log and
+/// metrics functions.
 pub mod host {
     wit_bindgen::generate!({
         inline: "

@@ -95,7 +95,7 @@ unsafe fn output_of(
     }
 }
 
-/// Copies and validates the changes of a storage.
+/// Copies and validates the list of changed keys that a native storage plugin returned.
 ///
 /// # Safety
 ///

@@ -52,7 +52,7 @@ pub(super) struct Opening {
 }
 
 impl NativeCall {
-    /// Returns whether the call may have changed something when it ends without an answer.
+    /// Reports whether this plugin call may have changed data if it ends without an answer.
     pub(super) const fn writes(&self) -> bool {
         matches!(
             self,

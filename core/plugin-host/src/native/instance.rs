@@ -33,7 +33,7 @@ pub(super) struct Instance {
 /// A read lock on an open native plugin instance.
 pub(super) type OpenInstance = OwnedRwLockReadGuard<Option<Open>, Open>;
 
-/// An open instance, which is closed when this value is dropped.
+/// An open instance of a native plugin. Dropping this value closes the instance.
 pub(super) struct Open {
     library: &'static Library,
     handle: Handle,

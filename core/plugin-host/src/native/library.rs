@@ -238,7 +238,7 @@ impl Library {
         }
     }
 
-    /// Registers a call, so that the plugin can complete it.
+    /// Registers a pending call to a native plugin, so that the plugin can complete it.
     fn register(
         &self,
         call: NativeCall,
@@ -257,7 +257,8 @@ impl Library {
         (arguments, receiver)
     }
 
-    /// Removes a call that the plugin completes. Returns `None` if there is no such call.
+    /// Removes and returns the pending call that the plugin is completing. Returns `None` if there
+    /// is no such call.
     pub(super) fn take_call(&self, op_id: u64) -> Option<PendingCall> {
         self.calls.lock().by_id.remove(&op_id)
     }

@@ -55,7 +55,8 @@ unsafe impl Send for Arguments {}
 unsafe impl Sync for Arguments {}
 
 impl Tables {
-    /// Reads the tables of a plugin and checks that it has those of its kind.
+    /// Reads the function tables of a native plugin, and checks that the tables required for its
+    /// provider kind are present.
     ///
     /// # Safety
     ///
@@ -103,7 +104,7 @@ impl Tables {
         Ok(tables)
     }
 
-    /// Returns whether the table has the same manifest as the file.
+    /// Reports whether the plugin's function table has the same manifest as the plugin file.
     pub(super) fn has_manifest(&self, file: &Manifest) -> bool {
         // SAFETY: a text of the plugin that is never freed.
         let text = unsafe { slice(self.plugin.manifest) };

@@ -40,10 +40,10 @@ impl FailureLog {
         Self { access, state: Mutex::default() }
     }
 
-    /// Logs a failed call, unless this operation was logged within the last [`INTERVAL`].
+    /// Logs a failed provider call, unless this operation was logged within the last [`INTERVAL`].
     ///
-    /// The line contains neither keys nor values. Providers must not put secrets into the message of
-    /// a [`plugin_api::Error`].
+    /// The line contains neither keys nor values. Providers must not put secrets into the message
+    /// of a [`plugin_api::Error`].
     pub(super) fn add(&self, kind: ProviderKind, provider: &str, operation: &str, error: &Error) {
         let Some(skipped) = self.state.lock().admit(Instant::now()) else { return };
         let message: String = error.message.chars().take(MESSAGE_CHARS_MAX).collect();
@@ -78,7 +78,8 @@ impl FailureLog {
 }
 
 impl State {
-    /// Returns the number of failures skipped since the last line, or `None` to skip this one too.
+    /// Decides whether to log a provider failure. Returns the number of failures skipped since the
+    /// last log line, or `None` to skip this one too.
     fn admit(&mut self, now: Instant) -> Option<u64> {
         if self.last_line.is_some_and(|last| now.duration_since(last) < INTERVAL) {
             self.skipped += 1;

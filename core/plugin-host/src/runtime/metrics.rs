@@ -47,7 +47,7 @@ pub(super) struct OperationMetrics {
 pub(super) struct CallTimer<'o> {
     operation: &'o OperationMetrics,
     start: Instant,
-    /// Whether dropping the timer records a failure.
+    /// Whether dropping the timer records the provider call as failed.
     expects_result: bool,
 }
 

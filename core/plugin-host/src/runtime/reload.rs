@@ -20,16 +20,17 @@ use crate::{
     },
 };
 
-/// The longest wait for running calls of the old version.
+/// Maximum time for which a reload waits for running calls of the old plugin version.
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
 /// Time limit of each call that checks the old or new plugin during a reload.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
-/// The key of an entry that the old version writes and the new one must read. It is then deleted.
+/// Storage key for testing a plugin reload: the old version writes it, and the new version must
+/// read it. It is then deleted.
 const PROBE_KEY: &str = "core/plugin-reload-probe";
 /// Number of attempts to open the old plugin again after a failed reload. Its lock may be released
 /// late.
 const REOPEN_TRIES: u32 = 50;
-/// The pause between two attempts to open the old version again.
+/// Pause between two attempts to reopen the old plugin version after a failed reload.
 const REOPEN_PAUSE: Duration = Duration::from_millis(200);
 /// A public text that the old version of a seal wraps and the new one must unwrap.
 const SEAL_PROBE: &[u8; 32] = b"strongroom: one key, two readers";
@@ -50,7 +51,7 @@ pub struct ReloadResult {
     pub kind: ProviderKind,
     /// Name of the plugin that the reload result is about.
     pub name: String,
-    /// The change, or why the old version is still used.
+    /// What the reload of the plugin changed, or why its old version is still used.
     pub outcome: Result<Change, Error>,
 }
 
@@ -59,7 +60,7 @@ pub struct ReloadResult {
 pub enum Change {
     /// The plugin's configuration has not changed.
     None,
-    /// The new version is loaded, but no stanza uses it.
+    /// The new plugin version is loaded, but no configuration stanza uses it.
     Loaded,
     /// The new version of the plugin has replaced the old one.
     Replaced {
@@ -128,8 +129,8 @@ impl Runtime {
         Ok(change)
     }
 
-    /// Returns the plugin of a failed reload if it is the same, or loads the file. Native libraries
-    /// are never unloaded, so loading the same one again would waste memory.
+    /// Loads a plugin's file, or reuses the identical plugin from an earlier failed reload. Native
+    /// libraries are never unloaded, so loading the same one again would waste memory.
     async fn load(&self, spec: &PluginSpec, tls_digest: &[u8; 32]) -> Result<Loaded, Error> {
         let spare = {
             let mut all = self.spare.lock();
@@ -231,7 +232,7 @@ impl Replacement<'_> {
         Ok(())
     }
 
-    /// Closes the old version before it opens the new one.
+    /// Reloads a storage plugin by closing the old version before opening the new one.
     async fn close_and_open(&self, storage: &ReloadableStorage) -> Result<(), String> {
         let old = storage.slot.plugin().ok_or("another process uses the data")?;
         let probe = Probe::write(old.as_ref()).await?;
@@ -344,7 +345,8 @@ async fn replace_seal(seal: &ReloadableSeal, opened: Opened) -> Result<(), Strin
     Ok(())
 }
 
-/// Checks that a new version is healthy and has the data of the old one. Closes it otherwise.
+/// Checks that the new version of a storage plugin is healthy and has the old version's data.
+/// Closes the new version otherwise.
 async fn check_or_close(
     storage: &ReloadableStorage,
     new: &Arc<dyn Storage>,
@@ -370,7 +372,8 @@ async fn check_health(storage: &ReloadableStorage, new: &dyn Storage) -> Result<
     health.map_err(|error| unhealthy(&error.to_string()))
 }
 
-/// The entry [`PROBE_KEY`] with a random value. A copy or an older state of the data lacks it.
+/// A test entry with a random value at [`PROBE_KEY`]. It shows whether a reloaded plugin sees the
+/// same data. A copy or an older state of the data lacks the entry.
 struct Probe(Entry);
 
 impl Probe {

@@ -12,7 +12,7 @@ pub(super) struct Slot<T: ?Sized> {
     /// The plugin in use. `None` while its old version is closed and the new one is not open yet.
     current: ArcSwapOption<Generation<T>>,
     filled: Notify,
-    /// Completes when the last reference to the current generation is dropped.
+    /// Signal that completes when the last reference to the current plugin version is dropped.
     released: Mutex<oneshot::Receiver<()>>,
 }
 
@@ -62,7 +62,8 @@ impl<T: ?Sized> Slot<T> {
         })
     }
 
-    /// Returns the plugin, or `None` if the slot is empty. The reference does not count as a call.
+    /// Returns the plugin in use, or `None` if none is open. The returned reference does not count
+    /// as a running call.
     pub(super) fn plugin(&self) -> Option<Arc<T>> {
         self.current.load_full().map(|generation| Arc::clone(&generation.plugin))
     }
@@ -77,8 +78,8 @@ impl<T: ?Sized> Slot<T> {
         Some(wait_for_calls(old?, released, time_max).await)
     }
 
-    /// Empties the slot and returns the plugin once its calls have ended. New calls wait. If the
-    /// running calls do not end within `time_max`, the plugin stays and the result is `None`.
+    /// Takes the plugin out of service and returns it once its calls have ended. New calls wait. If
+    /// the running calls do not end within `time_max`, the plugin stays and the result is `None`.
     pub(super) async fn take(&self, time_max: Duration) -> Option<Arc<T>> {
         let old = self.current.swap(None)?;
         let (_sender, unused) = oneshot::channel();

@@ -19,19 +19,21 @@ use crate::runtime::{
 /// Forwards the calls of a storage to the current generation of its plugin.
 pub(super) struct ReloadableStorage {
     pub(super) slot: Slot<dyn Storage>,
-    /// The HA lock of the same plugin, if its stanza enabled it when the server started.
+    /// The HA lock of the storage's plugin, if the stanza enabled the lock when the server started.
     ha_lock: Option<Arc<ReloadableHaLock>>,
     /// Capabilities of the storage. A reloaded plugin must have the same ones.
     capabilities: Capabilities,
     /// The storage, if it is linked into the server. It is never replaced, so `clustered` can
     /// return a reference to it.
     bundled: Option<Arc<dyn Storage>>,
-    /// Test entry that the old version of the plugin has written, while no version is open.
+    /// Test entry from a failed reload that left no version of the plugin open. The old version
+    /// wrote it, and the next version must find it.
     pub(super) probe: Mutex<Option<Entry>>,
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
     list_page: Arc<OperationMetrics>,
-    /// Calls of `apply` with exactly one write have the metrics `put` and `delete`, as in Vault.
+    /// Metrics of storage `apply` calls whose only write is a put. As in Vault, a single write
+    /// counts as `put` or `delete`.
     put: Arc<OperationMetrics>,
     delete: Arc<OperationMetrics>,
     apply: Arc<OperationMetrics>,

@@ -66,7 +66,8 @@ impl Entry {
         self.cache.clone()
     }
 
-    /// Keeps the code of the component, which has just been compiled or read.
+    /// Keeps the compiled code of a WASM component in the disk cache. Stores the digest of new
+    /// code, or marks cached code as just used.
     pub(crate) fn keep(&self) -> io::Result<()> {
         if self.cache.cache_hits() > 0 {
             return File::options().write(true).open(&self.digest)?.set_modified(SystemTime::now());

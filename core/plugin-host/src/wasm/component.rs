@@ -90,7 +90,7 @@ impl CompiledComponent {
         })
     }
 
-    /// Returns the time at which a call that begins now is stopped.
+    /// Returns the deadline for a WASM call that begins now.
     pub(crate) fn call_limit(&self) -> Instant {
         Instant::now() + self.limits.call_time
     }
@@ -100,7 +100,7 @@ impl CompiledComponent {
         Error::new(kind, format!("the plugin \"{}\" {what}", self.name))
     }
 
-    /// Returns the error of a guest that was stopped at its limit `call_time`.
+    /// Returns the error for a WASM plugin that was stopped at its `call_time` limit.
     pub(crate) fn overdue(&self, what: &str) -> Error {
         let limit = self.limits.call_time;
         let what = format!("did not {what} within its limit \"call_time\" of {limit:?}");
@@ -168,7 +168,7 @@ fn optional<T>(found: wasmtime::Result<T>, needed: bool) -> Result<Option<T>, Co
     }
 }
 
-/// Returns an error of the engine with its causes, in one line.
+/// Formats a wasmtime error and its causes as one line.
 pub(crate) fn one_line(error: &wasmtime::Error) -> String {
     let causes: Vec<String> = error.chain().map(ToString::to_string).collect();
     let text = causes.join(": ").split_whitespace().collect::<Vec<_>>().join(" ");

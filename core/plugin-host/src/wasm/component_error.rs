@@ -64,7 +64,7 @@ pub enum ComponentError {
     NotProvided {
         /// Name of the WASM component's import that the server does not provide.
         import: String,
-        /// An alternative that the author of the plugin can use instead.
+        /// An alternative that the plugin's author can use instead of the unavailable import.
         advice: &'static str,
     },
     /// A grant of the `plugin` stanza cannot be used.

@@ -106,7 +106,8 @@ pub(crate) fn versions(versions: &[Vec<u8>], writes: &[Write]) -> Result<Vec<Ver
     check::versions(versions, writes).map_err(Error::maybe_applied)
 }
 
-/// Checks the error of a batch: a failed check must be one of the batch.
+/// Removes the index of the failed check from a WASM guest's error if the storage batch has no such
+/// check.
 pub(crate) fn batch_error(mut error: Error, checks: usize) -> Error {
     error.failed_check = error.failed_check.filter(|index| (*index as usize) < checks);
     error
@@ -127,7 +128,8 @@ pub(crate) fn changes(changes: storage_changes::Changes) -> Result<Changes> {
     Ok(changes)
 }
 
-/// Checks the time that a lock grants, in milliseconds. It is at most the time to live.
+/// Converts the time for which a WASM plugin has granted an HA lock from milliseconds to a
+/// duration. Fails if it exceeds the time to live.
 pub(crate) fn granted(granted: Option<u32>, ttl: Duration) -> Result<Option<Duration>> {
     // The time to live that the guest got, which is rounded up.
     let most = milliseconds(ttl);

@@ -20,8 +20,8 @@ const CALL_STACK_BYTES: usize = 2 << 20;
 /// The WASM engines that the timer thread interrupts.
 static ENGINES: OnceLock<Mutex<Vec<EngineWeak>>> = OnceLock::new();
 
-/// Creates an engine, which keeps compiled code in the cache if there is one. Every plugin has an
-/// engine of its own: plugins share no code and no tables.
+/// Creates a WASM engine, which keeps compiled code in the cache if there is one. Every plugin has
+/// an engine of its own: plugins share no code and no tables.
 ///
 /// Only synchronous components run on it: a pending call is cancelled by dropping it.
 pub(crate) fn engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {

@@ -27,7 +27,7 @@ pub(crate) struct FolderLocks {
     _files: Vec<File>,
 }
 
-/// A folder that is granted for writing, and the name of its grant.
+/// A folder that a plugin may write to, and the name of its grant.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Writable<'a> {
     pub(crate) name: &'a str,

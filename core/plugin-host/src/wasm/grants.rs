@@ -70,8 +70,8 @@ struct Folder {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Writing {
     Granted,
-    /// The instance can only read its folders, because another plugin or server is using one of
-    /// them.
+    /// The WASM instance can only read its granted folders, because another plugin or server is
+    /// using one of them.
     Denied,
 }
 

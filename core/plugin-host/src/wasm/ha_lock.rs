@@ -24,7 +24,8 @@ impl WasmHaLock {
 
 #[async_trait]
 impl HaLock for WasmHaLock {
-    /// Returns `None` at once if another owner holds the lock, because a component must not wait.
+    /// Tries to acquire the HA lock. Returns `None` at once if another owner holds it, because a
+    /// WASM component must not wait.
     async fn acquire(
         &self,
         op: Op,

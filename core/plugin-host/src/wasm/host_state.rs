@@ -35,7 +35,7 @@ pub(crate) struct HostState {
 }
 
 impl HostState {
-    /// Returns the DNS resolver of the instance, which resolves only granted host names.
+    /// Returns the DNS resolver of the WASM instance, which resolves only granted host names.
     pub(crate) fn names(&mut self) -> NameLookup<'_> {
         let wasi = WasiSocketsCtxView { ctx: self.wasi.sockets(), table: &mut self.table };
         NameLookup { wasi, tcp_access: &mut self.tcp_access }

@@ -43,12 +43,13 @@ const IDLE: Duration = Duration::from_secs(60);
 /// Time limit for opening a plugin's HTTP connection.
 const CONNECT: Duration = Duration::from_secs(10);
 
-/// The granted origins of a plugin and the connections to them, shared by its instances.
+/// The HTTP origins that a plugin may reach and the connections to them, shared by the plugin's
+/// instances.
 pub(crate) struct HttpGrants {
     clients: Vec<GrantedClient>,
     /// Time limit for a plugin's HTTP request.
     timeout: Duration,
-    /// The memory for the bodies of all instances, in bytes.
+    /// Memory budget for the HTTP bodies of all WASM instances of the plugin, in bytes.
     memory: Arc<Semaphore>,
     telemetry: Arc<PluginTelemetry>,
 }
@@ -59,7 +60,7 @@ struct CollectedBody {
     memory: Option<OwnedSemaphorePermit>,
 }
 
-/// The origins of one grant, and the client that connects to them.
+/// The origins that one HTTP grant allows a plugin to reach, and the client that connects to them.
 struct GrantedClient {
     origins: Vec<Origin>,
     client: Client,
@@ -78,7 +79,7 @@ struct Origin {
 /// The HTTP access of one WASM instance. Without a grant all requests are refused.
 pub(crate) struct HttpHooks {
     http: Option<Arc<HttpGrants>>,
-    /// The options of the request that the guest is sending.
+    /// Options of the HTTP request that the WASM guest is sending.
     pub(crate) options: Option<RequestOptions>,
     /// The deadline of the current call to the WASM plugin.
     pub(crate) deadline: Instant,
@@ -186,7 +187,7 @@ impl HttpGrants {
         fits.then(|| Arc::clone(&self.memory).try_acquire_many_owned(more).ok()).flatten()
     }
 
-    /// Logs the cause of a failed request, and returns the error for the guest.
+    /// Logs the cause of a failed HTTP request, and returns the error for the WASM guest.
     fn failed(&self, error: reqwest::Error) -> Error {
         // The query of a URL may contain a secret.
         let error = error.without_url();
@@ -264,7 +265,7 @@ fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
         .pool_idle_timeout(IDLE)
 }
 
-/// Returns nine tenths of a time limit, so that the guest can still handle a timeout.
+/// Returns nine tenths of a time limit, so that the WASM guest can still handle a timeout.
 fn with_margin(time: Duration) -> Duration {
     time / 10 * 9
 }

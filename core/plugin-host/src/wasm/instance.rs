@@ -41,7 +41,7 @@ pub(crate) struct Exports {
     seal: Option<seal::Guest>,
 }
 
-/// The result of a call: an error of the engine, or the guest's own answer.
+/// The result of a call to a WASM plugin: an error of the WASM runtime, or the plugin's own answer.
 pub(crate) type GuestResult<T> = wasmtime::Result<Result<T, types::Error>>;
 
 /// A function that calls an export of a WASM instance.
@@ -70,8 +70,8 @@ pub(crate) enum CallError {
 // === impl Instance ===
 
 impl Instance {
-    /// Starts an instance and opens its provider with the settings of the stanza. Both together may
-    /// take as long as one call.
+    /// Starts a WASM instance and opens its provider with the settings of the stanza. Both steps
+    /// share the time limit of one plugin call.
     pub(crate) async fn open(
         component: &Arc<CompiledComponent>,
         settings: &[(String, String)],
@@ -171,12 +171,12 @@ impl Instance {
         }
     }
 
-    /// Reports whether the instance has nearly reached its memory limit.
+    /// Reports whether the WASM instance has nearly reached its memory limit.
     pub(crate) fn is_tight(&self) -> bool {
         self.store.data().memory.is_tight()
     }
 
-    /// The error of a call that ended with a trap.
+    /// Returns the error for a WASM call that ended with a trap.
     fn trapped(&self, trap: &wasmtime::Error) -> Error {
         let cause = trap.root_cause().to_string();
         let what = if let Some(limit) = self.store.data().memory.exhausted() {

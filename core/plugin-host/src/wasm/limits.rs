@@ -7,7 +7,7 @@ use wasmtime::ResourceLimiter;
 pub(crate) const RESOURCES_MAX: usize = 128;
 /// The most elements in all tables of a WASM instance.
 const TABLE_ELEMENTS_MAX: usize = 1_000_000;
-/// The most core instances, and the most tables, of a component.
+/// Maximum number of core instances, and of tables, in a WASM component.
 const PARTS_MAX: usize = 1_000;
 /// Maximum number of WASM linear memories of an instance.
 const MEMORIES_MAX: usize = 64;
@@ -22,18 +22,18 @@ pub(crate) struct MemoryLimiter {
 }
 
 impl MemoryLimiter {
-    /// Creates a limiter for an instance that may use `limit` bytes.
+    /// Creates a memory limiter for a WASM instance that may use `limit` bytes.
     pub(crate) fn new(limit: u64) -> Self {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         Self { limit, used: 0, table_elements: 0, exhausted: false }
     }
 
-    /// Returns the limit if the instance has tried to exceed it.
+    /// Returns the memory limit if the WASM instance has tried to exceed it.
     pub(crate) fn exhausted(&self) -> Option<usize> {
         self.exhausted.then_some(self.limit)
     }
 
-    /// Reports whether more than three quarters of the memory are in use.
+    /// Reports whether a WASM instance uses more than three quarters of its memory limit.
     pub(crate) fn is_tight(&self) -> bool {
         self.used > self.limit / 4 * 3
     }

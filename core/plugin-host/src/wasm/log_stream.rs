@@ -13,7 +13,7 @@ use wasmtime_wasi::{
 
 use crate::telemetry::{LINE_BYTES_MAX, PluginTelemetry};
 
-/// The most bytes that a guest can write at once.
+/// Maximum number of bytes that a WASM plugin can write to its log stream at once.
 const WRITE_BYTES_MAX: usize = 64 << 10;
 
 /// An output stream whose lines are written to the server's log.

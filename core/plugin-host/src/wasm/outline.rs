@@ -92,7 +92,7 @@ impl Outline {
         })
     }
 
-    /// Returns the kinds that the component exports: `storage`, `ha-lock`, `seal`.
+    /// Returns the kinds of provider that the WASM component exports: `storage`, `ha-lock`, `seal`.
     pub(crate) fn kinds(&self) -> Vec<String> {
         let kinds = [ProviderKind::Storage, ProviderKind::HaLock, ProviderKind::Seal];
         let words = kinds.into_iter().map(|kind| needed(kind).0);
@@ -124,8 +124,8 @@ fn contract(name: &str) -> Option<(&str, &str)> {
     Some(name.split_once('@').unwrap_or((name, "")))
 }
 
-/// Reports whether an interface of this version can be used. Before 1.0, minor versions are
-/// incompatible.
+/// Reports whether the server supports this version of a WIT interface. Before 1.0, minor versions
+/// are incompatible.
 fn compatible(version: &str) -> bool {
     let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
     minor(version) == minor(VERSION)

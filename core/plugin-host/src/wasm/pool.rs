@@ -33,11 +33,11 @@ use crate::wasm::{
 
 /// Idle time after which a WASM instance is closed. The last instance is kept.
 const IDLE: Duration = Duration::from_secs(60);
-/// The longest time for which a long poll may occupy an instance.
+/// Maximum time for which a long poll may occupy a WASM instance.
 const WAIT_MAX: Duration = Duration::from_secs(1);
-/// The number of calls after which a shareable instance is replaced.
+/// Number of calls after which a WASM instance of a shareable provider is replaced.
 const CALLS_MAX: u64 = 100_000;
-/// The number of consecutive failures after which new instances are delayed.
+/// Number of consecutive failures after which the pool delays new WASM instances.
 const FAILURES_MAX: u32 = 3;
 /// The first delay before a new WASM instance, after [`FAILURES_MAX`] consecutive failures. It
 /// doubles with each further failure.
@@ -71,7 +71,7 @@ struct Shared {
     folders: Mutex<Option<FolderLocks>>,
 }
 
-/// An instance of the component, with statistics about its use.
+/// A pooled WASM instance, with statistics about its use.
 struct PooledInstance {
     /// The WASM instance. It is boxed, because each call moves it out of the pool and back.
     instance: Box<Instance>,
@@ -163,8 +163,8 @@ impl Pool {
         }
     }
 
-    /// Returns how long a long poll may wait inside the guest. Meanwhile its instance serves no
-    /// other call, and the pool cannot be closed.
+    /// Returns how long a long poll may wait inside a WASM instance. Meanwhile the instance serves
+    /// no other call, and the pool cannot be closed.
     pub(crate) fn poll_time(&self) -> Duration {
         match self.shared.max {
             1 => Duration::ZERO,
@@ -191,8 +191,8 @@ impl Drop for Pool {
     }
 }
 
-/// Returns the error of wrong settings, if the folders of the plugin are in use. The plugin is
-/// opened without write access to find out, because a wrong setting is the more useful message.
+/// Opens a plugin without write access when its folders are in use, and returns the error if its
+/// settings are invalid. An error about a wrong setting is more useful than one about the folders.
 async fn wrong_setting(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
@@ -268,7 +268,7 @@ impl PooledInstance {
 // === impl Shared ===
 
 impl Shared {
-    /// Waits for a permit to use an instance, until the deadline of the call.
+    /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
     async fn permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
         match Arc::clone(&self.permits).try_acquire_owned() {
             Ok(permit) => return Ok(permit),
@@ -365,7 +365,7 @@ impl Failures {
         *self = Self::default();
     }
 
-    /// Returns the remaining delay before a new instance may start.
+    /// Returns the remaining backoff delay before a new WASM instance may start.
     fn wait(&self) -> Option<Duration> {
         let wait = self.not_before?.saturating_duration_since(Instant::now());
         (!wait.is_zero()).then_some(wait)

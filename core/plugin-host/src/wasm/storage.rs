@@ -16,7 +16,7 @@ use crate::wasm::{
     pool::{Effect, Pool},
 };
 
-/// The shortest time between two polls of a guest for changes.
+/// Minimum time between two polls of a WASM storage plugin for changed keys.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
 
 /// A storage whose provider is a WASM component.

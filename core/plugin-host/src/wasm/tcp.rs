@@ -40,7 +40,7 @@ use crate::{
     },
 };
 
-/// The longest time that the system needs for a name lookup.
+/// Assumed maximum duration of a DNS lookup by the operating system.
 const LOOKUP: Duration = Duration::from_secs(30);
 
 /// The granted hosts and ports of a plugin.
@@ -55,7 +55,7 @@ pub(crate) struct TcpGrants {
 /// The host and port of one TCP grant of a plugin.
 #[derive(Debug)]
 struct Target {
-    /// The name of the grant, which the guest can use in place of the host's name.
+    /// Name of the TCP grant, which the WASM plugin can use in place of the host name.
     name: String,
     host: String,
     port: u16,
@@ -69,7 +69,8 @@ pub(crate) struct TcpAccess {
     lookups: BTreeMap<u32, Lookup>,
 }
 
-/// The addresses from the last lookup of each target, by its index.
+/// IP addresses from the last DNS lookup of each of a plugin's TCP grants, by the index of the
+/// grant.
 #[derive(Debug, Default)]
 struct Resolved(BTreeMap<usize, Vec<IpAddr>>);
 
@@ -116,8 +117,8 @@ impl TcpGrants {
         Ok(Arc::new(Self { targets, lookups, telemetry }))
     }
 
-    /// Returns the host that a name stands for, and the indices of its targets. The name of a grant
-    /// takes precedence over the name of a host.
+    /// Returns the granted host that a name stands for, and the indices of the matching TCP grants.
+    /// The name of a grant takes precedence over the name of a host.
     fn named(&self, name: &str) -> Option<(&str, Vec<usize>)> {
         let name = host_name(name);
         let all = || self.targets.iter().enumerate();
@@ -129,7 +130,7 @@ impl TcpGrants {
         Some((&first.host, on_it.iter().map(|(number, _)| *number).collect()))
     }
 
-    /// Returns why a connection is refused, or `None` if it is allowed.
+    /// Returns why a plugin's TCP connection to an address is refused, or `None` if it is allowed.
     fn refusal(&self, found: &Resolved, address: SocketAddr) -> Option<String> {
         let ip = address.ip().to_canonical();
         if is_denied(ip) {
@@ -186,7 +187,7 @@ impl TcpAccess {
         Self { tcp, found: Arc::default(), lookups: BTreeMap::new() }
     }
 
-    /// Lets the sockets of an instance connect to the granted addresses only.
+    /// Lets the sockets of a WASM instance connect to the granted addresses only.
     pub(crate) fn admit(&self, builder: &mut WasiCtxBuilder) {
         if self.tcp.targets.is_empty() {
             builder.allow_tcp(false).allow_udp(false);

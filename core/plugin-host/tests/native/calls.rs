@@ -44,7 +44,8 @@ async fn answers() {
     good_call(it).await;
 }
 
-/// Checks that a write fails because of an invalid answer. It may have taken effect.
+/// Checks that a write fails because of the plugin's invalid answer. The error must say that the
+/// write may have taken effect.
 async fn check_put(storage: &dyn Storage, key: &str, words: &str) {
     let error = storage.put(op(), key, Bytes::from_static(b"x")).await.unwrap_err();
     check(&error, ErrorKind::Internal, words);
@@ -87,7 +88,8 @@ async fn deadlines() {
     it.put(op(), "good", Bytes::from_static(b"x")).await.unwrap();
 }
 
-/// A dropped call does not wait, and the instance is closed after the plugin has completed it.
+/// Checks that dropping a plugin call does not block, and that the instance closes after the plugin
+/// has completed the call.
 #[tokio::test]
 async fn dropped() {
     let Some(storage) = fresh().await else { return };
@@ -131,8 +133,8 @@ async fn answers_twice() {
     check_disabled("stranger").await;
 }
 
-/// A plugin that does not answer its calls gets no new ones. It must not use up the server's
-/// memory.
+/// Checks that a plugin that does not answer its calls gets no new ones, so that it cannot use up
+/// the server's memory.
 async fn check_unanswered(key: &'static str, unanswered: usize) {
     let Some(path) = faulty(&[]) else { return };
     let storage = storage(&with_call_time(&path), &[]).await;
@@ -153,13 +155,13 @@ async fn answers_never() {
     check_unanswered("never", 300).await;
 }
 
-/// Each call blocks a thread, and the plugin has 256 of them. The other calls never begin.
+/// Checks that a plugin gets no further calls once unanswered calls block all 256 of its threads.
 #[tokio::test]
 async fn blocks_all_threads() {
     check_unanswered("loop", 256).await;
 }
 
-/// The functions of a plugin that never blocks are called without a change of threads.
+/// Checks that the functions of a non-blocking plugin run on the caller's thread.
 #[tokio::test]
 async fn never_blocks() {
     let Some(path) = faulty(&["-DFLAGS=SR_NONBLOCKING"]) else { return };
@@ -208,7 +210,7 @@ async fn openings() {
     good_call(open(&loaded, &[]).await.unwrap().storage.unwrap().as_ref()).await;
 }
 
-/// Calls that the plugin does not claim to support do not reach it.
+/// Checks that calls beyond a plugin's declared capabilities do not reach the plugin.
 #[tokio::test]
 async fn unclaimed() {
     let Some(storage) = fresh().await else { return };

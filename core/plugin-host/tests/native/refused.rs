@@ -107,7 +107,8 @@ async fn libraries() {
     check(&["-DUNDEFINED"], "undefined symbol: not_there");
 }
 
-/// A plugin runs from the checked copy, even if the file changes after loading.
+/// Checks that a plugin runs from the verified copy of its file, even if the file changes after
+/// loading.
 #[tokio::test]
 async fn changed_files() {
     let Some(path) = faulty(&[]) else { return };

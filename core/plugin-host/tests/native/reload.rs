@@ -60,7 +60,8 @@ fn traffic(
     })
 }
 
-/// Only one storage can have the folder open. The old version is closed first, and calls wait.
+/// Checks the reload of a storage plugin that locks its folder. The old version is closed first,
+/// and calls wait.
 #[tokio::test(flavor = "multi_thread")]
 async fn storages_that_lock_their_folder_are_replaced() {
     let (library, folder) = (storage_file(), tempfile::tempdir().unwrap());
@@ -109,7 +110,8 @@ async fn storages_that_lock_their_folder_are_replaced() {
     storage.close().await.unwrap();
 }
 
-/// Counts the loaded copies of a file by their size.
+/// Counts the copies of a plugin file that this process has loaded. It recognizes them by their
+/// size.
 fn copies_in_memory(file: &Path) -> usize {
     let size = std::fs::metadata(file).unwrap().len();
     let descriptors = std::fs::read_dir("/proc/self/fd").unwrap();
@@ -121,7 +123,8 @@ fn copies_in_memory(file: &Path) -> usize {
     descriptors.filter(|it| it.as_ref().is_ok_and(|it| is_copy(&it.path()))).count()
 }
 
-/// A storage in memory is not replaced, because its data would be lost.
+/// Checks that the reload of an in-memory storage plugin is refused, because its data would be
+/// lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn data_is_not_lost() {
     let (library, folder) = (everything(), tempfile::tempdir().unwrap());

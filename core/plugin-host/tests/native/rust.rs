@@ -42,7 +42,8 @@ async fn panics() {
     good_call(open(&loaded, &[]).await.unwrap().storage.unwrap().as_ref()).await;
 }
 
-/// The plugin cancels calls whose caller no longer waits, so that they do not delay closing.
+/// Checks that a native plugin cancels calls whose caller no longer waits, so that they do not
+/// delay closing.
 #[tokio::test]
 async fn cancels() {
     let storage = fresh().await;
@@ -59,8 +60,8 @@ async fn cancels() {
     assert_eq!(storage.get(op(), "good").await.unwrap_err().kind, ErrorKind::Cancelled);
 }
 
-/// Callers give up shortly before, after or during the answer. Each of them gets only its own
-/// answers, and no call remains.
+/// Checks that callers can cancel shortly before, during or after a plugin's answer. Each caller
+/// gets only its own answers, and no call stays pending.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn callers_that_give_up() {
     let storage = fresh().await;
@@ -86,7 +87,8 @@ async fn callers_that_give_up() {
     tokio::time::timeout(Duration::from_secs(5), storage.close()).await.unwrap().unwrap();
 }
 
-/// Blocked calls delay neither the server, which has a single thread here, nor other calls.
+/// Checks that blocked plugin calls delay neither other calls nor the server, which has a single
+/// thread here.
 #[tokio::test]
 async fn blocked_calls_delay_nothing_else() {
     let storage = fresh().await;
@@ -105,7 +107,8 @@ async fn blocked_calls_delay_nothing_else() {
     }
 }
 
-/// `call_time` limits a blocked call, and the instance is closed once the call has ended.
+/// Checks that a blocked plugin call times out after `call_time`, and that the plugin instance
+/// closes only after the call has ended.
 #[tokio::test]
 async fn blocked_calls_time_out() {
     let storage = storage(&with_call_time(&everything()), &[]).await;
@@ -120,7 +123,8 @@ async fn blocked_calls_time_out() {
     assert_eq!(storage.get(op(), "good").await.unwrap_err().kind, ErrorKind::Cancelled);
 }
 
-/// `acquire` waits for the lock until shortly before the deadline, so that its answer is in time.
+/// Checks that `acquire` waits for the HA lock until shortly before the deadline, so that its
+/// answer is in time.
 #[tokio::test]
 async fn acquire_waits_for_the_lock() {
     let loaded = load(&spec(ProviderKind::HaLock, &everything())).unwrap();

@@ -38,7 +38,7 @@ async fn good(storage: &Arc<dyn Storage>) {
     assert_eq!(storage.get(op(), "good").await.unwrap().unwrap().value, "good");
 }
 
-/// Makes a call that succeeds, after the pause that follows several failures.
+/// Checks that the storage plugin works again after the backoff that follows several failures.
 async fn good_again(storage: &Arc<dyn Storage>) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while let Err(error) = storage.get(op(), "good").await {
@@ -244,7 +244,7 @@ async fn opening() {
     good(&open(&loaded, &[]).await.unwrap().storage.unwrap()).await;
 }
 
-/// The time limit of `open` also applies to code that the component runs before.
+/// Checks that the time limit of `open` also covers the startup code of a WASM component.
 #[tokio::test(flavor = "multi_thread")]
 async fn starting() {
     let mut spec = misbehaving();
@@ -260,7 +260,8 @@ async fn closing() {
     expect(&error, ErrorKind::Timeout, "did not answer within its limit \"call_time\" of 300ms");
 }
 
-/// Endless loops in all instances of a component do not block the threads of the server.
+/// Checks that endless loops in all instances of a WASM component do not block the server's
+/// threads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn endless_loops_do_not_block_the_server() {
     let mut spec = misbehaving();

@@ -104,7 +104,8 @@ async fn a_name() {
     assert_eq!((service.connections(), other.connections()), (3, 0));
 }
 
-/// The number 2852039166 is another form of 169.254.169.254, the metadata address of clouds.
+/// Checks that a WASM plugin cannot reach the cloud metadata address 169.254.169.254, even in its
+/// numeric form 2852039166.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_metadata_address_is_refused_in_every_form() {
     let storage = storage(&granted(&[("meta", "2852039166:80".to_owned())]), &[]).await;
@@ -124,7 +125,7 @@ async fn several_grants() {
     assert_eq!((one.connections(), two.connections()), (1, 1));
 }
 
-/// Without a grant, the component can be loaded, but it cannot open a socket.
+/// Checks that a WASM component without a `tcp` grant can be loaded, but cannot open a socket.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_grant() {
     let service = Service::start().await;

@@ -68,7 +68,7 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(10))
 }
 
-/// The test fixtures have the digests in `SHA256SUMS`.
+/// Checks that the test components have the digests in `SHA256SUMS`.
 #[test]
 fn digests() {
     let sums = std::fs::read_to_string(component("SHA256SUMS")).unwrap();

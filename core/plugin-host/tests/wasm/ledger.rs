@@ -47,8 +47,8 @@ impl Ledger {
         }
     }
 
-    /// Closes the component, and opens it again with the same data. Only one instance can use the
-    /// data at a time.
+    /// Closes the WASM storage component, and opens it again with the same data. Only one instance
+    /// can use the data at a time.
     async fn again(&self) -> Result<Opened> {
         let before = self.opened.lock().take();
         if let Some(storage) = before.and_then(|opened| opened.storage) {

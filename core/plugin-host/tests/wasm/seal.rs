@@ -97,8 +97,8 @@ async fn connections_are_reused() {
     assert_eq!(kms.state.connections.load(Ordering::Relaxed), 1);
 }
 
-/// The number of requests of an instance is not limited, because the host releases all resources of
-/// a request at its end.
+/// Checks that one WASM instance can send thousands of HTTP requests. There is no limit, because
+/// the host releases all resources of a request at its end.
 #[tokio::test(flavor = "multi_thread")]
 async fn thousands_of_requests_through_one_instance() {
     let kms = Kms::start().await;
@@ -111,8 +111,8 @@ async fn thousands_of_requests_through_one_instance() {
     assert_eq!(kms.state.requests.load(Ordering::Relaxed), 3_000);
 }
 
-/// The request of a component times out before the call of the component does, so that the component
-/// can return its own error.
+/// Checks that a WASM component's HTTP request times out before the call to the component does. The
+/// component can then return its own error.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_that_does_not_answer() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

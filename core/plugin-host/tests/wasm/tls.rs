@@ -118,7 +118,8 @@ async fn server_and_client_verify_each_other() {
     assert_eq!(kms.state.requests.load(Ordering::Relaxed), requests);
 }
 
-/// A reload reads certificate files again, although the configuration has not changed.
+/// Checks that a plugin reload reads the certificate files again, although the configuration has
+/// not changed.
 #[tokio::test]
 async fn renewed_files() {
     let (authority, other) = (Authority::new(), Authority::new());

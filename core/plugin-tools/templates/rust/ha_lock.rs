@@ -11,7 +11,7 @@ use std::{
 
 use plugin_api::{HaLock, Op, Opened, Provider, Result, Settings, async_trait, key};
 
-/// The provider that the server opens.
+/// The HA lock provider of this plugin, which the server opens.
 pub struct Plugin;
 
 plugin_api::export! {
@@ -37,7 +37,7 @@ impl Provider for Plugin {
     }
 }
 
-/// All locks by key.
+/// All HA locks of the example plugin, by key.
 #[derive(Default)]
 struct Locks {
     by_key: Mutex<BTreeMap<String, Lock>>,

@@ -6,8 +6,9 @@ use conformance::ha_lock::{Factory, all};
 use plugin_api::{HaLock, Provider, Result, Settings, async_trait};
 use strongroom_plugin_{{name_}}::Plugin;
 
-/// Uses one instance for all cases, because it keeps the locks in memory. Once a service stores
-/// them, open a new instance in `open`, and implement `second` and `reopen` too.
+/// Factory that gives all conformance cases the same HA lock instance, because the instance keeps
+/// the locks in memory. Once a service stores them, open a new instance in `open`, and implement
+/// `second` and `reopen` too.
 struct SharedInstance(Arc<dyn HaLock>);
 
 #[async_trait]

@@ -6,8 +6,9 @@ use conformance::storage::{Factory, all};
 use plugin_api::{Provider, Result, Settings, Storage, async_trait};
 use strongroom_plugin_{{name_}}::Plugin;
 
-/// Uses one instance for all cases, because it keeps the data in memory. Once a service stores the
-/// data, open a new instance in `open`, and implement `second` and `reopen` too.
+/// Factory that shares one storage instance among all conformance cases, because the storage keeps
+/// its data in memory. Once a service stores the data, open a new instance in `open`, and implement
+/// `second` and `reopen` too.
 struct SharedInstance(Arc<dyn Storage>);
 
 #[async_trait]

@@ -106,7 +106,8 @@ fn rules_apply_to_their_paths() {
     check_path(&acl, "read", "", false);
 }
 
-/// Endpoints ignore a slash at the end of a path, so the slash must not evade a deny.
+/// Checks that a trailing slash in a request path does not evade a `deny` rule. Endpoints ignore
+/// this slash.
 #[test]
 fn a_trailing_slash_does_not_evade_a_deny() {
     let acl = acl(&[r#"
@@ -122,7 +123,7 @@ path "kv/data/secret/*" { capabilities = ["deny"] }
     check_path(&acl, "read", "kv/data/secret/", false);
 }
 
-/// List requests have a slash at the end of the path, which must not evade a deny
+/// Checks that the trailing slash in the path of a list request does not evade a `deny` rule
 /// (GHSA-xp3c-3jw3-4vcr).
 #[test]
 fn a_list_respects_every_deny() {

@@ -4,7 +4,7 @@ use tokio::sync::Semaphore;
 
 use super::*;
 
-/// A provider whose calls fail as long as there is an error. Blobs contain the secret.
+/// A test KMS whose calls fail while `error` is set. Its blobs contain the secret unencrypted.
 struct Kms {
     error: Mutex<Option<ErrorKind>>,
     /// Semaphore that gains a permit for each `status` call to the test KMS.

@@ -24,7 +24,7 @@ pub enum KeyChange {
         /// Share count, threshold and other settings of the new unseal keys.
         config: SealConfig,
     },
-    /// New recovery keys.
+    /// A change that sets new recovery keys.
     RecoveryKeys {
         /// New recovery key, before it is split into shares.
         key: Secret<Vec<u8>>,
@@ -123,13 +123,14 @@ impl Protection {
         draft.save(self, Some(root_key))
     }
 
-    /// Waits until the configuration or the records have changed, so that
+    /// Waits until the seal configuration or the stored seal records have changed, so that
     /// [`maintain`](Self::maintain) may have work to do.
     pub async fn changed(&self) {
         self.changed.notified().await;
     }
 
-    /// Returns a callback that caches new records after their commit, and logs the difference.
+    /// Returns a callback that caches new seal records after their commit, and logs which seals
+    /// were added or removed.
     pub(super) fn installer(&self, before: Records, records: Records) -> Callback {
         let (state, changed) = (Arc::clone(&self.state), Arc::clone(&self.changed));
         Box::new(move || {

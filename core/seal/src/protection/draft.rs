@@ -41,7 +41,7 @@ pub(super) struct Draft<'t> {
 }
 
 impl<'t> Draft<'t> {
-    /// Reads the records, and the copies of the seals' keys.
+    /// Reads the seal records and the stored copies of the seals' keys.
     pub(super) async fn read(
         storage: &dyn Storage,
         transaction: &'t Transaction,
@@ -189,8 +189,8 @@ impl<'t> Draft<'t> {
         if is_correct { Ok(()) } else { Err(Error::RecoveryMismatch) }
     }
 
-    /// Stores the verifier in the barrier if it is missing there. It is computed from the encrypted
-    /// recovery key, because the verifier in the records may be forged.
+    /// Stores the recovery key's verifier in the barrier if it is missing there. It is computed
+    /// from the encrypted recovery key, because the verifier in the seal records may be forged.
     pub(super) async fn confirm_verifier(&mut self, seals: &Configuration) {
         let recovery = self.records.recovery.as_ref();
         let Some(recovery) = recovery.filter(|it| !self.is_confirmed(&it.config)) else { return };

@@ -17,8 +17,8 @@ use crate::{Auto, BlobInfo, Error, Result, SealConfig, records::Records, shamir}
 
 /// Name that errors use for a seal-wrapped secret: a join challenge or a snapshot's checksums.
 const CHALLENGE: &str = "challenge";
-/// Maximum number of blobs that are tried: three enabled seals and a main seal. The sender is not
-/// authenticated, and each blob causes calls of the KMSs.
+/// Maximum number of wrapped copies of a secret that a node tries to unwrap. The limit allows three
+/// enabled seals and a main seal. The sender is not authenticated, and each copy causes KMS calls.
 const BLOBS_MAX: usize = 4;
 /// Maximum total size of the blobs in which the seals wrap one secret, in bytes. Many empty blobs
 /// would need much more memory after parsing.
@@ -91,7 +91,8 @@ impl Protection {
         Err(failure)
     }
 
-    /// Returns the enabled providers, and the provider of the main seal even if it is disabled.
+    /// Returns the providers of the enabled seals, and the provider of the main seal even if it is
+    /// disabled.
     fn wrapping_providers(&self) -> Vec<Auto> {
         let seals = self.configuration();
         let main = self.records().and_then(|records| seals.main(&records));
@@ -117,9 +118,9 @@ impl Protection {
         self.install(Records::new(config, Bytes::new()))
     }
 
-    /// Enters an unseal key of a Shamir seal before the store has any data. The last required key
-    /// returns the combined unseal key, if this key unwraps `wrapped`, which is a secret of
-    /// [`wrap`](Self::wrap).
+    /// Enters a Shamir unseal key on a joining node that has no data yet. After the last required
+    /// key, returns the combined unseal key. Fails unless the combined key unwraps `wrapped`, a
+    /// result of [`wrap`](Self::wrap).
     pub fn enter_key_early(
         &self,
         wrapped: &[u8],

@@ -24,10 +24,10 @@ pub struct Maintained {
     pub next: NextStep,
 }
 
-/// Step that follows a commit of [`Protection::maintain`].
+/// What the caller must do after it has committed the seal maintenance of [`Protection::maintain`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum NextStep {
-    /// Nothing is left to do until the configuration or a key of a KMS changes.
+    /// The seals need no maintenance until the configuration or a KMS key changes.
     Wait,
     /// Call [`Protection::maintain`] again. A new seal exists, and can now replace another one.
     Repeat,
@@ -100,7 +100,7 @@ impl Protection {
     }
 }
 
-/// Returns the name of a seal that only the earlier records contain.
+/// Returns the name of a removed seal: one that has a record in `before`, but not in `after`.
 fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
     before.all().map(Record::name).find(|name| after.find(name).is_err())
 }

@@ -35,7 +35,8 @@ impl Protection {
         Ok(Unsealed { root_key, seal_key: Some(kek), entered: None })
     }
 
-    /// Asks the enabled providers one after the other, without waiting for those that are slow.
+    /// Unwraps the root key with the first enabled seal provider that succeeds. Tries the providers
+    /// in order. If one is slow, the next one starts in parallel.
     pub(super) async fn open(&self, records: &Records) -> Result<Unsealed> {
         let seals = self.configuration();
         let mut waiting = seals.enabled().filter_map(|seal| {

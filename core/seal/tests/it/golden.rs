@@ -64,7 +64,8 @@ async fn static_store_of_openbao_is_unsealed() {
     assert!(matches!(other.auto_unseal(&storage).await.err(), Some(Error::Seal(_))));
 }
 
-/// An envelope can be opened with its nonce in either field.
+/// Checks that an envelope-encrypted secret can be decrypted whether its nonce is in `iv` or at the
+/// start of `ciphertext`.
 #[tokio::test]
 async fn nonce_may_be_part_of_the_ciphertext() {
     let seal = provider(&[("a", KEY_A)]).await;
@@ -80,7 +81,8 @@ async fn nonce_may_be_part_of_the_ciphertext() {
     assert!(open_envelope(seal.as_ref(), op(), &bare, b"aad").await.is_err());
 }
 
-/// Tests the wrapped root key of this release and earlier ones. Its 32 bytes are all 7.
+/// Checks that root keys wrapped by this release and earlier ones can be unwrapped. All 32 bytes of
+/// the test key are 7.
 #[tokio::test]
 async fn blobs_of_earlier_versions_are_unwrapped() {
     let check = async |protection: Protection, kind: &str, blob: &str| {
@@ -120,5 +122,5 @@ const SHARES: &str = concat!(
     "0a4c095b6d1fc9d3032a4e4af4e8417d430960837ce896036a813e66a870e4d07345dd102a318e72be455eaa",
     "5b22a003d47564245db0a306f2d9b5497cc191855709bcfe9c1e2c456d66f6da5a4a2a00",
 );
-/// Unseal key of `SHARES`.
+/// Unseal key that decrypts the test blob `SHARES`.
 const SHARE: &str = "a7a46ad12cda3c62ca3c62e39a77275bd463dc0ae4531c14062271e4ea9c8539";

@@ -43,7 +43,7 @@ async fn a_provider_unwraps_the_secrets_of_other_nodes() {
     assert!(matches!(stranger.unwrap(None, &wrapped).await, Err(Error::Seal(_))));
 }
 
-/// The configuration comes from another node, so it may be invalid.
+/// Checks that a joining node rejects an invalid seal configuration from another node.
 #[test]
 fn invalid_configurations_are_rejected() {
     let protection = Protection::shamir();

@@ -38,7 +38,7 @@ impl Kms {
         self.is_disabled.store(is_disabled, SeqCst);
     }
 
-    /// Returns the number of requests to unwrap since the last call.
+    /// Returns and resets the number of unwrap requests to the test KMS.
     pub(crate) fn take_unwraps(&self) -> usize {
         self.unwraps.swap(0, SeqCst)
     }

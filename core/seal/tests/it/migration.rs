@@ -45,7 +45,7 @@ fn migrating(old: &Seals, new: &Seals) -> Protection {
     Protection::new(seals)
 }
 
-/// Unseals with the seal of the configuration, or with the keys.
+/// Unseals the store with the configured auto seal, or else with the given keys.
 async fn unseal(
     storage: &FlakyStorage,
     protection: &Protection,

@@ -92,7 +92,8 @@ impl Opened {
         rekey.enter_key(&self.protection, self.storage(), &transaction, nonce, key.clone()).await
     }
 
-    /// Replaces these keys by three new ones, of which two are needed. Retries after a conflict.
+    /// Replaces the unseal keys or recovery keys by three new ones, of which two are needed.
+    /// Retries after a conflict.
     pub(crate) async fn rekey(
         &self,
         target: RekeyTarget,
@@ -131,7 +132,7 @@ impl Opened {
         Ok(maintained)
     }
 
-    /// Updates the records until there is nothing left to do. Returns the seals that failed.
+    /// Updates the stored seal records until no maintenance is left. Returns the seals that failed.
     pub(crate) async fn settle(
         &self,
         entered: Option<&Secret<Vec<u8>>>,
@@ -154,7 +155,7 @@ impl Opened {
     }
 }
 
-/// Returns a seal of the configuration.
+/// Returns a configured KMS seal with this name and provider.
 pub(crate) fn configured(name: &str, provider: &Arc<impl Seal + 'static>) -> ConfiguredSeal {
     let auto = Auto::new("kms", provider.clone(), WrapMode::Envelope);
     ConfiguredSeal { name: SealName::new(name).unwrap(), ..ConfiguredSeal::auto(auto) }

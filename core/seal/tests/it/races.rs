@@ -55,7 +55,8 @@ async fn maintenance_never_restores_the_old_root_key() {
     }
 }
 
-/// The store has the new root key, but the keyring in memory has not.
+/// Checks that adding a seal fails with a conflict if the store has a newer root key than the
+/// keyring in memory.
 #[tokio::test]
 async fn a_new_seal_never_gets_the_old_root_key() {
     let (first, kms, _) = first_node(Kind::Checked).await;

@@ -23,7 +23,8 @@ fn verified(shares: i64, threshold: i64) -> RekeyRequest {
     RekeyRequest { require_verification: true, ..request(shares, threshold) }
 }
 
-/// Enters all of these keys, which must be just enough.
+/// Enters `keys` to authorize a rekey, and returns the new keys. `keys` must reach the threshold
+/// exactly.
 async fn authorize(rekey: &mut Rekey, opened: &Opened, keys: &[Key]) -> NewKeys {
     let nonce = rekey.status().nonce;
     for (entered, key) in keys.iter().enumerate() {
@@ -203,7 +204,8 @@ async fn restarted(storage: &FlakyStorage, keys: &[Key]) -> Result<Opened, Error
     Ok(Opened::open(storage, protection, unsealed).await?)
 }
 
-/// After a crash at any write, either the old keys or the new keys open the store.
+/// Checks that after a crash at any write of a rekey, either the old or the new unseal keys open
+/// the store.
 #[tokio::test]
 async fn crashes() {
     for kind in KINDS {
@@ -235,8 +237,8 @@ async fn crashes() {
     }
 }
 
-/// Two tasks share a barrier, and have different keys of a KMS. Each of them wraps the root key again
-/// while the other one replaces it.
+/// Checks that rewrapping the root key never undoes a concurrent replacement of that key. Two tasks
+/// share a barrier, have different KMS keys, and swap roles in each round.
 #[tokio::test]
 async fn a_rewrap_never_undoes_a_new_root_key() {
     let seals = [

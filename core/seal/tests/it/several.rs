@@ -79,7 +79,7 @@ async fn either_seal_unseals() {
     }
 }
 
-/// A KMS is away while the root key is replaced. When it is back, its seal still unseals.
+/// Checks that a seal still unseals if its KMS was down while the root key was replaced.
 #[tokio::test]
 async fn a_seal_that_was_away_has_the_new_root_key() {
     for kind in KINDS {
@@ -142,7 +142,8 @@ async fn the_configuration_adds_and_removes_seals() {
     }
 }
 
-/// A node with an older configuration must not remove the seal that another node has added.
+/// Checks that a node with an older configuration does not remove a seal that another node has
+/// added.
 #[tokio::test]
 async fn an_old_configuration_removes_no_new_seal() {
     let [a, b] = [Kms::new(), Kms::new()];
@@ -160,7 +161,8 @@ async fn an_old_configuration_removes_no_new_seal() {
     old.restart(protection(&[("b", &b)])).await.unwrap();
 }
 
-/// The KMS key is destroyed. The emergency seal opens the store, and a new KMS takes over.
+/// Checks that the emergency seal opens the store after the KMS key is destroyed, and that a new
+/// KMS takes over.
 #[tokio::test]
 async fn an_emergency_seal_replaces_a_lost_kms() {
     for kind in KINDS {
@@ -219,7 +221,7 @@ async fn wrong_names_are_refused() {
     assert!(matches!(&maintained.failures[..], [(_, Error::NameInUse(_))]));
 }
 
-/// Whatever fails while the root key is replaced, each seal still opens the store.
+/// Checks that each seal still opens the store, whatever fails while the root key is replaced.
 #[tokio::test]
 async fn crashes_during_a_new_root_key() {
     for kind in KINDS {
@@ -243,7 +245,7 @@ async fn crashes_during_a_new_root_key() {
     }
 }
 
-/// A rekey of the main seal keeps the others.
+/// Checks that a rekey of the main seal keeps the other seals working.
 #[tokio::test]
 async fn new_unseal_keys_change_no_other_seal() {
     let kms = Kms::new();
@@ -307,7 +309,8 @@ async fn a_removal_replaces_the_root_key_after_a_crash() {
     }
 }
 
-/// Nodes that join, and snapshots, depend on secrets that the seals wrap.
+/// Checks that either of two seals wraps and unwraps secrets while the other is down. Joining nodes
+/// and snapshots depend on such secrets.
 #[tokio::test]
 async fn any_seal_wraps_and_unwraps_secrets() {
     let (opened, [a, b], _) = two_seals(Kind::Checked).await;

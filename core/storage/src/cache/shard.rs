@@ -16,12 +16,12 @@ use hashbrown::HashTable;
 use parking_lot::RwLock;
 use plugin_api::Entry;
 
-/// Overhead of an entry in bytes, in addition to its key and value.
+/// Overhead of a cache entry in bytes, in addition to its key and value.
 const ENTRY_BYTES: usize = 200;
 /// Time during which a write with an unknown outcome may still take effect. It is longer than the
 /// deadline of any call.
 const DOUBT: Duration = Duration::from_secs(120);
-/// Minimum number of records in [`State::writes`] at which old ones are removed.
+/// Minimum number of writes that the cache tracks in [`State::writes`] before it removes old ones.
 const WRITES_SWEEP: usize = 256;
 
 /// A part of the storage cache with its own lock.
@@ -37,7 +37,8 @@ pub(super) enum Lookup {
     Miss(Ticket),
 }
 
-/// Version of the shard at the beginning of a read.
+/// Version of a cache shard at the start of a storage read. The result is cached only if the
+/// version is unchanged.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) struct Ticket(u64);
 
@@ -45,7 +46,7 @@ pub(super) struct Ticket(u64);
 pub(super) enum Outcome {
     /// The write succeeded, so the storage has this value.
     Written(Entry),
-    /// The value of the written key must not be cached.
+    /// Outcome of a storage write after which the key's value must not be cached.
     Gone,
     /// The outcome of the storage write is unknown. It may still take effect.
     Unknown,
@@ -77,7 +78,8 @@ struct Slot {
 #[derive(Default)]
 struct Writes {
     under_way: usize,
-    /// Writes of the key overlapped, or another node has changed it. The final value is unknown.
+    /// Whether the cache cannot know a key's final value, because writes overlapped or another node
+    /// changed the key.
     overlapped: bool,
     doubt_until: Option<Instant>,
 }
@@ -100,7 +102,8 @@ impl Shard {
         }
     }
 
-    /// Adds the result of a read, unless the shard has changed since the read began.
+    /// Caches the result of a storage read, unless the cache shard has changed since the read
+    /// began.
     pub(super) fn install(&self, hash: u64, key: &str, entry: Option<Entry>, ticket: Ticket) {
         let mut state = self.state.write();
         if Ticket(state.version) == ticket && !state.is_being_written(hash) {
@@ -241,8 +244,8 @@ impl State {
         }
     }
 
-    /// Evicts the next entry that was not used since the last pass. Returns `false` if there is
-    /// none.
+    /// Evicts the next cache entry that was not used since the last eviction pass. Returns `false`
+    /// if there is none.
     fn evict(&mut self) -> bool {
         // The first round clears all marks, so the second one finds an entry.
         for _ in 0..self.slots.len() * 2 {
@@ -270,7 +273,7 @@ impl Slot {
 // === impl Writes ===
 
 impl Writes {
-    /// Reports whether any of the writes may still take effect.
+    /// Reports whether any write of the storage key may still take effect.
     fn matter(&self) -> bool {
         self.under_way > 0 || self.doubt_until.is_some_and(|until| Instant::now() < until)
     }

@@ -22,7 +22,7 @@ use crate::{Cache, CacheOptions, Inmem};
 struct Probe {
     inmem: Inmem,
     gets: AtomicUsize,
-    /// Each call of a delayed storage needs one permit to return.
+    /// Semaphore that delays the test storage: each delayed call needs one permit to return.
     gate: Semaphore,
     held: Mutex<bool>,
     fail: Mutex<Option<Error>>,

@@ -24,16 +24,16 @@ pub(super) struct Batch {
 /// Waiting batches of storage writes, merged into one for a group commit.
 #[derive(Default)]
 pub(super) struct Group<'a> {
-    /// For each waiting batch, whether it belongs to the group.
+    /// For each waiting write batch, whether it belongs to this group commit.
     members: Vec<bool>,
     len: usize,
-    /// Version checks of all batches in the group, without duplicates.
+    /// Version checks of all batches in the group commit, without duplicates.
     checks: Vec<Check>,
     writes: Vec<Write>,
     bytes: usize,
     /// Position in `checks` of each precondition of the merged batches.
     checked: HashMap<(&'a str, Option<Version>), usize>,
-    /// Position in `writes` of the last write of each key.
+    /// For each storage key in the group commit, the position of its last write in `writes`.
     written: HashMap<&'a str, usize>,
 }
 
@@ -125,16 +125,17 @@ impl<'a> Group<'a> {
         writes.skip(own.start).take(own.len()).map(of_write).collect()
     }
 
-    /// Returns the index of the first check of a batch that does not hold, if the result of the
-    /// group shows this. The batch was waiting when the group was sent, so it can have the result
-    /// that it would have had immediately after the group.
+    /// Returns the index of a batch's first failing check, if the result of the group commit
+    /// reveals it. The batch was waiting when the group was sent, so it can be treated as if it ran
+    /// immediately after the group.
     fn failed_check(&self, batch: &Batch, result: &Result<Vec<Version>>) -> Option<usize> {
         let holds = |check| self.holds(check, result);
         let index = batch.checks.iter().position(|check| holds(check) != Some(true))?;
         batch.checks.get(index).and_then(holds).is_some().then_some(index)
     }
 
-    /// Reports whether a check holds immediately after the group, if the result shows this.
+    /// Reports whether a batch's check holds immediately after a group commit. Returns `None` if
+    /// the commit's result does not show this.
     fn holds(&self, check: &Check, result: &Result<Vec<Version>>) -> Option<bool> {
         let position = self.checked.get(&identity(check)).copied();
         match result {
@@ -154,7 +155,7 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Returns the key and the expected version of a check.
+/// Returns the storage key and the expected version of a batch's check.
 fn identity(check: &Check) -> (&str, Option<Version>) {
     match check {
         Check::Absent(key) => (key, None),

@@ -52,7 +52,8 @@ impl Storage for Probe {
     }
 }
 
-/// A layer whose storage is writing the key `first`, so that all further batches wait.
+/// A group commit layer whose test storage is still writing the key `first`, so that all further
+/// batches wait.
 struct Busy {
     probe: Arc<Probe>,
     layer: Arc<GroupCommit>,
@@ -82,7 +83,8 @@ impl Busy {
         start(&self.layer, checks, writes).await
     }
 
-    /// Lets the storage write, and returns the keys of each batch after the first.
+    /// Unblocks the test storage, and returns the keys of each batch that it received after the
+    /// first.
     async fn finish(self) -> Vec<Vec<String>> {
         self.probe.permits.add_permits(100);
         self.first.await.unwrap().unwrap();

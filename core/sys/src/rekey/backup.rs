@@ -34,7 +34,8 @@ const fn entry(target: RekeyTarget) -> &'static str {
     }
 }
 
-/// Stores copies of encrypted keys with the commit of a request. They replace earlier copies.
+/// Stores a backup of the PGP-encrypted key shares when the request commits. It replaces the
+/// earlier backup.
 pub(super) fn store(
     view: &dyn View,
     target: RekeyTarget,

@@ -70,7 +70,8 @@ impl Provider for AzureHttp {
 }
 
 impl AzureSeal {
-    /// Sends a request for the key. A seal makes few requests, so each one gets a new access token.
+    /// Sends a request to an endpoint of the seal's Key Vault key. A seal makes few requests, so
+    /// each one gets a new access token.
     fn request(&self, op: Op, method: Method, path: &str, body: &str) -> Result<Value> {
         let url = format!("{}/{TOKEN_PATH}", self.identity_url);
         let token = send(op, Method::Get, &url, ("metadata", "true"), "")?;
@@ -79,7 +80,8 @@ impl AzureSeal {
         send(op, method, &url, ("authorization", token.expose()), body)
     }
 
-    /// Wraps or unwraps a value. Returns the result and the version of the key.
+    /// Wraps or unwraps a value with Azure Key Vault. Returns the result and the version of the
+    /// key.
     fn convert(&self, op: Op, path: &str, value: &[u8]) -> Result<(Secret<Vec<u8>>, String)> {
         let body = json!({ "alg": "RSA-OAEP-256", "value": URL_SAFE_NO_PAD.encode(value) });
         let response = self.request(op, Method::Post, path, &body.to_string())?;

@@ -15,7 +15,7 @@ use wasip2::{
 
 /// Maximum size of a response body, in bytes.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
-/// Number of bytes that a stream accepts per call.
+/// Maximum number of bytes per read or write on a WASI stream.
 const CHUNK_BYTES: usize = 4096;
 
 /// HTTP methods that this plugin uses.

@@ -66,7 +66,8 @@ impl Provider for TransitHttp {
 }
 
 impl TransitSeal {
-    /// Sends a request for the key to the transit engine. Returns the JSON of the response.
+    /// Sends a request about the seal's key to the transit engine. Returns the JSON of the
+    /// response.
     fn request(&self, op: Op, method: Method, path: &str, body: Option<Value>) -> Result<Value> {
         let url = format!("{}/v1/{}/{path}/{}", self.address, self.mount, self.key);
         let headers = [("x-vault-token", self.token.expose().as_str())];

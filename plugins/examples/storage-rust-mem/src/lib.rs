@@ -20,7 +20,7 @@ const PAGE_MAX: usize = 10_000;
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of writes in a batch.
 const BATCH_OPS_MAX: usize = 10_000;
-/// Maximum size of a batch, in bytes.
+/// Maximum size of a batch of storage writes, in bytes.
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 const CAPABILITIES: Capabilities = Capabilities::basic()
@@ -28,7 +28,7 @@ const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_checks()
     .with_entry_limits(key::KEY_BYTES_MAX, VALUE_BYTES_MAX);
 
-/// The provider that the server opens.
+/// Provider of the example storage `mem-rust`.
 pub struct Plugin;
 
 #[derive(Default)]
@@ -39,7 +39,8 @@ struct MemoryStorage {
 #[derive(Default)]
 struct Data {
     entries: BTreeMap<String, Entry>,
-    /// Number of values that were written. The version of a value is its number.
+    /// Number of values written to the storage so far. Each value gets its sequence number as its
+    /// version.
     revision: u64,
 }
 
@@ -73,7 +74,7 @@ impl MemoryStorage {
 }
 
 impl Data {
-    /// Does one write. Returns the new version of its key.
+    /// Stores or deletes one entry in memory. Returns the new version of its key.
     fn write(&mut self, write: &Write) -> Version {
         match write {
             Write::Put(key, value) => {

@@ -56,7 +56,7 @@ impl Aws {
         key.key_metadata.unwrap().arn.unwrap()
     }
 
-    /// Opens the seal with a KMS key of this emulation.
+    /// Opens the seal with a KMS key of this AWS emulation.
     pub(crate) async fn open(&self, key_id: &str) -> Arc<dyn Seal> {
         let url = self.url();
         open(&[("kms_key_id", key_id), ("endpoint", &url), ("region", "us-east-1")]).await.unwrap()

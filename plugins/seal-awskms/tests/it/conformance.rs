@@ -17,7 +17,8 @@ use crate::{
 
 /// Name of the KMS key in the settings. A rotation gives the name to another key.
 const ALIAS: &str = "alias/conformance";
-/// A secret that version 0.1.0 has wrapped with the golden key.
+/// Ciphertext in hex that release 0.1.0 has created with a fixed KMS key. Later releases must still
+/// decrypt it.
 const GOLDEN: &str = concat!(
     "30663165326433632d346235612d343936382d383737362d3635353434333332323131301b193afe08aad6f49c35",
     "7e15c210b402555e2c033ed6025d3e8ace6fdbdc12e1e5dfe52dd55c1b12246818",

@@ -9,7 +9,8 @@ use crate::{
     stub,
 };
 
-/// Response for a KMS key, whose ARN tells the access key and the region of the request.
+/// Returns a fake KMS `DescribeKey` response. Its ARN contains the access key and the region that
+/// the request used.
 fn describe_key(head: &str) -> String {
     let credential = head.split_once("Credential=").unwrap().1;
     let parts: Vec<&str> = credential.split('/').collect();
@@ -18,7 +19,7 @@ fn describe_key(head: &str) -> String {
     format!(r#"{{"KeyMetadata":{{"KeyId":"k","Arn":"{arn}","KeyState":"Enabled"}}}}"#)
 }
 
-/// Responses of the metadata service of an instance, and of KMS.
+/// Returns a simulated response of the EC2 instance metadata service or of AWS KMS.
 fn instance(head: &str) -> (u16, String) {
     const ROLE: &str = "/latest/meta-data/iam/security-credentials/";
     let body = match head.split(' ').nth(1).unwrap().strip_prefix(ROLE) {
@@ -36,7 +37,7 @@ fn instance(head: &str) -> (u16, String) {
     (200, body)
 }
 
-/// Opens the seal, and returns the access key and the region of its request.
+/// Opens the AWS KMS seal, and returns the access key and the region that it uses in a request.
 async fn used(settings: &[(&str, &str)], variables: &[(&str, &str)]) -> String {
     let url = stub::serve(instance).await;
     let settings = [&[("kms_key_id", "k"), ("endpoint", url.as_str())][..], settings].concat();

@@ -82,8 +82,8 @@ async fn managed_identities() {
     assert!(error.kind == ErrorKind::Unavailable && error.retryable, "{error:?}");
 }
 
-/// The SDK reads the address of this endpoint from the environment of the process, so the test runs
-/// in another process.
+/// Checks authentication with the managed identity of Azure App Service. The SDK reads the identity
+/// endpoint's address from the environment, so the test runs in another process.
 #[tokio::test]
 async fn managed_identity_of_app_service() {
     let azure = Azure::start().await;

@@ -35,8 +35,8 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(30))
 }
 
-/// Opens the provider on the double, whose address is `host:port`. Without `ca_file`, it trusts the
-/// certificate authorities of the system.
+/// Opens the seal on the Azure test double at `address` (`host:port`). Without `ca_file`, the seal
+/// trusts the certificate authorities of the system.
 pub(crate) async fn open_at(
     address: &str,
     ca_file: Option<&Path>,

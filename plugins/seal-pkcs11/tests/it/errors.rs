@@ -16,7 +16,8 @@ fn a_wrong_library_is_an_error_of_the_setting() {
     });
 }
 
-/// A wrong PIN is tried only once, or repeated unseal attempts would lock the PKCS#11 token.
+/// Checks that a wrong PIN is tried only once. Otherwise repeated unseal attempts would lock the
+/// PKCS#11 token.
 #[test]
 fn a_wrong_pin_is_tried_once() {
     const WRONG: &str = "another-pin";

@@ -25,7 +25,7 @@ const MISSING: &str =
     "SoftHSM is missing; install the Debian package softhsm2, for example with: tests/run tools";
 /// Environment variable with the folder of the test. Only the process of a single test has it.
 const FOLDER: &str = "STRONGROOM_TEST_FOLDER";
-/// Variable that tells SoftHSM its configuration file.
+/// Environment variable with the path of SoftHSM's configuration file.
 const CONFIGURATION: &str = "SOFTHSM2_CONF";
 
 const TOKEN: &str = "token of the tests";

@@ -42,7 +42,8 @@ async fn a_compaction_is_an_overflow() {
     }
 }
 
-/// The lock is a key of etcd, too, but not an entry.
+/// Checks that an HA lock appears neither in listings nor among changed keys. It is an etcd key,
+/// but not a storage entry.
 #[tokio::test]
 async fn locks_are_neither_listed_nor_reported() {
     let cluster = Cluster::start(1, &[]).await;

@@ -133,7 +133,8 @@ async fn the_lock_conforms() {
     report.assert_ok();
 }
 
-/// The smallest time to live of etcd depends on its election timeout.
+/// Checks that the HA lock grants a short TTL, although etcd has a minimum TTL that depends on its
+/// election timeout.
 #[tokio::test]
 async fn a_short_time_to_live_is_granted() {
     let member = Member(Cluster::start(1, &[]).await);

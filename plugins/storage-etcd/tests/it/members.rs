@@ -18,8 +18,8 @@ use crate::{
 /// Maximum time until writes succeed after the loss of a member: an election and some attempts.
 const FAILOVER: Duration = Duration::from_secs(15);
 
-/// Writes a value. Repeats the write like the server: only if it certainly did not happen, or after
-/// a look at what is stored.
+/// Writes a value to the storage, and repeats the write after retryable errors for up to
+/// `FAILOVER`.
 async fn write(storage: &Arc<dyn Storage>, key: &str, value: &str) {
     let start = Instant::now();
     let value = Bytes::copy_from_slice(value.as_bytes());

@@ -21,7 +21,7 @@ pub(crate) fn encode(value: &[u8]) -> Vec<u8> {
     [HEAD, text.as_bytes(), TAIL].concat()
 }
 
-/// Returns the value in the content of a file, or the reason why it cannot be decoded.
+/// Decodes the file of a storage entry. Returns the value, or the reason why it cannot be decoded.
 pub(crate) fn decode(content: &[u8]) -> Result<Bytes, &'static str> {
     let plain = content.strip_prefix(HEAD).and_then(|rest| rest.strip_suffix(TAIL));
     if let Some(value) = plain.and_then(|text| STANDARD.decode(text).ok()) {

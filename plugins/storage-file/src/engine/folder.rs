@@ -36,8 +36,8 @@ const LOCK_PAUSE: Duration = Duration::from_millis(20);
 /// The reason why a file or folder could not be synced.
 #[derive(Debug)]
 pub(crate) enum SyncError {
-    /// The open call failed, for example because no file descriptor was free. The sync can be
-    /// repeated.
+    /// The path to sync could not be opened, for example because no file descriptor was free. The
+    /// sync can be repeated.
     Open(FileError),
     /// The fsync call failed. The kernel may have dropped the unwritten data, so that a second
     /// fsync succeeds although the data is lost.
@@ -122,8 +122,8 @@ impl Folder {
         self.locks.lock().clear();
     }
 
-    /// Renames folders that Vault has created under names with another meaning here, and writes the
-    /// layout file. The migration runs again after a crash.
+    /// Migrates the file storage from Vault's layout: renames folders whose names have another
+    /// meaning in Strongroom, and writes the layout file. The migration runs again after a crash.
     fn migrate(&self) -> Result<(), FileError> {
         let path = self.internal().join("layout");
         match fs::read_to_string(&path) {

@@ -215,7 +215,7 @@ fn header_generation(block: &[u8]) -> Option<u64> {
     block.starts_with(&header(generation)).then_some(generation)
 }
 
-/// Returns the header of a record, if it is intact and has this generation.
+/// Returns the header of a journal record, if it is intact and has this generation.
 fn record_header(bytes: &[u8], generation: u64) -> Option<RecordHeader> {
     let (mut fields, sum) = bytes.get(..RECORD_HEADER)?.split_at_checked(RECORD_HEADER - DIGEST)?;
     let its_generation = fields.try_get_u64().ok()?;

@@ -20,9 +20,11 @@ pub(crate) const ROOT_BYTES_MAX: usize = 900;
 /// Name of the folder for the file storage's internal files.
 pub(crate) const INTERNAL: &str = "_";
 
-/// Maximum length of a segment that is not split, in bytes.
+/// Maximum length in bytes of a storage key segment that fits in one file name. Longer segments are
+/// split.
 const SEGMENT_BYTES_MAX: usize = 250;
-/// Length of the parts of a longer segment, in bytes.
+/// Length in bytes of the parts into which a key segment is split if it is too long for a file
+/// name.
 const PART_BYTES: usize = 200;
 
 /// The part of a storage key that a file or folder name stands for.
@@ -32,7 +34,8 @@ pub(crate) enum Name<'a> {
     Leaf(&'a str),
     /// A folder name: a segment of a storage key other than the last one.
     Folder(&'a str),
-    /// The beginning of a long segment, which continues inside this folder.
+    /// A folder name that holds the beginning of a long segment of a storage key. The segment
+    /// continues inside the folder.
     Part(&'a str),
     /// A name that belongs to no storage key, such as the internal folder or another program's
     /// file.
@@ -89,7 +92,8 @@ pub(crate) fn migrated(name: &str) -> Option<String> {
     (name.starts_with(['_', '%']) && !ours).then(|| format!("%{name}"))
 }
 
-/// Appends a folder for each part of a long segment. Returns the rest of the segment.
+/// Splits an overlong segment of a storage key into folder names, and appends them to `path`.
+/// Returns the rest of the segment.
 fn push_parts<'a>(path: &mut PathBuf, segment: &'a str) -> &'a str {
     let mut rest = segment;
     while rest.len() > SEGMENT_BYTES_MAX {

@@ -15,7 +15,8 @@ use crate::{
     engine::{Changes, entry, folder, layout, tree},
 };
 
-/// Changes whose new files have been written. Dropping them deletes the staged files.
+/// Storage changes whose new files wait in a temporary folder for the commit. Dropping this value
+/// deletes these files.
 pub(crate) struct Staged {
     root: PathBuf,
     puts: Vec<Put>,
@@ -25,7 +26,7 @@ pub(crate) struct Staged {
 
 /// The new file of a storage entry, written but not yet moved into place.
 struct Put {
-    /// Staged path, or `None` if the file is in a staged folder.
+    /// Temporary path of the new file, or `None` if the file is in a staged folder.
     new: Option<PathBuf>,
     /// Path to which the staged file is moved after the commit.
     path: PathBuf,
@@ -56,8 +57,8 @@ impl Staged {
         Ok(staged)
     }
 
-    /// Moves all files to their final paths and applies the deletions. Returns the changed paths.
-    /// The result is the same if the changes are placed again after a crash.
+    /// Moves all staged files to their final paths and applies the deletions. Returns the changed
+    /// paths. Repeating this after a crash gives the same result.
     pub(crate) fn place(mut self) -> Result<Vec<PathBuf>, FileError> {
         let deletes = std::mem::take(&mut self.deletes);
         for path in &deletes {
@@ -105,8 +106,8 @@ impl Drop for Staged {
 }
 
 impl NewFolders {
-    /// Returns the staged path for a file whose folder does not exist, and creates its staged
-    /// folder. Returns `None` if the folder of the file exists.
+    /// Returns the temporary path for a file whose final folder does not exist yet, and creates the
+    /// temporary folder. Returns `None` if the final folder exists.
     fn stage(&mut self, root: &Path, path: &Path) -> Result<Option<PathBuf>, FileError> {
         let missing = path.ancestors().skip(1).take_while(|folder| !folder.is_dir()).last();
         let staged = |path: &Path| path.strip_prefix(root).map(|it| self.staging.join(it)).ok();

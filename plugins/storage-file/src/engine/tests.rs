@@ -283,8 +283,8 @@ fn a_failed_sync_makes_the_store_read_only() {
     assert_eq!(engine.health().unwrap_err().kind, ErrorKind::Corrupt);
 }
 
-/// A character device cannot be synced. In place of an entry's file, it makes the checkpoint fail
-/// like a broken disk.
+/// Checks that a failed sync at a checkpoint is reported and not retried. To simulate a broken
+/// disk, the test replaces an entry's file with a character device, which cannot be synced.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_failed_sync_at_a_checkpoint_is_reported_and_not_repeated() {
@@ -316,7 +316,8 @@ fn a_failed_sync_at_a_checkpoint_is_reported_and_not_repeated() {
     assert_eq!(engine.get("later").unwrap(), None);
 }
 
-/// A link to itself cannot be opened, like any file while the process has no free file descriptor.
+/// Checks that a later checkpoint syncs a storage file that could not be opened. A symbolic link to
+/// itself simulates a lack of file descriptors.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_file_that_cannot_be_opened_is_synced_at_a_later_checkpoint() {

@@ -92,7 +92,8 @@ impl Network<dyn Storage> for Instances {
         Some(open(settings).await.map(storage))
     }
 
-    /// The certificate is valid for `localhost` only, but this connects to `127.0.0.1`.
+    /// Opens the storage with a TLS host name mismatch: connects to `127.0.0.1`, although the
+    /// certificate is valid only for `localhost`.
     async fn open_misnamed(&self, address: &str) -> Option<Result<Arc<dyn Storage>>> {
         let authority = self.server.path("server.crt").display().to_string();
         let parameters = format!("sslmode=verify-full&sslrootcert={authority}");

@@ -94,8 +94,8 @@ async fn a_lost_server_loses_no_write() {
     }
 }
 
-/// Many transactions that conflict with each other. Each must succeed without an error, or report
-/// that its check failed.
+/// Checks that each of many conflicting transactions either succeeds or reports that its version
+/// check failed.
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_transactions_are_repeated() {
     let server = Postgres::start();

@@ -47,7 +47,8 @@ async fn a_statement_is_cancelled_after_its_deadline() {
     assert_eq!(storage.get(op(), "k").await.unwrap(), None);
 }
 
-/// A transaction that began before the cursor was taken commits after it.
+/// Checks that the change feed reports a transaction that begins before the cursor is taken and
+/// commits afterwards.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_change_of_a_slow_transaction_is_missed() {
     let server = Postgres::start();

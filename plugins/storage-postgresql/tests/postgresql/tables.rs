@@ -6,7 +6,7 @@ use storage_postgresql::PostgresqlProvider;
 
 use crate::server::{Postgres, op};
 
-/// The tables as OpenBao 2.6 creates them, with three entries.
+/// SQL that creates the tables as OpenBao 2.6 does, with three entries.
 const OPENBAO: &str = "
     CREATE TABLE openbao_kv_store (
         parent_path TEXT COLLATE \"C\" NOT NULL, path TEXT COLLATE \"C\", key TEXT COLLATE \"C\",
@@ -66,7 +66,8 @@ async fn missing_tables_are_explained() {
     server.open(&guest).await.unwrap();
 }
 
-/// Several servers of a new cluster start at the same time.
+/// Checks that several servers can open a new PostgreSQL database at the same time, before its
+/// tables exist.
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_are_created_once() {
     let server = Postgres::start();

@@ -35,7 +35,8 @@ pub(crate) enum Operation {
     SyncFile {
         file: usize,
     },
-    /// The kernel drops the unsynced writes, but still returns them to readers.
+    /// A simulated failure of a file sync. The kernel drops the unsynced writes, but still returns
+    /// them to readers.
     FailSync {
         file: usize,
     },

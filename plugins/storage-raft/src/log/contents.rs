@@ -46,13 +46,14 @@ impl Contents {
         self.entries.get(skipped).map(|(_, location)| location.start)
     }
 
-    /// Reports whether entries are missing between the deleted ones and the first one.
+    /// Reports whether Raft log entries are missing between the last purged entry and the first
+    /// remaining entry.
     pub(super) fn has_gap(&self) -> bool {
         let expected = self.state.purged.map_or(0, |purged| purged.index + 1);
         !self.entries.is_empty() && self.first > expected
     }
 
-    /// Reports whether an entry with this index can follow the others.
+    /// Reports whether an entry with this index can be appended to the Raft log.
     pub(super) fn accepts(&self, index: u64) -> bool {
         self.entries.is_empty() || index == self.end()
     }
@@ -97,8 +98,8 @@ impl Contents {
         }
     }
 
-    /// Removes the oldest entries from the cache if it is too large. Entries stay in it until they
-    /// are durable.
+    /// Removes the oldest Raft log entries from the cache if it is too large. Entries stay in it
+    /// until they are durable.
     pub(super) fn shrink_cache(&mut self, durable: Position, limit: usize) {
         while self.cache_bytes > limit
             && let Some((_, location)) = self.entries.get(self.entries.len() - self.cache.len())
@@ -109,9 +110,9 @@ impl Contents {
         }
     }
 
-    /// Returns the entries in a range of indexes: first the locations of those that only the files
-    /// contain, then the others. Stops before the size exceeds `limit`, but not before the first
-    /// entry.
+    /// Returns the Raft log entries in a range of indexes: first the file locations of uncached
+    /// entries, then the cached entries. Stops before the size exceeds `limit`, but always includes
+    /// the first entry.
     pub(super) fn select(
         &self,
         range: Range<u64>,

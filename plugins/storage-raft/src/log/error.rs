@@ -17,7 +17,7 @@ pub(crate) enum LogError {
     /// Raft log segments with entries that are needed do not exist.
     #[error("files of the Raft log are missing before {}; {REMEDY}", file.display())]
     Missing { file: PathBuf },
-    /// The file has an unknown name, or belongs to the log of another node.
+    /// A file in the Raft log's folder has an unknown name, or belongs to the log of another node.
     #[error("the file {} does not belong to this Raft log; move it to another folder", .0.display())]
     Foreign(PathBuf),
     /// A Raft log record is intact, but has an unknown meaning.

@@ -23,7 +23,8 @@ pub(super) struct Group {
     pub(super) callbacks: Vec<Callback>,
     /// Whether this group of log records has changes to write.
     is_changed: bool,
-    /// Number of the first segment that is needed once this group is durable.
+    /// Number of the first Raft log segment that is still needed once this group of records is
+    /// durable.
     pub(super) first_needed: u32,
 }
 
@@ -56,7 +57,7 @@ impl Group {
 }
 
 impl Queue {
-    /// Creates a queue whose first group has this number and position.
+    /// Creates the Raft log's write queue. Its first group of records has this number and position.
     pub(super) fn new(number: u64, segment: SegmentId, start: usize, sizes: Sizes) -> Self {
         let open = Group::new(number, segment, start);
         Self { complete: VecDeque::new(), open, sizes }
@@ -92,7 +93,8 @@ impl Queue {
         self.open.callbacks.extend(callback);
     }
 
-    /// Allows the deletion of all segments before this one, once the open group is durable.
+    /// Allows the deletion of all Raft log segments before this one, once the current group of
+    /// records is durable.
     pub(super) fn release_before(&mut self, segment: u32) {
         self.open.first_needed = segment;
     }
@@ -112,8 +114,9 @@ impl Queue {
         complete.chain(mem::take(&mut self.open.callbacks)).collect()
     }
 
-    /// Starts the next segment if a record of this length does not fit. Commands leave the whole
-    /// reserve free, and other records half of it, so that the state always fits.
+    /// Starts the next Raft log segment if a record of this length does not fit. Commands leave all
+    /// of a segment's reserved space free, and other records half of it, so that the state record
+    /// always fits.
     fn make_room(&mut self, length: usize, is_command: bool, state: &State) {
         let reserve = if is_command { self.sizes.reserve } else { self.sizes.reserve / 2 };
         let end = self.open.start + self.open.bytes.len();

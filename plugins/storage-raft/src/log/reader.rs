@@ -22,7 +22,7 @@ use crate::{
     types::{Entry, TypeConfig, Vote},
 };
 
-/// Maximum size of the entries that are sent or applied at once, in bytes.
+/// Maximum size of the Raft log entries that are sent or applied at once, in bytes.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
 /// Consecutive Raft log entries. The segments contain the first ones, and the cache contained the
@@ -60,7 +60,8 @@ impl LogStore {
 }
 
 impl Selection {
-    /// Reads the entries that are not in the cache, with one read per segment.
+    /// Returns the selected Raft log entries. Entries that are not cached are loaded with one read
+    /// per segment.
     pub(super) fn read(self) -> Result<Vec<Entry>, LogError> {
         let mut entries = Vec::with_capacity(self.locations.len() + self.cached.len());
         for locations in self.locations.chunk_by(|a, b| a.start.segment == b.start.segment) {

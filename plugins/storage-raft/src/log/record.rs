@@ -32,20 +32,20 @@ pub(super) enum RecordKind {
     Entry = 1,
     /// The index from which on all Raft log entries are deleted.
     Truncation = 2,
-    /// The state of the log without its entries, at the end of the group.
+    /// Last record of a group in the Raft log. It contains the log's state without the entries.
     State = 3,
 }
 
-/// The state of the Raft log without its entries. Each group contains it, so that older segments
-/// can be deleted.
+/// The state of the Raft log without its entries. Each group of log records contains it, so that
+/// older segments can be deleted.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(super) struct State {
     #[prost(message, optional, tag = "1")]
     pub(super) vote: Option<Vote>,
-    /// The last deleted entry at the begin of the log.
+    /// The last entry that was deleted from the beginning of the Raft log.
     #[prost(message, optional, tag = "2")]
     pub(super) purged: Option<LogId>,
-    /// The last entry that was committed before the group was written.
+    /// The last Raft log entry that was committed before this group of records was written.
     #[prost(message, optional, tag = "3")]
     pub(super) committed: Option<LogId>,
 }
@@ -91,8 +91,8 @@ pub(super) fn write(
     sum.copy_from_slice(&checksum(segment, covered).to_le_bytes());
 }
 
-/// Reads the Raft log record at an offset. Returns `None` if there is no valid record of these
-/// groups.
+/// Reads the Raft log record at an offset. Returns `None` if the record is invalid or its group
+/// number is not in `groups`.
 pub(super) fn read(
     bytes: &Bytes,
     offset: usize,
@@ -124,7 +124,7 @@ fn checksum(segment: SegmentId, bytes: &[u8]) -> u32 {
 }
 
 impl Record {
-    /// Reports whether this is the last record of its group.
+    /// Reports whether this Raft log record is the last one of its group.
     pub(super) fn is_last(&self) -> bool {
         self.kind == RecordKind::State as u8
     }

@@ -22,8 +22,8 @@ use crate::{
     },
 };
 
-/// Maximum distance of group numbers in a damaged log. It only has to be so small that random data
-/// hardly ever looks like a group.
+/// How far ahead, in group numbers, recovery looks for later groups of records in a damaged Raft
+/// log. The limit only has to be small enough that random data hardly ever looks like a group.
 const GROUPS_MAX: u64 = 1 << 32;
 
 /// The Raft log while its segments are read.
@@ -41,7 +41,7 @@ struct Recovery {
 /// The last group of log records that was written completely.
 struct LastGroup {
     segment: Arc<Segment>,
-    /// Content of the whole log file that contains the group.
+    /// Content of the whole Raft log file that contains the last group of records.
     bytes: Bytes,
     start: usize,
     end: usize,
@@ -191,8 +191,9 @@ impl Recovery {
         }
     }
 
-    /// Writes the last group again, and replaces an incomplete group after it by zeros. The group
-    /// may be in the memory of the kernel only, if a process was killed or a sync has failed.
+    /// Writes the last complete group of Raft log records again, and replaces an incomplete group
+    /// after it by zeros. The complete group may be only in the kernel's memory, if a process was
+    /// killed or a sync has failed.
     fn repair(&self) -> Result<(), LogError> {
         let Some(LastGroup { segment, bytes, start, end }) = &self.last else { return Ok(()) };
         if sabotaged!(TailNotSynced) {

@@ -16,13 +16,13 @@ const ZEROS_PER_SYNC: usize = 128 << 10;
 /// as large as its first writes, and a small change in a large unit takes longer to sync.
 const ZEROS_PER_WRITE: usize = 16 << 10;
 
-/// The identity of a segment, which is also its file name. All checksums in the segment cover it.
-/// So data of another segment is never valid, even if the file system returns old blocks.
+/// The ID of a Raft log segment, which is also its file name. All checksums in the segment cover
+/// the ID. So data of another segment is never valid, even if the file system returns old blocks.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct SegmentId {
     /// Sequence number of the Raft log segment. The first segment has the number 1.
     pub(super) number: u32,
-    /// Random number that distinguishes the files of this log from those of other logs.
+    /// Random number that distinguishes the files of this Raft log from those of other logs.
     pub(super) seed: u64,
 }
 
@@ -31,7 +31,7 @@ impl SegmentId {
         format!("{:08}-{:016x}.log", self.number, self.seed)
     }
 
-    /// Returns the segment with this file name, or `None` if no segment has such a name.
+    /// Parses the file name of a Raft log segment. Returns `None` for any other name.
     pub(super) fn parse(name: &str) -> Option<Self> {
         let (number, seed) = name.strip_suffix(".log")?.split_once('-')?;
         let id = Self { number: number.parse().ok()?, seed: u64::from_str_radix(seed, 16).ok()? };
@@ -115,7 +115,7 @@ impl Segment {
         self.file.sync().map_err(|error| self.failed("sync", error))
     }
 
-    /// Returns the error for data that is not valid any more.
+    /// Returns the error for damaged data at an offset of this Raft log segment.
     pub(super) fn damaged(&self, offset: usize) -> LogError {
         LogError::Damaged { file: self.path.clone(), offset: offset as u64 }
     }

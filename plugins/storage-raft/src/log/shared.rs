@@ -78,7 +78,8 @@ impl Shared {
         })
     }
 
-    /// Stores the last committed Raft log entry in the next group. Does not cause a write.
+    /// Sets the ID of the last committed Raft log entry, without causing a write. The ID is saved
+    /// with the next group of records.
     pub(super) fn save_committed(&self, committed: Option<LogId>) {
         self.with(|log| log.contents.state.committed = committed.map(Into::into));
     }
@@ -91,7 +92,7 @@ impl Shared {
         })
     }
 
-    /// Deletes all entries up to this one, and the segments that only contain such entries.
+    /// Deletes all Raft log entries up to `last`, and the segments that only contain such entries.
     pub(super) fn purge(&self, last: LogId) -> Result<(), LogError> {
         self.change(None, |log| {
             log.purge(last.into());
@@ -104,7 +105,7 @@ impl Shared {
         self.change(Some(callback), |_| Ok(()))
     }
 
-    /// Changes the log, and calls the callback when the change is durable.
+    /// Changes the Raft log, and calls the callback when the change is durable.
     fn change(
         &self,
         callback: Option<Callback>,
@@ -148,7 +149,8 @@ impl Shared {
         }
     }
 
-    /// Stops the log after an error of the writer, and reports the error to all callers that wait.
+    /// Stops the Raft log after an error of its writer, and reports the error to all waiting
+    /// callers.
     pub(super) fn fail(&self, error: &LogError, callbacks: Vec<Callback>) {
         tracing::error!(
             "storage \"raft\": cannot write the Raft log, so this node accepts no writes until it \

@@ -68,7 +68,7 @@ impl LogStore {
     }
 }
 
-/// Makes a change, and waits until the writer calls its callback.
+/// Changes the Raft log, and waits until the writer thread reports that the change is durable.
 async fn until_durable(change: impl FnOnce(Callback) -> Result<(), LogError>) -> io::Result<()> {
     let (sender, receiver) = oneshot::channel();
     change(Box::new(|result| drop(sender.send(result))))?;

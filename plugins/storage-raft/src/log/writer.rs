@@ -13,7 +13,8 @@ use crate::log::{
     shared::Shared,
 };
 
-/// Time for which the allocation of the next segment leaves the disk to the writer after each sync.
+/// Pause after each sync while the next Raft log segment is allocated. It leaves the disk free for
+/// the log writer.
 const ALLOCATION_PAUSE: Duration = Duration::from_millis(4);
 
 /// Background work, such as creating a log file, that must not delay the next write.
@@ -22,9 +23,10 @@ pub(super) type Job = Box<dyn FnOnce() + Send>;
 /// Writes the queued groups of log records to the files of the log.
 pub(super) struct Writer {
     shared: Arc<Shared>,
-    /// The next Raft log segment, which a job allocates.
+    /// Receiver for the next Raft log segment, which a background job allocates.
     next: Option<mpsc::Receiver<Result<Segment, LogError>>>,
-    /// The allocation of the next segment makes pauses until this sender is dropped.
+    /// Slows down the allocation of the next Raft log segment. Dropping this sender lets the
+    /// allocation run without pauses.
     throttle: Option<mpsc::Sender<()>>,
 }
 
@@ -33,7 +35,8 @@ impl Writer {
         Self { shared, next: None, throttle: None }
     }
 
-    /// Writes groups until the log is closed or has failed. Returns after all jobs have ended.
+    /// Writes groups of records until the Raft log is closed or has failed. Returns after all jobs
+    /// that create or delete log files have ended.
     pub(super) fn run(mut self) {
         thread::scope(|scope| {
             let start = |job: Job| {

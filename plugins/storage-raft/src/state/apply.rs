@@ -56,7 +56,8 @@ impl State {
         Ok(outcomes)
     }
 
-    /// Adds writes to `changes` if all checks hold after these changes.
+    /// Adds a batch's writes to the pending `changes` if all its preconditions hold. The
+    /// preconditions see the pending changes.
     fn write_entries(
         &self,
         changes: &mut Changes,
@@ -85,8 +86,8 @@ impl State {
         Ok(Outcome::Applied)
     }
 
-    /// Applies a command that changes whole tables, in the database. The checkpoint before it makes
-    /// the state in the database complete.
+    /// Applies a Raft command that changes whole tables. It writes directly to the state database,
+    /// after a checkpoint has saved all earlier changes there.
     fn change_tables(&self, log_id: LogId, change: Change) -> Result<Outcome, StateError> {
         let _saving = self.0.saving.lock();
         self.save()?;

@@ -15,7 +15,8 @@ pub(super) fn catch<T>(call: impl FnOnce() -> Result<T, StateError>) -> Result<T
         .unwrap_or_else(|_| Err(StateError::Damaged("a page is invalid".to_owned())))
 }
 
-/// Makes a call that may wait for the disk, on a thread for such calls.
+/// Runs a function on the thread pool for blocking work, so that the function may wait for the
+/// disk.
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, StateError> + Send + 'static,
 ) -> Result<T, StateError> {

@@ -9,14 +9,16 @@ use super::Position;
 /// Changed keys. Each has its new version and value, or `None` if the key was deleted.
 pub(super) type Changes = BTreeMap<String, Option<(u64, Bytes)>>;
 
-/// The changes that the database does not have yet, and the position in the log after them.
+/// Changes that are not yet saved in the Raft state database, and the log position after them.
 #[derive(Default)]
 pub(super) struct Unsaved {
     pub(super) recent: Changes,
-    /// Changes that a checkpoint is writing to the database, or that the last one could not write.
+    /// State machine changes that a checkpoint is writing to the database, or that the last
+    /// checkpoint could not write.
     pub(super) saving: Arc<Changes>,
     pub(super) position: Position,
-    /// Size of the keys and values in `recent`, including those that were replaced.
+    /// Size in bytes of the keys and values in `recent` (the changes since the last checkpoint
+    /// began), including replaced values.
     pub(super) bytes: usize,
 }
 
@@ -33,8 +35,9 @@ impl Unsaved {
         self.position = position;
     }
 
-    /// Returns all changes, so that a checkpoint can write them to the database. The previous
-    /// checkpoint must have ended. If it has failed, its changes are included.
+    /// Returns all unsaved changes of the Raft state, so that a checkpoint can write them to the
+    /// database. The previous checkpoint must have ended. If it has failed, its changes are
+    /// included.
     pub(super) fn save(&mut self) -> (Arc<Changes>, Position) {
         let mut changes = Arc::unwrap_or_clone(mem::take(&mut self.saving));
         changes.append(&mut self.recent);

@@ -10,7 +10,8 @@ use redb::ReadableTable;
 
 use super::{StateError, blocking::catch, record};
 
-/// The message of the first read that failed because of the file or the disk. Clones share it.
+/// Error message of the first database read that failed because of the file or the disk. Clones
+/// share it.
 #[derive(Clone, Default)]
 pub(super) struct ReadFailure(Arc<OnceLock<String>>);
 
@@ -35,8 +36,8 @@ impl ReadFailure {
 
 /// Checks that a key which the database has not found really does not exist.
 ///
-/// A search that a damaged key has misled ends next to that key, or between the wrong entries. So
-/// the checksums and the order of the two neighbours show the damage.
+/// A damaged key can mislead a search, which then ends next to that key or between the wrong
+/// entries. So the checksums and the order of the two neighbours show the damage.
 pub(super) fn confirm_absence(
     table: &impl ReadableTable<&'static str, &'static [u8]>,
     key: &str,

@@ -11,7 +11,8 @@ use super::{StateError, changes::Unsaved};
 /// millisecond.
 const PAGE_MAX: usize = 1_000;
 
-/// The children of a folder whose names are greater than `after`. They come from several sources.
+/// A listing of a storage folder, which collects the names greater than `after` from several
+/// sources.
 pub(super) struct Listing<'a> {
     prefix: &'a str,
     after: &'a str,
@@ -27,7 +28,7 @@ impl<'a> Listing<'a> {
         Self { prefix, after, limit, names: BTreeSet::new(), deleted: HashSet::new() }
     }
 
-    /// Adds the children that were written since the last checkpoint.
+    /// Adds to a folder listing the children that were written since the last checkpoint.
     pub(super) fn add_unsaved(&mut self, unsaved: &Unsaved) -> Result<(), StateError> {
         for changes in [&unsaved.recent, &*unsaved.saving] {
             // Only the newest change of a key counts.
@@ -48,7 +49,8 @@ impl<'a> Listing<'a> {
         Ok(())
     }
 
-    /// Adds the children in the database, except those that were deleted since the last checkpoint.
+    /// Adds the folder's children from the database to the listing, except those deleted since the
+    /// last checkpoint.
     pub(super) fn add_saved(
         &mut self,
         table: &impl ReadableTable<&'static str, &'static [u8]>,
@@ -60,10 +62,10 @@ impl<'a> Listing<'a> {
         })
     }
 
-    /// Adds children from a source of sorted keys, until there are enough. `keys` returns the keys of
-    /// the source from a given one on.
+    /// Adds names from a source of sorted keys to the folder listing, until the page is full.
+    /// `keys` returns the source's keys, starting at a given key.
     ///
-    /// After a subfolder, the search continues behind its last key. So a large subfolder costs no more
+    /// The search skips the remaining keys of each subfolder. So a large subfolder costs no more
     /// than a small one.
     fn add<I: Iterator<Item = Result<String, StateError>>>(
         &mut self,

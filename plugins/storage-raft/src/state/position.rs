@@ -13,18 +13,19 @@ use crate::{
 pub(super) const POSITION: TableDefinition<'static, (), &'static [u8]> =
     TableDefinition::new("position");
 
-/// The last applied log entry, and all other state of a node except its keys and values.
+/// Metadata of the Raft state machine: the last applied log entry, and all other state except keys
+/// and values.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Position {
-    /// ID of the last log entry whose changes the state contains.
+    /// ID of the last Raft log entry that the state machine has applied.
     #[prost(message, optional, tag = "1")]
     pub(crate) applied: Option<LogId>,
     #[prost(message, optional, tag = "2")]
     pub(crate) membership: Option<Membership>,
-    /// The Raft log entry with the membership.
+    /// ID of the Raft log entry that contains the cluster membership.
     #[prost(message, optional, tag = "3")]
     pub(crate) membership_log_id: Option<LogId>,
-    /// The import to which the staged entries belong, or 0.
+    /// ID of the snapshot import to which the staged entries belong, or 0 if there is none.
     #[prost(uint64, tag = "4")]
     pub(crate) import: u64,
 }

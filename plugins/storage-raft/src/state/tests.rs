@@ -38,7 +38,8 @@ pub(crate) fn seed() -> u64 {
     seed
 }
 
-/// All storage entries with their versions. The flag marks staged entries.
+/// All storage entries with their versions. The boolean marks entries that are staged for a
+/// snapshot import.
 pub(crate) type Content = BTreeMap<(bool, String), (u64, Bytes)>;
 
 impl State {
@@ -212,7 +213,7 @@ impl Model {
         Outcome::Applied
     }
 
-    /// Returns a random listing and its expected result.
+    /// Returns random arguments for listing storage keys, and the expected result.
     fn listing(&mut self) -> ((&'static str, &'static str, usize), Page) {
         let prefix = ["", "a/", "a/b/", "d1/", "x/"][self.random.below(5)];
         let after = ["", "a", "a/", "_a", "a/b", "d3/", "5", "zz"][self.random.below(8)];
@@ -232,7 +233,7 @@ impl Model {
     }
 }
 
-/// Compares random commands and reads with the model.
+/// Runs random commands and reads on the Raft state machine, and compares the results with a model.
 async fn compare(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     let (state, mut model) = (State::in_memory(bug), Model::new(seed));
     for _ in 0..400 {
@@ -333,7 +334,8 @@ impl Factory for Shared {
     }
 }
 
-/// Runs the cases about listings, versions and batches. The suite runs completely on a cluster.
+/// Runs the conformance cases for listings, versions and batches on the Raft state machine. Another
+/// test runs the whole suite on a cluster.
 #[tokio::test(flavor = "multi_thread")]
 async fn conforms() {
     let state = State::in_memory(None);
@@ -376,7 +378,8 @@ async fn the_last_checkpoint_remains() {
     assert_eq!(state.get("a").unwrap().unwrap().version, Version::from(1));
 }
 
-/// Changes a byte in each sector of the file of an open database.
+/// Checks that reads of a damaged Raft state database return errors instead of wrong values. The
+/// test changes a byte in each sector of the open file.
 #[tokio::test]
 async fn damaged_pages_are_reported() {
     let folder = tempfile::tempdir().unwrap();

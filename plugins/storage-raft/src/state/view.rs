@@ -22,7 +22,7 @@ pub(crate) struct View {
     pub(crate) position: Position,
     pub(super) read: ReadTransaction,
     pub(super) read_failure: ReadFailure,
-    /// Keeps the database open, because reads fail after it is closed.
+    /// Reference that keeps the database open, because reads fail after it is closed.
     pub(super) _db: Arc<Database>,
 }
 

@@ -17,7 +17,8 @@ async fn stopped_node() -> Nodes {
     nodes
 }
 
-/// Returns a single running node, in whose database a bit of this text has changed.
+/// Returns a single running Raft node with a damaged database: one bit of the stored `text` is
+/// flipped.
 async fn damaged_node(text: &str) -> Nodes {
     let mut nodes = stopped_node().await;
     let file = nodes.folder(0).join("raft/state.redb");

@@ -10,7 +10,7 @@ use super::{
     replication::{arrives, put},
 };
 
-/// Time in which the Raft leader tries several times to send its data.
+/// Time that the test waits, so that the Raft leader tries several times to send its data.
 const RETRIES: Duration = Duration::from_secs(2);
 
 fn set_full(nodes: &Nodes, node: usize, is_full: bool) {

@@ -18,7 +18,7 @@ const CONTENT: usize = 24 * MIB;
 const STATE_MAX: usize = 2 * CONTENT + 100 * MIB;
 /// Total size of the values in one write batch, in bytes.
 const BATCH: usize = 4 * MIB;
-/// Number of times that all values are replaced, and half of them deleted.
+/// Number of test rounds. Each round replaces all stored values and deletes half of them.
 const ROUNDS: u8 = 10;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,7 +28,8 @@ async fn replaced_and_deleted_values_do_not_fill_the_disk() {
     }
 }
 
-/// Replaces and deletes values of this size, and checks the size of the files.
+/// Repeatedly replaces and deletes values of this size, and checks that the Raft node's files do
+/// not grow without limit.
 async fn replace_values(value_bytes: usize) {
     let nodes =
         Nodes::start_with(1, |settings| settings.checkpoint_bytes = CHECKPOINT as u64).await;

@@ -57,8 +57,8 @@ async fn hold(node: usize, lock: Arc<dyn HaLock>, periods: Arc<Mutex<Vec<Period>
     }
 }
 
-/// Isolates nodes again and again. Returns the number of times that another node has got the lock,
-/// or two periods of different nodes that overlap.
+/// Isolates Raft nodes repeatedly, and returns how often the HA lock moved to another node. If two
+/// nodes held it at once, the error names the overlapping periods.
 async fn isolate_nodes(faults: usize, change: Change) -> Result<usize, String> {
     let seed = conformance::seed();
     println!("CONFORMANCE_SEED={seed}");
@@ -103,8 +103,9 @@ fn count_takeovers(mut periods: Vec<Period>) -> Result<usize, String> {
     Ok(takeovers)
 }
 
-/// A node confirms the lease of the leader, and is restarted. Then another node, which has not heard
-/// of the leader for long, asks it for its vote. Returns an error if it becomes a second leader.
+/// Tries to elect a second Raft leader, and returns an error if that succeeds. A node confirms the
+/// leader's lease and is restarted. Then another node, which has not heard from the leader for a
+/// long time, asks for its vote.
 async fn elect_second_leader(attempts: usize, change: Change) -> Result<(), String> {
     let mut nodes = Nodes::start_with(3, change).await;
     let mut made = 0;

@@ -125,7 +125,8 @@ async fn a_demoted_member_does_not_count() {
     nodes.storage(leader).put(op(), "a", Bytes::from_static(b"1")).await.unwrap();
 }
 
-/// A non-voter must learn of its removal, although it starts no election that could be refused.
+/// Checks that a Raft non-voter learns of its removal, although it starts no election that could be
+/// refused.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_non_voter_knows_it() {
     let nodes = Nodes::start(2).await;
@@ -161,7 +162,8 @@ async fn a_node_accepts_a_leader_that_joined_while_it_was_down() {
     arrives(&nodes, absent, "a", "1").await;
 }
 
-/// Node 0 keeps its address. It reaches nobody, so node 1 becomes the leader.
+/// Checks that a Raft node finds the leader after both have changed their addresses. Node 0 keeps
+/// its address. It reaches nobody, so node 1 becomes the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_moved_node_finds_a_moved_leader() {
     let mut nodes = Nodes::start(3).await;
@@ -181,7 +183,8 @@ async fn a_moved_node_finds_a_moved_leader() {
     arrives(&nodes, 2, "a", "2").await;
 }
 
-/// The runtime has one thread, so that each poll lets the removal make at most one step.
+/// Checks that a Raft member whose removal is interrupted stays a non-voter. The runtime has one
+/// thread, so that each poll advances the removal by at most one step.
 #[tokio::test]
 async fn an_interrupted_removal_leaves_no_candidate_for_a_vote() {
     let nodes = Nodes::start(3).await;

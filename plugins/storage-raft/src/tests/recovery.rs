@@ -21,7 +21,7 @@ async fn stop_all(nodes: &mut Nodes, count: usize) -> Vec<NodeIdentity> {
     members
 }
 
-/// The two remaining nodes must choose the one with the latest data.
+/// Checks that after a recovery, the two remaining Raft nodes elect the node with the latest data.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_remaining_nodes_continue_with_the_latest_data() {
     let mut nodes = Nodes::start(5).await;

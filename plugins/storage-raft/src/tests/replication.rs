@@ -22,7 +22,7 @@ pub(super) async fn put(nodes: &Nodes, node: usize, key: &str, value: &str) {
     nodes.storage(node).put(op(), key, value).await.unwrap();
 }
 
-/// Waits until a node has this value. A follower may be a moment behind.
+/// Waits until a Raft node has stored `value` under `key`. A follower may be a moment behind.
 pub(super) async fn arrives(nodes: &Nodes, node: usize, key: &str, value: &str) {
     until(&format!("node {node} has {key}"), async || {
         let entry = nodes.storage(node).get(op(), key).await.unwrap();

@@ -26,8 +26,8 @@ const INMEM: &str = "storage \"inmem\" {}\n";
 const KEYS: &str = "100";
 /// Size of a secret's value, in bytes.
 const VALUE: usize = 500;
-/// Number of rounds per second of a load. The speed of a virtual machine changes within seconds, so
-/// the compared servers take short turns.
+/// Number of measurement rounds per second of a load test. The speed of a virtual machine changes
+/// within seconds, so the compared servers take short turns.
 const ROUNDS_PER_SECOND: u32 = 3;
 
 fn main() -> Result<()> {
@@ -177,7 +177,8 @@ impl Bench {
         Running::start(command, target, &config.with_extension("log")).await
     }
 
-    /// Compares servers with a bare server that sends the same response as the first of them.
+    /// Benchmarks servers against a minimal HTTP server, which only repeats a response recorded
+    /// from the first server.
     async fn compare_with_bare(
         &mut self,
         servers: &[Prepared],

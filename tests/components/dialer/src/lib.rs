@@ -38,7 +38,8 @@ impl Provider for Dialer {
     }
 }
 
-/// Runs the operation in the key, for example `resolve/localhost`. Returns its result as text.
+/// Runs the network operation that a storage key names, for example `resolve/localhost`. Returns
+/// its result as text.
 fn dial(key: &str) -> std::io::Result<String> {
     match key.split_once('/').unwrap_or((key, "")) {
         ("resolve", name) => {

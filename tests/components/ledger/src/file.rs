@@ -11,20 +11,20 @@ use std::{
 
 use plugin_api::{Bytes, Error, ErrorKind, Result, Write};
 
-/// Minimum size at which the file is rewritten without outdated records, in bytes.
+/// Minimum size at which the storage's file is rewritten without outdated records, in bytes.
 const REWRITE_BYTES: u64 = 4 << 20;
 
-/// A record of the file.
+/// A record in the ledger storage's file: a batch of writes, a lock change or a write count.
 pub(crate) enum Record {
-    /// The writes of a batch, and the number of writes before them.
+    /// Record with the writes of a storage batch, and the number of writes before them.
     Writes { before: u64, writes: Vec<Write> },
     /// A lock was acquired or renewed for this time in milliseconds, or released if it is 0.
     Lock { key: String, owner: String, ttl_ms: u32 },
-    /// Total number of writes before the file was rewritten.
+    /// Record with the total number of writes before the storage's file was rewritten.
     Written(u64),
 }
 
-/// The open file.
+/// The open file in which the test storage keeps its records.
 pub(crate) struct File {
     path: PathBuf,
     file: fs::File,
@@ -33,8 +33,8 @@ pub(crate) struct File {
 }
 
 impl File {
-    /// Opens the file in a folder and passes its records to `take`. Deletes an incomplete record at
-    /// the end, which was never acknowledged.
+    /// Opens the ledger storage's file in a folder and passes its records to `take`. Deletes an
+    /// incomplete record at the end, which was never acknowledged.
     pub(crate) fn open(folder: &Path, mut take: impl FnMut(Record)) -> Result<Self> {
         let path = folder.join("ledger");
         let bytes = match fs::read(&path) {
@@ -67,7 +67,7 @@ impl File {
         self.length > self.rewrite_at
     }
 
-    /// Replaces the file by one with these records.
+    /// Replaces the storage's file by one with these records.
     pub(crate) fn rewrite(&mut self, records: &[Record]) -> Result<()> {
         let new = self.path.with_extension("new");
         let bytes: Vec<u8> = records.iter().flat_map(Record::encode).collect();
@@ -155,8 +155,8 @@ fn push(to: &mut Vec<u8>, bytes: &[u8]) {
     to.extend_from_slice(bytes);
 }
 
-/// Splits a byte string with its length off. Returns the string and the rest, or `None` if it is
-/// incomplete.
+/// Reads a length-prefixed byte string. Returns the string and the remaining bytes, or `None` if
+/// the string is incomplete.
 fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (length, rest) = bytes.split_first_chunk::<4>()?;
     rest.split_at_checked(u32::from_le_bytes(*length) as usize)

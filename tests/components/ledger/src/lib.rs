@@ -18,13 +18,13 @@ use plugin_api::{
 
 use crate::file::{File, Record};
 
-/// Maximum length of a value, in bytes.
+/// Maximum length of a stored value, in bytes.
 const VALUE_BYTES_MAX: usize = 1 << 20;
-/// Maximum number of writes in a batch.
+/// Maximum number of writes in a storage batch.
 const BATCH_OPS_MAX: usize = 1_000;
-/// Maximum size of a batch, in bytes.
+/// Maximum size of a storage batch, in bytes.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Number of changes that are kept. A caller with an older cursor gets `overflow`.
+/// Number of changes that the test storage keeps. A caller with an older cursor gets `overflow`.
 const CHANGES_MAX: usize = 10_000;
 
 plugin_api::export! {
@@ -55,19 +55,19 @@ impl Provider for Ledger {
     }
 }
 
-/// An open ledger. The state in memory corresponds to the file.
+/// An open instance of the test storage `ledger`. Its state in memory matches its file.
 struct LedgerStorage {
     all: Mutex<(State, File)>,
 }
 
-/// The state after all records of the file.
+/// In-memory state of the test storage after all records of its file are applied.
 #[derive(Default)]
 struct State {
     values: BTreeMap<String, StoredValue>,
     locks: BTreeMap<String, LockState>,
-    /// Total number of writes, which is also the current cursor.
+    /// Total number of storage writes, which is also the current cursor of the change feed.
     written: u64,
-    /// Keys of the last writes.
+    /// Storage keys of the most recent writes, oldest first.
     recent: VecDeque<String>,
 }
 
@@ -77,7 +77,7 @@ struct StoredValue {
     number: u64,
 }
 
-/// A lock that was acquired and not released.
+/// Owner and lifetime of an HA lock that was acquired and not released.
 struct LockState {
     owner: String,
     ttl_ms: u32,
@@ -87,8 +87,8 @@ struct LockState {
 // === impl State ===
 
 impl State {
-    /// Applies a record of the file. When the file is opened, a lock is held for its whole time to
-    /// live again, because the time that has passed since is unknown.
+    /// Applies a record of the storage file to the in-memory state. When the file is opened, each
+    /// lock gets its full TTL again, because the elapsed time is unknown.
     fn apply_record(&mut self, record: Record) {
         match record {
             Record::Written(written) => {
@@ -135,7 +135,7 @@ impl State {
         Some(self.recent.iter().skip(first).cloned().collect())
     }
 
-    /// Returns records that produce this state.
+    /// Returns the file records that rebuild the storage's current values and locks.
     fn records(&self) -> Vec<Record> {
         let value = |(key, stored): (&String, &StoredValue)| Record::Writes {
             before: stored.number - 1,
@@ -160,7 +160,7 @@ impl LedgerStorage {
         self.all.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Appends a record to the file and applies it.
+    /// Appends a record to the storage's file and applies it to the state in memory.
     fn write(ledger: &mut (State, File), record: Record) -> Result<()> {
         let (state, file) = ledger;
         file.append(&record)?;
@@ -225,7 +225,8 @@ impl Storage for LedgerStorage {
         Ok((before + 1..).zip(writes).map(version).collect())
     }
 
-    /// Blocks the instance during the wait.
+    /// Returns the storage keys that have changed since `cursor`. If there are none, blocks the
+    /// WASM instance for `wait`.
     async fn changes(&self, _op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
         let state = &self.open().0;
         let cursor_now = state.written.to_string();

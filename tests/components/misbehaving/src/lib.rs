@@ -10,11 +10,12 @@ use plugin_api::{
 struct Misbehaving;
 
 struct MisbehavingStorage {
-    /// If set, `close` never returns.
+    /// If set, the test storage's `close` never returns.
     close: Option<String>,
 }
 
-/// Runs when an instance is created. Never returns if the variable is granted.
+/// Runs when a WASM instance is created. Never returns if the instance can read the environment
+/// variable `CARGO_PKG_NAME`.
 extern "C" fn start() {
     while std::env::var_os("CARGO_PKG_NAME").is_some() {
         std::hint::spin_loop();
@@ -99,7 +100,8 @@ impl Storage for MisbehavingStorage {
     }
 }
 
-/// Returns the value of a key, or breaks a rule.
+/// Returns the value of a storage key, or misbehaves as the key says, for example with a panic or
+/// an endless loop.
 async fn value(key: &str) -> Result<Option<Bytes>> {
     match key.split_once('/').unwrap_or((key, "")) {
         ("panic", _) => panic!("as it was told"),

@@ -19,19 +19,21 @@ pub trait Factory: Send + Sync {
         Ok(None)
     }
 
-    /// Drops the instance like a crash, and opens the lock again. Returns `None` if the state is
-    /// lost.
+    /// Drops the HA lock instance as in a crash, and opens it again. Returns `None` if the lock's
+    /// state is lost.
     async fn reopen(&self, lock: Arc<dyn HaLock>) -> Result<Option<Arc<dyn HaLock>>> {
         drop(lock);
         Ok(None)
     }
 
-    /// Returns the shortest time to live that the lock supports. The cases wait for its expiry.
+    /// Returns the shortest time to live that the HA lock supports. The test cases wait for its
+    /// expiry.
     fn ttl(&self) -> Duration {
         Duration::from_secs(2)
     }
 
-    /// Returns access to the service, if the lock connects to it over TCP.
+    /// Returns network access to the HA lock's backend service, if the lock connects to it over
+    /// TCP.
     fn network(&self) -> Option<&dyn Network<dyn HaLock>> {
         None
     }

@@ -49,7 +49,8 @@ pub(super) async fn many(opened: &Opened, prefix: &str, class: Class) -> Verdict
     Ok(())
 }
 
-/// Calls functions of each contract, and checks that the results belong to this caller.
+/// Calls a plugin's storage, HA lock and seal, if it has them. Checks that the results belong to
+/// this caller.
 pub(super) async fn answers(opened: &Opened, prefix: &str, number: usize) -> Verdict {
     let text = format!("caller {number}");
     if let Some(storage) = &opened.storage {
@@ -77,8 +78,8 @@ pub(super) async fn answers(opened: &Opened, prefix: &str, number: usize) -> Ver
     Ok(())
 }
 
-/// Measures how long each function blocks the calling thread. Uses the shortest of several times,
-/// because the machine may be busy.
+/// Checks that the plugin's functions do not block the calling thread. Uses the shortest of several
+/// measurements, because the machine may be busy.
 pub(super) async fn return_soon(opened: &Opened, prefix: &str) -> Verdict {
     const TRIES: usize = 10;
     const LIMIT: Duration = Duration::from_millis(10);

@@ -7,10 +7,10 @@ use plugin_api::{Blob, Result, Seal};
 
 use crate::{Environment, Network};
 
-/// Opens the seal for the tests. Only [`open`](Self::open) is mandatory.
+/// Factory that opens the seal for the conformance suite. Only [`open`](Self::open) is mandatory.
 #[async_trait]
 pub trait Factory: Send + Sync {
-    /// Opens the seal. The key must be the same each time.
+    /// Opens the seal under test. It must use the same key each time.
     async fn open(&self) -> Result<Arc<dyn Seal>>;
 
     /// Opens the seal with an additional setting. Returns `None` if the seal has no settings.
@@ -40,13 +40,15 @@ pub trait Factory: Send + Sync {
         Ok(None)
     }
 
-    /// Disables or enables the key at the service. Returns `false` if this is not possible.
+    /// Disables or enables the tested seal's key in its service, such as a KMS or an HSM. Returns
+    /// `false` if this is not possible.
     async fn disable(&self, disabled: bool) -> Result<bool> {
         let _ = disabled;
         Ok(false)
     }
 
-    /// Returns access to the service, if the seal connects to it over TCP.
+    /// Returns network access to the tested seal's service, such as a KMS, if the seal connects to
+    /// it over TCP.
     fn network(&self) -> Option<&dyn Network<dyn Seal>> {
         None
     }
@@ -57,14 +59,15 @@ pub trait Factory: Send + Sync {
     }
 }
 
-/// A blob of an earlier release, which the current one must decrypt.
+/// A secret that an earlier release of the seal encrypted, and that the current release must
+/// decrypt.
 #[derive(Clone, Debug)]
 pub struct Golden {
     /// Version of the seal release that encrypted the blob, for example `0.1.0`.
     pub release: String,
     /// Secret as an earlier release of the seal has encrypted it.
     pub blob: Blob,
-    /// Additional authenticated data of the blob.
+    /// Additional authenticated data with which the seal's earlier release encrypted the secret.
     pub aad: Vec<u8>,
     /// Plaintext to which the earlier release's blob must decrypt. Do not use a real secret.
     pub plaintext: Vec<u8>,

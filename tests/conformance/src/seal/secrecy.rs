@@ -12,7 +12,7 @@ use crate::{
 
 /// Number of random bytes that one call requests from the seal.
 const RANDOM_BYTES: usize = 64;
-/// Maximum time of a wrap and an unwrap together.
+/// Maximum total time for a seal to wrap and unwrap a secret.
 const PAIR_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -68,7 +68,7 @@ async fn ungranted(cx: &Context<'_>) -> Verdict {
     }
 }
 
-/// Causes errors in many ways, and searches all errors and log lines for secrets.
+/// Causes seal errors in many ways, and checks that no error or log line contains secrets.
 async fn secrets(cx: &Context<'_>) -> Verdict {
     let blob = cx.wrap(CANARY.as_bytes(), CANARY.as_bytes()).await?;
     let mut torn = blob.clone();

@@ -11,7 +11,7 @@ use crate::{
     case::{Verdict, ensure, equal, fail, skip, suite_error},
 };
 
-/// Maximum time until calls fail if the service cannot be reached.
+/// Time within which a seal's calls must fail if its service, such as a KMS, cannot be reached.
 const HANG: Duration = Duration::from_secs(30);
 /// Maximum time until the seal works again after its service does.
 const RECOVERY: Duration = Duration::from_secs(5);

@@ -60,8 +60,8 @@ async fn differ(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-/// Checks the result for a changed blob, which must be an error or the original secret. Returns
-/// whether it is an error.
+/// Checks the result of unwrapping a modified blob, which must be an error or the original secret.
+/// Returns whether it is an error.
 fn is_refused(result: Result<Secret<Vec<u8>>>, want: &[u8]) -> Verdict<bool> {
     match result {
         Err(error) if error.kind == ErrorKind::Panicked => fail("a changed blob causes a panic"),

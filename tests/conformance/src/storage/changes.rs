@@ -23,8 +23,8 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("G04", "without changes, a call ends after its wait", patient).await;
 }
 
-/// Reads changes until all wanted keys are reported. Fails if one is missing after the maximum
-/// time.
+/// Reads the storage's change reports until they have named all `wanted` keys. Fails if a key is
+/// still missing at the time limit.
 async fn collect(
     setup: &Setup<'_>,
     storage: &Arc<dyn Storage>,

@@ -17,7 +17,8 @@ use crate::{
 
 /// Number of concurrent clients in the conformance cases `B10` and `B11`.
 const CLIENTS: usize = 8;
-/// Maximum time until a writer in `B11` must be refused.
+/// Time within which the storage must refuse writes whose checked key was replaced, in conformance
+/// case `B11`.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -188,7 +189,8 @@ async fn increment_both(storage: Arc<dyn Storage>, keys: [String; 2], times: usi
     Ok(())
 }
 
-/// Replaces a key while many writers check its old version, as a node does that becomes active.
+/// Checks that a write which requires a key's old version has no effect after the key is replaced.
+/// The case replaces the key while many writers run, as a node does when it becomes active.
 async fn replaced(cx: &Context<'_>) -> Verdict {
     cx.needs_checks()?;
     let mut random = cx.random();

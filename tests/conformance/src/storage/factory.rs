@@ -34,7 +34,8 @@ pub trait Factory: Send + Sync {
         None
     }
 
-    /// Returns access to the service, if the storage connects to it over TCP.
+    /// Returns access to the service behind the tested storage, if the storage connects to it over
+    /// TCP.
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {
         None
     }

@@ -20,7 +20,7 @@ use crate::{
 const BUDGET: Duration = Duration::from_secs(3);
 /// Tolerated delay of a storage call after its deadline.
 const LATE_MAX: Duration = Duration::from_millis(250);
-/// Maximum time until the storage works again after its service does.
+/// Maximum time for a storage to recover once its backend service is available again.
 const RECOVERY: Duration = Duration::from_secs(5);
 /// Time after which a storage call is considered to hang.
 const HANG: Duration = Duration::from_secs(30);

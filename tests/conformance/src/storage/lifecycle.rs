@@ -16,7 +16,7 @@ mod usage;
 
 use usage::Usage;
 
-/// Number of times that `Y02` opens and closes the storage per series.
+/// Number of times that the resource leak test (`Y02`) opens and closes the storage per series.
 const ROUNDS: usize = 100;
 /// Maximum number of series of open-close rounds in the resource leak test.
 const SERIES: usize = 4;
@@ -64,8 +64,9 @@ async fn again(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn 
     }
 }
 
-/// Fails if the resources of the process increase in every series. A single increase can have
-/// another cause, such as memory that the allocator keeps.
+/// Checks that closing and reopening a storage leaks no resources. Fails only if the usage grows in
+/// every series of rounds. A single increase can have another cause, such as memory that the
+/// allocator keeps.
 async fn leaks(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     let mut storage = again(setup, storage).await?;
     let mut verdict = Ok(());
@@ -142,7 +143,7 @@ async fn twice(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     equal("the existing value", read(&storage, &key).await?, Some(Bytes::from("v")))
 }
 
-/// Causes errors in many ways, and searches all errors and log lines for secrets.
+/// Causes storage errors in many ways, and checks that no error or log line contains secrets.
 async fn secrets(cx: &Context<'_>, recorder: &crate::recorder::Recorder) -> Verdict {
     let Capabilities { max_value_bytes, max_key_bytes, .. } = cx.caps;
     let value = || Bytes::from(CANARY);

@@ -37,7 +37,8 @@ pub(super) enum Step {
 /// Whether a check in a storage batch must succeed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Expect {
-    /// The batch check expects the present version, or that a missing key is absent.
+    /// A batch check that passes: it expects the key's current version, or its absence if the key
+    /// is missing.
     Holds,
     /// The batch check expects a wrong version, so it must fail.
     Fails,
@@ -79,7 +80,8 @@ fn name(random: &mut Random) -> &'static str {
     random.choose(&NAMES).copied().unwrap_or("a")
 }
 
-/// Makes the storage calls below a new prefix, and compares each result with the model.
+/// Runs a sequence of storage calls below a new key prefix, and compares each result with an
+/// in-memory model.
 pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
     static RUNS: AtomicU64 = AtomicU64::new(0);
     let prefix = cx.key(&format!("run-{}/", RUNS.fetch_add(1, Ordering::Relaxed)));
@@ -96,7 +98,7 @@ pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
 #[derive(Default)]
 struct Model {
     entries: BTreeMap<&'static str, Entry>,
-    /// A version that each key had earlier.
+    /// An outdated version of each storage key.
     earlier: BTreeMap<&'static str, Version>,
 }
 
@@ -146,7 +148,8 @@ async fn make(cx: &Context<'_>, prefix: &str, model: &mut Model, step: &Step) ->
 }
 
 impl Model {
-    /// Applies writes, for which the storage has returned these versions.
+    /// Applies writes to the model of the storage, with the versions that the tested storage
+    /// returned.
     fn write(&mut self, writes: &[(&'static str, Option<u64>)], versions: &[Version]) -> Verdict {
         equal("the number of versions", versions.len(), writes.len())?;
         for ((name, value), version) in writes.iter().zip(versions) {
@@ -178,7 +181,7 @@ impl Model {
     }
 }
 
-/// Returns a value with up to 300 bytes, which depends on the number.
+/// Returns up to 300 pseudo-random bytes, with `value` as the seed.
 fn bytes(value: u64) -> Bytes {
     let mut random = Random::new(value);
     let length = random.below(300);

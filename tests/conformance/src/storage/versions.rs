@@ -75,8 +75,8 @@ async fn unique(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     }
 }
 
-/// Writes different values, and deletes the key after every third. Fails if one of them has the
-/// version of an earlier value.
+/// Writes different values to one storage key, and deletes the key after every third write. Fails
+/// if a value gets the version of an earlier value.
 async fn write_values(
     setup: &Setup<'_>,
     storage: &Arc<dyn Storage>,

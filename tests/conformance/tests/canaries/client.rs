@@ -22,7 +22,7 @@ use crate::{
     wire::{self, Reply},
 };
 
-/// Maximum number of connections, which the suite checks.
+/// Maximum number of connections of the test provider. The conformance suite checks this limit.
 pub(crate) const CONNECTIONS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -32,7 +32,8 @@ pub(crate) enum ClientFault {
     RepeatsWrites,
     /// Deliberate bug: a write without checks is sent again after its connection broke.
     RepeatsUncheckedWrites,
-    /// Deliberate bug: the client compares the versions itself, before the write.
+    /// Deliberate bug: the storage client compares the versions of keys itself, before it sends the
+    /// write.
     ComparesItself,
     NeverReconnects,
     IgnoresDeadlines,
@@ -123,7 +124,8 @@ impl Client {
         }
     }
 
-    /// Compares the versions of the keys, as a storage without transactions could do.
+    /// Evaluates a batch's version checks with separate reads, as a storage without transactions
+    /// could do.
     async fn compare(&self, op: Op, checks: &[Check]) -> Result<()> {
         for (index, check) in checks.iter().enumerate() {
             let entry = self.get(op, check.key()).await?;
@@ -139,7 +141,7 @@ fn unavailable(error: io::Error) -> Error {
     Error::new(ErrorKind::Unavailable, format!("the service is unavailable: {}", error.kind()))
 }
 
-/// Sends a line and reads the response.
+/// Sends a request as one line of JSON and reads the reply.
 async fn exchange(stream: &mut BufReader<TcpStream>, request: &Value) -> io::Result<Reply> {
     stream.write_all(format!("{request}\n").as_bytes()).await?;
     stream.flush().await?;

@@ -24,7 +24,8 @@ pub(crate) enum LockFault {
     PromisesTooMuch,
     /// Deliberate bug: every owner gets the HA lock.
     NeverExcludes,
-    /// Deliberate bug: a waiting owner looks for a free lock only after the expiry.
+    /// Deliberate bug: an owner that waits for the HA lock notices only its expiry, and not an
+    /// earlier release.
     NoticesOnlyExpiry,
     /// Deliberate bug: the lock goes to an owner that no longer waits.
     KeepsLeavers,
@@ -68,7 +69,7 @@ impl Locks {
         Self { fault, ..Self::default() }
     }
 
-    /// Returns correct session locks, which guarantee no holding time.
+    /// Returns session-based HA locks without an injected fault. They guarantee no holding time.
     pub(crate) fn session() -> Self {
         Self { is_session: true, ..Self::default() }
     }
@@ -94,8 +95,8 @@ impl Locks {
         Instant::now() + ttl
     }
 
-    /// Takes the lock if it is free or belongs to this owner. Otherwise returns the time of its
-    /// expiry.
+    /// Takes the HA lock if it is free or belongs to this owner. Otherwise returns the time at
+    /// which the lock expires.
     fn take(&self, key: &str, owner: &str, ttl: Duration) -> Result<(), Instant> {
         let mut held = self.held.lock();
         let current = held.get(key).filter(|held| Instant::now() < held.until);

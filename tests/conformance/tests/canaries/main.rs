@@ -39,8 +39,8 @@ fn assert_conforms(report: &Report, skipped: &[&str]) {
     assert_eq!(skips, skipped, "{report}");
 }
 
-/// Checks that the only case of a run fails with these words. Some faults are races, so the run is
-/// repeated.
+/// Checks that a conformance run's only case fails with a message that contains `words`. Some
+/// faults are races, so the run is repeated.
 async fn assert_found(fault: &str, words: &str, run: impl AsyncFn() -> Report) {
     const TRIES: usize = 8;
     let mut found = String::new();

@@ -36,7 +36,8 @@ pub(crate) struct Service {
 struct State {
     store: Store,
     locks: Locks,
-    /// The service's change log: the sequence number of its first key, and the changed keys.
+    /// Change log of the test storage service: the sequence number of its first key, and the
+    /// changed keys.
     changed: Mutex<(usize, Vec<String>)>,
     fault: Option<ServiceFault>,
 }

@@ -86,8 +86,8 @@ async fn enable(root: &client::Client, options: Value) -> u16 {
     root.send(&request).await.unwrap().status.as_u16()
 }
 
-/// CVE-2024-0831 (HCSEC-2024-01): one audit device with `log_raw` made the other devices write
-/// secrets in clear as well.
+/// Regression test for CVE-2024-0831 (HCSEC-2024-01): one audit device with `log_raw` made the
+/// other devices write secrets in plain text as well.
 #[tokio::test]
 async fn a_raw_audit_device_leaves_the_others_hashed() {
     let shared = Shared::get().await;
@@ -149,8 +149,8 @@ async fn an_audit_log_shows_no_token_and_no_accessor() {
     }
 }
 
-/// CVE-2025-62705 (GHSA-rc54-2g2c-g36g): values that were not texts, such as the bytes that
-/// `sys/raw` returns, were not hashed.
+/// Regression test for CVE-2025-62705 (GHSA-rc54-2g2c-g36g): audit logs did not hash values other
+/// than strings, such as the bytes that `sys/raw` returns.
 #[tokio::test]
 async fn an_audit_log_hashes_values_of_every_type() {
     let shared = Shared::get().await;

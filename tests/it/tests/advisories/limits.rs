@@ -7,6 +7,8 @@ use super::{Shared, raw, raw_bytes};
 /// Time limit for refusing a request that exceeds a limit, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(5);
 
+/// Checks that a request body over the size limit is refused before it arrives.
+///
 /// CVE-2023-6337 (HCSEC-2023-34): a client without a token could fill the memory with the body of
 /// one large request.
 #[tokio::test]
@@ -22,9 +24,11 @@ async fn a_body_over_the_limit_is_refused_before_it_arrives() {
     }
 }
 
+/// Checks that the server refuses JSON that needs too much memory.
+///
 /// CVE-2025-6203 (HCSEC-2025-24), CVE-2025-59043 (GHSA-g46h-2rq9-gw5m), CVE-2025-12044
-/// (HCSEC-2025-31): JSON of a few megabytes could take 35 times as much memory once it was
-/// decoded, and minutes to audit. No token was needed.
+/// (HCSEC-2025-31): JSON of a few megabytes could take 35 times as much memory once decoded, and
+/// minutes to audit. No token was needed.
 #[tokio::test]
 async fn json_that_needs_much_memory_is_refused() {
     let shared = Shared::get().await;

@@ -4,9 +4,9 @@ use serde_json::json;
 
 use super::Shared;
 
-/// CVE-2026-63131 (GHSA-xp3c-3jw3-4vcr), CVE-2026-12624 (HCSEC-2026-26): a user with access to a
-/// whole mount, except for one folder, could list the names in that folder. A recursive list of the
-/// whole mount must not show them either.
+/// Regression test for CVE-2026-63131 (GHSA-xp3c-3jw3-4vcr) and CVE-2026-12624 (HCSEC-2026-26). A
+/// user with access to a whole mount, except for one folder, could list the names in that folder. A
+/// recursive list of the whole mount must not show them either.
 #[tokio::test]
 async fn a_denied_folder_is_not_listed() {
     let shared = Shared::get().await;
@@ -41,7 +41,8 @@ async fn a_denied_folder_is_not_listed() {
     }
 }
 
-/// CVE-2026-63131 and CVE-2026-12624 for KV 2, which lists names under two paths.
+/// Checks that KV version 2 does not list the names in a denied folder, under either `metadata/` or
+/// `detailed-metadata/` (CVE-2026-63131 and CVE-2026-12624).
 #[tokio::test]
 async fn a_denied_folder_is_not_listed_with_its_metadata() {
     let shared = Shared::get().await;
@@ -65,8 +66,9 @@ async fn a_denied_folder_is_not_listed_with_its_metadata() {
     }
 }
 
-/// CVE-2026-93335 (HCSEC-2026-56): a user who may disable mounts, except for one, could disable
-/// that one by adding a slash to the path or leaving it out.
+/// Checks that a deny rule applies with and without a trailing slash. In CVE-2026-93335
+/// (HCSEC-2026-56), a user who may disable all mounts but one could disable that one by adding or
+/// omitting the slash.
 #[tokio::test]
 async fn a_deny_rule_holds_with_and_without_a_slash() {
     let shared = Shared::get().await;
@@ -125,8 +127,8 @@ async fn a_denied_name_is_denied_in_any_spelling() {
     assert_eq!(policy.data().unwrap()["policy"], kept["policy"]);
 }
 
-/// CVE-2026-45808 (GHSA-v8v8-cm84-m686): the older path of an endpoint was not checked like the
-/// current one.
+/// Checks that a deny rule also applies to the older paths of an endpoint. In CVE-2026-45808
+/// (GHSA-v8v8-cm84-m686), the older path was not checked like the current one.
 #[tokio::test]
 async fn a_deny_rule_holds_for_older_paths() {
     let shared = Shared::get().await;
@@ -159,8 +161,8 @@ async fn a_deny_rule_holds_for_older_paths() {
     assert_eq!(shared.send(&token, "GET /v1/sys/policy/older-paths", "").await.status, 200);
 }
 
-/// CVE-2026-89322 (HCSEC-2026-43), second half: a user who may create tokens, but not with a
-/// certain policy, could ask for that policy in another spelling.
+/// Regression test for the second half of CVE-2026-89322 (HCSEC-2026-43). A user who may create
+/// tokens, but not with a certain policy, could ask for that policy in another spelling.
 #[tokio::test]
 async fn a_denied_policy_is_not_given_to_a_token_in_any_spelling() {
     let shared = Shared::get().await;
@@ -184,6 +186,8 @@ async fn a_denied_policy_is_not_given_to_a_token_in_any_spelling() {
     assert_eq!(allowed.status, 200, "{allowed:?}");
 }
 
+/// Checks that a non-root token cannot assign the `root` policy in any spelling.
+///
 /// CVE-2025-5999 (HCSEC-2025-13), CVE-2025-54996 (GHSA-vf84-mxrq-crqc), CVE-2025-64761
 /// (GHSA-7ff4-jw48-3436): an operator who may assign any policy except for `root` could assign
 /// `ROOT` or ` root`.
@@ -243,9 +247,11 @@ async fn a_path_with_dots_does_not_leave_its_folder() {
     }
 }
 
-/// CVE-2026-115361 (GHSA-hr5j-3j78-4vh2): a rule that denies a path with a template was dropped if
-/// the template could not be filled in, so that a broader rule allowed the path. Here such a rule
-/// denies whatever begins like its path, unless a narrower rule allows it.
+/// Checks that a deny rule still applies if its path template cannot be filled in. It denies
+/// whatever begins like its path, unless a narrower rule allows it.
+///
+/// CVE-2026-115361 (GHSA-hr5j-3j78-4vh2): such a rule was dropped, so that a broader rule allowed
+/// the path.
 #[tokio::test]
 async fn a_deny_rule_with_a_template_still_denies() {
     let shared = Shared::get().await;
@@ -270,8 +276,10 @@ async fn a_deny_rule_with_a_template_still_denies() {
     assert_eq!(shared.send(&token, "GET /v1/templated/shared", "").await.status, 200);
 }
 
-/// CVE-2026-105820 (HCSEC-2026-42), CVE-2026-115365 (GHSA-mjch-vcw3-hhmf): the names of a token's
-/// policies were resolved like paths, so that `x/../admin` gave the rights of another policy.
+/// Checks that policy names are not resolved like paths.
+///
+/// CVE-2026-105820 (HCSEC-2026-42), CVE-2026-115365 (GHSA-mjch-vcw3-hhmf): a token with the policy
+/// `x/../admin` had the rights of another policy.
 #[tokio::test]
 async fn the_name_of_a_policy_is_not_resolved_as_a_path() {
     let shared = Shared::get().await;

@@ -41,8 +41,9 @@ async fn nobody_starts_or_cancels_a_rekey_without_a_token() {
     }
 }
 
-/// The second half of CVE-2025-4656: the configuration can allow a rekey without a token. Then the
-/// key that a holder has entered must not be lost to anybody who cancels.
+/// Checks that cancelling a rekey requires its nonce once a key was entered (second half of
+/// CVE-2025-4656). The configuration can allow rekeys without a token, so anybody could otherwise
+/// discard the entered keys.
 #[tokio::test]
 async fn a_rekey_with_keys_is_cancelled_only_with_its_nonce() {
     let listener = " disable_unauthed_rekey_endpoints = false\n";
@@ -73,9 +74,10 @@ const PGP_KEY: &str = "\
     /jbyA8JSRCkJ6AFmBooOkSS6bU+G0oNGFxvu/+eB+BX3AP95shIsP9a+I1VBEvk2pVAU+f6OClQlYb68VGkp\
     lIhLDQ==";
 
-/// CVE-2026-115357 (GHSA-q74w-hv5x-6hxf): a new root token was handed out although the response
-/// could not be audited. All endpoints share this check. The keys here are many, so that the audit
-/// device fails before the response is ready.
+/// Checks that new keys are withheld if the response cannot be audited. In CVE-2026-115357
+/// (GHSA-q74w-hv5x-6hxf), a new root token was handed out in this case. All endpoints share this
+/// protection. The test requests many keys, so that the audit device fails before the response is
+/// ready.
 #[tokio::test]
 async fn keys_that_cannot_be_audited_are_withheld() {
     let folder = TempDir::new().unwrap();
@@ -107,7 +109,8 @@ async fn keys_that_cannot_be_audited_are_withheld() {
     assert!(repeated.status == 200 && repeated.text.contains("keys_base64"), "{repeated:?}");
 }
 
-/// CVE-2026-115363 (GHSA-3237-j65r-m5rp): the configuration as the API shows it held a secret key.
+/// Checks that the API shows the configuration without secrets. In CVE-2026-115363
+/// (GHSA-3237-j65r-m5rp), the shown configuration held a secret key.
 #[tokio::test]
 async fn the_shown_configuration_has_no_secrets() {
     const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
@@ -153,8 +156,8 @@ async fn the_api_registers_no_plugin() {
     assert_eq!(mount.await.status, 400);
 }
 
-/// CVE-2026-104088 (GHSA-rh46-vc3j-w2w3): a request could name an operation that only the server
-/// itself may start, and so create tokens without logging in.
+/// Checks that a request cannot name an operation that only the server itself may start. In
+/// CVE-2026-104088 (GHSA-rh46-vc3j-w2w3), such a request could create tokens without logging in.
 #[tokio::test]
 async fn a_request_starts_no_internal_operation() {
     let shared = Shared::get().await;

@@ -31,8 +31,8 @@ async fn nodes_unseal_themselves_with_aws_kms() {
     check(&Kms::aws().await).await;
 }
 
-/// Initializes one node, and then kills all of them. They must unseal themselves each time, also if
-/// the KMS is down when they start.
+/// Initializes one node of a cluster, and then kills and restarts all nodes. Checks that they
+/// unseal themselves each time, even if the KMS is down when they start.
 async fn check(kms: &Kms) {
     let mut nodes = launch(kms);
     for node in &nodes {

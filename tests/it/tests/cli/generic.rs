@@ -61,8 +61,9 @@ const CASES: &[Case] = &[
     ok("print token", &["root\n"]),
 ];
 
-/// Invalid command lines and unreachable servers. The exit code is 1, or 2 after a request was
-/// made.
+/// Test cases for invalid command lines, unreachable servers, help and version output. Failures
+/// exit with code 1, or 2 after a request was made. A missing or unknown top-level command exits
+/// with 127.
 const INVALID_LINES: &[Case] = &[
     fails(127, "", &["Usage: strongroom <command>", "Common commands:"]),
     fails(127, "nosuch", &["Usage: strongroom <command>"]),

@@ -50,7 +50,7 @@ fn value(output: &str, name: &str) -> String {
     value.unwrap_or_else(|| panic!("{name:?} is missing in {output}")).trim().to_owned()
 }
 
-/// Lets key holders enter two keys. Returns the output of the last one.
+/// Runs a command once with each of two key shares. Returns the output of the second run.
 fn enter(terminal: &Terminal, command: &str, nonce: &str, keys: &[String; 2]) -> String {
     let [first, second] = keys;
     terminal.output(&format!("{command} -nonce={nonce} {first}"));

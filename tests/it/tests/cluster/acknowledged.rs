@@ -8,7 +8,8 @@ use super::{
     store::StoreKind,
 };
 
-/// Number of changes of each kind. The active node steps down after each of them.
+/// Number of test rounds. Each round changes a policy and revokes a token. The active node steps
+/// down after the policy change and after the revocation.
 const ROUNDS: usize = 4;
 const ALLOWED: &str = "path \"kv/data/a\" { capabilities = [\"read\"] }";
 const DENIED: &str = "path \"kv/data/a\" { capabilities = [\"deny\"] }";

@@ -18,13 +18,15 @@ pub(crate) enum Fault {
     StepDown,
     /// The connections between the standbys and the active node are cut.
     Disconnect,
-    /// The stores crash and start again. If the nodes store the data themselves, all nodes crash.
+    /// The storage servers crash and start again. If the nodes store the data themselves, all nodes
+    /// crash.
     StoreCrash,
     /// The process of the active node is killed and starts again.
     Kill,
-    /// The process of the active node stops until another node is active, and then continues.
+    /// Fault that pauses the process of the active node until another node is active.
     Pause,
-    /// The active node of a Raft cluster reaches only a minority until another one is active.
+    /// Fault in which the active Raft node reaches only a minority of the cluster, until another
+    /// node is active.
     IsolateActive,
     /// A standby of a Raft cluster reaches no other node.
     IsolateStandby,
@@ -46,7 +48,7 @@ pub(crate) const RAFT_FAULTS: [Fault; 7] = [
 ];
 
 impl Fault {
-    /// Causes this fault, and waits until all nodes answer again.
+    /// Injects this fault into the test cluster, and waits until all nodes answer again.
     pub(crate) async fn cause(self, cluster: &mut Cluster) {
         let active = cluster.active().await;
         match self {

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::support::{TestServer, free_address};
 
-/// Name in the certificate of the nodes. No name server knows it.
+/// Host name in the TLS certificate of the test nodes. DNS cannot resolve it.
 const SERVER_NAME: &str = "vault.internal";
 
 #[tokio::test]
@@ -30,7 +30,8 @@ async fn nodes_join_a_cluster_through_a_load_balancer() {
     check(Cluster::start_raft_with(&settings).await).await;
 }
 
-/// Nodes must join through a load balancer whose health probe also accepts uninitialized nodes.
+/// Checks that Raft nodes can join through a load balancer whose health probe also accepts
+/// uninitialized nodes.
 #[tokio::test]
 async fn nodes_join_through_a_load_balancer_that_also_leads_to_nodes_without_data() {
     let mut settings = RaftSettings::new(NODES);
@@ -51,7 +52,8 @@ async fn nodes_join_a_cluster_by_a_host_name() {
     check(Cluster::start_raft_with(&settings).await).await;
 }
 
-/// The nodes use all keys of `retry_join` that Vault's documentation shows, and an automatic seal.
+/// Checks that a Raft node joins through TLS and unseals itself. The test uses all `retry_join`
+/// settings that Vault's documentation shows.
 #[tokio::test]
 async fn a_node_joins_through_tls_and_unseals_itself() {
     let key = KeyPair::generate().unwrap();
@@ -93,7 +95,8 @@ async fn a_node_joins_through_tls_and_unseals_itself() {
     second.until("forward requests", async |_| root.read("sys/mounts").await.is_ok()).await;
 }
 
-/// Checks that there is one cluster, and that each node can take it over.
+/// Checks that the nodes form one cluster, whose data stays readable each time the active node
+/// steps down.
 async fn check(cluster: Cluster) {
     for node in cluster.nodes() {
         assert!(node.root.init(&InitRequest::shamir(1, 1)).await.is_err(), "initialized twice");

@@ -18,7 +18,8 @@ pub(crate) struct Event {
     pub(crate) outcome: Outcome,
 }
 
-/// Result of an operation, as the client has observed it. No two writes have the same value.
+/// Result of an operation on a secret, as the test client has observed it. No two writes have the
+/// same value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
     /// A read has returned the secret's newest version and its value, or `None` if it is deleted.
@@ -41,7 +42,7 @@ pub(crate) enum Outcome {
     UnknownWrite {
         value: u64,
     },
-    /// A deletion may have taken effect, or may still do so.
+    /// The outcome of a secret's deletion is unknown: it may have taken effect, or may still do so.
     UnknownDeletion,
 }
 
@@ -53,10 +54,11 @@ impl fmt::Display for Event {
     }
 }
 
-/// Position of a state in the order of all states: `2 * version`, and one more if it is deleted.
+/// State of a secret as an ordered number: `2 * version`, plus 1 if the version is deleted.
 type State = u64;
 
-/// The writer of a value, and the state that had been seen when the write began.
+/// The recorded operation that wrote a value, and the state of the secret that had been seen when
+/// the write began.
 struct Writer<'a> {
     event: &'a Event,
     before: State,
@@ -97,8 +99,8 @@ pub(crate) fn check(events: &[Event]) -> Result<(), String> {
     check_gaps(events, &values)
 }
 
-/// Returns for each operation the newest state that was seen by an operation which had ended when
-/// it began.
+/// Returns, for each operation, the newest state of the secret seen by the operations that had
+/// ended when this operation began.
 fn states_before(events: &[Event]) -> Vec<State> {
     let begins = events.iter().enumerate().map(|(number, event)| (event.begin, false, number));
     let ends = events.iter().enumerate().map(|(number, event)| (event.end, true, number));
@@ -123,7 +125,7 @@ fn states_before(events: &[Event]) -> Vec<State> {
     before
 }
 
-/// Checks that the writer of a value could have created this version.
+/// Checks that the recorded write of a value could have created this version of the secret.
 fn check_writer(event: &Event, version: u64, writer: Option<&Writer<'_>>) -> Result<(), String> {
     let Some(Writer { event: writer, before }) = writer else {
         return Err(format!("nobody has written the value in\n{event}"));
@@ -139,7 +141,8 @@ fn check_writer(event: &Event, version: u64, writer: Option<&Writer<'_>>) -> Res
     Err(format!("this write cannot have created version {version}:\n{writer}\n{event}"))
 }
 
-/// Checks that each version has its own write. Otherwise a write has taken effect twice.
+/// Checks that each version of the secret comes from a different write. Otherwise a write has taken
+/// effect twice.
 fn check_gaps(events: &[Event], values: &BTreeMap<u64, u64>) -> Result<(), String> {
     let newest = values.last_key_value().map_or(0, |(version, _)| *version);
     let missing = newest - values.len() as u64;
@@ -158,7 +161,7 @@ fn check_gaps(events: &[Event], values: &BTreeMap<u64, u64>) -> Result<(), Strin
     ))
 }
 
-/// Describes a read or write of a state that was replaced before.
+/// Returns the error message for a read or write that saw a stale state of the secret.
 fn old_state(events: &[Event], event: &Event, before: State) -> String {
     let newer = events.iter().filter(|other| other.end < event.begin);
     let newer = newer.filter(|other| match other.outcome {

@@ -22,7 +22,8 @@ use super::nodes::Cluster;
 const CLIENTS: usize = 3;
 /// Number of acknowledged writes after each fault.
 const WRITES: usize = 100;
-/// Maximum time until the clients have written again: a failover and some attempts.
+/// Maximum wait until the test clients write successfully again. It allows for a failover and some
+/// retries.
 const PROGRESS_MAX: Duration = Duration::from_secs(60);
 
 #[tokio::test]

@@ -47,7 +47,8 @@ async fn all_nodes_are_replaced_while_clients_use_the_cluster() {
     workload.finish().await;
 }
 
-/// Removes a node that is still running. It must notice this, and answer no more requests.
+/// Removes a running node from the cluster. Checks that the node notices this and answers no more
+/// requests.
 async fn remove(cluster: &Cluster, number: usize) {
     cluster.change_member("remove-peer", number).await;
     let node = &cluster[number];
@@ -58,8 +59,8 @@ async fn remove(cluster: &Cluster, number: usize) {
     }
 }
 
-/// Deletes the data of a node. The cluster refuses it, because it is still a member with another
-/// key. The error message contains the command that helps.
+/// Deletes a node's data, and checks that the cluster refuses the node, which is still a member
+/// with another key. Then removes the member, as the error message advises.
 async fn lose_data(cluster: &mut Cluster, number: usize) {
     cluster.wipe(number).await;
     let remedy = format!("operator raft remove-peer {}", node_id(number));

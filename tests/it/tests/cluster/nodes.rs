@@ -26,8 +26,8 @@ const UNSEAL_PERIOD: Duration = Duration::from_secs(5);
 pub(crate) struct Cluster {
     // The servers end before their store.
     nodes: Vec<Node>,
-    /// The store of the data, and the one of the HA lock if it is another one. Empty if the nodes
-    /// store the data themselves.
+    /// External stores of the test cluster: one for the data, and possibly another for the HA lock.
+    /// Empty if the nodes store the data themselves.
     pub(crate) stores: Vec<Store>,
     keys: InitResult,
 }
@@ -63,7 +63,8 @@ impl Cluster {
         Self::start_with(&stanzas.collect::<String>(), stores).await
     }
 
-    /// Starts three nodes on an etcd cluster with three members, which are the stores.
+    /// Starts three nodes whose storage is an etcd cluster with three members. Each member is one
+    /// of the test cluster's stores.
     pub(crate) async fn start_on_etcd_members() -> Self {
         let members = Store::start_members(StoreKind::Etcd, 3).await;
         Self::start_with(&members[0].stanza("storage"), members).await

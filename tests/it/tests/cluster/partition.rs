@@ -13,8 +13,8 @@ use super::nodes::{Cluster, Health, NODES};
 const STOP_MAX: Duration = Duration::from_secs(3);
 /// Time for which a standby is isolated. It exceeds all timeouts of an election.
 const ISOLATED: Duration = Duration::from_secs(2);
-/// Time for which a standby is isolated again and again. While other tests keep the processor busy,
-/// the active node may change for another reason.
+/// Time limit for repeating the test that isolates a standby. An attempt can fail because other
+/// tests keep the processor busy, which may change the active node.
 const ATTEMPTS: Duration = Duration::from_secs(90);
 /// Time for which the test waits to confirm that a node without quorum serves no request.
 const REQUEST_TIME: Duration = Duration::from_secs(1);

@@ -19,7 +19,8 @@ use super::{
 };
 use crate::support::TestServer;
 
-/// An audit device on each node. A request is paused while its audit entry cannot be written.
+/// Stanza that gives each node an audit device. A request is paused while its audit entry cannot be
+/// written.
 const AUDIT: &str =
     "audit \"file\" \"main\" {\n options { file_path = \"{folder}/audit.log\" }\n}\n";
 /// Time until a request has reached the audit device.

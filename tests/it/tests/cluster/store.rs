@@ -38,7 +38,7 @@ pub(crate) struct Store {
 #[derive(Clone, Copy)]
 struct Ports {
     client: u16,
-    /// Port for etcd's peer traffic. etcd needs one even if there are none.
+    /// Port for etcd's peer traffic. etcd needs this port even without peers.
     peer: u16,
 }
 

@@ -71,7 +71,7 @@ async fn check(mut cluster: Cluster) {
     check_state(&cluster, new, &renewed, &revoked).await;
 }
 
-/// Checks the data and tokens that the second active node has left.
+/// Checks that a node serves the data and tokens as the second active node has left them.
 async fn check_state(cluster: &Cluster, number: usize, renewed: &str, revoked: &str) {
     let node = &cluster[number];
     let found = node.root.read("kv/data/a").await.unwrap().unwrap();

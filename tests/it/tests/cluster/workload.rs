@@ -182,7 +182,8 @@ fn request(secret: usize, action: Action) -> Request {
     }
 }
 
-/// Returns the outcome that a server's reply shows, or `None` if it says nothing about the secret.
+/// Converts a server's reply into the outcome of an operation on a secret. Returns `None` if the
+/// reply says nothing about the secret.
 fn outcome(action: Action, reply: &Result<Reply, Error>) -> Option<Outcome> {
     let status = reply.as_ref().map_or(0, |reply| reply.status.as_u16());
     let data = reply.as_ref().ok().and_then(Reply::data);

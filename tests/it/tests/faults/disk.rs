@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{holds, mount::Disk, mount_kv, read, write};
 use crate::support::{FILE, TestServer};
 
-/// Size of a file system for a journal and a small store.
+/// Mount option that makes a test file system just large enough for a journal and a small store.
 const SMALL: &str = "size=8m";
 
 #[tokio::test]
@@ -139,8 +139,8 @@ async fn requests_without_audit_entry_are_refused() {
     at_most_one_entry_is_incomplete(&disk);
 }
 
-/// Reads until a request is refused. The last block of the log file may have space for some
-/// entries.
+/// Reads a secret until the server refuses, and returns the HTTP status. On a full disk, the audit
+/// log's last block may still have space for some entries.
 async fn until_refused(root: &client::Client) -> u16 {
     for _ in 0..100 {
         let status = read(root, "kv/a").await.0;

@@ -22,7 +22,7 @@ const CHUNK: usize = 1 << 18;
 const OVERLAP: usize = 128;
 const PAGE: usize = 4096;
 
-/// Returns the names of the texts that the server's memory contains.
+/// Searches the server's memory for named byte strings, and returns the names of those found.
 fn found<'n>(server: &TestServer, wanted: &[(&'n str, Vec<u8>)]) -> Vec<&'n str> {
     let open = |name| File::open(server.process().join(name)).unwrap();
     let (memory, pages) = (open("mem"), open("pagemap"));

@@ -37,7 +37,8 @@ impl Disk {
         self.folder.path()
     }
 
-    /// Creates files until this number of further files and folders fits.
+    /// Fills the test file system with empty files, and leaves room for only `files` more files or
+    /// folders.
     pub(super) fn leave_room_for(&self, files: usize) {
         let mut made = Vec::new();
         loop {

@@ -8,7 +8,8 @@ use serde_json::json;
 use super::{holds, mount::Disk, mount_kv, read, write};
 use crate::support::{RAFT, TestServer, free_address};
 
-/// Size of a file system for the files of the storage and its reserve of 128 MiB.
+/// Size of the test file system, which holds the files of the Raft storage and its reserve of 128
+/// MiB.
 const DISK: &str = "size=224m";
 /// Number and size of the secrets that are only in the log when the disk becomes full.
 const SECRETS: usize = 40;

@@ -245,7 +245,8 @@ fn missing_configuration_is_reported() {
     assert!(said.contains("/nosuch/c.hcl") && said.contains("check the path"), "{said}");
 }
 
-/// Without checks, the storage would accept writes of a node that is no longer active.
+/// Checks that a cluster node refuses a storage without conditional writes. Such a storage would
+/// accept writes of a node that is no longer active.
 #[test]
 fn a_storage_without_checks_is_refused_for_a_cluster() {
     let file = repository().join("tests/components/misbehaving.wasm");

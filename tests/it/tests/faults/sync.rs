@@ -12,8 +12,8 @@ use crate::support::{FILE, TestServer};
 /// Size of a test secret, in bytes. Eight of them exceed the size of the journal.
 const VALUE_BYTES: usize = 900 << 10;
 
-/// A character device cannot be synced. As a file of the store, it makes the next checkpoint fail
-/// like a broken disk.
+/// Checks that the server exits when a sync fails at a checkpoint. To simulate a broken disk, the
+/// test replaces a storage file with a character device, which cannot be synced.
 #[tokio::test]
 async fn a_failed_sync_ends_the_server() {
     let (mut server, root, keys) = TestServer::unsealed(FILE).await;

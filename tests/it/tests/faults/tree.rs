@@ -30,7 +30,7 @@ impl Damage {
         before
     }
 
-    /// Reports whether the file is unchanged since it was damaged.
+    /// Reports whether a storage file is unchanged since the test damaged it.
     pub(super) fn is_unchanged(self, path: &Path, before: &[u8]) -> bool {
         fs::read(path).unwrap() == self.damaged(before)
     }

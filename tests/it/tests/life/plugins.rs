@@ -63,7 +63,7 @@ fn blocking_library(folder: &Path) -> PathBuf {
     compile(&changed, folder)
 }
 
-/// Returns a configuration with this component as the storage.
+/// Returns a server configuration with this WASM component as the storage.
 fn with_component(file: &Path, sha256: &str) -> String {
     format!(
         "plugin \"storage\" \"filestore\" {{\n path = \"{}\"\n sha256 = \"{sha256}\"\n \
@@ -122,8 +122,8 @@ async fn a_server_runs_on_a_storage_in_each_form() {
     }
 }
 
-/// Calls that block in a plugin delay only the requests that need them. The server stays healthy
-/// and can be stopped.
+/// Checks that calls that block in a plugin delay only the requests that need them. The server
+/// stays healthy and can be stopped.
 #[tokio::test]
 async fn a_blocked_plugin_does_not_stop_the_server() {
     const BLOCKED: u64 = 16;
@@ -242,7 +242,8 @@ async fn a_server_does_not_start_with_an_invalid_plugin() {
     }
 }
 
-/// The library is both the storage and the HA lock, without which the node would not become active.
+/// Checks that a server runs with the native PostgreSQL plugin as both storage and HA lock. Without
+/// the lock, the node would not become active.
 #[tokio::test]
 async fn a_server_runs_on_postgresql_as_a_library() {
     let library = native_library("storage-postgresql");

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::plugin::projects::{Lang, Projects};
 
-/// Changes that add a call to a missing function to the storage in C.
+/// Text replacements that make the C storage template call an undefined function.
 const UNDEFINED: [(&str, &str); 2] = [
     ("static const sr_host *host;", "int not_there(void);\nstatic const sr_host *host;"),
     ("  host = the_host;", "  host = the_host;\n  if (!host) not_there();"),
@@ -93,7 +93,8 @@ fn the_doctor_applies_the_rules_of_the_loader() {
     projects.plugin(&format!("doctor {storage}")).exits(0).prints(&["it loads"]);
 }
 
-/// A build fails if the component imports an interface that no server provides.
+/// Checks that a plugin build fails if the WASM component imports an interface that no server
+/// provides.
 #[test]
 fn unavailable_imports_end_the_build() {
     if !Lang::Python.is_installed() {

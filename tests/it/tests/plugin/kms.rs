@@ -35,8 +35,8 @@ impl Drop for Kms {
     }
 }
 
-/// The suite puts a proxy between the component and its HTTP service, although the component is
-/// granted another address.
+/// Checks that the conformance suite can put a proxy between a WASM plugin and its HTTP service,
+/// although the plugin is granted another address.
 #[test]
 fn network_faults_of_a_component() {
     let (projects, kms) = (Projects::new(), Kms::start());

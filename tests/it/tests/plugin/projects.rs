@@ -33,7 +33,7 @@ impl Projects {
         self.folder.path().join(name)
     }
 
-    /// Runs `strongroom plugin …` in the folder.
+    /// Runs `strongroom plugin …` in the temporary folder for plugin projects.
     pub(super) fn plugin(&self, line: &str) -> Finished {
         self.run(line, |_| ())
     }
@@ -53,7 +53,8 @@ impl Projects {
         }
     }
 
-    /// Builds the template of a storage in C with these changes. Returns the path of the library.
+    /// Builds the C template of a storage plugin with these text replacements. Returns the path of
+    /// the library.
     pub(super) fn modified_storage(&self, changes: &[(&str, &str)]) -> String {
         self.build("storage", Lang::C);
         let source = self.path("c-storage/src/storage.c");
@@ -134,7 +135,7 @@ impl Lang {
         }
     }
 
-    /// Returns the tool that `tests/run` has installed for the language.
+    /// Returns the build tool that `tests/run` has installed for plugins in this language.
     fn tool(self) -> Option<PathBuf> {
         let variable = match self {
             Self::Python => "COMPONENTIZE_PY",

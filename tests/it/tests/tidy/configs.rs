@@ -23,7 +23,8 @@ fn example_configurations_load() {
     assert_none(examples.filter_map(|file| complaint(&file.path)).collect());
 }
 
-/// A key whose value nobody uses must be in a `WITHOUT_EFFECT` list, so that the server warns.
+/// Checks that the server uses each field of the configuration. An unused key must be in a
+/// `WITHOUT_EFFECT` list, so that the server warns.
 #[test]
 fn each_field_of_the_configuration_is_used() {
     let (definitions, users): (Vec<_>, Vec<_>) = files(".rs")

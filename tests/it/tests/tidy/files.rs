@@ -56,7 +56,8 @@ fn no_forbidden_words() {
     assert_none(complaints);
 }
 
-/// Lint exceptions need a reason. Clippy misses the examples, which do not inherit the lints.
+/// Checks that each lint exception gives a reason. Clippy misses the examples, which do not inherit
+/// the lints.
 #[test]
 fn exceptions_give_their_reason() {
     let mut complaints = Vec::new();

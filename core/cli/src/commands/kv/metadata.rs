@@ -98,7 +98,8 @@ pub(super) const DELETE: Command = Command {
     run: delete,
 };
 
-/// Returns the API path of the metadata, or an error for version 1 of the engine, which has none.
+/// Returns the API path of a secret's metadata, or an error for KV version 1, which has no
+/// metadata.
 fn path(args: &Args, session: &Session) -> Outcome<String> {
     let secret_path = SecretPath::find(args, session)?;
     if secret_path.versioned {

@@ -98,7 +98,7 @@ fn read_and_write(
     session.request(&writing(path), &Request::put(path, versioned(data, cas)))
 }
 
-/// Returns the request body of version 2 of the engine.
+/// Returns the request body for writing a KV version 2 secret.
 pub(super) fn versioned(data: Map<String, Value>, cas: Option<Value>) -> Value {
     let options = match cas {
         Some(cas) => json!({ "cas": cas }),

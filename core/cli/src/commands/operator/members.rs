@@ -110,7 +110,7 @@ fn nodes(args: &Args, context: &str, path: &str) -> Outcome<Vec<Node>> {
     Ok(nodes.into_iter().flatten().filter_map(Value::as_object).cloned().collect())
 }
 
-/// Returns the time of the last heartbeat in whole seconds.
+/// Formats the time of a node's last heartbeat, without fractions of a second.
 fn last_echo(node: &Node) -> String {
     let text = text::of_member(node, "last_echo");
     match text.parse::<jiff::Timestamp>() {

@@ -11,7 +11,7 @@ use crate::{
     show::{self, Document, table, text},
 };
 
-/// Flag for asking a server instead of reading files.
+/// Flag that makes a plugin command ask a running server instead of reading files.
 pub(super) const RUNNING: Flag = Flag::new(
     &["running"],
     FlagType::Bool,

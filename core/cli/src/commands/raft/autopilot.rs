@@ -129,7 +129,7 @@ fn set_config(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Formats the state like OpenBao, with an empty line at the end.
+/// Formats the Raft autopilot state like OpenBao, with an empty line at the end.
 fn state_text(state: &Map<String, Value>) -> String {
     let mut lines = String::new();
     let mut line = |indent: usize, title: &str, width: usize, value: Option<&Value>| {
@@ -166,7 +166,8 @@ fn state_text(state: &Map<String, Value>) -> String {
     lines
 }
 
-/// Returns the state with the names and the order of OpenBao's command, which differ from its API.
+/// Returns the Raft autopilot state with the field names and order of OpenBao's command, which
+/// differ from its API.
 fn state_document(state: &Map<String, Value>) -> Document {
     let servers = state.get("servers").and_then(Value::as_object).into_iter().flatten();
     let server = |(id, server): (&String, &Value)| {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Returns the text of a `raft` storage on a server without other settings.
+/// Returns a configuration text that contains only a `raft` storage stanza with these settings.
 fn raft(keys: &str) -> String {
     format!("storage \"raft\" {{ path = \"p\" {keys} }}")
 }

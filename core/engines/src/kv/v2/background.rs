@@ -30,7 +30,7 @@ const REWRITTEN_MAX: usize = 50;
 enum Intent {
     /// Removes the data of versions of a secret.
     Remove { path: String, versions: Vec<u64> },
-    /// Converts all secrets of KV version 1.
+    /// Converts all secrets of the mount from KV version 1 to version 2.
     Upgrade,
 }
 
@@ -77,7 +77,7 @@ pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Resul
     }
 }
 
-/// Converts some secrets of KV version 1.
+/// Converts one batch of secrets from KV version 1 to version 2.
 async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
     let mut unconverted = Walk::new(view, v1::PREFIX).with_page_size(REWRITTEN_MAX);
     for path in unconverted.take(REWRITTEN_MAX).await? {

@@ -13,7 +13,7 @@ pub(super) fn expected(fields: &Fields) -> Result<Option<i64>> {
     number.map(Some).ok_or_else(|| Error::invalid("error parsing check-and-set parameter"))
 }
 
-/// Checks the expected version of a write to `data/`.
+/// Checks the secret version that a write to `data/` expects (check-and-set).
 pub(super) fn check<D>(expected: Option<i64>, config: &Config, record: &Record<D>) -> Result<()> {
     match expected {
         None if config.cas_required || record.cas_required => {

@@ -74,7 +74,7 @@ pub(super) fn nothing_to_patch() -> Response {
     Response { raw: Some(Box::new(raw)), ..Response::none().with_outcome(Outcome::NotFound) }
 }
 
-/// Returns the response to a write: the metadata of the current version.
+/// Returns the response to a write of a KV secret: the metadata of its current version.
 fn written<D>(record: &Record<D>) -> Response {
     answer(record.version(record.current))
 }
@@ -113,7 +113,7 @@ async fn write(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response
     Ok(written(&record))
 }
 
-/// Creates a new version from the current one and the request.
+/// Creates a new version of a secret by merging the request's data into the current version.
 async fn patch(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
     let path = path::writable(fields.str("path"))?;
     let change = fields.map("data").ok_or_else(|| Error::invalid("no data provided"))?;

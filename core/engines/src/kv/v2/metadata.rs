@@ -65,7 +65,7 @@ struct Change {
 }
 
 impl Change {
-    /// Reads the settings that writes and patches treat in the same way.
+    /// Parses the settings of a secret that metadata writes and patches treat in the same way.
     fn of(fields: &Fields) -> Result<Self> {
         Ok(Self {
             max_versions: fields.int("max_versions").map(wrapped),
@@ -76,7 +76,8 @@ impl Change {
         })
     }
 
-    /// Reads the change of a write, which replaces all custom metadata.
+    /// Parses a request that writes a secret's metadata. Custom metadata in the request replaces
+    /// all existing custom metadata.
     fn of_write(fields: &Fields) -> Result<Self> {
         let custom_metadata = fields.map("custom_metadata").map(custom::parse).transpose()?;
         Ok(Self { custom_metadata, ..Self::of(fields)? })

@@ -19,12 +19,12 @@ const VERSIONS_DEFAULT: u64 = 10;
 pub(super) struct Record<D> {
     #[serde(with = "crate::time::required")]
     pub(super) created: Timestamp,
-    /// Time of the last write to a version or to the settings.
+    /// Time of the last write to the secret's versions or settings.
     #[serde(with = "crate::time::required")]
     pub(super) updated: Timestamp,
-    /// Number of the current version; 0 if there is none.
+    /// Number of the secret's current version; 0 if there is none.
     pub(super) current: u64,
-    /// Number of the oldest version; 0 until a version was removed.
+    /// Number of the secret's oldest version; 0 until a version was removed.
     pub(super) oldest: u64,
     /// Existing secret versions by number.
     pub(super) versions: BTreeMap<u64, Version>,
@@ -40,17 +40,17 @@ pub(super) struct Record<D> {
     pub(super) metadata_version: u64,
     /// Whether writes of the secret's settings need the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
-    /// Data of the current version; null if it does not exist or was destroyed.
+    /// Data of the secret's current version; null if it does not exist or was destroyed.
     pub(super) data: D,
-    /// Format of the entry that the record was read from.
+    /// Whether the secret was stored in the format of KV version 1 or 2.
     #[serde(skip)]
     origin: Origin,
 }
 
-/// Format of the entry that a record was read from.
+/// Format of the storage entry from which a KV secret's record was read.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 enum Origin {
-    /// The record has the format of KV version 2, or is new.
+    /// The secret's record has the format of KV version 2, or is new.
     #[default]
     Version2,
     /// The entry has the format of KV version 1, from before the upgrade of the mount.
@@ -130,8 +130,8 @@ impl Record<Box<RawValue>> {
         has_entry
     }
 
-    /// Returns the deletion time of a version that is created now. The shorter of the settings of
-    /// mount and secret counts.
+    /// Returns the deletion time of a secret version that is created now. If both mount and secret
+    /// set `delete_version_after`, the shorter time applies.
     fn deletion(&self, config: &Config, now: Timestamp) -> Option<Timestamp> {
         let mount = u64::try_from(config.delete_version_after).ok()?;
         let after = match (mount, self.delete_version_after) {
@@ -145,7 +145,7 @@ impl Record<Box<RawValue>> {
 }
 
 impl<D> Record<D> {
-    /// Converts a version 1 entry to a record with one version.
+    /// Converts a KV version 1 entry to a KV version 2 record with one version of the secret.
     pub(super) fn from_version_1(stored: v1::Stored<D>) -> Self {
         let written = stored.written;
         let first = Version { created: written, deletion: None, destroyed: false };
@@ -176,13 +176,13 @@ impl<D> Record<D> {
         }
     }
 
-    /// Reports whether the record was read from a version 1 entry.
+    /// Reports whether the secret's record was read from a KV version 1 entry.
     pub(super) fn is_version_1(&self) -> bool {
         self.origin == Origin::Version1
     }
 
-    /// Reports whether the data of a version has a separate entry. The data of the current version
-    /// is in the record.
+    /// Reports whether the data of a secret version has its own storage entry. The data of the
+    /// current version is in the secret's record.
     pub(super) fn has_entry(&self, number: u64) -> bool {
         number != self.current
             && self.versions.get(&number).is_some_and(|version| !version.destroyed)

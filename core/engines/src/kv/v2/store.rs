@@ -38,7 +38,7 @@ pub(super) struct Store {
 /// A version of a secret.
 pub(super) struct Found {
     pub(super) version: Data,
-    /// Data of the version; `None` if it is deleted or destroyed.
+    /// Data of the secret version; `None` if it is deleted or destroyed.
     pub(super) secret: Option<Value>,
 }
 
@@ -64,12 +64,12 @@ impl Store {
         }
     }
 
-    /// Reports whether a secret has a record.
+    /// Reports whether a secret has a stored record, in the format of KV version 1 or 2.
     pub(super) async fn holds(&self, view: &dyn View, path: &str) -> Result<bool> {
         Ok(self.version_1(view, path).await?.is_some() || view.get(&key(path)).await?.is_some())
     }
 
-    /// Returns the version 1 entry of a secret that is not converted yet.
+    /// Returns the KV version 1 entry of a secret that is not converted to version 2 yet.
     async fn version_1(&self, view: &dyn View, path: &str) -> Result<Option<Bytes>> {
         if self.is_upgraded(view).await? { Ok(None) } else { view.get(&v1::key(path)).await }
     }

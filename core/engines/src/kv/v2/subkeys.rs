@@ -45,7 +45,8 @@ async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response>
     Ok(answer(data).with_outcome(outcome))
 }
 
-/// Replaces all scalars by null, and cuts objects below this number of levels.
+/// Replaces all JSON values except objects with null. Objects nested deeper than `levels` become
+/// null too.
 fn shape(value: Value, levels: usize) -> Value {
     match value {
         Value::Object(members) if levels > 0 => {

@@ -32,7 +32,7 @@ pub(super) enum Step {
     CacheFillEnds { node: Name, value: u8 },
 }
 
-/// Delivery of the storage's reply to a commit.
+/// Whether the storage's reply to a commit arrives in time, arrives late, or is lost.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum CommitReply {
     Arrives,

@@ -11,12 +11,11 @@ use super::{Model, World, history::History};
 pub(crate) struct Search {
     /// Number of different HA model states that were found.
     pub(crate) states: usize,
-    /// A shortest history with a wrong result.
+    /// A shortest sequence of steps that leads to a wrong result in the HA model.
     pub(crate) counterexample: Option<History>,
 }
 
-/// All states found so far, in the order in which they were found. The value is the index of the
-/// state from which a step leads to this one.
+/// All HA model states found so far, in order of discovery, each with the index of its predecessor.
 type Found = IndexMap<World, usize, BuildHasherDefault<FxHasher>>;
 
 impl Model {
@@ -40,7 +39,7 @@ impl Model {
         Search { states: found.len(), counterexample: None }
     }
 
-    /// Returns the steps that lead from the first state to the one with this index.
+    /// Returns the steps that lead from the HA model's first state to the state with this index.
     fn history(&self, found: &Found, mut index: usize) -> History {
         let mut steps = Vec::new();
         let wrong = found.get_index(index).unwrap().0.wrong;

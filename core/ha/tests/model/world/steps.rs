@@ -9,7 +9,7 @@ use super::{
 };
 
 impl Model {
-    /// Returns all possible steps and the states to which they lead.
+    /// Returns all steps that are possible in an HA model state, and the states to which they lead.
     pub(super) fn steps(&self, world: &World) -> Vec<(Step, World)> {
         let mut steps = Steps { model: self, world, found: Vec::with_capacity(16) };
         steps.tick();
@@ -81,7 +81,8 @@ impl Steps<'_> {
         });
     }
 
-    /// Checks the deadline and claims the store.
+    /// Adds the model step in which a node sends its claim (fencing token) to the store, after
+    /// checking the HA lock's deadline.
     fn claim(&mut self, name: Name, found: Option<Id>) {
         let is_in_time = self.is_before_deadline(name) || self.model.grant == 0;
         if is_in_time || self.has(Mistake::ClaimAfterDeadline) {
@@ -89,7 +90,8 @@ impl Steps<'_> {
         }
     }
 
-    /// Continues after a commit with an unknown outcome. The new claim keeps a late commit out.
+    /// Adds the model step in which a node sends a new claim (fencing token) after a commit with an
+    /// unknown outcome. The new claim keeps a late commit out.
     fn claim_again(&mut self, name: Name) {
         if self.has(Mistake::ClaimKept) {
             let value = self.world.value;
@@ -142,7 +144,8 @@ impl Steps<'_> {
         }
     }
 
-    /// Ends the activation: by a crash, or by a step-down that releases the lock afterwards.
+    /// Adds the model steps that end a node's activation: a crash, or a step-down that releases the
+    /// HA lock afterwards.
     fn stop(&mut self, name: Name) {
         let node = self.world.node(name);
         if node.phase == Phase::Standby {
@@ -168,7 +171,7 @@ impl Steps<'_> {
     }
 }
 
-/// Steps that handle requests of clients.
+/// Steps of the HA model that handle client requests.
 impl Steps<'_> {
     fn serve(&mut self, name: Name) {
         let node = *self.world.node(name);
@@ -201,7 +204,8 @@ impl Steps<'_> {
         });
     }
 
-    /// Ends the wait for a commit. Requests that read from memory cannot be answered any more.
+    /// Adds the HA model step in which a node's commit times out. The node can then no longer
+    /// answer requests that read from memory.
     fn time_out(&mut self, name: Name) {
         let keeps_requests = self.has(Mistake::RequestKept);
         self.add(Step::CommitTimesOut { node: name }, |world| {
@@ -223,7 +227,8 @@ impl Steps<'_> {
         });
     }
 
-    /// Answers a client if no other node can have served a newer value before the request began.
+    /// Adds the model step that answers a read, if no other node can have served a newer value
+    /// before the request began.
     fn answer_read(&mut self, name: Name, read: Read) {
         let is_current = match self.model.grant {
             0 => self.world.claim == Some(self.claim_of(name)),
@@ -271,8 +276,8 @@ impl Steps<'_> {
     }
 }
 
-/// Steps in which a request to the lock or to the store takes effect. [`Steps::has_effect`] has
-/// removed the requests that cannot.
+/// Steps of the HA model in which a request to the lock or the store takes effect.
+/// [`Steps::has_effect`] has removed the requests that cannot take effect.
 impl Steps<'_> {
     fn deliver(&mut self, message: Message) {
         match message {
@@ -352,8 +357,8 @@ impl Steps<'_> {
         self.found.push((step, next));
     }
 
-    /// Reports whether a message can still have an effect. A node whose request is refused stops or
-    /// times out, and it can do so at any time. So the refusal itself needs no step.
+    /// Reports whether a message in the HA model can still have an effect. Refusals need no step: a
+    /// node whose request is refused stops or times out, which it can do at any time.
     fn has_effect(&self, world: &World, message: Message) -> bool {
         match message {
             // Neither a claim nor an owner ID comes back after it was replaced.

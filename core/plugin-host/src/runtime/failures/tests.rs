@@ -58,7 +58,8 @@ impl Write for LogWriter {
     }
 }
 
-/// Returns the log of 100 failed writes and 100 reads.
+/// Makes 100 storage writes that fail with `error` and 100 successful reads, and returns the log
+/// output.
 async fn logged(error: Error) -> String {
     let (sender, lines) = mpsc::channel();
     let subscriber = tracing_subscriber::fmt()

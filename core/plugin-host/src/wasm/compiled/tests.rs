@@ -17,7 +17,8 @@ use crate::{
 
 const COMPONENT: &[u8] = include_bytes!("../../../../../tests/components/storage-rust-mem.wasm");
 
-/// Compiles the component, or reads its code; says whether it was read.
+/// Compiles the WASM component or reads its code from the cache. Reports whether the code was
+/// cached.
 fn is_cached(root: &Path) -> Result<bool, String> {
     let entry = Entry::open(root, &engine(None).unwrap(), COMPONENT)?;
     Component::new(&engine(Some(entry.cache())).unwrap(), COMPONENT).unwrap();
@@ -88,7 +89,8 @@ fn folders_that_others_can_change_are_refused() {
     assert_eq!(is_cached(&inner), Ok(true));
 }
 
-/// A plugin that could write compiled code could leave its sandbox at the next start.
+/// Checks that no plugin gets write access to the cache of compiled code. Such a plugin could leave
+/// its sandbox at the next start.
 #[test]
 fn no_plugin_may_write_there() {
     let root = TempDir::new().unwrap();

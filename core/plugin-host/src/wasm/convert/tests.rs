@@ -74,7 +74,7 @@ fn granted_times() {
     granted(Some(3), ttl).unwrap_err();
 }
 
-/// WIT has the same kinds of errors as Rust, in the order of their numbers.
+/// Checks that the WIT interface lists the same error kinds as Rust, in the order of their numbers.
 #[test]
 fn kinds() {
     let wit = include_str!("../../../../../wit/types.wit");

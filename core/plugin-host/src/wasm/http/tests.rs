@@ -11,7 +11,8 @@ use wasmtime_wasi_http::Error;
 use super::{HttpGrants, Origin};
 use crate::telemetry::PluginTelemetry;
 
-/// The bodies of all instances share one limit, and free their part when they are dropped.
+/// Checks that the HTTP bodies of a plugin's WASM instances share one memory limit, and that a
+/// dropped body frees its share.
 #[tokio::test]
 async fn bodies() {
     let http = HttpGrants {

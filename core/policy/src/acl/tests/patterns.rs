@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Checks that `winner` applies to a path that both patterns match.
+/// Checks that the policy pattern `winner` takes priority over `loser` for a path that both match.
 fn beats(winner: &str, loser: &str, path: &str) {
     let winning = format!("path {winner:?} {{ capabilities = [\"read\"] }}");
     let losing = format!("path {loser:?} {{ capabilities = [\"deny\"] }}");

@@ -33,7 +33,7 @@ fn apply(
     Ok(writes.iter().map(write).collect())
 }
 
-/// Returns a write batch whose checks often hold.
+/// Returns a random write batch whose checks usually hold for `content`.
 fn batch(random: &mut Random, content: &Content) -> Batch {
     let key = |random: &mut Random| format!("key-{}", random.below(12));
     let check = |random: &mut Random| {
@@ -57,7 +57,7 @@ fn batch(random: &mut Random, content: &Content) -> Batch {
     }
 }
 
-/// Reports whether a later member of the group writes the same key.
+/// Reports whether a later batch in the group commit also writes `key`.
 fn is_replaced(group: &Group<'_>, waiting: &[Batch], number: usize, key: &str) -> bool {
     let later = waiting.iter().zip(&group.members).skip(number + 1);
     let mut members = later.filter(|(_, is_member)| **is_member);

@@ -15,8 +15,8 @@ use crate::{
     log::{LogError, record},
 };
 
-/// Inverts one bit of each byte of all groups except the last one. Returns the number of inverted
-/// bits, or a description of the first one that the log did not report.
+/// Inverts one bit of each byte in a Raft log, except in its last group of records. Returns the
+/// number of inverted bits, or a description of the first one that the log did not report.
 pub(super) fn flip_bits(seed: u64) -> Result<usize, String> {
     let mut random = Random::new(seed);
     let disk = SimulatedDisk::default();
@@ -71,8 +71,8 @@ fn errors_name_the_file_and_the_remedy() {
     assert_eq!(error.to_string(), text);
 }
 
-/// Two crashes leave sectors of two incomplete groups at the same place. Returns an error if the
-/// log mistakes them for a complete group.
+/// Simulates two crashes that leave sectors of two incomplete record groups at the same place.
+/// Returns an error if the Raft log mistakes them for a complete group.
 pub(super) fn mix_groups() -> Result<(), String> {
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();
@@ -211,7 +211,8 @@ fn a_full_disk_refuses_entries_but_not_votes() {
     assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap(), snapshot);
 }
 
-/// After a failed sync, the kernel can return data that is not on the disk.
+/// Checks that reopening the Raft log rewrites the records whose sync failed. After a failed sync,
+/// the kernel can return data that is not on the disk.
 #[test]
 fn a_group_whose_sync_failed_is_written_again() {
     let disk = SimulatedDisk::default();

@@ -10,18 +10,18 @@ use crate::disk::simulated::{Image, SimulatedDisk};
 
 /// Chances in per cent that an unsynced change is lost. Each power failure is tried with all of them.
 const LOSSES: [usize; 5] = [100, 0, 10, 50, 90];
-/// Number of restarts before a run starts again with an empty disk.
+/// Number of restarts before the power failure test starts again with an empty disk.
 const RESTARTS: usize = 8;
 const CHANGES: usize = 40;
 
-/// The simulated disk when a process starts, and all states of the log that are allowed then.
+/// The simulated disk when a process starts, and all states that the Raft log may have then.
 struct Start {
     image: Image,
     allowed: Vec<Snapshot>,
 }
 
-/// Makes at least this number of power failures. Returns the number of them and of the changes, or a
-/// description of the first failure after which the log was wrong.
+/// Simulates at least `planned` power failures. Returns the number of failures and the number of
+/// log changes. An error describes the first failure that left the Raft log in a wrong state.
 pub(super) fn fail_power(seed: u64, planned: usize) -> Result<(usize, usize), String> {
     let mut random = Random::new(seed);
     let (mut failures, mut changes) = (0, 0);
@@ -36,8 +36,9 @@ pub(super) fn fail_power(seed: u64, planned: usize) -> Result<(usize, usize), St
     Ok((failures, changes))
 }
 
-/// Starts a process that changes the log, and fails the power after each of its operations. Returns
-/// the start of the next process, after one of the failures or after this process was killed.
+/// Simulates a process that changes the Raft log, and tests a power failure after each disk
+/// operation. Returns the initial state of the next process, after one of the failures or after
+/// this process was killed.
 fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start, String> {
     let disk = SimulatedDisk::new(start.image.clone());
     let mut log = TestLog::open(&disk).map_err(|error| error.to_string())?;
@@ -95,7 +96,8 @@ fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start,
     next.ok_or_else(|| "no restart".to_owned())
 }
 
-/// Fails the power with each chance of [`LOSSES`], and checks the log after each failure.
+/// Simulates a power failure with each probability of data loss in [`LOSSES`], and checks the Raft
+/// log after each failure.
 fn check_losses(
     image: &Image,
     allowed: &[Snapshot],
@@ -122,6 +124,7 @@ fn check(image: &Image, allowed: &[Snapshot]) -> Result<(), String> {
     Err(format!("found {found:?}\nexpected {:?} or a later state", allowed[0]))
 }
 
+/// Checks that the Raft log loses no acknowledged change in a power failure.
 /// `STRONGROOM_POWER_CUTS` sets the number of power failures.
 #[test]
 fn a_power_failure_loses_nothing_that_was_acknowledged() {

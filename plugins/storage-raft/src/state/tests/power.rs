@@ -119,9 +119,11 @@ fn cut(start: &[u8], operations: &[Operation], random: &mut Random) -> Vec<u8> {
 struct Run {
     start: Vec<u8>,
     disk: Disk,
-    /// The content after each transaction, by the index of the last applied log entry.
+    /// Expected content of the state database after each Raft log entry, by the index of that
+    /// entry.
     history: BTreeMap<u64, Content>,
-    /// Numbers of disk operations after which log entries up to an index were durable.
+    /// For each checkpoint: the number of disk operations so far, and the index up to which Raft
+    /// log entries were then durable.
     checkpoints: Vec<(usize, u64)>,
 }
 
@@ -152,7 +154,8 @@ impl Run {
         self.checkpoints.push((self.disk.operations(), index));
     }
 
-    /// Cuts the power after this number of operations, and again while the database is opened.
+    /// Simulates a power cut after this number of disk operations, and another during recovery.
+    /// Checks the database after each.
     fn cut(&self, operations: usize, random: &mut Random) -> Result<(), String> {
         let earlier = self.checkpoints.iter().rev().find(|(at, _)| *at <= operations);
         let durable = earlier.map_or(0, |(_, index)| *index);

@@ -31,7 +31,8 @@ struct Writer {
 }
 
 impl Writer {
-    /// Writes an entry for each key, in groups that begin `interval` apart. Prints the times.
+    /// Writes each key to the Raft state machine, in groups that begin `interval` apart. Prints the
+    /// measured times.
     async fn write(&mut self, what: &str, interval: Duration, keys: impl Iterator<Item = usize>) {
         let keys: Vec<usize> = keys.collect();
         let (start, mut times) = (Instant::now(), Vec::new());

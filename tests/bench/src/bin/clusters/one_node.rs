@@ -15,7 +15,8 @@ use crate::{
     workload::load,
 };
 
-/// Number of tokens, and of secrets, for the measurement of memory and start.
+/// Number of tokens, and of secrets, that the benchmark creates before it measures memory use and
+/// startup time.
 const COUNT: usize = 30_000;
 const CREATE_TOKEN: &str = "/v1/auth/token/create";
 const TOKEN: &str = r#"{"policies": ["default"], "ttl": "1h"}"#;

@@ -58,8 +58,8 @@ async fn forwarding(plan: &Plan, name: &str, cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Compares writes with those to the bare store. The storage `raft` is compared with etcd, if that is
-/// installed.
+/// Compares the speed of writes through the cluster with direct writes to its store. The storage
+/// `raft` is compared with etcd, if that is installed.
 async fn writes(plan: &Plan, name: &str, store: Option<&Store>, cluster: &Cluster) -> Result<()> {
     let node = cluster.active()?;
     let outcome = cluster.secrets(node, "PUT", 32, plan.duration).await?;

@@ -13,7 +13,7 @@ use crate::{VALUE, cluster::Cluster};
 
 /// Number of secrets that a load test reads or writes in turn.
 const SECRETS: usize = 10_000;
-/// Number of connections that fill a storage.
+/// Number of connections through which the benchmark fills a storage with data.
 const FILLERS: usize = 32;
 
 impl Cluster {

@@ -15,11 +15,12 @@ use crate::{
 
 /// Number of bytes at the end of a message that the proxy may hold back.
 const REST_MAX: usize = 16;
-/// Maximum time until a write is visible whose answer is held back.
+/// Maximum time until a storage write becomes visible while the test holds back its response.
 const VISIBLE_MAX: Duration = Duration::from_secs(1);
 /// Deadline of a write whose answer never arrives.
 const DEADLINE: Duration = Duration::from_millis(500);
-/// Pause after which a sent message has reached the proxy, and a repeated write has taken effect.
+/// Time that a test waits for a sent message to reach the proxy, or for a repeated write to take
+/// effect.
 const MOMENT: Duration = Duration::from_millis(30);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {

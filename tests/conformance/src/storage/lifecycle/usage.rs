@@ -33,7 +33,8 @@ impl Usage {
         })
     }
 
-    /// Fails the case if the resources have increased by more than the tolerated amount.
+    /// Fails the conformance case if the process's open files, threads or memory have increased by
+    /// more than the tolerated amount.
     pub(super) fn against(&self, before: &Self) -> Verdict {
         let pairs = [
             ("open files", self.files, before.files, FILES_SLACK),

@@ -2,7 +2,7 @@
 
 use super::read;
 
-/// The first bytes of a key, which is not valid UTF-8.
+/// The first bytes of a binary PGP key. They are not valid UTF-8.
 const BINARY: &[u8] = &[0x98, 0x33, 0x04, 0xff];
 const BASE64: &str = "mDME/w==";
 

@@ -81,7 +81,8 @@ impl Gate {
 }
 
 impl Misbehaving {
-    /// Does what the key says before the call goes to the storage in memory.
+    /// Performs the action that `key` names, such as a panic or a delay, before the call reaches
+    /// the in-memory storage.
     async fn misbehave(&self, key: &str) {
         match key {
             "panic" => panic!("a panic with a secret in its message"),
