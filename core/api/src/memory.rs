@@ -119,7 +119,9 @@ impl Share {
                 events,
                 budget = memory.max,
                 "a request was rejected because the memory budget for request bodies is used up. \
-                 The budget is four times the sum of max_request_size and max_request_json_memory"
+                 The budget is four times the sum of max_request_size and max_request_json_memory, \
+                 and one client address may use half of it. Send fewer large requests at once, or \
+                 raise these listener settings"
             );
         }
         let text =

@@ -171,7 +171,8 @@ async fn open(
             device,
             error = why,
             remedy,
-            "cannot open an audit device; requests are refused unless another device takes them"
+            "cannot open an audit device; requests are refused unless another audit device \
+             records them"
         );
         Arc::new(FailedDevice { why })
     });

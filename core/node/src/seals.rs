@@ -36,7 +36,11 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         Err(error) if error.is_conflict() => CONFLICT_PAUSE,
         Err(error) => {
             let error = error_with_cause(&error);
-            tracing::warn!(error, "cannot update the records of the seals, retrying in 60 s");
+            tracing::warn!(
+                error,
+                "cannot update the stored records of the seals, retrying in 60 s; a change of the \
+                 seals or of their KMS keys may not be in effect yet"
+            );
             RETRY
         }
     };

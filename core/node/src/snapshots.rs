@@ -114,7 +114,7 @@ impl Node {
         let claim = active.claim.as_ref().filter(|_| imported.is_err());
         let reloaded = self.reload(activation, claim).await;
         imported?;
-        tracing::warn!("all data was replaced by that of a snapshot");
+        tracing::warn!("a snapshot was restored and has replaced all data in the storage");
         reloaded.map(drop).map_err(|error| {
             let text = "the snapshot was restored, but this node cannot read the new data";
             Error::unconfirmed(text, error)

@@ -46,7 +46,11 @@ impl Report {
         let outcome = read(path, &hex::encode(digest));
         match &outcome {
             Err(why) => {
-                tracing::warn!(plugin, "cannot use the conformance report of the plugin: {why}")
+                tracing::warn!(
+                    plugin,
+                    "cannot use the conformance report of the plugin, so the plugin is loaded \
+                     without test results: {why}"
+                )
             }
             Ok(report) if report.summary.fail > 0 => {
                 let failed = report.summary.fail;

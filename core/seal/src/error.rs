@@ -58,7 +58,10 @@ pub enum Error {
     #[error("recovery key does not match submitted values")]
     RecoveryMismatch,
     /// The store has no recovery key.
-    #[error("the server was initialized without recovery keys")]
+    #[error(
+        "this operation needs recovery keys, but the server has none; create them on the unsealed \
+         server with a request to sys/rotate/recovery/init"
+    )]
     NoRecoveryKey,
     /// A Shamir seal has unseal keys instead of recovery keys.
     #[error("recovery rekeying not supported")]
@@ -94,10 +97,10 @@ pub enum Error {
     #[error("there is no seal \"{0}\"")]
     Unknown(SealName),
     /// The configuration has no stanza for a stored seal.
-    #[error("the configuration has no stanza for the seal \"{0}\"")]
+    #[error("the configuration has no stanza for the seal \"{0}\": add its seal stanza")]
     NotConfigured(SealName),
     /// The seal unseals with a KMS, not with keys.
-    #[error("the seal \"{0}\" has no unseal keys")]
+    #[error("the seal \"{0}\" has no unseal keys, because it is not a Shamir seal")]
     NoUnsealKeys(SealName),
     /// The seal to remove is a KMS seal, which only a change of the configuration can remove.
     #[error("to remove the seal \"{0}\", remove its stanza from the configuration and reload it")]

@@ -154,7 +154,7 @@ fn serve_listeners(listeners: Vec<api::Listener>, node: &Arc<Node>) -> Vec<Serve
         );
     }
     let serve = |listener: api::Listener| {
-        tracing::info!(address = %listener.address(), "listening");
+        tracing::info!(address = %listener.address(), "listening for API requests");
         listener.serve(Arc::clone(node))
     };
     listeners.into_iter().map(serve).collect()

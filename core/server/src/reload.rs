@@ -45,7 +45,7 @@ impl Reload<'_> {
                 }
             }
         }
-        tracing::info!("reload finished");
+        tracing::info!("configuration reload finished");
     }
 
     async fn apply(&self, config: &Config) {

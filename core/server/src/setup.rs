@@ -49,7 +49,10 @@ pub(crate) async fn node(
     if started.is_err()
         && let Err(error) = storage.close().await
     {
-        tracing::warn!(%error, "cannot close the storage after a failed start");
+        tracing::warn!(
+            %error,
+            "cannot close the storage after a failed start; the server stops anyway"
+        );
     }
     started
 }

@@ -99,7 +99,10 @@ impl Cluster {
                 }
                 Ok(Err(Failure { error, next: Next::Nowhere })) => return Err(error),
                 Ok(Err(Failure { error, .. })) => {
-                    tracing::warn!("storage \"etcd\": cannot use a member at startup: {error}")
+                    tracing::warn!(
+                        "storage \"etcd\": cannot use a member at startup, so the server tries \
+                         another member or retries later: {error}"
+                    )
                 }
                 Err(_elapsed) => {
                     tracing::warn!(

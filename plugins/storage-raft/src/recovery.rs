@@ -67,7 +67,8 @@ impl Recovery {
         let stored = stored.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
         let members = new_members(peers, stored.effective().membership(), own).map_err(unusable)?;
         tracing::warn!(
-            "{} replaces the members of the storage cluster; all voters in it must be started: {}",
+            "recovering the storage cluster: the file {} replaces the list of members; start all \
+             voters that this file names. The new members are: {}",
             file.display(),
             names(&members)
         );

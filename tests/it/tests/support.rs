@@ -308,7 +308,7 @@ impl TestServer {
 
     /// Sends SIGHUP and waits until the server has reloaded.
     pub(crate) async fn reload(&self) {
-        const DONE: &str = "reload finished";
+        const DONE: &str = "configuration reload finished";
         let count = self.log().matches(DONE).count();
         self.signal("HUP");
         self.until("reload", async |_| self.log().matches(DONE).count() > count).await;

@@ -224,7 +224,7 @@ impl Replacement<'_> {
                 tracing::warn!(
                     plugin,
                     "closing the old version of a plugin, although calls are still running after \
-                     {RUNNING_CALLS_MAX:?}"
+                     {RUNNING_CALLS_MAX:?}; the requests that wait for these calls may fail"
                 );
             }
             close(old.plugin.as_ref()).await;
@@ -426,8 +426,8 @@ async fn close(storage: &dyn Storage) {
     if let Err(error) = storage.close().await {
         tracing::warn!(
             %error,
-            "cannot close a replaced version of a plugin; its files and connections may stay open \
-             until the server restarts"
+            "cannot close an unused version of the storage plugin; its files and connections may \
+             stay open until the server restarts"
         );
     }
 }

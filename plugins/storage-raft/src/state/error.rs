@@ -14,7 +14,7 @@ pub(crate) enum StateError {
          folder, and let it join again, or restore a snapshot if it is the only node"
     )]
     Damaged(String),
-    #[error("another process uses the file state.redb")]
+    #[error("another process uses the file state.redb; stop that process")]
     InUse,
     #[error("cannot read or write the file state.redb: {0}; check the disk")]
     Io(redb::Error),
@@ -22,7 +22,10 @@ pub(crate) enum StateError {
     Command { index: u64, error: DecodeError },
     #[error("the snapshot of another node is unusable: {0}")]
     Snapshot(String),
-    #[error("the call was interrupted, because the server stops or the caller has given up")]
+    #[error(
+        "an operation of the Raft storage was interrupted, because the server stops or the request \
+         was cancelled"
+    )]
     Interrupted,
 }
 
