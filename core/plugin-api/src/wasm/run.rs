@@ -4,7 +4,7 @@ use std::{
     future::Future,
     pin::pin,
     sync::{
-        Arc,
+        Arc, LazyLock,
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll, Wake, Waker},
@@ -12,12 +12,17 @@ use std::{
 
 use crate::{Error, ErrorKind, Result};
 
-/// Whether the future was woken after the last poll.
-struct Woken(AtomicBool);
+/// Whether the running future was woken after its last poll.
+static WOKEN: AtomicBool = AtomicBool::new(false);
+/// The waker of all futures. A component instance runs only one call at a time.
+static WAKER: LazyLock<Waker> = LazyLock::new(|| Arc::new(FlagWaker).into());
 
-impl Wake for Woken {
+/// A waker that sets the flag [`WOKEN`].
+struct FlagWaker;
+
+impl Wake for FlagWaker {
     fn wake(self: Arc<Self>) {
-        self.0.store(true, Ordering::Relaxed);
+        WOKEN.store(true, Ordering::Relaxed);
     }
 }
 
@@ -26,14 +31,12 @@ impl Wake for Woken {
 /// No other code runs in the meantime. A future that is pending and was not woken would therefore
 /// wait forever, so it fails with an error.
 pub(crate) fn run<T>(call: impl Future<Output = Result<T>>) -> Result<T> {
-    let woken = Arc::new(Woken(AtomicBool::new(false)));
-    let waker = Waker::from(woken.clone());
-    let mut context = Context::from_waker(&waker);
+    let mut context = Context::from_waker(&WAKER);
     let mut call = pin!(call);
     loop {
         match call.as_mut().poll(&mut context) {
             Poll::Ready(result) => return result,
-            Poll::Pending if woken.0.swap(false, Ordering::Relaxed) => (),
+            Poll::Pending if WOKEN.swap(false, Ordering::Relaxed) => (),
             Poll::Pending => {
                 let message = "the provider waits for a timer or another task, which nothing in a \
                                component wakes";

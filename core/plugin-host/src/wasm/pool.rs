@@ -17,10 +17,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::wasm::{
     bindings::provider,
@@ -76,6 +76,7 @@ struct PooledInstance {
     /// The WASM instance. It is boxed, because each call moves it out of the pool and back.
     instance: Box<Instance>,
     calls: u64,
+    /// Start of the last call to the WASM instance.
     used: Instant,
 }
 
@@ -138,7 +139,10 @@ impl Pool {
         effect: Effect,
         call: GuestCall<T>,
     ) -> Result<T> {
-        let permit = self.shared.permit(op).await?;
+        let permit = match Arc::clone(&self.shared.permits).try_acquire_owned() {
+            Ok(permit) => permit,
+            Err(_busy_or_closed) => Box::pin(self.shared.wait_for_permit(op)).await?,
+        };
         let left = op.remaining();
         if left.is_zero() {
             return Err(self.shared.busy());
@@ -146,9 +150,19 @@ impl Pool {
         let permitted = PermittedCall { shared: Arc::clone(&self.shared), permit };
         let mut running = Box::pin(permitted.run(op, effect, call));
         let first = poll_fn(|task| Poll::Ready(running.as_mut().poll(task))).await;
-        if let Poll::Ready(answer) = first {
-            return answer;
+        match first {
+            Poll::Ready(answer) => answer,
+            Poll::Pending => Box::pin(self.continue_in_task(running, effect, left)).await,
         }
+    }
+
+    /// Continues a pending WASM call in a task of its own, and waits up to `left` for the answer.
+    async fn continue_in_task<T: Send + 'static>(
+        &self,
+        running: BoxFuture<'static, Result<T>>,
+        effect: Effect,
+        left: Duration,
+    ) -> Result<T> {
         let lost = |kind, what: &str| {
             let error = self.shared.component.error(kind, what);
             if effect == Effect::Write { error.maybe_applied() } else { error }
@@ -225,12 +239,13 @@ impl PermittedCall {
         };
         // The instance may have started too late. The caller does not expect a write after its
         // deadline.
-        if op.remaining().is_zero() {
+        instance.used = Instant::now();
+        if instance.used >= op.deadline {
             shared.give_back(instance);
             return Err(shared.busy());
         }
         let busy = shared.component.instances.busy();
-        let limit = shared.component.call_limit();
+        let limit = instance.used + shared.component.limits.call_time;
         let ended = instance.instance.run(op.deadline, limit, call).await;
         drop(busy);
         match &ended {
@@ -269,12 +284,10 @@ impl PooledInstance {
 
 impl Shared {
     /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
-    async fn permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
-        match Arc::clone(&self.permits).try_acquire_owned() {
-            Ok(permit) => return Ok(permit),
-            Err(TryAcquireError::Closed) => return Err(self.closed()),
-            Err(TryAcquireError::NoPermits) => (),
-        }
+    async fn wait_for_permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
+        // The semaphore reserves a free permit for the first waiting task, even before that task
+        // runs. If new calls joined the queue at once, it would never become empty under load.
+        tokio::task::yield_now().await;
         let waiting = Arc::clone(&self.permits).acquire_owned();
         match tokio::time::timeout(op.remaining(), waiting).await {
             Ok(permit) => permit.map_err(|_closed| self.closed()),
@@ -317,7 +330,6 @@ impl Shared {
         if self.shareable && instance.is_worn() {
             return;
         }
-        instance.used = Instant::now();
         let mut idle = self.idle.lock();
         idle.push(instance);
         if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE) {
