@@ -189,12 +189,6 @@ impl Tokens {
         &self.leases
     }
 
-    /// Returns the token cache's generation, a counter of token changes.
-    #[cfg(test)]
-    pub(crate) fn cache_generation(&self) -> u64 {
-        self.cache.generation()
-    }
-
     async fn stored(&self, view: &dyn View, id: &str) -> Result<Option<TokenEntry>> {
         match id.is_empty() {
             true => Ok(None),

@@ -2,15 +2,31 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use plugin_api::{ErrorKind, Page, async_trait};
+use plugin_api::{
+    ErrorKind, Page, async_trait,
+    walk::{KeyTree, Walk},
+};
 
-use crate::Result;
+use crate::{Error, Result};
 
 /// A source of storage key listings.
 #[async_trait]
 pub(crate) trait Lister: Send + Sync {
     /// Returns a page of names, as [`Storage::list`](plugin_api::Storage::list) does.
     async fn page(&self, request: PageRequest<'_>) -> Result<Page>;
+}
+
+#[async_trait]
+impl KeyTree for dyn Lister + '_ {
+    type Error = Error;
+
+    async fn children(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        let page = self.page(PageRequest { prefix, after, limit }).await?;
+        if page.more && page.keys.is_empty() {
+            return Err(empty_page().into());
+        }
+        Ok(page)
+    }
 }
 
 /// Parameters for listing one page of storage keys.
@@ -47,18 +63,15 @@ pub(crate) async fn merged(
     let mut cursor = request.after.to_owned();
     // Names after `end` belong to the next page, because the storage may have further names there.
     let end = loop {
-        let page = below.page(PageRequest { after: &cursor, ..request }).await?;
-        let last = page.keys.last().cloned();
+        let page = below.children(request.prefix, &cursor, request.limit).await?;
+        let next_cursor = page.keys.last().filter(|_| page.more).cloned();
         for name in page.keys {
             if !is_gone(below, changes, &children, request.prefix, &name).await? {
                 names.insert(name);
             }
         }
-        match (page.more, last) {
-            (false, _) => break None,
-            (true, None) => return Err(empty_page().into()),
-            (true, Some(last)) => cursor = last,
-        }
+        let Some(next_cursor) = next_cursor else { break None };
+        cursor = next_cursor;
         if !names.is_empty() && names.len() >= request.limit {
             break Some(cursor);
         }
@@ -117,33 +130,18 @@ async fn is_gone(
         None | Some(NameChange::Present) => Ok(false),
         Some(NameChange::Absent) => Ok(true),
         Some(NameChange::Emptied) => {
-            Ok(!has_keys(below, changes, format!("{prefix}{name}")).await?)
+            Ok(!has_keys(below, changes, &format!("{prefix}{name}")).await?)
         }
     }
 }
 
 /// Reports whether a storage folder still has any key after the pending deletions. The search stops
 /// at the first such key, so it examines at most one key besides the deleted ones.
-async fn has_keys(below: &dyn Lister, changes: &Changes, folder: String) -> Result<bool> {
-    let mut folders = vec![folder];
-    while let Some(folder) = folders.pop() {
-        let mut after = String::new();
-        loop {
-            let request = PageRequest { prefix: &folder, after: &after, limit: 0 };
-            let page = below.page(request).await?;
-            for name in &page.keys {
-                let path = format!("{folder}{name}");
-                if name.ends_with('/') {
-                    folders.push(path);
-                } else if changes.get(&path) != Some(&false) {
-                    return Ok(true);
-                }
-            }
-            match (page.more, page.keys.last()) {
-                (false, _) => break,
-                (true, None) => return Err(empty_page().into()),
-                (true, Some(last)) => after.clone_from(last),
-            }
+async fn has_keys(below: &dyn Lister, changes: &Changes, folder: &str) -> Result<bool> {
+    let mut walk = Walk::new(below, folder);
+    while let Some(key) = walk.next().await? {
+        if changes.get(&format!("{folder}{key}")) != Some(&false) {
+            return Ok(true);
         }
     }
     Ok(false)

@@ -27,9 +27,12 @@ pub mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod view;
-pub mod walk;
 
 pub use hcl::units::boolean;
+pub use plugin_api::{
+    Page,
+    walk::{KeyTree, Walk},
+};
 pub use policy::PathAuth;
 
 pub use crate::{
@@ -48,6 +51,5 @@ pub use crate::{
     request::{Peer, Request, Upload, Wrap, WrapFormat},
     response::{LeaseTerms, NodeAction, Outcome, Raw, Response, WrapInfo},
     table::Table,
-    view::{Entries, INTENTS, PeekView, PrefixView, View},
-    walk::{KeyTree, Walk},
+    view::{INTENTS, PeekView, PrefixView, View},
 };

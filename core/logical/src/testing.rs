@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Entries, Result, View};
+use crate::{Page, Result, View};
 
 type Effect = Box<dyn FnOnce() + Send>;
 
@@ -43,7 +43,7 @@ impl View for Memory {
         self.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         let entries = lock(&self.entries);
         let below = entries.keys().filter_map(|key| key.strip_prefix(prefix));
         let names: BTreeSet<String> = below
@@ -55,7 +55,7 @@ impl View for Memory {
             .collect();
         let limit = if limit == 0 { usize::MAX } else { limit };
         let more = names.len() > limit;
-        Ok(Entries { keys: names.into_iter().take(limit).collect(), more })
+        Ok(Page { keys: names.into_iter().take(limit).collect(), more })
     }
 
     fn put(&self, key: &str, value: Bytes) -> Result<()> {

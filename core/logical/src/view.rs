@@ -5,7 +5,10 @@ use std::{any::Any, borrow::Cow};
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Error, Result};
+use crate::{Error, KeyTree, Page, Result};
+
+#[cfg(test)]
+mod tests;
 
 /// Storage folder for the intents of backends. A key consists of this folder, the storage prefix of
 /// the mount and the name of the intent.
@@ -29,7 +32,7 @@ pub trait View: Send + Sync {
 
     /// Lists the direct children of `prefix`, which is empty or ends in `/`. Returns at most
     /// `limit` names after `after`, in byte order. A `limit` of 0 returns all names.
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries>;
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page>;
 
     /// Sets the value of a storage key.
     fn put(&self, key: &str, value: Bytes) -> Result<()>;
@@ -56,13 +59,13 @@ pub trait View: Send + Sync {
     }
 }
 
-/// One page of a listing of storage keys.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Entries {
-    /// Names of keys, and names of folders with a trailing `/`.
-    pub keys: Vec<String>,
-    /// Whether more names follow after this page of the listing.
-    pub more: bool,
+#[async_trait]
+impl KeyTree for dyn View + '_ {
+    type Error = Error;
+
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
+        self.list(folder, after, limit).await
+    }
 }
 
 /// A read-only view that reads with [`View::peek`], so that the commit checks none of the values.
@@ -78,7 +81,7 @@ impl View for PeekView<'_> {
         self.0.peek(key).await
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         self.0.list(prefix, after, limit).await
     }
 
@@ -126,7 +129,7 @@ impl View for PrefixView<'_> {
         self.inner.peek(&self.key(key)).await
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         self.inner.list(&self.key(prefix), after, limit).await
     }
 

@@ -5,7 +5,7 @@ use std::any::Any;
 use async_trait::async_trait;
 use barrier::Transaction;
 use bytes::Bytes;
-use logical::{Code, Entries, Error, Result, View};
+use logical::{Code, Error, Page, Result, View};
 use plugin_api::ErrorKind;
 
 #[cfg(test)]
@@ -24,8 +24,8 @@ impl View for TransactionView<'_> {
         self.0.peek(key).await.map_err(translate)
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
-        let mut all = Entries::default();
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        let mut all = Page::default();
         loop {
             let from = all.keys.last().map_or(after, String::as_str);
             let room = limit.saturating_sub(all.keys.len());

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use async_trait::async_trait;
-use logical::{Entries, KeyTree, Walk};
+use logical::{KeyTree, Page, Walk};
 use plugin_api::{Error, ErrorKind, Result, Storage, Write};
 
 use crate::storage_calls::op;
@@ -99,9 +99,8 @@ struct StorageTree<'a>(&'a dyn Storage);
 impl KeyTree for StorageTree<'_> {
     type Error = Error;
 
-    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
-        let page = self.0.list(op(), folder, after, limit).await?;
-        Ok(Entries { keys: page.keys, more: page.more })
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
+        self.0.list(op(), folder, after, limit).await
     }
 }
 

@@ -43,8 +43,8 @@ impl Race {
         let terms = LeaseTerms { ttl: HOUR, internal: Some(Data::new()), ..LeaseTerms::default() };
         let identity = &*self.identity;
         let (path, limits, now) = ("db/creds/a", LIMITS, self.server.now());
-        let asked = Registration { identity, path, mount: "", limits, terms, now };
-        self.server.access.leases.register(&view, asked).await?;
+        let registration = Registration { identity, path, mount: "", limits, terms, now };
+        self.server.access.leases.register(&view, registration).await?;
         Ok(view)
     }
 
@@ -154,13 +154,13 @@ async fn identities_read_during_a_change_are_not_cached() -> Result<()> {
     let server = race.server.restarted().await?;
     let reader = server.store.begin();
     let id = race.identity.caller.token_id.to_string();
-    // The reader has read the entry before the token is revoked.
-    reader.get(&format!("sys/token/id/{id}")).await?;
+    let key = format!("sys/token/id/{id}");
+    // The reader keeps this entry, although the revocation commits during its lookup.
+    reader.get(&key).await?;
     let end = server.store.begin();
     server.access.tokens.revoke(&end, &id, server.now()).await?;
-    let generation = server.access.tokens.cache_generation();
-    commit(end)?;
-    assert_ne!(server.access.tokens.cache_generation(), generation);
+    let reader = reader.before(&key, end);
+    assert!(server.access.tokens.identify(&reader, &race.token, server.now()).await?.is_some());
     assert!(!server.is_live(&race.token).await?);
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use logical::{Entries, Result, View};
+use logical::{Page, Result, View};
 use parking_lot::Mutex;
 
 /// Values by key, each with the number of the commit that has written it.
@@ -60,7 +60,7 @@ impl Store {
     }
 
     /// Reports whether any value in the test store contains this text.
-    pub(crate) fn tells(&self, text: &str) -> bool {
+    pub(crate) fn contains_text(&self, text: &str) -> bool {
         let shared = self.shared.lock();
         shared.keys.iter().any(|(key, (_, value))| {
             key.contains(text) || String::from_utf8_lossy(value).contains(text)
@@ -133,7 +133,7 @@ impl View for Transaction {
         Ok(shared.keys.get(key).map(|(_, value)| value.clone()))
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         let state = self.state.lock();
         let mut keys: BTreeSet<String> = {
             let mut shared = self.store.shared.lock();
@@ -160,7 +160,7 @@ impl View for Transaction {
         if more {
             names.truncate(limit);
         }
-        Ok(Entries { keys: names, more })
+        Ok(Page { keys: names, more })
     }
 
     fn put(&self, key: &str, value: Bytes) -> Result<()> {

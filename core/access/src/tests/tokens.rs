@@ -43,8 +43,8 @@ async fn a_lookup_shows_the_issue_time() -> Result<()> {
         let found =
             server.write(&server.root, "auth/token/lookup", json!({"token": token})).await?;
         let data = found.data.unwrap_or_default();
-        let told = data.get("renewable").map(|told| told == true);
-        assert_eq!((data.contains_key("issue_time"), told), (issued, renewable), "{data:?}");
+        let reported = data.get("renewable").map(|reported| reported == true);
+        assert_eq!((data.contains_key("issue_time"), reported), (issued, renewable), "{data:?}");
     }
     Ok(())
 }
@@ -53,9 +53,9 @@ async fn a_lookup_shows_the_issue_time() -> Result<()> {
 async fn the_store_contains_no_tokens() -> Result<()> {
     let server = TestServer::new().await?;
     let (token, accessor) = server.create(&server.root, json!({"policies": ["p"]})).await?;
-    assert!(!server.store.tells(&token));
-    assert!(!server.store.tells(&server.root));
-    assert!(server.store.tells(&accessor));
+    assert!(!server.store.contains_text(&token));
+    assert!(!server.store.contains_text(&server.root));
+    assert!(server.store.contains_text(&accessor));
     Ok(())
 }
 
@@ -84,7 +84,9 @@ async fn a_revocation_deletes_all_records() -> Result<()> {
     server.write(&server.root, "auth/token/revoke", json!({"token": head})).await?;
     server.work().await?;
     let mut after = server.store.keys("");
-    after.retain(|key| !key.starts_with("sys/token/parent/"));
+    // The root token keeps the marker that its first child has created.
+    let marker = format!("sys/token/parent/{}", server.access.tokens.id(&server.root));
+    after.retain(|key| *key != marker);
     assert_eq!(after, before);
     assert!(!server.is_live(&child).await?);
     Ok(())

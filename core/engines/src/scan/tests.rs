@@ -10,5 +10,5 @@ async fn a_scan_visits_all_folders_breadth_first() {
     for key in want {
         view.put(&format!("top/{key}"), Bytes::new()).unwrap();
     }
-    assert_eq!(super::keys(&view, "top/").await.unwrap(), want);
+    assert_eq!(super::keys(&view as &dyn View, "top/").await.unwrap(), want);
 }

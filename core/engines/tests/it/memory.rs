@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use logical::{Entries, Result, View, testing};
+use logical::{Page, Result, View, testing};
 
 /// In-memory store with a counter of reads.
 #[derive(Default)]
@@ -45,7 +45,7 @@ impl View for Memory {
         self.get(key).await
     }
 
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         plugin_api::key::check_prefix(prefix).expect("a prefix that storages take");
         self.count_read().await;
         self.inner.list(prefix, after, limit).await

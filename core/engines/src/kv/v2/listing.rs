@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use logical::{
-    Call, Data, Entries, Error, Field, FieldType, Fields, KeyTree, Operation, Path, PeekView,
+    Call, Data, Error, Field, FieldType, Fields, KeyTree, Operation, Page, Path, PeekView,
     Response, Result, View,
 };
 use serde::de::IgnoredAny;
@@ -24,7 +24,7 @@ struct SecretTree<'a> {
 impl KeyTree for SecretTree<'_> {
     type Error = Error;
 
-    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page> {
         self.store.list(self.view, folder, after, limit).await
     }
 }

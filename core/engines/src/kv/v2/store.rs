@@ -19,7 +19,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use logical::{Call, Data, Entries, Result, View};
+use logical::{Call, Data, Page, Result, View};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, value::RawValue};
 
@@ -134,7 +134,7 @@ impl Store {
         folder: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Entries> {
+    ) -> Result<Page> {
         if self.is_upgraded(view).await? {
             return view.list(&key(folder), after, limit).await;
         }

@@ -4,37 +4,20 @@ use std::vec;
 
 use async_trait::async_trait;
 
-use crate::{Entries, Error, Result, View};
-
-#[cfg(test)]
-mod tests;
+use crate::Page;
 
 /// Default number of names in each page that a walk over storage keys lists.
 const PAGE_SIZE: usize = 1024;
 
-/// A tree of keys that a [`Walk`] can read. Every [`View`] is such a tree.
+/// A tree of keys that a [`Walk`] can read.
 #[async_trait]
 pub trait KeyTree: Sync {
     /// Error of a failed listing of storage keys.
     type Error;
 
-    /// Lists the direct children of a folder, like [`View::list`]. May return fewer names than
-    /// `limit` even if more follow.
-    async fn children(
-        &self,
-        folder: &str,
-        after: &str,
-        limit: usize,
-    ) -> Result<Entries, Self::Error>;
-}
-
-#[async_trait]
-impl<V: View + ?Sized> KeyTree for V {
-    type Error = Error;
-
-    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Entries> {
-        self.list(folder, after, limit).await
-    }
+    /// Lists the direct children of a folder, like [`Storage::list`](crate::Storage::list). May
+    /// return fewer names than `limit` even if more follow.
+    async fn children(&self, folder: &str, after: &str, limit: usize) -> Result<Page, Self::Error>;
 }
 
 /// Iterator over all keys below a prefix, in byte order within each folder. A later iteration can
@@ -110,9 +93,9 @@ impl<'a, T: KeyTree + ?Sized> Walk<'a, T> {
                 continue;
             }
             let prefix = format!("{}{}", self.root, frame.folder);
-            let entries = self.tree.children(&prefix, &frame.last, self.page_size).await?;
-            frame.more = entries.more && !entries.keys.is_empty();
-            frame.names = entries.keys.into_iter();
+            let page = self.tree.children(&prefix, &frame.last, self.page_size).await?;
+            frame.more = page.more && !page.keys.is_empty();
+            frame.names = page.keys.into_iter();
         }
     }
 
