@@ -136,14 +136,14 @@ impl Budget {
         Self(WRITES_MAX)
     }
 
-    /// Returns how many operations with `price` writes each fit into the transaction's budget.
-    pub(crate) const fn room(&self, price: usize) -> usize {
-        self.0 / price
+    /// Returns how many operations fit into the transaction's budget if each needs `writes`.
+    pub(crate) const fn operations_left(&self, writes: usize) -> usize {
+        self.0 / writes
     }
 
     /// Subtracts the writes of an operation from the transaction's budget. The result is at least
     /// zero.
-    pub(crate) const fn spend(&mut self, price: usize) {
-        self.0 = self.0.saturating_sub(price);
+    pub(crate) const fn spend(&mut self, writes: usize) {
+        self.0 = self.0.saturating_sub(writes);
     }
 }

@@ -78,11 +78,11 @@ impl TtlLimits {
     }
 }
 
-fn capped(word: &str, asked: Duration, max: Duration) -> String {
-    let (asked, max) = (short(asked), short(max));
+fn capped(word: &str, requested: Duration, max: Duration) -> String {
+    let (requested, max) = (short(requested), short(max));
     format!(
-        "{word} of \"{asked}\" exceeded the effective max_ttl of \"{max}\"; {word} value is capped \
-         accordingly"
+        "{word} of \"{requested}\" exceeded the effective max_ttl of \"{max}\"; {word} value is \
+         capped accordingly"
     )
 }
 

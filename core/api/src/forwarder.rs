@@ -21,7 +21,7 @@ use tokio::{
 mod finder;
 mod link;
 
-pub(crate) use link::{BoxError, Link, RequestBody, Sent, complete};
+pub(crate) use link::{BoxError, Link, RequestBody, SendOutcome, complete};
 
 /// Forwards requests from this node to the active one. All listeners share it.
 pub struct Forwarder {

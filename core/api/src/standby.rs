@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::{
     client_header,
     decode::RequestHead,
-    forwarder::{Link, RequestBody, Sent, Target, complete},
+    forwarder::{Link, RequestBody, SendOutcome, Target, complete},
     redirect,
     response::HttpResponse,
     router::{METRICS, Router},
@@ -92,14 +92,14 @@ impl Router {
             let Some(content) = body.take() else { return Some(no_active_node().into()) };
             match link.send(request(head, content)).await {
                 // The active node has checked the token, but the metrics are those of this node.
-                Sent::Done(response)
+                SendOutcome::Done(response)
                     if head.path == METRICS && response.status == StatusCode::OK =>
                 {
                     return Some(self.metrics(head).unwrap_or_else(|response| response));
                 }
-                Sent::Done(response) => return Some(response),
-                Sent::Refused => {}
-                Sent::Unsent(unsent) => body.restore(unsent),
+                SendOutcome::Done(response) => return Some(response),
+                SendOutcome::Refused => {}
+                SendOutcome::Unsent(unsent) => body.restore(unsent),
             }
             forwarder.mark_outdated(&link);
         }

@@ -5,7 +5,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use crypto::Secret;
 use jiff::Timestamp;
-use node::{InitResult, Leader, Progress, SealBackend, SealStatus};
+use node::{InitResult, Leader, NodeSealStatus, Progress, SealBackend};
 use serde::Serialize;
 
 use crate::{BuildInfo, json_writer::line};
@@ -39,7 +39,7 @@ fn in_base64(keys: &[Secret<Vec<u8>>]) -> Vec<String> {
     keys.iter().map(|key| STANDARD.encode(key.expose())).collect()
 }
 
-pub(crate) fn seal_status(status: &SealStatus, build: &BuildInfo) -> Bytes {
+pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
     #[derive(Serialize)]
     struct Body<'a> {
         r#type: &'a str,

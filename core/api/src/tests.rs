@@ -182,7 +182,7 @@ impl Fixture {
 
     /// Sends a request and returns its response. `line` has the form `METHOD /path`, and each
     /// header the form `name: value`.
-    async fn ask(&self, line: &str, headers: &[&str], body: &str) -> Reply {
+    async fn request(&self, line: &str, headers: &[&str], body: &str) -> Reply {
         let mut head = format!("{line} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n");
         for header in headers {
             head.push_str(header);
@@ -198,7 +198,7 @@ impl Fixture {
     }
 
     async fn check(&self, line: &str, status: u16, body: &str) {
-        let got = self.ask(line, &[], "").await;
+        let got = self.request(line, &[], "").await;
         assert_eq!((got.status, got.body.as_str()), (status, body), "{line}");
     }
 
@@ -206,16 +206,16 @@ impl Fixture {
     /// archive.
     async fn check_archives(&self, bytes: usize) {
         let (line, token) = (format!("/v1/{SNAPSHOT}"), ["x-vault-token: s.t"]);
-        let got = self.ask(&format!("POST {line}"), &token, &"x".repeat(bytes)).await;
+        let got = self.request(&format!("POST {line}"), &token, &"x".repeat(bytes)).await;
         assert_eq!(got.status, 200, "{}", got.body);
         assert!(got.body.contains(&format!("\"bytes\":{bytes}")), "{}", got.body);
-        let got = self.ask(&format!("GET {line}"), &token, "").await;
+        let got = self.request(&format!("GET {line}"), &token, "").await;
         assert_eq!((got.status, got.body.len()), (200, 200_000), "{}", got.head);
         assert!(got.head.contains("content-type: application/gzip"), "{}", got.head);
     }
 
     async fn check_body(&self, line: &str, sent: &str, status: u16, part: &str) {
-        let got = self.ask(line, &[], sent).await;
+        let got = self.request(line, &[], sent).await;
         assert_eq!(got.status, status, "{line} {sent}: {}", got.body);
         assert!(got.body.contains(part), "{line} {sent}: {}", got.body);
     }

@@ -64,14 +64,14 @@ impl DeclaredDevice {
 }
 
 impl DeviceRecord {
-    pub(crate) fn new(uuid: String, path: &str, ask: DeviceOptions) -> Self {
+    pub(crate) fn new(uuid: String, path: &str, requested: DeviceOptions) -> Self {
         Self {
             path: format!("{}/", path.trim_matches('/')),
-            kind: ask.kind,
+            kind: requested.kind,
             uuid,
-            description: ask.description,
-            local: ask.local,
-            options: ask.options,
+            description: requested.description,
+            local: requested.local,
+            options: requested.options,
         }
     }
 

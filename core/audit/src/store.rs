@@ -55,14 +55,19 @@ impl Broker {
     }
 
     /// Enables an audit device at a client's request, after writing a test entry to the device.
-    pub async fn enable(&self, view: &dyn View, path: &str, ask: DeviceOptions) -> Result<()> {
+    pub async fn enable(
+        &self,
+        view: &dyn View,
+        path: &str,
+        requested: DeviceOptions,
+    ) -> Result<()> {
         if !self.restrictions.allowed {
             return Err(Error::invalid(
                 "cannot enable audit device via API; use declarative, config-based audit device \
                  management instead",
             ));
         }
-        let record = DeviceRecord::new(crypto::random::uuid(), path, ask);
+        let record = DeviceRecord::new(crypto::random::uuid(), path, requested);
         let name = format!("{NAMES}{}", record.path.trim_end_matches('/'));
         if record.path.len() > DEVICE_PATH_MAX || record.path == "/" {
             return Err(Error::invalid("an audit device needs a name of at most 512 bytes"));

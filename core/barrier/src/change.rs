@@ -116,14 +116,14 @@ impl Change<'_> {
         let counted = next.info().encryptions;
         batch.checks.push(unchanged(KEYRING.to_owned(), Some(&self.state.stored)));
         batch.writes.push(put(KEYRING, stored.clone()));
-        let place = &self.barrier.inner.next;
-        place.store(Some(Arc::new(next)));
+        let next_slot = &self.barrier.inner.next;
+        next_slot.store(Some(Arc::new(next)));
         // `Barrier::seal` takes the keyring first and `next` after it. If this finds a keyring, a
         // later `seal` also wipes `next`.
-        self.keyring().inspect_err(|_| place.store(None))?;
+        self.keyring().inspect_err(|_| next_slot.store(None))?;
         let position = batch.writes.len() - 1;
         let committed = self.barrier.commit(batch).await;
-        let next = place.swap(None);
+        let next = next_slot.swap(None);
         let stored = written(stored, committed?.get(position))?;
         match next {
             Some(next) => {

@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use client::{Client, ClientSettings, Method, Reply, Request, Transfer};
+use client::{ApiRequest, Client, ClientSettings, Method, Reply, Transfer};
 use serde_json::Value;
 
 use crate::{
@@ -65,7 +65,7 @@ impl Session {
     }
 
     /// Sends or prints a request. Returns responses with any status.
-    pub(crate) fn send(&self, request: &Request) -> Outcome<Result<Reply, client::Error>> {
+    pub(crate) fn send(&self, request: &ApiRequest) -> Outcome<Result<Reply, client::Error>> {
         match self.mode {
             Mode::Send => Ok(self.runtime.block_on(self.client.send(request))),
             Mode::PrintCurl => {
@@ -80,17 +80,17 @@ impl Session {
     }
 
     /// Sends a preparatory request, which is never printed and whose response is never wrapped.
-    pub(crate) fn send_now(&self, request: &Request) -> Result<Reply, client::Error> {
+    pub(crate) fn send_now(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
         self.runtime.block_on(self.client.with_wrap_ttl("").send(request))
     }
 
     /// Sends an API request without retries or response wrapping.
-    pub(crate) fn send_once(&self, request: &Request) -> Result<Reply, client::Error> {
+    pub(crate) fn send_once(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
         self.runtime.block_on(self.client.with_wrap_ttl("").without_retries().send(request))
     }
 
     /// Sends a request, and returns an error that begins with `context` if it fails.
-    pub(crate) fn request(&self, context: &str, request: &Request) -> Outcome<Reply> {
+    pub(crate) fn request(&self, context: &str, request: &ApiRequest) -> Outcome<Reply> {
         let reply = self.send(request)?;
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
     }
@@ -99,7 +99,7 @@ impl Session {
     pub(crate) fn transfer(
         &self,
         context: &str,
-        request: &Request,
+        request: &ApiRequest,
         file: Transfer<'_>,
     ) -> Outcome<Reply> {
         let reply = match self.mode {
@@ -110,7 +110,7 @@ impl Session {
     }
 
     /// Sends a request like `request`, but returns `None` for status 404.
-    pub(crate) fn find(&self, context: &str, request: &Request) -> Outcome<Option<Reply>> {
+    pub(crate) fn find(&self, context: &str, request: &ApiRequest) -> Outcome<Option<Reply>> {
         let reply = self.send(request)?;
         reply.and_then(Reply::found).map_err(|error| Failure::request(context, &error))
     }
@@ -166,7 +166,7 @@ fn apply(settings: &mut ClientSettings, args: &Args) {
 
 /// Returns a curl command that sends the same request. The command contains no token: it runs
 /// `strongroom print token`.
-fn curl(client: &Client, request: &Request) -> String {
+fn curl(client: &Client, request: &ApiRequest) -> String {
     let quoted = |(name, value): (String, String)| (name, in_quotes(&value));
     let mut headers: Vec<(String, String)> =
         client.plain_headers().into_iter().map(quoted).collect();
@@ -204,7 +204,7 @@ fn in_quotes(text: &str) -> String {
 }
 
 /// Returns the policy that allows a request.
-fn policy(request: &Request) -> String {
+fn policy(request: &ApiRequest) -> String {
     let lists = |name: &str| request.query.iter().any(|(key, _)| key == name);
     let (folder, capabilities) = match request.method {
         Method::GET if lists("list") => ("/", vec!["list"]),

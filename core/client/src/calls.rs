@@ -4,12 +4,12 @@ use http::Method;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use crate::{Client, Error, Reply, Request, Result};
+use crate::{ApiRequest, Client, Error, Reply, Result};
 
 /// Response of `sys/seal-status` and `sys/unseal`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub struct SealStatus {
+pub struct NodeSealStatus {
     /// Type of the seal, for example `shamir`.
     #[serde(rename = "type")]
     pub kind: String,
@@ -92,26 +92,26 @@ pub struct InitResult {
 
 impl Client {
     /// Returns the seal status, which needs no token.
-    pub async fn seal_status(&self) -> Result<SealStatus> {
-        decode(&self.send(&Request::get("sys/seal-status")).await?.check()?)
+    pub async fn seal_status(&self) -> Result<NodeSealStatus> {
+        decode(&self.send(&ApiRequest::get("sys/seal-status")).await?.check()?)
     }
 
     /// Initialises the server.
     pub async fn init(&self, request: &InitRequest) -> Result<InitResult> {
         let body = serde_json::to_value(request)
             .map_err(|error| Error::Settings(format!("cannot encode the request: {error}")))?;
-        decode(&self.send(&Request::put("sys/init", body)).await?.check()?)
+        decode(&self.send(&ApiRequest::put("sys/init", body)).await?.check()?)
     }
 
     /// Enters one unseal key, in hexadecimal or base64.
-    pub async fn unseal(&self, key: &str) -> Result<SealStatus> {
-        let request = Request::put("sys/unseal", serde_json::json!({ "key": key }));
+    pub async fn unseal(&self, key: &str) -> Result<NodeSealStatus> {
+        let request = ApiRequest::put("sys/unseal", serde_json::json!({ "key": key }));
         decode(&self.send(&request).await?.check()?)
     }
 
     /// Returns the health of the node. A node that is not active is not an error.
     pub async fn health(&self) -> Result<Reply> {
-        let mut request = Request::get("sys/health");
+        let mut request = ApiRequest::get("sys/health");
         for code in ["uninitcode", "sealedcode", "standbycode", "haunhealthycode", "removedcode"] {
             request = request.query(code, "299");
         }
@@ -120,7 +120,7 @@ impl Client {
 
     /// Reads an API path from the server. Returns `None` if the path holds no data.
     pub async fn read(&self, path: &str) -> Result<Option<Reply>> {
-        self.send(&Request::get(path)).await?.found()
+        self.send(&ApiRequest::get(path)).await?.found()
     }
 
     /// Writes JSON data to an API path of the server.
@@ -130,7 +130,7 @@ impl Client {
 
     /// Lists the immediate children of a path. Returns an empty list if there are none.
     pub async fn list(&self, path: &str) -> Result<Vec<String>> {
-        let Some(reply) = self.send(&Request::list(path)).await?.found()? else {
+        let Some(reply) = self.send(&ApiRequest::list(path)).await?.found()? else {
             return Ok(Vec::new());
         };
         let keys = reply.data().and_then(|data| data.get("keys")).and_then(Value::as_array);
@@ -140,7 +140,7 @@ impl Client {
 
     /// Deletes the data at a path. Succeeds if there is no data.
     pub async fn delete(&self, path: &str) -> Result<Reply> {
-        self.send(&Request::delete(path)).await?.check()
+        self.send(&ApiRequest::delete(path)).await?.check()
     }
 
     /// Updates data at a path with a JSON merge patch.

@@ -22,7 +22,7 @@ use http::{
 use reqwest::{RequestBuilder, Url};
 use serde_json::Value;
 
-use crate::{ClientSettings, Error, Reply, Request, Result, Token, transport};
+use crate::{ApiRequest, ClientSettings, Error, Reply, Result, Token, transport};
 
 /// Maximum size of a response body.
 pub const REPLY_BYTES_MAX: usize = 64 << 20;
@@ -98,7 +98,7 @@ impl Client {
         body: Option<&Value>,
         query: &[(&str, &str)],
     ) -> Result<Reply> {
-        let mut request = Request::new(method, path);
+        let mut request = ApiRequest::new(method, path);
         request.body = body.cloned();
         for (name, value) in query {
             request = request.query(*name, *value);
@@ -107,7 +107,7 @@ impl Client {
     }
 
     /// Sends a request and returns the reply, whatever its status. See [`Reply::check`].
-    pub async fn send(&self, request: &Request) -> Result<Reply> {
+    pub async fn send(&self, request: &ApiRequest) -> Result<Reply> {
         let mut wait = self.settings.retry_wait;
         for _ in 0..self.settings.max_retries {
             let pause = match self.follow(request, None).await {
@@ -127,7 +127,7 @@ impl Client {
 
     /// Sends a request that transfers a file, without retries, and returns the reply, whatever its
     /// status. The text of a reply whose body went into the file is empty.
-    pub async fn transfer(&self, request: &Request, file: Transfer<'_>) -> Result<Reply> {
+    pub async fn transfer(&self, request: &ApiRequest, file: Transfer<'_>) -> Result<Reply> {
         match self.follow(request, Some(file)).await {
             Ok(reply) => Ok(reply),
             Err(Failure::Retryable(error) | Failure::Final(error)) => Err(error),
@@ -135,7 +135,7 @@ impl Client {
     }
 
     /// Returns the full URL of a request.
-    pub fn url(&self, request: &Request) -> String {
+    pub fn url(&self, request: &ApiRequest) -> String {
         self.target(request).to_string()
     }
 
@@ -155,7 +155,7 @@ impl Client {
         headers
     }
 
-    fn target(&self, request: &Request) -> Url {
+    fn target(&self, request: &ApiRequest) -> Url {
         let mut url = self.base.clone();
         // A `%` in a path is a literal character. `set_path` escapes all other characters.
         let path = request.path.replace('%', "%25");
@@ -170,7 +170,7 @@ impl Client {
     /// Sends a request and follows redirects.
     async fn follow(
         &self,
-        request: &Request,
+        request: &ApiRequest,
         file: Option<Transfer<'_>>,
     ) -> std::result::Result<Reply, Failure> {
         let mut url = self.target(request);
@@ -211,7 +211,7 @@ impl Client {
     /// Sends a request to one URL, without retries or redirects.
     async fn once(
         &self,
-        request: &Request,
+        request: &ApiRequest,
         url: &Url,
         file: Option<Transfer<'_>>,
     ) -> std::result::Result<Reply, Failure> {
@@ -247,7 +247,7 @@ impl Client {
     /// Builds the HTTP request for one URL, with its headers and its body.
     async fn prepare(
         &self,
-        request: &Request,
+        request: &ApiRequest,
         url: &Url,
         file: Option<Transfer<'_>>,
     ) -> Result<RequestBuilder> {
@@ -276,7 +276,7 @@ impl Client {
         Ok(call.headers(headers))
     }
 
-    fn headers(&self, request: &Request) -> Result<HeaderMap> {
+    fn headers(&self, request: &ApiRequest) -> Result<HeaderMap> {
         let mut headers = HeaderMap::new();
         for (name, value) in self.plain_headers() {
             let header = HeaderName::from_bytes(name.as_bytes())
@@ -310,7 +310,7 @@ enum Failure {
     Final(Error),
 }
 
-fn transport_error(request: &Request, url: &Url, reason: String) -> Error {
+fn transport_error(request: &ApiRequest, url: &Url, reason: String) -> Error {
     Error::Transport { method: request.method.clone(), url: url.to_string(), reason }
 }
 
@@ -327,7 +327,7 @@ fn address(text: &str) -> Result<Url> {
 }
 
 /// Reports whether a retry may succeed after a response with this status, and repeats no write.
-fn is_retryable(status: StatusCode, request: &Request) -> bool {
+fn is_retryable(status: StatusCode, request: &ApiRequest) -> bool {
     match status {
         StatusCode::PRECONDITION_FAILED => true,
         StatusCode::NOT_IMPLEMENTED => false,

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! [`ClientSettings`] hold the address, the token and the TLS options, usually from environment
-//! variables. A [`Client`] sends a [`Request`] and returns a [`Reply`]; it retries and follows
+//! variables. A [`Client`] sends an [`ApiRequest`] and returns a [`Reply`]; it retries and follows
 //! redirects. Start reading at [`calls`], the typed methods for common calls.
 
 pub mod calls;
@@ -24,10 +24,10 @@ mod transport;
 pub use http::{HeaderMap, Method, StatusCode};
 
 pub use crate::{
-    calls::{InitRequest, InitResult, SealStatus},
+    calls::{InitRequest, InitResult, NodeSealStatus},
     client::{Client, Transfer},
     error::{ApiError, Error, Result},
     reply::Reply,
-    request::Request,
+    request::ApiRequest,
     settings::{ClientIdentity, ClientSettings, Token},
 };

@@ -6,7 +6,7 @@ use serde_json::Value;
 /// Request of the HTTP API. Address, token and other headers come from the
 /// [`Client`](crate::Client).
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct ApiRequest {
     /// HTTP method of the API request. List requests are `GET` with `list=true`.
     pub method: Method,
     /// Path after `/v1/`, not escaped, without a leading slash.
@@ -17,7 +17,7 @@ pub struct Request {
     pub body: Option<Value>,
 }
 
-impl Request {
+impl ApiRequest {
     /// Creates a request without query and body.
     pub fn new(method: Method, path: impl AsRef<str>) -> Self {
         let path = path.as_ref().trim_start_matches('/').to_owned();

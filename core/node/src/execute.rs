@@ -77,8 +77,8 @@ async fn wrap(
 ) -> Result<Response> {
     let Authorized { identified, operation, .. } = authorized;
     let request = identified.routed.request;
-    let asked = request.wrap.filter(|wrap| !wrap.ttl.is_zero() && !response.only_data);
-    let Some(wrap) = asked else { return Ok(response) };
+    let requested = request.wrap.filter(|wrap| !wrap.ttl.is_zero() && !response.only_data);
+    let Some(wrap) = requested else { return Ok(response) };
     let names = response.data.as_ref().is_some_and(|data| data.contains_key("keys"));
     let nothing = response.is_empty() || (operation.lists() && !names);
     if nothing

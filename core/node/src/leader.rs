@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use crate::{
     Node,
     active::Active,
-    settings::{NodeIdentity, NodeSettings},
+    settings::{NodeAddresses, NodeSettings},
     state::{State, Unsealed},
     status::{ActiveNode, Leader},
 };
@@ -143,7 +143,7 @@ impl Node {
 
     /// Returns the entry of this node for the list of nodes.
     pub fn as_ha_node(&self, active: bool) -> HaNode {
-        let NodeIdentity { hostname, version, api_addr, cluster_addr } =
+        let NodeAddresses { hostname, version, api_addr, cluster_addr } =
             self.settings.identity.clone();
         HaNode {
             hostname,

@@ -76,11 +76,11 @@ pub use crate::{
     connections::UnsealedPeriod,
     node::{Node, NodeComponents, StartError},
     settings::{
-        ClusterContact, JoinSettings, JoinTarget, NodeIdentity, NodeSettings, RenderMetrics,
+        ClusterContact, JoinSettings, JoinTarget, NodeAddresses, NodeSettings, RenderMetrics,
         ShowPlugins,
     },
     status::{
         ActiveNode, Cluster, Health, HealthState, InitRequest, InitResult, InitStatus, JoinRequest,
-        Leader, SealBackend, SealStatus, UnsealRequest,
+        Leader, NodeSealStatus, SealBackend, UnsealRequest,
     },
 };

@@ -29,7 +29,7 @@ use crate::{
     pipeline,
     settings::NodeSettings,
     state::{Joining, SealedBy, State},
-    status::{Cluster, Health, HealthState, InitStatus, SealBackend, SealStatus},
+    status::{Cluster, Health, HealthState, InitStatus, NodeSealStatus, SealBackend},
     storage_calls::op,
 };
 
@@ -247,14 +247,14 @@ impl Node {
     }
 
     /// Returns the seal status, as reported by `sys/seal-status`.
-    pub fn seal_status(&self) -> SealStatus {
+    pub fn seal_status(&self) -> NodeSealStatus {
         let state = self.state.load();
         let initialized = !matches!(&**state, State::Uninitialized);
         // An interrupted initialization leaves a seal configuration whose keys nobody has.
         let config = self.protection.authority().filter(|_| initialized);
         let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         let progress = self.protection.progress();
-        SealStatus {
+        NodeSealStatus {
             kind: self.protection.kind(),
             initialized,
             sealed: state.unsealed().is_none(),

@@ -20,7 +20,7 @@ pub type ShowPlugins = Arc<dyn Fn() -> Vec<Data> + Send + Sync>;
 
 /// Names and addresses of a node, as clients and other nodes see them. Unknown ones are empty.
 #[derive(Clone, Debug, Default)]
-pub struct NodeIdentity {
+pub struct NodeAddresses {
     /// Host name of the machine.
     pub hostname: String,
     /// Version of the server.
@@ -37,7 +37,7 @@ pub struct NodeSettings {
     /// Cluster name. If not set, initialization generates a name.
     pub cluster_name: Option<String>,
     /// Names and addresses of this node.
-    pub identity: NodeIdentity,
+    pub identity: NodeAddresses,
     /// Default and maximum TTL of leases and tokens.
     pub ttls: SystemTtls,
     /// Storage type, as reported by `sys/seal-status`.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// Seal status, as reported by `sys/seal-status`.
 #[derive(Clone, Debug)]
-pub struct SealStatus {
+pub struct NodeSealStatus {
     /// Seal type, such as `shamir` or `static`.
     pub kind: String,
     /// Whether the storage is initialized.

@@ -13,7 +13,7 @@ use crate::{
     active,
     errors::{barrier_error, lock_error, removed, seal_error},
     state::{LeadershipCommand, SealedBy, State, Unsealed},
-    status::{SealStatus, UnsealRequest},
+    status::{NodeSealStatus, UnsealRequest},
     storage_calls::STORAGE_TIMEOUT,
 };
 
@@ -27,7 +27,7 @@ const RETRY: Duration = Duration::from_secs(5);
 impl Node {
     /// Adds an unseal key to the current attempt, or resets the attempt. The last required key
     /// unseals the node.
-    pub fn unseal(&self, request: UnsealRequest) -> BoxFuture<'_, Result<SealStatus>> {
+    pub fn unseal(&self, request: UnsealRequest) -> BoxFuture<'_, Result<NodeSealStatus>> {
         Box::pin(async move {
             self.find_initialization().await?;
             if !self.is_initialized() {
@@ -91,14 +91,14 @@ impl Node {
 
     /// Returns the seal status. If `seal` is given, the key counts and the unseal progress refer to
     /// that seal.
-    fn unseal_status(&self, seal: Option<&SealName>) -> Result<SealStatus> {
+    fn unseal_status(&self, seal: Option<&SealName>) -> Result<NodeSealStatus> {
         let status = self.seal_status();
         if seal.is_none() {
             return Ok(status);
         }
         let (keys, progress) = self.protection.unseal_keys(seal).map_err(seal_error)?;
         let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-        Ok(SealStatus {
+        Ok(NodeSealStatus {
             kind: keys.kind,
             threshold: number(keys.threshold),
             shares: number(keys.shares),

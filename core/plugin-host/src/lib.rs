@@ -40,7 +40,7 @@ pub use crate::{
     kind::ProviderKind,
     load::{check_file, load, load_for},
     load_error::LoadError,
-    report::Report,
+    report::ReportSummary,
     runtime::{Change, OpenedStorage, ReloadRequest, ReloadResult, Runtime},
     spec::{GrantTls, Loaded, Loader, PluginLimits, PluginSpec, SandboxGrant},
 };

@@ -1,7 +1,7 @@
 //! Checks the file of a `plugin` stanza and loads it with the loader for its format.
 
 use crate::{
-    Error, HostVersion, LoadError, Loaded, PluginSpec, Report,
+    Error, HostVersion, LoadError, Loaded, PluginSpec, ReportSummary,
     file::{Form, PluginFile},
 };
 
@@ -48,7 +48,7 @@ fn loaded(spec: &PluginSpec, host: HostVersion) -> Result<Loaded, LoadError> {
     };
     loaded.tls_digest = tls_digest;
     let report = spec.report.as_deref();
-    loaded.report = report.map(|path| Report::read(path, &spec.name, &loaded.digest));
+    loaded.report = report.map(|path| ReportSummary::read(path, &spec.name, &loaded.digest));
     Ok(loaded)
 }
 

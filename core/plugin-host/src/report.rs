@@ -10,7 +10,7 @@ const REPORT_BYTES_MAX: u64 = 16 << 20;
 
 /// The conformance report of a plugin, or the reason why it cannot be used.
 #[derive(Clone, Debug)]
-pub struct Report {
+pub struct ReportSummary {
     outcome: Result<Document, String>,
 }
 
@@ -39,7 +39,7 @@ struct Summary {
     excused: u64,
 }
 
-impl Report {
+impl ReportSummary {
     /// Reads the conformance report about the plugin file with this digest. An invalid report or
     /// failed tests are logged as a warning and do not prevent loading.
     pub(crate) fn read(path: &Path, plugin: &str, digest: &[u8; 32]) -> Self {

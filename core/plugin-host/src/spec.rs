@@ -4,7 +4,7 @@ use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use plugin_api::{Manifest, Provider, digest};
 
-use crate::{ProviderKind, Report, instances::InstanceCounts};
+use crate::{ProviderKind, ReportSummary, instances::InstanceCounts};
 
 /// A `plugin` stanza.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -122,7 +122,7 @@ pub struct Loaded {
     /// Whether the plugin was loaded as a native library or as a WASM component.
     pub loader: Loader,
     /// Conformance report of the plugin, if the stanza names one.
-    pub report: Option<Report>,
+    pub report: Option<ReportSummary>,
     /// Result of [`PluginSpec::tls_digest`] when the plugin was loaded.
     pub(crate) tls_digest: [u8; 32],
     pub(crate) instances: Arc<dyn InstanceCounts>,

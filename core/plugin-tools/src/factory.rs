@@ -11,7 +11,9 @@ use conformance::{Environment, Network, ProcessState, ha_lock, loaded, seal, sto
 use plugin_api::{Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Storage};
 use plugin_host::HostVersion;
 
-use crate::{file::ENTRY, log::Log, service::ServiceAddress, subject::Subject, test::TestOptions};
+use crate::{
+    file::ENTRY, log::Log, service::ServiceAddress, subject::Subject, test_options::TestOptions,
+};
 
 /// Time limit for a dropped handle to release its files.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -230,13 +232,13 @@ impl loaded::Factory for Factory {
         self.subject.file()?.before().cloned()
     }
 
-    async fn copy(&self, host: loaded::Host) -> Option<Result<Opened>> {
+    async fn copy(&self, host: loaded::SimulatedHost) -> Option<Result<Opened>> {
         let is_library = self.subject.file()?.exports().is_some();
         let host = match host {
-            loaded::Host::Same => HostVersion::Ours,
+            loaded::SimulatedHost::Same => HostVersion::Ours,
             _ if !is_library => return None,
-            loaded::Host::Older => HostVersion::Older,
-            loaded::Host::Newer => HostVersion::Newer,
+            loaded::SimulatedHost::Older => HostVersion::Older,
+            loaded::SimulatedHost::Newer => HostVersion::Newer,
         };
         self.subject.copy(host).await
     }

@@ -3,7 +3,8 @@
 //! [`create`] writes a project that contains a small working provider, [`build()`] builds it, and
 //! [`test()`] runs the conformance suite on the result. [`inspect`] and [`diagnose`] read a built
 //! file without running it, [`bench()`] measures the calls of a provider, and [`list()`] finds
-//! providers.
+//! providers. [`NewPlugin`] describes the project to create, and [`Target`] selects the provider to
+//! test or measure. A test run takes [`TestOptions`] and returns a [`Report`].
 //!
 //! The functions return values for the caller to print. The programs that a build starts, and the
 //! log of a plugin, write to standard error. Start with `new.rs`, `build.rs` and `test.rs`, in the
@@ -24,6 +25,7 @@ mod service;
 mod subject;
 mod templates;
 mod test;
+mod test_options;
 mod tool;
 
 pub use conformance::Report;
@@ -37,5 +39,6 @@ pub use crate::{
     list::{ListedProvider, list},
     new::{NewPlugin, NewProject, create},
     subject::Target,
-    test::{TestOptions, test},
+    test::test,
+    test_options::TestOptions,
 };

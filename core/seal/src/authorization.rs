@@ -4,7 +4,7 @@ use barrier::Transaction;
 use crypto::{Secret, random};
 use plugin_api::Storage;
 
-use crate::{Entered, Error, Protection, Quorum, Result, SealConfig};
+use crate::{Error, Protection, Quorum, Result, SealConfig, ShareOutcome};
 
 /// Keys that were entered to authorize an operation, such as a rekey.
 #[derive(Clone)]
@@ -69,9 +69,9 @@ impl Authorization {
         }
         let mut quorum = self.quorum.clone();
         let verified = match quorum.enter_key(key)? {
-            Entered::Repeated => return Err(Error::RepeatedKey),
-            Entered::Incomplete => Ok(false),
-            Entered::Complete(keys) => {
+            ShareOutcome::Repeated => return Err(Error::RepeatedKey),
+            ShareOutcome::Incomplete => Ok(false),
+            ShareOutcome::Complete(keys) => {
                 protection.verify_quorum(storage, transaction, &keys).await.map(|()| true)
             }
         };

@@ -39,7 +39,7 @@ pub use crate::{
     monitor::HealthChecks,
     name::SealName,
     protection::{KeyChange, Maintained, NextStep, Protection, SealInfo},
-    quorum::{Entered, Quorum, QuorumProgress},
+    quorum::{Quorum, QuorumProgress, ShareOutcome},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},
     seal_key::{SHAMIR_KEK, store_seal_key, stored_seal_key},
     split::{KEY_BYTES_MAX, KEY_BYTES_MIN, Split, SplitRequest},

@@ -15,8 +15,8 @@ pub use self::{
     maintain::{Maintained, NextStep},
 };
 use crate::{
-    Auto, ConfiguredSeal, Entered, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress,
-    Result, SHAMIR, SealConfig, SealName, Split, SplitRequest, UnsealOutcome, Unsealed,
+    Auto, ConfiguredSeal, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress, Result,
+    SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, UnsealOutcome, Unsealed,
     configured::Configuration,
     records::{RECOVERY_KEY, ROOT_KEY, Record, Records, Recovery},
     shamir, split, stored,
@@ -294,8 +294,8 @@ impl Protection {
         let quorum = attempt.quorum.get_or_insert_with(|| Quorum::new(keys.threshold));
         attempt.keys = Some(keys);
         Ok(match quorum.enter_key(key)? {
-            Entered::Complete(shares) => Some(shares),
-            Entered::Repeated | Entered::Incomplete => None,
+            ShareOutcome::Complete(shares) => Some(shares),
+            ShareOutcome::Repeated | ShareOutcome::Incomplete => None,
         })
     }
 

@@ -27,7 +27,7 @@ pub struct QuorumProgress {
 }
 
 /// Result of entering a key share.
-pub enum Entered {
+pub enum ShareOutcome {
     /// The key share was entered before. Nothing changed.
     Repeated,
     /// More key shares are needed.
@@ -44,20 +44,20 @@ impl Quorum {
 
     /// Enters a key share of 16 to 33 bytes. A wrong share is detected only when the collection is
     /// complete.
-    pub fn enter_key(&mut self, share: Secret<Vec<u8>>) -> Result<Entered> {
+    pub fn enter_key(&mut self, share: Secret<Vec<u8>>) -> Result<ShareOutcome> {
         crate::split::check_key(&share)?;
         if self.shares.contains(&share) {
-            return Ok(Entered::Repeated);
+            return Ok(ShareOutcome::Repeated);
         }
         if self.shares.is_empty() {
             self.nonce = random::uuid();
         }
         self.shares.push(share);
         if self.shares.len() < self.threshold {
-            return Ok(Entered::Incomplete);
+            return Ok(ShareOutcome::Incomplete);
         }
         self.nonce.clear();
-        Ok(Entered::Complete(mem::take(&mut self.shares)))
+        Ok(ShareOutcome::Complete(mem::take(&mut self.shares)))
     }
 
     /// Returns the number of key shares that were entered, and the ID of the attempt.

@@ -10,8 +10,8 @@ use crypto::{Secret, random};
 use plugin_api::Storage;
 
 use crate::{
-    Authorization, Entered, Error, KeyChange, Protection, Purpose, Quorum, Result, SHAMIR,
-    SealConfig, Split, SplitRequest, split,
+    Authorization, Error, KeyChange, Protection, Purpose, Quorum, Result, SHAMIR, SealConfig,
+    ShareOutcome, Split, SplitRequest, split,
 };
 
 /// Length of a combined unseal key and of a recovery key, in bytes.
@@ -240,12 +240,12 @@ impl Rekey {
         }
         let mut quorum = verification.quorum.clone();
         let keys = match quorum.enter_key(key)? {
-            Entered::Repeated => return Err(Error::RepeatedKey),
-            Entered::Incomplete => {
+            ShareOutcome::Repeated => return Err(Error::RepeatedKey),
+            ShareOutcome::Incomplete => {
                 verification.quorum = quorum;
                 return Ok(None);
             }
-            Entered::Complete(keys) => keys,
+            ShareOutcome::Complete(keys) => keys,
         };
         let new_key = verification.new_key.clone();
         if split::combine(&keys).ok().as_ref() != Some(&new_key) {

@@ -2,7 +2,7 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use client::{Client, ClientIdentity, ClientSettings, Reply, Request};
+use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply};
 use config::{Config, JoinAddress, Pem, RetryJoin};
 use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JoinRequest, JoinSettings, JoinTarget};
@@ -97,8 +97,8 @@ impl ClusterContact for Contact {
 
     async fn send(&self, node: &str, path: &str, body: Option<Value>) -> Result<Value> {
         let request = match body {
-            Some(body) => Request::put(path, body),
-            None => Request::get(path),
+            Some(body) => ApiRequest::put(path, body),
+            None => ApiRequest::get(path),
         };
         let reply = self.client(node)?.send(&request).await.and_then(Reply::check);
         let reply = reply.map_err(|error| failed(node, &error))?;

@@ -11,14 +11,14 @@ use cluster::PeerTransport;
 use config::{Bind, Config, ListenerStanza, Stanza};
 use logical::{Clock, Data, Raw};
 use node::{
-    DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeComponents,
-    NodeIdentity, NodeSettings, SysSettings, SystemTtls,
+    DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeAddresses,
+    NodeComponents, NodeSettings, SysSettings, SystemTtls,
 };
 use plugin_api::{HaLock, Storage, Transport};
 use plugin_host::{OpenedStorage, Runtime};
 use seal::Protection;
 use serde_json::{Value, json};
-use storage::{CacheOptions, Options, stack};
+use storage::{CacheOptions, StackOptions, stack};
 use tokio::time::sleep;
 
 use crate::{
@@ -153,14 +153,14 @@ async fn open_lock(
 
 /// Returns the settings of the storage layers, such as the cache. If the nodes store the data
 /// themselves, a cache miss costs only microseconds, so a smaller cache is enough.
-fn layers(config: &Config, is_local: bool) -> Options {
+fn layers(config: &Config, is_local: bool) -> StackOptions {
     let cache = (!config.disable_cache).then(|| {
         let entries = usize::try_from(config.cache_size).unwrap_or(usize::MAX);
         let default = CacheOptions::default();
         let bytes = if is_local { default.bytes / 4 } else { default.bytes };
         CacheOptions { entries, bytes, ..default }
     });
-    Options { cache, ..Options::default() }
+    StackOptions { cache, ..StackOptions::default() }
 }
 
 fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> NodeSettings {
@@ -169,7 +169,7 @@ fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> N
     let enabled = config.prometheus_metrics;
     NodeSettings {
         cluster_name: config.cluster_name.clone(),
-        identity: NodeIdentity {
+        identity: NodeAddresses {
             hostname: process::hostname(),
             version: listeners::VERSION.to_owned(),
             api_addr: config.api_addr.clone().unwrap_or_default(),

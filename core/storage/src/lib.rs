@@ -22,5 +22,5 @@ pub use crate::{
     inmem_lock::InmemLock,
     limits::{Limits, PARALLEL_MAX},
     retry::Retry,
-    stack::{Options, Stack, stack},
+    stack::{Stack, StackOptions, stack},
 };

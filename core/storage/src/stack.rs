@@ -8,7 +8,7 @@ use crate::{Cache, CacheOptions, GroupCommit, Limits, PARALLEL_MAX, Retry};
 
 /// Settings of the cache and the concurrency limit in front of a storage.
 #[derive(Clone, Debug)]
-pub struct Options {
+pub struct StackOptions {
     /// Settings of the storage cache; `None` for `disable_cache = true`.
     pub cache: Option<CacheOptions>,
     /// Maximum number of concurrent calls of the storage.
@@ -32,7 +32,7 @@ pub struct Stack {
 ///    ▼
 /// storage
 /// ```
-pub fn stack(storage: Arc<dyn Storage>, options: &Options) -> Arc<Stack> {
+pub fn stack(storage: Arc<dyn Storage>, options: &StackOptions) -> Arc<Stack> {
     let mut inner: Arc<dyn Storage> = Arc::new(Retry::new(storage));
     // These storages exchange messages with other machines for each batch. A storage that reports
     // changes of other servers is a service in the network.
@@ -51,9 +51,9 @@ pub fn stack(storage: Arc<dyn Storage>, options: &Options) -> Arc<Stack> {
     Arc::new(stack)
 }
 
-// === impl Options ===
+// === impl StackOptions ===
 
-impl Default for Options {
+impl Default for StackOptions {
     fn default() -> Self {
         Self { cache: Some(CacheOptions::default()), parallel: PARALLEL_MAX }
     }

@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use conformance::{Random, seed, storage::Factory};
 use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
-use storage::{Cache, CacheOptions, GroupCommit, Inmem, Limits, Options, Retry, stack};
+use storage::{Cache, CacheOptions, GroupCommit, Inmem, Limits, Retry, StackOptions, stack};
 
 /// Factory that always returns the same storage.
 struct Shared(Arc<dyn Storage>);
@@ -116,5 +116,5 @@ async fn tiny_cache_over_a_storage_whose_answers_overtake_each_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whole_stack() {
-    check(stack(slow(), &Options::default()).storage()).await;
+    check(stack(slow(), &StackOptions::default()).storage()).await;
 }

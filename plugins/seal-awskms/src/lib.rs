@@ -1,7 +1,8 @@
 //! The provider `awskms`: a seal that uses a key of AWS KMS. `README.md` describes the settings.
 //!
-//! Start with `seal.rs`, which implements [`Seal`](plugin_api::Seal). `client.rs` connects to KMS
-//! with the credentials that `config.rs` has found in the stanza.
+//! [`AwsKmsProvider`] reads the settings and opens the seal. Start with `seal.rs`, which implements
+//! [`Seal`](plugin_api::Seal). `client.rs` connects to KMS with the credentials that `config.rs`
+//! has found in the stanza.
 
 mod client;
 mod config;

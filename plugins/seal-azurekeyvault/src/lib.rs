@@ -1,9 +1,9 @@
 //! The provider `azurekeyvault`: a seal with an RSA key in Azure Key Vault or Managed HSM.
 //! `README.md` describes the settings.
 //!
-//! Start with `seal.rs`, which implements [`Seal`](plugin_api::Seal). `config.rs` chooses the
-//! identity with which the server asks for access tokens, and `credential.rs` creates its
-//! credential.
+//! [`AzureKeyVaultProvider`] reads the settings and opens the seal. Start with `seal.rs`, which
+//! implements [`Seal`](plugin_api::Seal). `config.rs` chooses the identity with which the server
+//! asks for access tokens, and `credential.rs` creates its credential.
 
 mod certificate;
 mod cloud;

@@ -1,7 +1,8 @@
 //! The provider `pkcs11`: a seal with a key in an HSM. `README.md` describes the settings.
 //!
-//! Start with `seal.rs`, which implements [`Seal`](plugin_api::Seal). `library.rs` opens a session
-//! for each call, and `cipher.rs` encrypts and decrypts in this session.
+//! [`Pkcs11Provider`] reads the settings and opens the seal. Start with `seal.rs`, which implements
+//! [`Seal`](plugin_api::Seal). `library.rs` opens a session for each call, and `cipher.rs` encrypts
+//! and decrypts in this session.
 
 mod cipher;
 mod config;

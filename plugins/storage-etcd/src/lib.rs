@@ -1,9 +1,10 @@
 //! The provider `etcd`: a storage and an HA lock on an etcd cluster. `README.md` describes the
 //! settings and the guarantees.
 //!
-//! Start with `storage.rs`, which implements [`Storage`](plugin_api::Storage), and `lock.rs`, which
-//! implements [`HaLock`](plugin_api::HaLock). Both send their requests through `cluster.rs`, which
-//! chooses a member of the cluster.
+//! [`EtcdProvider`] reads the settings and opens the storage and the lock. Start with `storage.rs`,
+//! which implements [`Storage`](plugin_api::Storage), and `lock.rs`, which implements
+//! [`HaLock`](plugin_api::HaLock). Both send their requests through `cluster.rs`, which chooses a
+//! member of the cluster.
 
 mod changes;
 mod cluster;

@@ -6,13 +6,13 @@ use plugin_api::{Error, ErrorKind, Result, Settings};
 
 /// The settings of the file storage.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Config {
+pub struct FileConfig {
     /// Folder for the file storage's data. It is created if it does not exist, with access only for
     /// the server's user.
     pub path: PathBuf,
 }
 
-impl Config {
+impl FileConfig {
     /// Reads the storage's settings. Fails if one is missing or unknown.
     pub fn from_settings(mut settings: Settings) -> Result<Self> {
         let path = settings.require("path")?;

@@ -1,8 +1,9 @@
 //! The storage provider `file`. It stores each entry in its own file, in the layout of Vault and
 //! OpenBao. `README.md` describes the layout and the guarantees.
 //!
-//! Start with `storage.rs`, which implements [`Storage`](plugin_api::Storage). It calls the engine
-//! in `engine.rs`, which is synchronous code.
+//! [`FileProvider`] reads the settings into a [`FileConfig`] and opens a [`FileStorage`]. Start
+//! with `storage.rs`, which implements [`Storage`](plugin_api::Storage). It calls the engine in
+//! `engine.rs`, which is synchronous code.
 
 mod config;
 mod engine;
@@ -10,7 +11,7 @@ mod error;
 mod storage;
 
 pub use crate::{
-    config::Config,
+    config::FileConfig,
     error::FileError,
     storage::{FileProvider, FileStorage},
 };

@@ -9,7 +9,7 @@ use plugin_api::{
 };
 
 use crate::{
-    Config,
+    FileConfig,
     engine::{Engine, KEY_BYTES_MAX},
 };
 
@@ -42,7 +42,7 @@ impl Provider for FileProvider {
     }
 
     async fn open(&self, settings: Settings) -> Result<Opened> {
-        let storage = FileStorage::open(Config::from_settings(settings)?).await?;
+        let storage = FileStorage::open(FileConfig::from_settings(settings)?).await?;
         Ok(Opened { storage: Some(Arc::new(storage)), ..Opened::default() })
     }
 }
@@ -51,7 +51,7 @@ impl Provider for FileProvider {
 
 impl FileStorage {
     /// Opens the storage folder. Completes the writes that a crash has interrupted.
-    pub async fn open(config: Config) -> Result<Self> {
+    pub async fn open(config: FileConfig) -> Result<Self> {
         let engine = blocking(move || Ok(Engine::open(&config.path)?)).await?;
         Ok(Self { engine: Arc::new(engine) })
     }

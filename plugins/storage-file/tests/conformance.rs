@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use conformance::storage::Factory;
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Provider, Result, Settings, Storage};
-use storage_file::{Config, FileProvider, FileStorage};
+use storage_file::{FileConfig, FileProvider, FileStorage};
 
 /// Factory that opens the storage for the conformance suite. Only one instance can use the folder,
 /// so all cases share it.
@@ -17,7 +17,7 @@ struct Files {
 
 impl Files {
     async fn fresh(&self) -> Result<Arc<dyn Storage>> {
-        let config = Config { path: self.folder.path().to_owned() };
+        let config = FileConfig { path: self.folder.path().to_owned() };
         let storage: Arc<dyn Storage> = Arc::new(FileStorage::open(config).await?);
         *self.opened.lock() = Some(storage.clone());
         Ok(storage)

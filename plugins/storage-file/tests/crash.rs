@@ -17,7 +17,7 @@ use std::{
 use bytes::Bytes;
 use conformance::{Random, seed};
 use plugin_api::{Op, Storage, Write};
-use storage_file::{Config, FileStorage};
+use storage_file::{FileConfig, FileStorage};
 
 /// Environment variable with the storage folder for the crash test's child process.
 const FOLDER: &str = "STORAGE_FILE_CRASH_FOLDER";
@@ -32,7 +32,7 @@ fn op() -> Op {
 }
 
 async fn open(folder: &Path) -> FileStorage {
-    FileStorage::open(Config { path: folder.to_owned() }).await.unwrap()
+    FileStorage::open(FileConfig { path: folder.to_owned() }).await.unwrap()
 }
 
 fn key(writer: u64, entry: u64) -> String {

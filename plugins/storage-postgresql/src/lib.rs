@@ -1,8 +1,9 @@
 //! The storage provider `postgresql`, with an HA lock. It uses the tables of Vault and OpenBao.
 //! `README.md` describes the settings, the tables and the guarantees.
 //!
-//! Start with `storage.rs` and `lock.rs`, which implement the contracts. `query.rs` contains the
-//! SQL statements. `pool.rs` runs them, with deadlines and retries.
+//! [`PostgresqlProvider`] reads the settings and opens the storage and the lock. Start with
+//! `storage.rs` and `lock.rs`, which implement the contracts. `query.rs` contains the SQL
+//! statements. `pool.rs` runs them, with deadlines and retries.
 
 mod address;
 mod batch;

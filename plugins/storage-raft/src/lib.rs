@@ -9,7 +9,8 @@
 //! log        state, machine   the log and the entries on disk
 //! ```
 //!
-//! Start with `node.rs`. `Node::leadership` decides when the leader may answer.
+//! [`RaftProvider`] reads the settings and opens the storage of this node. Start with `node.rs`.
+//! `Node::leadership` decides when the leader may answer.
 
 #[macro_use]
 mod bugs;

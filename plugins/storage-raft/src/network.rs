@@ -168,7 +168,7 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(RequestBody::Vote(request.into()), option).await
+        self.request_vote(RequestBody::Vote(request.into()), option).await
     }
 
     async fn pre_vote(
@@ -176,7 +176,7 @@ impl NetVote<TypeConfig> for PeerClient {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.ask_for_vote(RequestBody::PreVote(request.into()), option).await
+        self.request_vote(RequestBody::PreVote(request.into()), option).await
     }
 }
 
@@ -223,7 +223,7 @@ impl PeerClient {
         &mut self.link
     }
 
-    async fn ask_for_vote(
+    async fn request_vote(
         &mut self,
         call: RequestBody,
         option: RPCOption,

@@ -39,7 +39,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.update_free_space();
         // An error means that openraft has stopped. `Storage::health` reports it.
         node.make_checkpoint().await.ok();
-        node.ask_for_members().await;
+        node.request_members().await;
         node.announce_address().await;
         node.complete_member_change(Op::within(PERIOD)).await;
         node.complete_recovery().await;
@@ -131,7 +131,7 @@ impl Node {
     ///
     /// The leader may have joined or moved while this node was down, or this node may have been
     /// removed. In these cases, no log entry can tell it so.
-    async fn ask_for_members(&self) {
+    async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
         // A joining node knows only old lists of members.

@@ -10,7 +10,7 @@ use tokio::{
 };
 use tokio_rustls::TlsConnector;
 
-use crate::{Error, Result, Target, tls};
+use crate::{Error, HttpTarget, Result, tls};
 
 /// Maximum size of an HTTP response, in bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
@@ -19,23 +19,23 @@ trait Stream: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
 
 /// An HTTP connection to the benchmarked server.
-pub struct Connection {
+pub struct HttpConnection {
     stream: Pin<Box<dyn Stream>>,
     buffer: Vec<u8>,
 }
 
 /// An HTTP response of the benchmarked server.
 #[derive(Debug)]
-pub struct Reply {
+pub struct HttpReply {
     /// HTTP status of the benchmarked server's response.
     pub status: u16,
     /// Body of the benchmarked server's HTTP response.
     pub body: Vec<u8>,
 }
 
-impl Connection {
+impl HttpConnection {
     /// Opens an HTTP connection to the benchmarked server.
-    pub async fn open(target: &Target) -> Result<Self> {
+    pub async fn open(target: &HttpTarget) -> Result<Self> {
         let stream = TcpStream::connect(target.address).await.map_err(Error::io("connecting"))?;
         stream.set_nodelay(true).map_err(Error::io("connecting"))?;
         let stream: Pin<Box<dyn Stream>> = match &target.ca {
@@ -51,10 +51,10 @@ impl Connection {
     }
 
     /// Sends an HTTP request and returns the response.
-    pub async fn call(&mut self, request: &[u8]) -> Result<Reply> {
+    pub async fn call(&mut self, request: &[u8]) -> Result<HttpReply> {
         let (status, head, all) = self.exchange(request).await?;
         let body = self.buffer.get(head..all).unwrap_or_default().to_vec();
-        Ok(Reply { status, body })
+        Ok(HttpReply { status, body })
     }
 
     /// Sends an HTTP request and returns the status of the response.

@@ -15,7 +15,7 @@ pub struct Latencies(Histogram<u64>);
 
 /// Results of measuring requests, disk writes or failovers. Latencies are in microseconds.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub struct Outcome {
+pub struct LoadOutcome {
     /// Number of measured operations.
     pub answers: u64,
     /// Throughput, in measured operations per second.
@@ -47,9 +47,9 @@ impl Latencies {
     }
 
     /// Summarizes the latencies of a measurement that took `duration`.
-    pub fn outcome(&self, duration: Duration) -> Outcome {
+    pub fn outcome(&self, duration: Duration) -> LoadOutcome {
         let quantile = |quantile: f64| micros(self.0.value_at_quantile(quantile));
-        Outcome {
+        LoadOutcome {
             answers: self.0.len(),
             per_second: count(self.0.len()) / duration.as_secs_f64(),
             p50: quantile(0.5),

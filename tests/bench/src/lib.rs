@@ -1,6 +1,8 @@
 //! Library of the benchmark programs. `load` sends requests, `bare` is a minimal HTTP server,
-//! `drive` runs them with Strongroom and compares the results, `clusters` measures clusters and their
-//! storages, and `plugins` compares the forms of a provider.
+//! `drive` runs them with Strongroom and compares the results, `clusters` measures clusters and
+//! their storages, and `plugins` compares the forms of a provider. A [`Load`] sends requests to an
+//! [`HttpTarget`] over [`HttpConnection`]s and returns a [`LoadOutcome`]. A
+//! [`LoadReport`](report::LoadReport) collects the results of a run.
 //!
 //! Results depend on the machine and its state. So each run also measures the bare server with the
 //! same responses, and prints the ratio. Start with the program `drive` in `bin/`, then read
@@ -18,9 +20,9 @@ pub mod tls;
 
 pub use crate::{
     args::Args,
-    connection::{Connection, Reply},
+    connection::{HttpConnection, HttpReply},
     error::{Error, Result},
-    latencies::{Latencies, Outcome},
+    latencies::{Latencies, LoadOutcome},
     load::Load,
-    target::Target,
+    target::HttpTarget,
 };

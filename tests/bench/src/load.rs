@@ -7,13 +7,13 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use crate::{Connection, Error, Latencies, Outcome, Result, Target};
+use crate::{Error, HttpConnection, HttpTarget, Latencies, LoadOutcome, Result};
 
 /// Settings of a load test.
 #[derive(Clone, Debug)]
 pub struct Load {
     /// Server that receives the load test's requests.
-    pub target: Target,
+    pub target: HttpTarget,
     /// Encoded HTTP requests that the load test sends in turn.
     pub requests: Arc<Vec<Vec<u8>>>,
     /// HTTP status that each response in the load test must have.
@@ -34,7 +34,7 @@ pub trait Sender: Send + 'static {
 
 /// An HTTP connection that sends the requests of a load test.
 struct HttpSender {
-    connection: Connection,
+    connection: HttpConnection,
     requests: Arc<Vec<Vec<u8>>>,
     /// Index of the next request to send in the load test's list.
     next: usize,
@@ -43,11 +43,11 @@ struct HttpSender {
 
 impl Load {
     /// Runs the load test and returns its throughput and latencies.
-    pub async fn run(&self) -> Result<Outcome> {
+    pub async fn run(&self) -> Result<LoadOutcome> {
         let mut senders = Vec::new();
         for number in 0..self.connections {
             senders.push(HttpSender {
-                connection: Connection::open(&self.target).await?,
+                connection: HttpConnection::open(&self.target).await?,
                 requests: Arc::clone(&self.requests),
                 // The connections start far from each other, so that they do not write the same
                 // secret at the same time.
@@ -80,7 +80,7 @@ pub async fn measure<S: Sender>(
     senders: Vec<S>,
     duration: Duration,
     rate: Option<f64>,
-) -> Result<Outcome> {
+) -> Result<LoadOutcome> {
     let begin = Instant::now() + duration / 10;
     let end = begin + duration;
     let connections = senders.len();

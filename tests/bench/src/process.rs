@@ -13,7 +13,7 @@ use rustix::process::{Pid, kill_process};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::{Connection, Error, Result, Target, target::request};
+use crate::{Error, HttpConnection, HttpTarget, Result, target::request};
 
 /// Timeout for the start of a server.
 const START_MAX: Duration = Duration::from_secs(20);
@@ -32,7 +32,7 @@ pub struct Running {
     command: Command,
     child: Child,
     /// Address at which the server process accepts requests.
-    pub target: Target,
+    pub target: HttpTarget,
     log: PathBuf,
 }
 
@@ -51,7 +51,7 @@ pub fn pinned(core: usize, program: &Path) -> Command {
 
 impl Running {
     /// Starts a server and waits until it accepts connections.
-    pub async fn start(mut command: Command, target: Target, log: &Path) -> Result<Self> {
+    pub async fn start(mut command: Command, target: HttpTarget, log: &Path) -> Result<Self> {
         let file = fs::File::create(log).map_err(Error::io("making a log file"))?;
         let copy = file.try_clone().map_err(Error::io("making a log file"))?;
         command.stdin(Stdio::null()).stdout(file).stderr(copy);
@@ -70,7 +70,7 @@ impl Running {
     async fn wait_for_port(&mut self) -> Result<()> {
         let start = Instant::now();
         while start.elapsed() < START_MAX && matches!(self.child.try_wait(), Ok(None)) {
-            if Connection::open(&self.target).await.is_ok() {
+            if HttpConnection::open(&self.target).await.is_ok() {
                 return Ok(());
             }
             sleep(Duration::from_millis(1)).await;
@@ -107,7 +107,7 @@ impl Running {
         token: &str,
         body: &str,
     ) -> Result<Vec<u8>> {
-        let mut connection = Connection::open(&self.target).await?;
+        let mut connection = HttpConnection::open(&self.target).await?;
         let reply = connection.call(&request(method, path, token, body)).await?;
         match reply.status {
             200 | 204 => Ok(reply.body),
@@ -129,7 +129,7 @@ impl Running {
     /// Returns `None` if the node does not answer.
     pub async fn health(&self) -> Option<u16> {
         let check = async {
-            let mut connection = Connection::open(&self.target).await.ok()?;
+            let mut connection = HttpConnection::open(&self.target).await.ok()?;
             connection.status(&request("GET", "/v1/sys/health", "", "")).await.ok()
         };
         timeout(HEALTH_MAX, check).await.ok().flatten()

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, io};
 
-use crate::Outcome;
+use crate::LoadOutcome;
 
 /// Results of one load test on one server.
 #[derive(Clone, Debug)]
@@ -10,21 +10,21 @@ pub struct Row {
     /// Name of the measurement in the benchmark report.
     pub name: String,
     /// Throughput and latencies of each benchmark round.
-    pub rounds: Vec<Outcome>,
+    pub rounds: Vec<LoadOutcome>,
     /// Processor time of the server per response, in microseconds.
     pub processor: f64,
 }
 
 /// All results of a benchmark run.
 #[derive(Clone, Debug, Default)]
-pub struct Report {
+pub struct LoadReport {
     /// Groups of result rows that were measured in turns. The first row of a group is the baseline.
     pub comparisons: Vec<Vec<Row>>,
     /// Benchmark results that are single numbers: name, value and unit.
     pub figures: Vec<(String, f64, &'static str)>,
 }
 
-impl Report {
+impl LoadReport {
     /// Prints the benchmark's result tables to standard output.
     pub fn show(&self) -> io::Result<()> {
         use io::Write as _;
@@ -55,7 +55,7 @@ impl Row {
     /// Formats a row of the benchmark's table: the medians of all rounds, and the longest latency
     /// of any round.
     fn line(&self, ratio: &str) -> String {
-        let typical = |value: fn(&Outcome) -> f64| median(self.rounds.iter().map(value));
+        let typical = |value: fn(&LoadOutcome) -> f64| median(self.rounds.iter().map(value));
         format!(
             "| {} | {:.0} | {ratio} | {:.0} | {:.0} | {:.0} | {:.0} | {:.1} |\n",
             self.name,

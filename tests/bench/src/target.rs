@@ -6,14 +6,14 @@ use crate::{Error, Result};
 
 /// Address and trusted TLS certificate of the benchmarked server.
 #[derive(Clone, Debug)]
-pub struct Target {
+pub struct HttpTarget {
     /// IP address and port of the benchmarked server.
     pub address: SocketAddr,
     /// PEM file with the certificate to trust. `None` means plain HTTP.
     pub ca: Option<PathBuf>,
 }
 
-impl Target {
+impl HttpTarget {
     /// Parses the `ip:port` address of the benchmarked server.
     pub fn new(address: &str, ca: Option<PathBuf>) -> Result<Self> {
         let fault = |_| Error::Usage(format!("{address} is not an address"));

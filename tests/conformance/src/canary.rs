@@ -8,11 +8,11 @@ pub(crate) const CANARY: &str = "canary-yellow-4c1d9b70";
 
 /// Texts that must not appear in errors and log lines.
 pub(crate) struct Canaries {
-    secrets: Vec<Planted>,
+    secrets: Vec<Canary>,
 }
 
 /// A secret text that must not appear in a provider's errors and log lines.
-struct Planted {
+struct Canary {
     /// Name of the secret in leak reports, which does not reveal its value.
     name: String,
     encodings: [String; 3],
@@ -27,17 +27,17 @@ impl Canaries {
         let secrets = std::iter::once(own).chain(settings);
         Self {
             secrets: secrets
-                .map(|(name, secret)| Planted { name, encodings: encodings(&secret) })
+                .map(|(name, secret)| Canary { name, encodings: encodings(&secret) })
                 .collect(),
         }
     }
 
     /// Returns the name of a test secret that has leaked into the text, if any.
     pub(crate) fn found_in(&self, text: &str) -> Option<String> {
-        let leaked = |planted: &&Planted| {
-            planted.encodings.iter().any(|encoding| text.contains(encoding.as_str()))
+        let leaked = |canary: &&Canary| {
+            canary.encodings.iter().any(|encoding| text.contains(encoding.as_str()))
         };
-        self.secrets.iter().find(leaked).map(|planted| planted.name.clone())
+        self.secrets.iter().find(leaked).map(|canary| canary.name.clone())
     }
 }
 

@@ -164,7 +164,7 @@ async fn try_acquire(
     ttl: Duration,
     wait: Duration,
 ) -> Verdict<Option<Grant>> {
-    let asked = Instant::now();
+    let requested = Instant::now();
     match lock.acquire(Op::within(wait), key, owner, ttl).await {
         // The host of a plugin stops waiting at the deadline, too. The plugin may get the lock
         // later.
@@ -172,7 +172,7 @@ async fn try_acquire(
             lock.release(op(), key, owner).await?;
             Ok(None)
         }
-        result => grant(asked, ttl, result),
+        result => grant(requested, ttl, result),
     }
 }
 
@@ -182,20 +182,20 @@ async fn renew(
     owner: &str,
     ttl: Duration,
 ) -> Verdict<Option<Grant>> {
-    let asked = Instant::now();
-    grant(asked, ttl, lock.renew(op(), key, owner, ttl).await)
+    let requested = Instant::now();
+    grant(requested, ttl, lock.renew(op(), key, owner, ttl).await)
 }
 
-/// Checks the result of a lock call that began at `asked`, and returns the granted period.
+/// Checks the result of a lock call that began at `requested`, and returns the granted period.
 fn grant(
-    asked: Instant,
+    requested: Instant,
     ttl: Duration,
     result: Result<Option<Duration>>,
 ) -> Verdict<Option<Grant>> {
     let answered = Instant::now();
     let Some(granted) = result? else { return Ok(None) };
     ensure(granted <= ttl, || format!("{granted:?} were granted for a time to live of {ttl:?}"))?;
-    Ok(Some(Grant { answered, until: asked + granted, is_promise: !granted.is_zero() }))
+    Ok(Some(Grant { answered, until: requested + granted, is_promise: !granted.is_zero() }))
 }
 
 /// Returns the context, with a deadline, for one call to the HA lock.

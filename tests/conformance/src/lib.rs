@@ -1,11 +1,12 @@
 //! The conformance suite: tests that every provider of a storage, an HA lock or a seal must pass.
 //!
 //! [`storage::all`], [`ha_lock::all`] and [`seal::all`] run the tests of a contract and return a
-//! [`Report`]. [`loaded::all`] tests a plugin file. The tests open the provider through a `Factory`
-//! that you implement. `tests/conformance/README.md` explains how to use the suite.
+//! [`Report`] with a [`CaseOutcome`] for each case. [`Options`] selects the cases and the length of
+//! a run. [`loaded::all`] tests a plugin file. The tests open the provider through a `Factory` that
+//! you implement. `tests/conformance/README.md` explains how to use the suite.
 //!
-//! The test cases are in `storage/`, `ha_lock/`, `seal/` and `loaded.rs`, one file per group.
-//! `runner.rs` runs them.
+//! The test cases are in `storage/`, `ha_lock/`, `seal/` and `loaded.rs`, one file per group. Start
+//! with `storage/basic.rs`, then read `runner.rs`, which runs the cases.
 
 mod canary;
 mod case;
@@ -28,5 +29,5 @@ pub use crate::{
     process::ProcessState,
     proxy::{Direction, Proxy},
     random::{Random, seed},
-    report::{Case, Latency, Outcome, Report, SUITE_VERSION, Subject},
+    report::{Case, CaseOutcome, Latency, Report, SUITE_VERSION, Subject},
 };

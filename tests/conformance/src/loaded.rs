@@ -29,12 +29,12 @@ pub trait Factory: Send + Sync {
 
     /// Loads a copy of the plugin file in a simulated server version and opens it. Returns `None`
     /// if the version does not affect this form of plugin.
-    async fn copy(&self, host: Host) -> Option<Result<Opened>>;
+    async fn copy(&self, host: SimulatedHost) -> Option<Result<Opened>>;
 }
 
 /// The simulated version of the server that loads a plugin file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Host {
+pub enum SimulatedHost {
     /// The plugin is loaded by the current server version.
     Same,
     /// The plugin is loaded by an older server version with fewer functions.
@@ -58,9 +58,9 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     runner.case("A02", "concurrent calls return the right results", many).await;
     let cancelled = async { calls::cancelled(&factory.open().await?, &prefix).await };
     runner.case("A03", "cancelled calls do not affect others", cancelled).await;
-    let copy = copies(factory, &prefix, &[Host::Same]);
+    let copy = copies(factory, &prefix, &[SimulatedHost::Same]);
     runner.case("A04", "a second copy of the file can be loaded beside the first", copy).await;
-    let versions = copies(factory, &prefix, &[Host::Older, Host::Newer]);
+    let versions = copies(factory, &prefix, &[SimulatedHost::Older, SimulatedHost::Newer]);
     runner.case("A05", "older and newer servers can load the file", versions).await;
     let caller = async {
         match factory.symbols() {
@@ -89,7 +89,7 @@ async fn symbols(factory: &dyn Factory) -> Verdict {
     })
 }
 
-async fn copies(factory: &dyn Factory, prefix: &str, hosts: &[Host]) -> Verdict {
+async fn copies(factory: &dyn Factory, prefix: &str, hosts: &[SimulatedHost]) -> Verdict {
     let first = factory.open().await?;
     for host in hosts {
         let copy = match factory.copy(*host).await {

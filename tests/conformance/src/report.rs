@@ -16,7 +16,7 @@ pub const SUITE_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The result of a conformance case.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Outcome {
+pub enum CaseOutcome {
     /// The provider fulfils the conformance case's requirement.
     Pass,
     /// The conformance case does not apply, with the reason.
@@ -40,7 +40,7 @@ pub struct Case {
     /// Requirement that the conformance case tests.
     pub title: &'static str,
     /// Whether the conformance case has passed.
-    pub outcome: Outcome,
+    pub outcome: CaseOutcome,
     /// Duration of the conformance case.
     pub time: Duration,
 }
@@ -106,17 +106,17 @@ impl Report {
 
     /// Returns the failed conformance cases, without known failures.
     pub fn failures(&self) -> impl Iterator<Item = &Case> {
-        self.cases.iter().filter(|case| matches!(case.outcome, Outcome::Fail(_)))
+        self.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Fail(_)))
     }
 
     /// Returns the number of cases that passed, were skipped, failed, and are known failures.
     pub fn counts(&self) -> (usize, usize, usize, usize) {
         self.cases.iter().fold((0, 0, 0, 0), |(pass, skip, fail, excused), case| {
             match case.outcome {
-                Outcome::Pass => (pass + 1, skip, fail, excused),
-                Outcome::Skip(_) => (pass, skip + 1, fail, excused),
-                Outcome::Fail(_) => (pass, skip, fail + 1, excused),
-                Outcome::Excused { .. } => (pass, skip, fail, excused + 1),
+                CaseOutcome::Pass => (pass + 1, skip, fail, excused),
+                CaseOutcome::Skip(_) => (pass, skip + 1, fail, excused),
+                CaseOutcome::Fail(_) => (pass, skip, fail + 1, excused),
+                CaseOutcome::Excused { .. } => (pass, skip, fail, excused + 1),
             }
         })
     }
@@ -140,7 +140,7 @@ impl Report {
     }
 }
 
-impl Outcome {
+impl CaseOutcome {
     /// Returns the name of a conformance case's outcome and its description.
     fn parts(&self) -> (&'static str, String) {
         match self {

@@ -10,7 +10,7 @@ use std::{
 use futures_util::FutureExt;
 
 use crate::{
-    Case, Class, Options, Outcome, Random, Report,
+    Case, CaseOutcome, Class, Options, Random, Report,
     case::{Stop, Verdict, fail},
     recorder::Recorder,
 };
@@ -69,11 +69,11 @@ impl<'a> Runner<'a> {
             Err(_panic) => fail("the provider panicked"),
         };
         let outcome = match (verdict, self.options.exception(id)) {
-            (Ok(()), _) => Outcome::Pass,
-            (Err(Stop::Skip(why)), _) => Outcome::Skip(why),
-            (Err(Stop::Fail(why)), None) => Outcome::Fail(why),
+            (Ok(()), _) => CaseOutcome::Pass,
+            (Err(Stop::Skip(why)), _) => CaseOutcome::Skip(why),
+            (Err(Stop::Fail(why)), None) => CaseOutcome::Fail(why),
             (Err(Stop::Fail(why)), Some(reason)) => {
-                Outcome::Excused { why, reason: reason.to_owned() }
+                CaseOutcome::Excused { why, reason: reason.to_owned() }
             }
         };
         self.report.cases.push(Case { id, title, outcome, time: start.elapsed() });

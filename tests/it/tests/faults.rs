@@ -15,20 +15,20 @@ mod store;
 mod sync;
 mod tree;
 
-use client::{Client, Request};
+use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 
 use crate::support::mount_kv;
 
 /// Reads an API path. Returns the status and the data.
 async fn read(client: &Client, path: &str) -> (u16, Value) {
-    let reply = client.send(&Request::get(path)).await.unwrap();
+    let reply = client.send(&ApiRequest::get(path)).await.unwrap();
     (reply.status.as_u16(), reply.data().cloned().unwrap_or_default())
 }
 
 /// Writes to an API path. Returns the status.
 async fn write(client: &Client, path: &str, body: Value) -> u16 {
-    client.send(&Request::put(path, body)).await.unwrap().status.as_u16()
+    client.send(&ApiRequest::put(path, body)).await.unwrap().status.as_u16()
 }
 
 /// Checks that a secret exists and has this value of `n`.

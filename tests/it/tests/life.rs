@@ -40,10 +40,10 @@ async fn data(client: &Client, path: &str) -> Value {
 
 /// Reads an API path and returns the status.
 async fn status(client: &Client, path: &str) -> u16 {
-    client.send(&client::Request::get(path)).await.unwrap().status.as_u16()
+    client.send(&client::ApiRequest::get(path)).await.unwrap().status.as_u16()
 }
 
-async fn token(root: &Client, ask: Value) -> String {
-    let reply = root.write("auth/token/create", &ask).await.unwrap();
+async fn token(root: &Client, body: Value) -> String {
+    let reply = root.write("auth/token/create", &body).await.unwrap();
     reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
 }

@@ -67,7 +67,7 @@ async fn serves(projects: &Projects, kind: &str, built: &Built, lang: Lang) {
         }
     };
     let server = TestServer::with_config(&config).await;
-    let ask = match kind {
+    let init_request = match kind {
         "seal" => InitRequest {
             recovery_shares: Some(1),
             recovery_threshold: Some(1),
@@ -75,7 +75,7 @@ async fn serves(projects: &Projects, kind: &str, built: &Built, lang: Lang) {
         },
         _ => InitRequest::shamir(1, 1),
     };
-    let keys = server.client(None).init(&ask).await.unwrap();
+    let keys = server.client(None).init(&init_request).await.unwrap();
     server.unseal(&keys).await;
     let root = server.client(Some(&keys.root_token));
     root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
@@ -214,8 +214,8 @@ fn a_plugin_is_inspected_without_running_it() {
     };
     let wrong = "0".repeat(64);
     fs::write(projects.path("s.hcl"), stanza(&wrong)).unwrap();
-    let said = ["the file has the sha256", "write trust = \"full\""];
-    projects.plugin(&format!("doctor -config=s.hcl {file}")).exits(2).prints(&said);
+    let expected = ["the file has the sha256", "write trust = \"full\""];
+    projects.plugin(&format!("doctor -config=s.hcl {file}")).exits(2).prints(&expected);
     projects.plugin("list -config=s.hcl").exits(0).prints(&[
         "c-storage",
         "wrong digest",

@@ -111,8 +111,12 @@ impl Leases {
     }
 
     /// Creates the lease of a response, if the backend requires one.
-    pub async fn register(&self, view: &dyn View, asked: Registration<'_>) -> Result<Registered> {
-        let Registration { identity, path, mount, limits, terms, now } = asked;
+    pub async fn register(
+        &self,
+        view: &dyn View,
+        registration: Registration<'_>,
+    ) -> Result<Registered> {
+        let Registration { identity, path, mount, limits, terms, now } = registration;
         let request = TtlRequest { ttl: terms.ttl, max: terms.max_ttl, ..TtlRequest::default() };
         let mut lifetime = limits.lifetime(request, now, now)?;
         let Some(internal) = terms.internal else {

@@ -65,7 +65,7 @@ impl Leases {
             "" => Walk::new(view, root),
             key => Walk::after(view, root, key),
         };
-        while budget.room(1) > 0 {
+        while budget.operations_left(1) > 0 {
             let Some(name) = walk.next().await? else {
                 let revoked = self.records.revoked.clone();
                 view.on_commit(Box::new(move || revoked.remove(&intent)));

@@ -102,12 +102,12 @@ impl LeaseRecords {
         if view.get(&marker).await?.is_none() {
             return Ok(true);
         }
-        let room = budget.room(RELEASE_WRITES);
-        if room == 0 {
+        let limit = budget.operations_left(RELEASE_WRITES);
+        if limit == 0 {
             return Ok(false);
         }
         let folder = format!("{marker}/");
-        let page = view.list(&folder, "", room).await?;
+        let page = view.list(&folder, "", limit).await?;
         for name in &page.keys {
             budget.spend(RELEASE_WRITES);
             let index = format!("{folder}{name}");

@@ -27,8 +27,8 @@ pub(super) async fn register(
     let terms =
         LeaseTerms { ttl, renewable: true, internal: Some(Data::new()), ..LeaseTerms::default() };
     let (identity, limits, now) = (&*identity, LIMITS, server.now());
-    let asked = Registration { identity, path, mount: "", limits, terms, now };
-    let registered = server.access.leases.register(&view, asked).await?;
+    let registration = Registration { identity, path, mount: "", limits, terms, now };
+    let registered = server.access.leases.register(&view, registration).await?;
     commit(view)?;
     Ok(registered.lease_id)
 }
@@ -271,8 +271,8 @@ async fn secrets_without_revocation_data_get_no_lease() -> Result<()> {
     for (ttl, want) in [(Duration::ZERO, LIMITS.default), (HOUR, HOUR)] {
         let terms = LeaseTerms { ttl, ..LeaseTerms::default() };
         let (identity, limits, now) = (&*identity, LIMITS, server.now());
-        let asked = Registration { identity, path: "kv/a", mount: "", limits, terms, now };
-        let registered = server.access.leases.register(&view, asked).await?;
+        let registration = Registration { identity, path: "kv/a", mount: "", limits, terms, now };
+        let registered = server.access.leases.register(&view, registration).await?;
         assert!(registered.lease_id.is_empty());
         assert_eq!(registered.terms.ttl, want);
     }

@@ -199,7 +199,7 @@ impl TestServer {
         let path = request.path.strip_prefix("auth/token/");
         let auth = self.backend.endpoint(path.unwrap_or(""), request.operation).auth;
         let acl = self.access.policies.acl(view, identity, now).await?;
-        let asked = AccessRequest {
+        let access_request = AccessRequest {
             path: &request.path,
             capability: capability(request.operation),
             auth,
@@ -207,7 +207,8 @@ impl TestServer {
             endpoint: &policy::Verbatim,
             wrap_ttl: None,
         };
-        let grant = policy::decide(Some(&acl), &asked).granted().ok_or_else(Error::denied)?;
+        let grant =
+            policy::decide(Some(&acl), &access_request).granted().ok_or_else(Error::denied)?;
         let mount = MountInfo {
             path: "auth/token/".to_owned(),
             kind: "token".to_owned(),

@@ -21,8 +21,8 @@ pub(crate) fn policies(names: &[String], add_default: bool) -> Vec<String> {
 
 /// Returns the display name of a token that was created with another token, such as
 /// `token-my-name`.
-pub(crate) fn display_name(asked: &str) -> String {
-    let asked = asked.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' });
-    let name = format!("token-{}", asked.collect::<String>());
+pub(crate) fn display_name(requested: &str) -> String {
+    let requested = requested.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' });
+    let name = format!("token-{}", requested.collect::<String>());
     name.strip_suffix('-').unwrap_or(&name).to_owned()
 }

@@ -169,11 +169,11 @@ impl Tokens {
         if view.get(&marker).await?.is_none() {
             return Ok(None);
         }
-        let room = budget.room(TOKEN_WRITES);
-        if room == 0 {
+        let limit = budget.operations_left(TOKEN_WRITES);
+        if limit == 0 {
             return Ok(Some((Vec::new(), true)));
         }
-        let page = view.list(&format!("{marker}/"), "", room).await?;
+        let page = view.list(&format!("{marker}/"), "", limit).await?;
         budget.spend(page.keys.len() * TOKEN_WRITES);
         Ok(Some((page.keys, page.more)))
     }
@@ -196,11 +196,11 @@ impl Tokens {
             return Ok(true);
         }
         let prefix = format!("{}{cubbyhole_id}/", self.mounts.cubbyhole());
-        let room = budget.room(1);
+        let limit = budget.operations_left(1);
         let mut walk = Walk::new(view, prefix.as_str());
-        let mut keys = walk.take(room + 1).await?;
-        let more = keys.len() > room;
-        keys.truncate(room);
+        let mut keys = walk.take(limit + 1).await?;
+        let more = keys.len() > limit;
+        keys.truncate(limit);
         budget.spend(keys.len());
         keys.iter().try_for_each(|key| view.delete(&format!("{prefix}{key}")))?;
         Ok(!more)

@@ -34,16 +34,16 @@ fn check(request: TtlRequest, age: u64, want: Option<(u64, &[&str])>) {
 fn ttl_is_capped_by_the_maximum() {
     check(request(0, 0, 0), 0, Some((10, &[])));
     check(request(3, 0, 0), 0, Some((3, &[])));
-    let told = "TTL of \"3h\" exceeded the effective max_ttl of \"2h\"; TTL value is capped \
+    let warning = "TTL of \"3h\" exceeded the effective max_ttl of \"2h\"; TTL value is capped \
                 accordingly";
-    check(request(3, 0, 2), 0, Some((2, &[told])));
-    let told = "TTL of \"9999h\" exceeded the effective max_ttl of \"768h\"; TTL value is capped \
-                accordingly";
-    check(request(9999, 0, 0), 0, Some((768, &[told])));
+    check(request(3, 0, 2), 0, Some((2, &[warning])));
+    let warning = "TTL of \"9999h\" exceeded the effective max_ttl of \"768h\"; TTL value is \
+                capped accordingly";
+    check(request(9999, 0, 0), 0, Some((768, &[warning])));
     check(request(1, 0, 0), 700, Some((1, &[])));
-    let told = "TTL of \"20h\" exceeded the effective max_ttl of \"18h\"; TTL value is capped \
+    let warning = "TTL of \"20h\" exceeded the effective max_ttl of \"18h\"; TTL value is capped \
                 accordingly";
-    check(request(20, 0, 0), 750, Some((18, &[told])));
+    check(request(20, 0, 0), 750, Some((18, &[warning])));
     check(request(1, 0, 0), 768, None);
     check(request(1, 0, 5), 5, None);
 }
@@ -53,12 +53,12 @@ fn periodic_tokens_get_their_period() {
     check(request(0, 1, 0), 0, Some((1, &[])));
     check(request(3, 1, 0), 0, Some((1, &[])));
     check(request(0, 1, 0), 100_000, Some((1, &[])));
-    let told = "period of \"1000h\" exceeded the effective max_ttl of \"768h\"; period value is \
+    let warning = "period of \"1000h\" exceeded the effective max_ttl of \"768h\"; period value is \
                 capped accordingly";
-    check(request(0, 1000, 0), 5, Some((768, &[told])));
-    let told = "TTL of \"2h\" exceeded the effective max_ttl of \"1h\"; TTL value is capped \
+    check(request(0, 1000, 0), 5, Some((768, &[warning])));
+    let warning = "TTL of \"2h\" exceeded the effective max_ttl of \"1h\"; TTL value is capped \
                 accordingly";
-    check(request(0, 2, 5), 4, Some((1, &[told])));
+    check(request(0, 2, 5), 4, Some((1, &[warning])));
     check(request(0, 1, 5), 5, None);
 }
 

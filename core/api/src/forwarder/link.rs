@@ -30,7 +30,7 @@ pub(crate) struct Link {
 }
 
 /// Result of sending a request to the active node.
-pub(crate) enum Sent {
+pub(crate) enum SendOutcome {
     /// Response of the node, or an error if the node may have acted on the request without a
     /// response.
     Done(HttpResponse),
@@ -56,17 +56,19 @@ impl Link {
     }
 
     /// Forwards the request of a client to the active node.
-    pub(crate) async fn send(&self, request: Request<RequestBody>) -> Sent {
+    pub(crate) async fn send(&self, request: Request<RequestBody>) -> SendOutcome {
         let reads = decode::Method::of(request.method()).is_some_and(decode::Method::reads);
         let response = match self.channel.send(request).await {
             Ok(response) if response.status() == StatusCode::MISDIRECTED_REQUEST => {
-                return Sent::Refused;
+                return SendOutcome::Refused;
             }
             Ok(response) => receive(response).await.map_err(|error| error.to_string()),
-            Err(SendError::NotSent { request, .. }) => return Sent::Unsent(request.into_body()),
+            Err(SendError::NotSent { request, .. }) => {
+                return SendOutcome::Unsent(request.into_body());
+            }
             Err(error) => Err(error.to_string()),
         };
-        Sent::Done(response.unwrap_or_else(|cause| lost_response(cause, reads)))
+        SendOutcome::Done(response.unwrap_or_else(|cause| lost_response(cause, reads)))
     }
 
     /// Tells the active node that this node is a standby. The error names the setting to check.

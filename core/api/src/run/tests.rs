@@ -34,32 +34,32 @@ async fn request_that_yields_lets_other_tasks_run() {
 #[tokio::test]
 async fn dropped_request_continues() {
     let (go, gone) = oneshot::channel::<()>();
-    let (tell, told) = oneshot::channel();
+    let (done_sender, done) = oneshot::channel();
     let request = with_time_limit(
         Box::pin(async move {
             let _ = gone.await;
-            let _ = tell.send(());
+            let _ = done_sender.send(());
             Ok(Response::none())
         }),
         LONG,
     );
     timeout(Duration::from_millis(1), request).await.unwrap_err();
     go.send(()).unwrap();
-    told.await.unwrap();
+    done.await.unwrap();
 }
 
 #[tokio::test]
 async fn dropped_operation_continues() {
     let (go, gone) = oneshot::channel::<()>();
-    let (tell, told) = oneshot::channel();
+    let (done_sender, done) = oneshot::channel();
     let work = without_time_limit(async move {
         let _ = gone.await;
-        let _ = tell.send(());
+        let _ = done_sender.send(());
         Ok(())
     });
     timeout(Duration::from_millis(1), work).await.unwrap_err();
     go.send(()).unwrap();
-    told.await.unwrap();
+    done.await.unwrap();
 }
 
 #[tokio::test]

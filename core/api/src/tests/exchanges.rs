@@ -30,7 +30,7 @@ async fn default_headers() {
     let fixture =
         fixture(HealthState::Active, ListenerSettings { headers, ..ListenerSettings::default() })
             .await;
-    let got = fixture.ask("GET /v1/kv/a", &["x-vault-namespace: root"], "").await;
+    let got = fixture.request("GET /v1/kv/a", &["x-vault-namespace: root"], "").await;
     for want in [
         "cache-control: no-store\r\n",
         "strict-transport-security: max-age=31536000; includesubdomains\r\n",
@@ -42,9 +42,9 @@ async fn default_headers() {
     ] {
         assert!(got.head.contains(want), "{want} is not in {}", got.head);
     }
-    let got = fixture.ask("GET /v1/missing", &[], "").await;
+    let got = fixture.request("GET /v1/missing", &[], "").await;
     assert!(got.head.contains("x-four: d") && !got.head.contains("x-two"), "{}", got.head);
-    let got = fixture.ask("DELETE /v1/kv/a", &[], "").await;
+    let got = fixture.request("DELETE /v1/kv/a", &[], "").await;
     assert_eq!((got.status, got.body.as_str()), (204, ""));
     assert!(got.head.contains("content-type: application/json"), "{}", got.head);
 }
@@ -62,17 +62,17 @@ async fn paths_and_redirects() {
         .await;
     fixture.check("TRACE /v1/kv/a", 405, EMPTY).await;
     fixture.check("get /v1/kv/a", 405, EMPTY).await;
-    let got = fixture.ask("GET /v1//kv/a?b=c", &[], "").await;
+    let got = fixture.request("GET /v1//kv/a?b=c", &[], "").await;
     assert!(got.status == 307 && got.head.contains("location: /v1/kv/a?b=c"), "{}", got.head);
     assert_eq!(got.body, "<a href=\"/v1/kv/a?b=c\">Temporary Redirect</a>.\n\n");
-    let got = fixture.ask("PUT /v1/sys/mounts/../x", &[], "{}").await;
+    let got = fixture.request("PUT /v1/sys/mounts/../x", &[], "{}").await;
     assert_eq!((got.status, got.body.as_str()), (307, ""));
 }
 
 #[tokio::test]
 async fn requests_reach_the_node() {
     let fixture = active().await;
-    let got = fixture.ask("PUT /v1/kv/a%20b", &["x-vault-token: s.t"], r#"{"x":1.50}"#).await;
+    let got = fixture.request("PUT /v1/kv/a%20b", &["x-vault-token: s.t"], r#"{"x":1.50}"#).await;
     assert_eq!(got.status, 200);
     let want = r#""data":{"client":"127.0.0.1","data":{"x":1.50},"operation":"update","path":"kv/a b","serial":null,"token":"s.t"}"#;
     assert!(got.body.contains(want), "{}", got.body);
@@ -83,9 +83,9 @@ async fn requests_reach_the_node() {
     fixture.check_body("GET /v1/kv/a", "{bad", 200, "read").await;
     fixture.check_body("DELETE /v1/kv/a", "{bad", 204, "").await;
     fixture.check_body("DELETE /v1/sys/rekey/init", "{bad", 400, "invalid character 'b'").await;
-    let got = fixture.ask("GET /v1/standby", &[], "").await;
+    let got = fixture.request("GET /v1/standby", &[], "").await;
     assert!(got.status == 503 && got.head.contains("retry-after: 1"), "{}", got.head);
-    let got = fixture.ask("HEAD /v1/denied", &[], "").await;
+    let got = fixture.request("HEAD /v1/denied", &[], "").await;
     assert_eq!((got.status, got.body.as_str()), (403, ""));
     assert!(got.head.contains("content-length: 33"), "{}", got.head);
 }
@@ -101,7 +101,8 @@ async fn namespaces() {
         ("sys/seal-status", 200, "shamir"),
         ("sys/leader", 200, "ha_enabled"),
     ] {
-        let got = fixture.ask(&format!("GET /v1/{path}"), &["x-vault-namespace: team"], "").await;
+        let got =
+            fixture.request(&format!("GET /v1/{path}"), &["x-vault-namespace: team"], "").await;
         assert!(got.status == status && got.body.contains(text), "{path}: {}", got.body);
         assert!(got.head.contains("x-vault-namespace: team"), "{}", got.head);
     }
@@ -208,7 +209,7 @@ async fn health_status_codes() {
         ("?perfstandbyok=zz&drsecondarycode=x", 200),
         ("?haunhealthycode=x", 400),
     ] {
-        let got = fixture.ask(&format!("GET /v1/sys/health{query}"), &[], "").await;
+        let got = fixture.request(&format!("GET /v1/sys/health{query}"), &[], "").await;
         assert_eq!(got.status, status, "{query}");
         assert!(status != 400 || got.body == EMPTY, "{query}: {}", got.body);
     }
@@ -296,7 +297,7 @@ async fn metrics_only_and_restricted_listeners() {
     let strict = fixture(HealthState::Active, settings).await;
     strict.check("GET /v1/sys/metrics", 404, EMPTY).await;
     strict.check_body("GET /v1/kv/a", "", 412, "missing 'X-Vault-Request' header").await;
-    assert_eq!(strict.ask("GET /v1/kv/a", &["x-vault-request: true"], "").await.status, 200);
+    assert_eq!(strict.request("GET /v1/kv/a", &["x-vault-request: true"], "").await.status, 200);
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use logical::{Clock, Data, Raw};
 use node::{
     DeviceRestrictions, HealthState, InitRequest, InitResult, JoinSettings, Lock, Node,
-    NodeComponents, NodeIdentity, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
+    NodeAddresses, NodeComponents, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
 };
 use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
 use seal::Protection;
@@ -64,7 +64,7 @@ impl Storage for SlowStorage {
 pub(super) async fn node(
     storage: Arc<SlowStorage>,
     lock: Option<Lock>,
-    identity: NodeIdentity,
+    identity: NodeAddresses,
 ) -> Arc<Node> {
     let month = Duration::from_secs(2_764_800);
     let settings = NodeSettings {
@@ -106,7 +106,7 @@ pub(super) async fn unseal(node: &Node, initialized: &InitResult) {
 
 /// Returns a node that is active or not initialized.
 pub(super) async fn node_in(state: HealthState, storage: Arc<SlowStorage>) -> Arc<Node> {
-    let node = node(storage, None, NodeIdentity::default()).await;
+    let node = node(storage, None, NodeAddresses::default()).await;
     if state == HealthState::Active {
         unseal(&node, &initialize(&node).await).await;
     }

@@ -24,7 +24,7 @@ async fn body_size_is_limited() {
     let fixture = limited(RequestLimits { max_request_size: 100, ..RequestLimits::DEFAULT }).await;
     let body = |n: usize| format!("{{\"a\":\"{}\"}}", "x".repeat(n - 8));
     fixture.check_body("PUT /v1/kv/a", &body(100), 200, "xxx").await;
-    let got = fixture.ask("PUT /v1/kv/a", &[], &body(101)).await;
+    let got = fixture.request("PUT /v1/kv/a", &[], &body(101)).await;
     assert_eq!(
         (got.status, got.body.as_str()),
         (413, "{\"errors\":[\"http: request body too large\"]}\n")
@@ -77,7 +77,7 @@ async fn long_request_lines_and_headers() {
     assert!(got.is_empty() || got.starts_with("HTTP/1.1 431"), "{got}");
     let many: Vec<_> = (0..200).map(|n| format!("x-{n}: y")).collect();
     let many: Vec<_> = many.iter().map(String::as_str).collect();
-    assert_eq!(fixture.ask("GET /v1/kv/a", &many, "").await.status, 431);
+    assert_eq!(fixture.request("GET /v1/kv/a", &many, "").await.status, 431);
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn client_address_comes_from_authorized_proxies() {
         ListenerSettings { forwarded_for, ..ListenerSettings::default() },
     )
     .await;
-    let got = fixture.ask("GET /v1/kv/a", &["x-forwarded-for: 1.2.3.4"], "").await;
+    let got = fixture.request("GET /v1/kv/a", &["x-forwarded-for: 1.2.3.4"], "").await;
     assert!(got.body.contains("\"client\":\"1.2.3.4\""), "{}", got.body);
     fixture.check_body("GET /v1/kv/a", "", 400, "missing x-forwarded-for").await;
 }

@@ -127,7 +127,7 @@ async fn large_bodies_do_not_block_small_requests() {
     // The server releases the memory when the clients disconnect.
     drop(unfinished);
     let freed = async {
-        while fixture.ask("PUT /v1/kv/a", &[], &large).await.status != 200 {
+        while fixture.request("PUT /v1/kv/a", &[], &large).await.status != 200 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use config::{Address, Bind};
-use node::{HealthState, InitResult, Lock, NodeIdentity};
+use node::{HealthState, InitResult, Lock, NodeAddresses};
 use plugin_api::{HaLock, Op};
 use storage::InmemLock;
 use tokio::time::{sleep, timeout};
@@ -37,7 +37,7 @@ async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Durat
     let blocker = Arc::clone(&shared.blocker);
     let port = ClusterPort::bind(&any_port, &settings, shared.clone(), None).await.unwrap();
     let listener = Listener::bind(settings, shared).await.unwrap();
-    let identity = NodeIdentity {
+    let identity = NodeAddresses {
         hostname: "host".to_owned(),
         version: "1.2.3".to_owned(),
         api_addr: format!("http://{}", listener.address()),
@@ -73,7 +73,7 @@ async fn until(is_done: impl Fn() -> bool) {
 
 /// Repeats a request until it has this status.
 async fn repeat_until(node: &Fixture, line: &str, status: u16) {
-    let repeated = async { while node.ask(line, &[], "").await.status != status {} };
+    let repeated = async { while node.request(line, &[], "").await.status != status {} };
     timeout(TEST_TIMEOUT, repeated).await.unwrap();
 }
 
@@ -83,7 +83,7 @@ async fn a_standby_forwards_requests() {
     // The client must not be able to name another client.
     let headers = ["x-vault-token: s.t", "x-strongroom-client: 1.2.3.4:5 00"];
     for node in [&active, &standby] {
-        let got = node.ask("PUT /v1/kv/a%20b?y=1", &headers, r#"{"x":1.50}"#).await;
+        let got = node.request("PUT /v1/kv/a%20b?y=1", &headers, r#"{"x":1.50}"#).await;
         assert_eq!(got.status, 200, "{}", got.body);
         assert!(got.body.contains(ECHO), "{}", got.body);
         assert_eq!(got.head.matches("cache-control").count(), 1, "{}", got.head);
@@ -94,7 +94,7 @@ async fn a_standby_forwards_requests() {
     standby.check("GET /v1/sys/metrics", 200, "Json").await;
     standby.check_body("PUT /v1/sys/seal", "", 400, "cannot seal when in standby mode").await;
     let long = format!("{{\"a\":\"{}\"}}", "x".repeat(5 << 20));
-    let got = standby.ask("PUT /v1/kv/a", &[], &long).await;
+    let got = standby.request("PUT /v1/kv/a", &[], &long).await;
     assert_eq!(got.status, 200);
     assert!(got.body.contains(&long));
 }
@@ -111,11 +111,11 @@ async fn a_standby_forwards_archives() {
 async fn a_standby_redirects_clients_that_want_it() {
     let Cluster { active, standby, .. } = cluster(LONG).await;
     let header = ["x-vault-no-request-forwarding: true"];
-    let got = standby.ask("PUT /v1/kv/a?x=1", &header, "{}").await;
+    let got = standby.request("PUT /v1/kv/a?x=1", &header, "{}").await;
     let location = format!("location: http://{}/v1/kv/a?x=1\r\n", active.server.address());
     assert!(got.status == 307 && got.head.contains(&location), "{}", got.head);
     assert!(got.body.is_empty() && !got.head.contains("content-type"), "{}", got.head);
-    assert_eq!(active.ask("PUT /v1/kv/a", &header, "{}").await.status, 200);
+    assert_eq!(active.request("PUT /v1/kv/a", &header, "{}").await.status, 200);
 }
 
 #[tokio::test]
@@ -129,14 +129,15 @@ async fn a_standby_reports_its_state_and_that_of_the_cluster() {
     standby.check_body("GET /v1/sys/leader", "", 200, &leader).await;
     active.check_body("GET /v1/sys/leader", "", 200, "\"is_self\":true").await;
     let token = format!("x-vault-token: {}", initialized.root_token.expose());
-    let got = standby.ask("GET /v1/sys/ha-status", &[&token], "").await;
+    let got = standby.request("GET /v1/sys/ha-status", &[&token], "").await;
     for node in [&active, &standby] {
         assert!(got.body.contains(&address(node)), "{}", got.body);
     }
     // The standby opens its port a moment after it was unsealed.
     let line = "GET /v1/sys/ha-status/connectivity";
     let is_connected = |text: &str| text.matches("\"connection_error\":null").count() == 2;
-    let connected = async { while !is_connected(&standby.ask(line, &[&token], "").await.body) {} };
+    let connected =
+        async { while !is_connected(&standby.request(line, &[&token], "").await.body) {} };
     timeout(TEST_TIMEOUT, connected).await.unwrap();
 }
 
@@ -144,7 +145,7 @@ async fn a_standby_reports_its_state_and_that_of_the_cluster() {
 async fn requests_follow_the_active_node() {
     let Cluster { active, standby, initialized } = cluster(LONG).await;
     let token = format!("x-vault-token: {}", initialized.root_token.expose());
-    assert_eq!(standby.ask("PUT /v1/sys/step-down", &[&token], "").await.status, 204);
+    assert_eq!(standby.request("PUT /v1/sys/step-down", &[&token], "").await.status, 204);
     let requests = async {
         while standby.node.health_state() != HealthState::Active {
             for node in [&active, &standby] {
@@ -165,7 +166,7 @@ async fn without_an_active_node_requests_wait_and_fail() {
     let held = lock.acquire(Op::within(TEST_TIMEOUT), "core/lock", "another node", TTL).await;
     assert!(held.unwrap().is_some());
     unseal(&standby.node, &initialized).await;
-    let got = standby.ask("GET /v1/kv/a", &[], "").await;
+    let got = standby.request("GET /v1/kv/a", &[], "").await;
     assert_eq!(got.status, 503, "{}", got.body);
     assert!(got.head.contains("retry-after: 1"), "{}", got.head);
     standby.check("GET /v1/sys/leader", 200, "{\"ha_enabled\":true}\n").await;
@@ -191,8 +192,8 @@ async fn a_request_with_an_unknown_outcome_is_not_repeated() {
         active.blocker.wait_until_begun().await;
         drop(active.cluster_port.take());
     };
-    let read = standby.ask("GET /v1/slow", &[], "");
-    let write = standby.ask("PUT /v1/slow", &[], "{}");
+    let read = standby.request("GET /v1/slow", &[], "");
+    let write = standby.request("PUT /v1/slow", &[], "{}");
     let (read, write, ()) = tokio::join!(read, write, kill);
     // Clients repeat a request after 502, but not after 409.
     assert_eq!((read.status, write.status), (502, 409));

@@ -20,19 +20,19 @@ const REPEATED_MAX: usize = 64;
 
 /// Maximum total size of a client's values that are compared with the quoted parts of an audited
 /// error text. With more data, all quoted parts are hashed.
-const SENT_BYTES_MAX: usize = 16 * 1024;
+const VALUES_BYTES_MAX: usize = 16 * 1024;
 
 /// Minimum length in bytes of a request value that is searched for outside quotes in audited error
 /// texts. Shorter values would match ordinary words.
 const WORD_BYTES_MIN: usize = 3;
 
 /// State of a search for the client's request values in the error text of an audit entry.
-struct Sent<'t> {
+struct RequestValues<'t> {
     /// Error text in lower case.
     text: &'t str,
     /// Request values that occur in the error text.
     repeated: Vec<String>,
-    /// All values that the client sent, in lower case, up to [`SENT_BYTES_MAX`].
+    /// All values that the client sent, in lower case, up to [`VALUES_BYTES_MAX`].
     all: Vec<String>,
     bytes: usize,
 }
@@ -48,43 +48,43 @@ impl EntryFormat {
             return self.hash(text).into();
         }
         let lower = text.to_lowercase();
-        let mut sent = Sent::of(info, &lower);
-        if sent.repeated.len() > REPEATED_MAX {
+        let mut values = RequestValues::of(info, &lower);
+        if values.repeated.len() > REPEATED_MAX {
             return self.hash(text).into();
         }
-        sent.repeated.sort_by_key(|value| Reverse(value.len()));
+        values.repeated.sort_by_key(|value| Reverse(value.len()));
         let hide = |text, value: &String| replace_word(text, value, || self.hash(value));
-        let shown = sent.repeated.iter().fold(Cow::Borrowed(text), hide);
-        self.hide_quoted(shown, &sent)
+        let shown = values.repeated.iter().fold(Cow::Borrowed(text), hide);
+        self.hide_quoted(shown, &values)
     }
 
     /// Hashes each quoted part of an error text that also occurs in a value sent by the client.
-    fn hide_quoted<'t>(&self, text: Cow<'t, str>, sent: &Sent<'_>) -> Cow<'t, str> {
+    fn hide_quoted<'t>(&self, text: Cow<'t, str>, values: &RequestValues<'_>) -> Cow<'t, str> {
         if !text.contains('"') {
             return text;
         }
         let show = |(n, part): (usize, &str)| match n % 2 == 1 && !part.is_empty() {
-            true if !part.starts_with("hmac-sha256:") && sent.has(part) => self.hash(part),
+            true if !part.starts_with("hmac-sha256:") && values.has(part) => self.hash(part),
             _ => part.to_owned(),
         };
         text.split('"').enumerate().map(show).collect::<Vec<_>>().join("\"").into()
     }
 }
 
-impl<'t> Sent<'t> {
+impl<'t> RequestValues<'t> {
     fn of(info: &AuditedRequest<'_>, text: &'t str) -> Self {
-        let mut sent = Self { text, repeated: Vec::new(), all: Vec::new(), bytes: 0 };
+        let mut values = Self { text, repeated: Vec::new(), all: Vec::new(), bytes: 0 };
         let clear = info.mount.map_or(&[][..], |mount| mount.non_hmac_request_keys);
         for (_, value) in info.request.data.iter().filter(|(name, _)| !clear.contains(name)) {
-            sent.add_all(value);
+            values.add_all(value);
         }
         if let Some(token) = &info.request.token {
-            sent.add(token.expose());
+            values.add(token.expose());
         }
         if let Some((_, hidden, _)) = path::split(&info.request.path) {
-            sent.add(hidden.text());
+            values.add(hidden.text());
         }
-        sent
+        values
     }
 
     fn add_all(&mut self, value: &Value) {
@@ -100,7 +100,7 @@ impl<'t> Sent<'t> {
     fn add(&mut self, value: &str) {
         self.bytes += value.len();
         let is_word = (WORD_BYTES_MIN..=self.text.len()).contains(&value.len());
-        if !is_word && self.bytes > SENT_BYTES_MAX {
+        if !is_word && self.bytes > VALUES_BYTES_MAX {
             return;
         }
         if is_word && self.repeated.len() <= REPEATED_MAX {
@@ -113,7 +113,7 @@ impl<'t> Sent<'t> {
                 }
             }
         }
-        if self.bytes <= SENT_BYTES_MAX {
+        if self.bytes <= VALUES_BYTES_MAX {
             self.all.push(value.to_lowercase());
         }
     }
@@ -121,7 +121,7 @@ impl<'t> Sent<'t> {
     /// Reports whether a text is, or may be, part of a value that the client sent.
     fn has(&self, part: &str) -> bool {
         let part = part.to_lowercase();
-        self.bytes > SENT_BYTES_MAX || self.all.iter().any(|value| value.contains(&part))
+        self.bytes > VALUES_BYTES_MAX || self.all.iter().any(|value| value.contains(&part))
     }
 }
 

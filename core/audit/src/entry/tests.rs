@@ -145,20 +145,20 @@ fn operation(word: &str) -> Operation {
 }
 
 fn request(line: &Value) -> Request {
-    let said = &line["request"];
-    let token = text(said, "client_token");
+    let logged = &line["request"];
+    let token = text(logged, "client_token");
     let header =
         |(name, values): (&String, &Value)| (name.clone(), texts(&unhashed(values))[0].clone());
-    let headers = said["headers"].as_object().map(|all| all.iter().map(header).collect());
+    let headers = logged["headers"].as_object().map(|all| all.iter().map(header).collect());
     Request {
-        id: text(said, "id"),
-        operation: operation(said["operation"].as_str().unwrap()),
-        path: text(said, "path"),
+        id: text(logged, "id"),
+        operation: operation(logged["operation"].as_str().unwrap()),
+        path: text(logged, "path"),
         namespace: Namespace::root(),
         token: (!token.is_empty()).then(|| Secret::new(token)),
-        data: object(&said["data"]),
+        data: object(&logged["data"]),
         headers: headers.unwrap_or_default(),
-        wrap: said["wrap_ttl"].as_u64().map(|ttl| Wrap {
+        wrap: logged["wrap_ttl"].as_u64().map(|ttl| Wrap {
             ttl: std::time::Duration::from_secs(ttl),
             format: WrapFormat::Token,
         }),
@@ -168,23 +168,23 @@ fn request(line: &Value) -> Request {
 }
 
 fn error(line: &Value) -> Option<Error> {
-    let said = line.get("error")?.as_str().unwrap().to_owned();
-    let code = match said.as_str() {
+    let message = line.get("error")?.as_str().unwrap().to_owned();
+    let code = match message.as_str() {
         text if text.contains("permission denied") => Code::PermissionDenied,
         text if text.contains("unsupported path") => Code::UnsupportedPath,
         text if text.contains("unsupported operation") => Code::UnsupportedOperation,
         _ => Code::InvalidRequest,
     };
-    Some(Error::new(code, said))
+    Some(Error::new(code, message))
 }
 
 fn response(line: &Value) -> Response {
-    let said = &line["response"];
-    let mut data = object(&said["data"]);
+    let logged = &line["response"];
+    let mut data = object(&logged["data"]);
     if data.get("keys").is_some_and(Value::is_number) {
         data.insert("keys".to_owned(), vec!["a"].into());
     }
-    let auth = said.get("auth").map(|auth| Auth {
+    let auth = logged.get("auth").map(|auth| Auth {
         client_token: Secret::new(text(auth, "client_token")),
         accessor: text(auth, "accessor"),
         policies: texts(&auth["policies"]),
@@ -199,7 +199,7 @@ fn response(line: &Value) -> Response {
         num_uses: auth["num_uses"].as_i64().unwrap_or(0),
         display_name: text(auth, "display_name"),
     });
-    let wrap_info = said.get("wrap_info").map(|wrap| WrapInfo {
+    let wrap_info = logged.get("wrap_info").map(|wrap| WrapInfo {
         token: Secret::new(text(wrap, "token")),
         accessor: text(wrap, "accessor"),
         ttl: std::time::Duration::from_secs(wrap["ttl"].as_u64().unwrap()),
@@ -211,9 +211,9 @@ fn response(line: &Value) -> Response {
         data: Some(data),
         auth: auth.map(Box::new),
         wrap_info: wrap_info.map(Box::new),
-        warnings: texts(&said["warnings"]),
-        lease: said.get("secret").map(|_| logical::LeaseTerms::default()),
-        audit_plain: if said["mount_type"] == "kv" { KV2 } else { TIMES },
+        warnings: texts(&logged["warnings"]),
+        lease: logged.get("secret").map(|_| logical::LeaseTerms::default()),
+        audit_plain: if logged["mount_type"] == "kv" { KV2 } else { TIMES },
         audit_hashed: &["custom_metadata", "data"],
         ..Response::default()
     }
@@ -234,11 +234,11 @@ fn remade(device: &str, line: &Value) -> Vec<u8> {
     let format = format(device);
     let (request, caller, error) = (request(line), caller(&line["auth"]), error(line));
     let granted = permission(line);
-    let said = &line["request"];
+    let logged = &line["request"];
     let [point, kind, version, class] =
         ["mount_point", "mount_type", "mount_running_version", "mount_class"]
-            .map(|n| text(said, n));
-    let accessor = text(said, "mount_accessor");
+            .map(|n| text(logged, n));
+    let accessor = text(logged, "mount_accessor");
     let clear = match point.as_str() {
         "kv/" => vec!["plain".to_owned()],
         _ => Vec::new(),

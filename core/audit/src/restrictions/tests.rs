@@ -53,9 +53,10 @@ impl Machine {
         let path = [("file_path", path)];
         let options = path.iter().chain(more);
         let options = options.map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let ask = DeviceOptions { kind: "file".to_owned(), options, ..DeviceOptions::default() };
+        let requested =
+            DeviceOptions { kind: "file".to_owned(), options, ..DeviceOptions::default() };
         let name = crypto::random::uuid();
-        let enabled = broker.enable(&self.store, &name, ask).await;
+        let enabled = broker.enable(&self.store, &name, requested).await;
         self.store.commit();
         enabled.map_or_else(|error| error.public.into_owned(), |()| String::new())
     }

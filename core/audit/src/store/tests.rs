@@ -6,7 +6,7 @@ use logical::{Clock, testing::Memory};
 
 use super::*;
 
-fn ask(kind: &str, options: &[(&str, &str)]) -> DeviceOptions {
+fn device_options(kind: &str, options: &[(&str, &str)]) -> DeviceOptions {
     let options = options.iter().map(|&(k, v)| (k.to_owned(), v.to_owned())).collect();
     DeviceOptions { kind: kind.to_owned(), options, ..DeviceOptions::default() }
 }
@@ -25,7 +25,10 @@ fn file(folder: &Path, name: &str) -> String {
 }
 
 fn declared(path: &str) -> Vec<DeclaredDevice> {
-    vec![DeclaredDevice { name: "from-config".into(), device: ask("file", &[("file_path", path)]) }]
+    vec![DeclaredDevice {
+        name: "from-config".into(),
+        device: device_options("file", &[("file_path", path)]),
+    }]
 }
 
 #[tokio::test]
@@ -34,28 +37,29 @@ async fn enabling_checks_the_device_options() {
     let a = file(folder.path(), "a.log");
     let (store, cfg) = (Memory::default(), file(folder.path(), "cfg.log"));
     let broker = loaded(&store, &declared(&cfg)).await;
-    let check = async |path: &str, ask: DeviceOptions, want: &str| {
-        let answer = broker.enable(&store, path, ask).await;
+    let check = async |path: &str, device: DeviceOptions, want: &str| {
+        let answer = broker.enable(&store, path, device).await;
         store.commit();
         let answer = answer.map_or_else(|e| e.public.into_owned(), |()| "ok".to_owned());
         assert_eq!(answer, want, "{path}");
     };
     let path = ("file_path", a.as_str());
     let new = file(folder.path(), "new/dir/x.log");
-    check("f1", ask("file", &[path]), "ok").await;
-    check("f1", ask("file", &[path]), "path already in use").await;
-    check("f1/sub", ask("file", &[path]), "path already in use").await;
-    check("from-config", ask("file", &[path]), "path already in use").await;
-    check("f2", ask("", &[path]), "unknown backend type: \"\"").await;
-    check("f2", ask("nosuch", &[path]), "unknown backend type: \"nosuch\"").await;
-    check("f2", ask("file", &[]), "file_path is required").await;
-    check("f2", ask("file", &[("file_path", &new)]), "ok").await;
+    check("f1", device_options("file", &[path]), "ok").await;
+    check("f1", device_options("file", &[path]), "path already in use").await;
+    check("f1/sub", device_options("file", &[path]), "path already in use").await;
+    check("from-config", device_options("file", &[path]), "path already in use").await;
+    check("f2", device_options("", &[path]), "unknown backend type: \"\"").await;
+    check("f2", device_options("nosuch", &[path]), "unknown backend type: \"nosuch\"").await;
+    check("f2", device_options("file", &[]), "file_path is required").await;
+    check("f2", device_options("file", &[("file_path", &new)]), "ok").await;
     let prefix = [path, ("format", "jsonx"), ("prefix", "p: ")];
-    check("f3", ask("file", &prefix), "audit log prefixing is not allowed").await;
-    check("f4", ask("file", &[path, ("format", "xml")]), "unknown format type \"xml\"").await;
+    check("f3", device_options("file", &prefix), "audit log prefixing is not allowed").await;
+    check("f4", device_options("file", &[path, ("format", "xml")]), "unknown format type \"xml\"")
+        .await;
     let mode = "strconv.ParseUint: parsing \"9z\": invalid syntax";
-    check("f4", ask("file", &[path, ("mode", "9z")]), mode).await;
-    check("f6", ask("file", &[("file_path", "discard")]), "ok").await;
+    check("f4", device_options("file", &[path, ("mode", "9z")]), mode).await;
+    check("f6", device_options("file", &[("file_path", "discard")]), "ok").await;
     let names: Vec<_> = broker.list().into_iter().map(|record| record.path).collect();
     assert_eq!(names, ["f1/", "f2/", "f6/", "from-config/"]);
     let log = std::fs::read_to_string(&a).unwrap();
@@ -67,7 +71,7 @@ async fn enabling_checks_the_device_options() {
 async fn only_devices_of_the_api_can_be_disabled() {
     let store = Memory::default();
     let broker = loaded(&store, &declared("discard")).await;
-    let discard = || ask("file", &[("file_path", "discard")]);
+    let discard = || device_options("file", &[("file_path", "discard")]);
     broker.enable(&store, "f1", discard()).await.unwrap();
     store.commit();
     assert!(broker.disable(&store, "f1/").await.unwrap());
@@ -85,7 +89,7 @@ async fn only_devices_of_the_api_can_be_disabled() {
 async fn hashes_survive_a_restart() {
     let store = Memory::default();
     let broker = loaded(&store, &declared("discard")).await;
-    broker.enable(&store, "f1", ask("file", &[("file_path", "discard")])).await.unwrap();
+    broker.enable(&store, "f1", device_options("file", &[("file_path", "discard")])).await.unwrap();
     broker.show_header(&store, "X-My", true).await.unwrap();
     store.commit();
     let again = loaded(&store, &declared("discard")).await;

@@ -82,9 +82,9 @@ async fn request_needs_one_device_that_accepts_its_entry() {
 async fn response_entry_has_the_latest_decision() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("audit.log");
-    let mut ask = DeviceOptions { kind: "file".to_owned(), ..DeviceOptions::default() };
-    ask.options.insert("file_path".to_owned(), path.to_str().unwrap().to_owned());
-    let record = DeviceRecord::new("file".to_owned(), "file", ask);
+    let mut requested = DeviceOptions { kind: "file".to_owned(), ..DeviceOptions::default() };
+    requested.options.insert("file_path".to_owned(), path.to_str().unwrap().to_owned());
+    let record = DeviceRecord::new("file".to_owned(), "file", requested);
     let (format, device) = (record.format("salt").unwrap(), record.open(None).unwrap());
     let devices = vec![Arc::new(OpenDevice { record, declared: false, format, device })];
     let broker = Broker::new(Clock::System, DeviceRestrictions::default());
@@ -101,9 +101,14 @@ async fn response_entry_has_the_latest_decision() {
     trail.retried();
     trail.close(&last, &outcome).await.unwrap();
     let text = std::fs::read_to_string(path).unwrap();
-    let [asked, answered]: [&str; 2] = text.lines().collect::<Vec<_>>().try_into().unwrap();
-    assert!(asked.contains("\"allowed\":true") && asked.contains("\"operation\":\"read\""));
+    let [request_line, response_line]: [&str; 2] =
+        text.lines().collect::<Vec<_>>().try_into().unwrap();
     assert!(
-        answered.contains("\"operation\":\"create\"") && !answered.contains("\"allowed\":true")
+        request_line.contains("\"allowed\":true")
+            && request_line.contains("\"operation\":\"read\"")
+    );
+    assert!(
+        response_line.contains("\"operation\":\"create\"")
+            && !response_line.contains("\"allowed\":true")
     );
 }

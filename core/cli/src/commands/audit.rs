@@ -1,6 +1,6 @@
 //! `audit …`: commands for audit devices.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -69,7 +69,8 @@ pub(super) const COMMANDS: &[Command] = &[
 const ORDER: [&str; 5] = ["type", "description", "options", "local", "path"];
 
 fn list(args: &Args) -> Outcome {
-    let reply = Session::open(args)?.request("Error listing audits", &Request::get("sys/audit"))?;
+    let reply =
+        Session::open(args)?.request("Error listing audits", &ApiRequest::get("sys/audit"))?;
     let devices = show::data(&reply);
     let devices: Vec<(&String, &Map<String, Value>)> =
         devices.iter().filter_map(|(path, device)| Some((path, device.as_object()?))).collect();
@@ -112,15 +113,17 @@ fn enable(args: &Args) -> Outcome {
         "options": pairs::parse(args.rest(1))?,
         "local": args.flags.is("local"),
     });
-    Session::open(args)?
-        .request("Error enabling audit device", &Request::put(format!("sys/audit/{path}"), body))?;
+    Session::open(args)?.request(
+        "Error enabling audit device",
+        &ApiRequest::put(format!("sys/audit/{path}"), body),
+    )?;
     out::line(&format!("Success! Enabled the {kind} audit device at: {path}/"));
     Ok(())
 }
 
 fn disable(args: &Args) -> Outcome {
     let path = args.path(0);
-    let request = Request::delete(format!("sys/audit/{path}"));
+    let request = ApiRequest::delete(format!("sys/audit/{path}"));
     Session::open(args)?.request("Error disabling audit device", &request)?;
     out::line(&format!("Success! Disabled audit device (if it was enabled) at: {path}/"));
     Ok(())

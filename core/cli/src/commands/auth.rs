@@ -1,6 +1,6 @@
 //! `auth …`: commands for auth methods.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -115,7 +115,7 @@ fn enable(args: &Args) -> Outcome {
     let kind = args.argument(0).trim();
     let path = mounts::enabled_at(args, kind);
     let at = path.trim_end_matches('/');
-    let request = Request::post(format!("sys/auth/{at}"), mounts::enabling(args, kind));
+    let request = ApiRequest::post(format!("sys/auth/{at}"), mounts::enabling(args, kind));
     Session::open(args)?.request(&format!("Error enabling {kind} auth"), &request)?;
     out::line(&format!("Success! Enabled {kind} auth method at: {path}"));
     Ok(())
@@ -128,7 +128,7 @@ fn tune(args: &Args) -> Outcome {
     if !lockout.is_empty() {
         body.insert("user_lockout_config".to_owned(), Value::Object(lockout));
     }
-    let request = Request::post(format!("sys/mounts/auth/{path}/tune"), Value::Object(body));
+    let request = ApiRequest::post(format!("sys/mounts/auth/{path}/tune"), Value::Object(body));
     Session::open(args)?.request(&format!("Error tuning auth method {path}/"), &request)?;
     out::line(&format!("Success! Tuned the auth method at: {path}/"));
     Ok(())
@@ -160,7 +160,7 @@ fn relocate(args: &Args) -> Outcome {
 
 fn disable(args: &Args) -> Outcome {
     let path = args.path(0);
-    let request = Request::delete(format!("sys/auth/{path}"));
+    let request = ApiRequest::delete(format!("sys/auth/{path}"));
     Session::open(args)?.request(&format!("Error disabling auth method at {path}/"), &request)?;
     out::line(&format!("Success! Disabled the auth method (if it existed) at: {path}/"));
     Ok(())

@@ -1,6 +1,6 @@
 //! `read`, `write`, `patch`, `delete`, `unwrap` and `path-help`: commands for any path of the API.
 
-use client::{Method, Reply, Request, Token};
+use client::{ApiRequest, Method, Reply, Token};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -113,7 +113,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 fn read(args: &Args) -> Outcome {
     let path = args.path(0);
-    let request = with_parameters(Request::get(&path), args.rest(1))?;
+    let request = with_parameters(ApiRequest::get(&path), args.rest(1))?;
     let reply = Session::open(args)?.find(&format!("Error reading {path}"), &request)?;
     match reply.as_ref().and_then(Secret::of) {
         Some(secret) => show::secret(args, &secret),
@@ -135,7 +135,7 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     if args.rest(1).is_empty() && !args.flags.is("force") {
         return Err(Failure::local("Must supply data or use -force"));
     }
-    let request = Request::new(method, &path).body(Value::Object(data));
+    let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let reply = Session::open(args)?.request(&format!("Error writing data to {path}"), &request)?;
     written(args, &path, Secret::of(&reply))
 }
@@ -160,7 +160,7 @@ fn done(args: &Args, text: &str) {
 
 fn delete(args: &Args) -> Outcome {
     let path = args.path(0);
-    let request = with_parameters(Request::delete(&path), args.rest(1))?;
+    let request = with_parameters(ApiRequest::delete(&path), args.rest(1))?;
     let reply = Session::open(args)?.request(&format!("Error deleting {path}"), &request)?;
     deleted(args, &path, &reply)
 }
@@ -178,7 +178,7 @@ pub(super) fn deleted(args: &Args, path: &str, reply: &Reply) -> Outcome {
 
 /// Adds `key=value` arguments to a request as query parameters. A list becomes several parameters
 /// of the same name.
-fn with_parameters(mut request: Request, words: &[String]) -> Outcome<Request> {
+fn with_parameters(mut request: ApiRequest, words: &[String]) -> Outcome<ApiRequest> {
     for (name, value) in pairs::parse(words)? {
         let values = match value {
             Value::Array(values) => values,
@@ -204,7 +204,8 @@ fn unwrap(args: &Args) -> Outcome {
         }
         (_, None) => Value::Object(Map::new()),
     };
-    let reply = session.request("Error unwrapping", &Request::put("sys/wrapping/unwrap", body))?;
+    let reply =
+        session.request("Error unwrapping", &ApiRequest::put("sys/wrapping/unwrap", body))?;
     match Secret::of(&reply) {
         Some(secret) => show::secret(args, &secret),
         None => Err(Failure::remote("Could not find wrapped response")),
@@ -212,7 +213,7 @@ fn unwrap(args: &Args) -> Outcome {
 }
 
 fn path_help(args: &Args) -> Outcome {
-    let request = Request::get(args.path(0)).query("help", "1");
+    let request = ApiRequest::get(args.path(0)).query("help", "1");
     let reply = Session::open(args)?.request("Error retrieving help", &request)?;
     match (args.format, reply.member("help").and_then(Value::as_str)) {
         (Format::Table, Some(help)) => out::line(help.trim_end()),

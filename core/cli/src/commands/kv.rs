@@ -7,7 +7,7 @@ mod tests;
 mod versions;
 mod write;
 
-use client::{Reply, Request};
+use client::{ApiRequest, Reply};
 use serde_json::Value;
 
 use crate::{
@@ -218,7 +218,7 @@ impl SecretPath {
             return Err(Failure::local("Not enough arguments (expected 1, got 0)"));
         }
         let requested = mount.clone().unwrap_or_else(|| path.clone());
-        let request = Request::get(format!("sys/internal/ui/mounts/{requested}"));
+        let request = ApiRequest::get(format!("sys/internal/ui/mounts/{requested}"));
         let reply = session.send_now(&request).and_then(Reply::found);
         let reply = reply.map_err(|error| Failure::request("", &error))?;
         let about = reply.as_ref().and_then(Reply::data);
@@ -272,7 +272,7 @@ fn expect_secret(reply: Option<&Reply>, path: &str) -> Outcome<Secret> {
 fn enable_versioning(args: &Args) -> Outcome {
     let mount = args.path(0);
     let body = serde_json::json!({"options": {"version": "2"}});
-    let request = Request::post(format!("sys/mounts/{mount}/tune"), body);
+    let request = ApiRequest::post(format!("sys/mounts/{mount}/tune"), body);
     Session::open(args)?.request(&format!("Error tuning secrets engine {mount}"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {mount}/"));
     Ok(())

@@ -1,6 +1,6 @@
 //! `lease …`: looks up, renews and revokes leases.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -75,7 +75,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 fn lookup(args: &Args) -> Outcome {
     let id = args.argument(0).trim();
-    let request = Request::put("sys/leases/lookup", json!({ "lease_id": id }));
+    let request = ApiRequest::put("sys/leases/lookup", json!({ "lease_id": id }));
     let reply =
         Session::open(args)?.request(&format!("error looking up lease id {id}"), &request)?;
     show::reply(args, &reply)
@@ -87,7 +87,7 @@ fn renew(args: &Args) -> Outcome {
     if let Some(seconds) = args.flags.text("increment").and_then(durations::parse) {
         body.insert("increment".to_owned(), Value::from(seconds));
     }
-    let request = Request::put("sys/leases/renew", Value::Object(body));
+    let request = ApiRequest::put("sys/leases/renew", Value::Object(body));
     let reply = Session::open(args)?.request(&format!("Error renewing {id}"), &request)?;
     show::reply(args, &reply)
 }
@@ -105,13 +105,13 @@ fn revoke(args: &Args) -> Outcome {
                 "Warning! The server deletes these leases even if it cannot revoke their secrets:\nsuch \
                  secrets remain valid in the external system.",
             );
-            Request::put(format!("sys/leases/revoke-force/{id}"), json!({}))
+            ApiRequest::put(format!("sys/leases/revoke-force/{id}"), json!({}))
         }
         (false, true) => {
-            Request::put(format!("sys/leases/revoke-prefix/{id}"), json!({ "sync": sync }))
+            ApiRequest::put(format!("sys/leases/revoke-prefix/{id}"), json!({ "sync": sync }))
         }
         (false, false) => {
-            Request::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }))
+            ApiRequest::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }))
         }
     };
     let context = match (force, prefix) {

@@ -1,6 +1,6 @@
 //! `list` and `scan`: commands that print the names below any path of the API.
 
-use client::Request;
+use client::ApiRequest;
 
 use crate::{
     args::Args,
@@ -42,16 +42,16 @@ pub(super) const COMMANDS: &[Command] = &[
 
 fn list(args: &Args) -> Outcome {
     let path = args.path(0);
-    print(args, &path, &Request::list(&path), "listing")
+    print(args, &path, &ApiRequest::list(&path), "listing")
 }
 
 fn scan(args: &Args) -> Outcome {
     let path = args.path(0);
-    print(args, &path, &Request::scan(&path), "scanning")
+    print(args, &path, &ApiRequest::scan(&path), "scanning")
 }
 
 /// Sends a list request and prints the names.
-pub(super) fn print(args: &Args, path: &str, request: &Request, doing: &str) -> Outcome {
+pub(super) fn print(args: &Args, path: &str, request: &ApiRequest, doing: &str) -> Outcome {
     let reply = Session::open(args)?.find(&format!("Error {doing} {path}"), request)?;
     show::listing(args, path, reply.as_ref().and_then(Secret::of).as_ref())
 }

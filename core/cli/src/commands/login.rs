@@ -1,6 +1,6 @@
 //! `login`: authenticates the user and stores the token for later commands.
 
-use client::{Reply, Request, Token};
+use client::{ApiRequest, Reply, Token};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -131,7 +131,7 @@ fn explain(stored: bool) {
 fn with_token(args: &Args) -> Outcome<Secret> {
     let words = args.rest(0);
     let text = match words {
-        [] => ask(args, "Token (will be hidden): ", "token")?,
+        [] => prompt_secret(args, "Token (will be hidden): ", "token")?,
         [word] if word == "-" => pairs::read_stdin().map_err(Failure::Local)?,
         [word] => match word.strip_prefix("token=") {
             Some(value) => pairs::read_value(value).map_err(Failure::Local)?,
@@ -144,7 +144,7 @@ fn with_token(args: &Args) -> Outcome<Secret> {
     };
     let mut session = Session::open(args)?;
     session.use_token(Some(token.clone()));
-    let reply = session.send_now(&Request::get("auth/token/lookup-self")).and_then(Reply::check);
+    let reply = session.send_now(&ApiRequest::get("auth/token/lookup-self")).and_then(Reply::check);
     let context = "Error authenticating: error looking up token";
     let reply = reply.map_err(|error| Failure::request(context, &error))?;
     Ok(Secret::of_auth(auth_of(&token, &show::data(&reply))))
@@ -186,7 +186,7 @@ fn with_method(args: &Args, method: &str, form: LoginForm) -> Outcome<Secret> {
                 return Err(Failure::local(text));
             };
             if !data.contains_key("password") {
-                let password = ask(args, "Password (will be hidden): ", "password")?;
+                let password = prompt_secret(args, "Password (will be hidden): ", "password")?;
                 data.insert("password".to_owned(), Value::String(password));
             }
             format!("auth/{path}/login/{name}")
@@ -195,7 +195,7 @@ fn with_method(args: &Args, method: &str, form: LoginForm) -> Outcome<Secret> {
     let mut session = Session::open(args)?;
     // The login request must not contain a stored token, which may have expired.
     session.use_token(None);
-    let request = Request::put(&path, Value::Object(data));
+    let request = ApiRequest::put(&path, Value::Object(data));
     let reply = session.request("Error authenticating", &request)?;
     Secret::of(&reply)
         .ok_or_else(|| Failure::remote("Error authenticating: the server answered without a token"))
@@ -205,7 +205,7 @@ fn user() -> Option<String> {
     ["LOGNAME", "USER"].into_iter().find_map(|name| std::env::var(name).ok())
 }
 
-fn ask(args: &Args, question: &str, name: &str) -> Outcome<String> {
+fn prompt_secret(args: &Args, question: &str, name: &str) -> Outcome<String> {
     if args.flags.is("non-interactive") {
         return Err(Failure::Local(format!("The {name} must be given with -non-interactive")));
     }

@@ -3,7 +3,7 @@
 
 use std::{thread, time::Duration};
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -191,7 +191,7 @@ fn member(flag: &str) -> String {
 /// methods.
 pub(super) fn list(args: &Args, path: &str, what: &str, auth: bool) -> Outcome {
     let reply =
-        Session::open(args)?.request(&format!("Error listing {what}"), &Request::get(path))?;
+        Session::open(args)?.request(&format!("Error listing {what}"), &ApiRequest::get(path))?;
     let mounts = show::data(&reply);
     let mounts: Vec<(&String, &Map<String, Value>)> =
         mounts.iter().filter_map(|(path, mount)| Some((path, mount.as_object()?))).collect();
@@ -287,7 +287,7 @@ fn document(mount: &Map<String, Value>) -> Document {
 pub(super) fn relocate(args: &Args, what: &str) -> Outcome {
     let (from, to) = (format!("{}/", args.path(0)), format!("{}/", args.path(1)));
     let session = Session::open(args)?;
-    let request = Request::post("sys/remount", json!({ "from": from, "to": to }));
+    let request = ApiRequest::post("sys/remount", json!({ "from": from, "to": to }));
     let context = format!("Error moving {what} {from} to {to}");
     let reply = session.request(&context, &request)?;
     let id = reply.data().and_then(|data| data.get("migration_id")).and_then(Value::as_str);
@@ -298,7 +298,7 @@ pub(super) fn relocate(args: &Args, what: &str) -> Outcome {
     let tail = format!("{what} {from} to {to}, with migration ID {id}");
     out::line(&format!("Started moving {tail}"));
     out::line(&format!("Waiting for terminal status in migration of {tail}"));
-    let status = Request::get(format!("sys/remount/status/{id}"));
+    let status = ApiRequest::get(format!("sys/remount/status/{id}"));
     for _ in 0..MOVE_STEPS_MAX {
         let reply =
             session.request(&format!("Error checking migration status of {tail}"), &status)?;

@@ -10,7 +10,7 @@ mod seals;
 mod unseal;
 mod unseal_keys;
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -87,14 +87,14 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn seal(args: &Args) -> Outcome {
-    Session::open(args)?.request("Error sealing", &Request::put("sys/seal", json!({})))?;
+    Session::open(args)?.request("Error sealing", &ApiRequest::put("sys/seal", json!({})))?;
     out::line("Success! The server is sealed.");
     Ok(())
 }
 
 fn step_down(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    session.request("Error stepping down", &Request::put("sys/step-down", json!({})))?;
+    session.request("Error stepping down", &ApiRequest::put("sys/step-down", json!({})))?;
     let address = &session.client().settings().address;
     out::line(&format!("Success! Stepped down: {address}"));
     Ok(())
@@ -102,7 +102,7 @@ fn step_down(args: &Args) -> Outcome {
 
 fn rotate(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    session.request("Error rotating key", &Request::put("sys/rotate", json!({})))?;
+    session.request("Error rotating key", &ApiRequest::put("sys/rotate", json!({})))?;
     let state = read_key_status(&session)?;
     if args.format == Format::Table {
         out::line("Success! Rotated key\n");
@@ -119,7 +119,7 @@ fn key_status(args: &Args) -> Outcome {
 }
 
 fn read_key_status(session: &Session) -> Outcome<Map<String, Value>> {
-    let reply = session.request("Error reading key status", &Request::get("sys/key-status"))?;
+    let reply = session.request("Error reading key status", &ApiRequest::get("sys/key-status"))?;
     Ok(show::data(&reply))
 }
 

@@ -2,7 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Value, json};
 
 use crate::{
@@ -84,7 +84,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 fn list(args: &Args) -> Outcome {
     let reply = Session::open(args)?
-        .request("Error listing policies", &Request::list("sys/policies/acl"))?;
+        .request("Error listing policies", &ApiRequest::list("sys/policies/acl"))?;
     let keys = reply.data().and_then(|data| data.get("keys")).cloned().unwrap_or_default();
     let names: Vec<&str> =
         keys.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
@@ -94,7 +94,7 @@ fn list(args: &Args) -> Outcome {
 
 fn read(args: &Args) -> Outcome {
     let name = args.argument(0).trim().to_lowercase();
-    let request = Request::get(format!("sys/policies/acl/{name}"));
+    let request = ApiRequest::get(format!("sys/policies/acl/{name}"));
     let reply =
         Session::open(args)?.find(&format!("Error reading policy named {name}"), &request)?;
     let rules = reply.as_ref().and_then(|reply| reply.data()?.get("policy")?.as_str());
@@ -118,7 +118,7 @@ fn write(args: &Args) -> Outcome {
     };
     let rules =
         rules.map_err(|error| Failure::Remote(format!("Error opening policy file: {error}")))?;
-    let request = Request::put(format!("sys/policies/acl/{name}"), json!({ "policy": rules }));
+    let request = ApiRequest::put(format!("sys/policies/acl/{name}"), json!({ "policy": rules }));
     Session::open(args)?.request("Error uploading policy", &request)?;
     out::line(&format!("Success! Uploaded policy: {name}"));
     Ok(())
@@ -126,7 +126,7 @@ fn write(args: &Args) -> Outcome {
 
 fn delete(args: &Args) -> Outcome {
     let name = args.argument(0).trim().to_lowercase();
-    let request = Request::delete(format!("sys/policies/acl/{name}"));
+    let request = ApiRequest::delete(format!("sys/policies/acl/{name}"));
     Session::open(args)?.request(&format!("Error deleting {name}"), &request)?;
     out::line(&format!("Success! Deleted policy: {name}"));
     Ok(())

@@ -3,7 +3,7 @@
 mod autopilot;
 mod snapshot;
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -148,7 +148,7 @@ fn join(args: &Args) -> Outcome {
         let kind = if target.contains("://") { "leader_api_addr" } else { "auto_join" };
         body.insert(kind.to_owned(), target.into());
     }
-    let request = Request::post("sys/storage/raft/join", Value::Object(body));
+    let request = ApiRequest::post("sys/storage/raft/join", Value::Object(body));
     let context = "Error joining the node to the Raft cluster";
     let reply = Session::open(args)?.request(context, &request)?;
     let joined = reply.member("joined").cloned().unwrap_or_default();
@@ -158,7 +158,7 @@ fn join(args: &Args) -> Outcome {
 }
 
 fn list_peers(args: &Args) -> Outcome {
-    let request = Request::get("sys/storage/raft/configuration");
+    let request = ApiRequest::get("sys/storage/raft/configuration");
     let context = "Error reading the raft cluster configuration";
     let reply = Session::open(args)?.request(context, &request)?;
     if args.format != Format::Table {
@@ -195,7 +195,7 @@ fn demote(args: &Args) -> Outcome {
 
 fn change(args: &Args, endpoint: &str, context: &str) -> Outcome {
     let body = json!({ "server_id": args.argument(0).trim() });
-    let request = Request::put(format!("sys/storage/raft/{endpoint}"), body);
+    let request = ApiRequest::put(format!("sys/storage/raft/{endpoint}"), body);
     Session::open(args)?.request(context, &request)?;
     Ok(())
 }

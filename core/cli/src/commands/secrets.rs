@@ -1,6 +1,6 @@
 //! `secrets …`: commands for secrets engines.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::Value;
 
 use crate::{
@@ -91,7 +91,7 @@ fn enable(args: &Args) -> Outcome {
     let kind = args.argument(0).trim();
     let path = mounts::enabled_at(args, kind);
     let at = path.trim_end_matches('/');
-    let request = Request::post(format!("sys/mounts/{at}"), mounts::enabling(args, kind));
+    let request = ApiRequest::post(format!("sys/mounts/{at}"), mounts::enabling(args, kind));
     Session::open(args)?.request("Error enabling", &request)?;
     out::line(&format!("Success! Enabled the {kind} secrets engine at: {path}"));
     Ok(())
@@ -100,7 +100,7 @@ fn enable(args: &Args) -> Outcome {
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
     let body = Value::Object(mounts::tuning(args));
-    let request = Request::post(format!("sys/mounts/{path}/tune"), body);
+    let request = ApiRequest::post(format!("sys/mounts/{path}/tune"), body);
     Session::open(args)?.request(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));
     Ok(())
@@ -112,7 +112,7 @@ fn relocate(args: &Args) -> Outcome {
 
 fn disable(args: &Args) -> Outcome {
     let path = args.path(0);
-    let request = Request::delete(format!("sys/mounts/{path}"));
+    let request = ApiRequest::delete(format!("sys/mounts/{path}"));
     Session::open(args)?
         .request(&format!("Error disabling secrets engine at {path}/"), &request)?;
     out::line(&format!("Success! Disabled the secrets engine (if it existed) at: {path}/"));

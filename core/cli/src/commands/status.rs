@@ -3,7 +3,7 @@
 //! Scripts use the exit code: 0 for an unsealed server, 2 for a sealed or uninitialized one, and 1
 //! if the server does not respond.
 
-use client::{Reply, Request};
+use client::{ApiRequest, Reply};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -65,7 +65,7 @@ const NO_TIME: &str = "0001-01-01T00:00:00Z";
 
 fn status(args: &Args) -> Outcome {
     let session = Session::open(args)?;
-    let reply = session.send(&Request::get("sys/seal-status"))?;
+    let reply = session.send(&ApiRequest::get("sys/seal-status"))?;
     let state = reply
         .and_then(Reply::check)
         .map_err(|error| Failure::local(format!("Error checking seal status: {error}")))?;
@@ -83,7 +83,7 @@ pub(super) fn print(args: &Args, session: &Session, state: &Reply) -> Outcome {
         all.entry(name).or_insert_with(|| Value::String(String::new()));
     }
     // A sealed node does not know the active node, and responds with an error.
-    let leader = session.send_once(&Request::get("sys/leader")).and_then(Reply::check);
+    let leader = session.send_once(&ApiRequest::get("sys/leader")).and_then(Reply::check);
     let leader = leader.ok().and_then(|reply| reply.json);
     all.insert("ha_enabled".to_owned(), Value::Bool(false));
     all.extend(leader.as_ref().and_then(Value::as_object).cloned().unwrap_or_default());

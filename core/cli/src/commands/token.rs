@@ -2,7 +2,7 @@
 
 mod manage;
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -167,7 +167,7 @@ fn create(args: &Args) -> Outcome {
         Some(role) => format!("auth/token/create/{role}"),
         None => "auth/token/create".to_owned(),
     };
-    let request = Request::post(path, Value::Object(create_request(args)));
+    let request = ApiRequest::post(path, Value::Object(create_request(args)));
     let reply = Session::open(args)?.request("Error creating token", &request)?;
     match Secret::of(&reply) {
         Some(secret) => show::secret(args, &secret),

@@ -1,38 +1,38 @@
 //! Tests of printing requests as curl commands and policies.
 
-use client::{Client, ClientSettings, Request};
+use client::{ApiRequest, Client, ClientSettings};
 use serde_json::json;
 
 use super::{curl, policy};
 
 #[test]
 fn requests_are_printed_as_curl_commands() {
-    let check = |settings: ClientSettings, request: Request, expected: &str| {
+    let check = |settings: ClientSettings, request: ApiRequest, expected: &str| {
         let client = Client::from_settings(settings).expect("the settings are good");
         assert_eq!(curl(&client, &request), expected);
     };
     let with_token = || ClientSettings::at("http://h:1").with_token("s.x");
     check(
         with_token(),
-        Request::get("cubbyhole/a"),
+        ApiRequest::get("cubbyhole/a"),
         "curl -H \"X-Vault-Request: true\" -H \"X-Vault-Token: $(strongroom print token)\" \
          \"http://h:1/v1/cubbyhole/a\"",
     );
     check(
         ClientSettings::at("http://h:1"),
-        Request::put("a", json!({"k": "it's"})),
+        ApiRequest::put("a", json!({"k": "it's"})),
         "curl -X PUT -H \"X-Vault-Request: true\" -d '{\"k\":\"it'\"'\"'s\"}' \"http://h:1/v1/a\"",
     );
     check(
         ClientSettings::at("http://h:1"),
-        Request::get("a$(b)`c`"),
+        ApiRequest::get("a$(b)`c`"),
         "curl -H \"X-Vault-Request: true\" \"http://h:1/v1/a\\$(b)%60c%60\"",
     );
     let mut settings = with_token();
     settings.namespace = "team".to_owned();
     check(
         settings,
-        Request::patch("a", json!({})),
+        ApiRequest::patch("a", json!({})),
         "curl -X PATCH -H \"Content-Type: application/merge-patch+json\" -H \"X-Vault-Namespace: \
          team\" -H \"X-Vault-Request: true\" -H \"X-Vault-Token: $(strongroom print token)\" -d \
          '{}' \"http://h:1/v1/a\"",
@@ -41,14 +41,14 @@ fn requests_are_printed_as_curl_commands() {
 
 #[test]
 fn requests_are_printed_as_policies() {
-    let check = |request: Request, path: &str, capabilities: &str| {
+    let check = |request: ApiRequest, path: &str, capabilities: &str| {
         let expected = format!("path \"{path}\" {{\n  capabilities = [{capabilities}]\n}}");
         assert_eq!(policy(&request), expected);
     };
-    check(Request::get("a/b"), "a/b", "\"read\"");
-    check(Request::list("a"), "a/", "\"list\"");
-    check(Request::scan("a"), "a/", "\"scan\"");
-    check(Request::put("a", json!({})), "a", "\"create\", \"update\"");
-    check(Request::patch("a", json!({})), "a", "\"patch\"");
-    check(Request::delete("a"), "a", "\"delete\"");
+    check(ApiRequest::get("a/b"), "a/b", "\"read\"");
+    check(ApiRequest::list("a"), "a/", "\"list\"");
+    check(ApiRequest::scan("a"), "a/", "\"scan\"");
+    check(ApiRequest::put("a", json!({})), "a", "\"create\", \"update\"");
+    check(ApiRequest::patch("a", json!({})), "a", "\"patch\"");
+    check(ApiRequest::delete("a"), "a", "\"delete\"");
 }

@@ -12,7 +12,7 @@ use http::Method;
 use serde_json::json;
 
 use super::{Client, address};
-use crate::{ClientSettings, Error, Request, Transfer};
+use crate::{ApiRequest, ClientSettings, Error, Transfer};
 
 /// Starts a server that sends one of the given responses per connection. Returns its address and a
 /// channel with the requests that it received.
@@ -24,10 +24,10 @@ fn canned(answers: &[&str]) -> std::io::Result<(String, Receiver<String>)> {
     thread::spawn(move || {
         for answer in answers {
             let Ok((mut stream, _)) = listener.accept() else { return };
-            let Ok(asked) = read(&mut stream) else { return };
+            let Ok(received) = read(&mut stream) else { return };
             // The request goes into the channel first, so that it is there when the client has its
             // response.
-            if sender.send(asked).is_err() || stream.write_all(answer.as_bytes()).is_err() {
+            if sender.send(received).is_err() || stream.write_all(answer.as_bytes()).is_err() {
                 return;
             }
         }
@@ -37,17 +37,17 @@ fn canned(answers: &[&str]) -> std::io::Result<(String, Receiver<String>)> {
 
 fn read(stream: &mut TcpStream) -> std::io::Result<String> {
     stream.set_read_timeout(Some(Duration::from_millis(200)))?;
-    let mut asked = Vec::new();
+    let mut received = Vec::new();
     let mut chunk = [0; 4096];
     while let Ok(count) = stream.read(&mut chunk) {
-        asked.extend_from_slice(chunk.get(..count).unwrap_or_default());
-        let text = String::from_utf8_lossy(&asked).into_owned();
+        received.extend_from_slice(chunk.get(..count).unwrap_or_default());
+        let text = String::from_utf8_lossy(&received).into_owned();
         let ended = text.ends_with("\r\n\r\n") && !text.contains("content-length");
         if count == 0 || ended || text.ends_with('}') {
             break;
         }
     }
-    Ok(String::from_utf8_lossy(&asked).into_owned())
+    Ok(String::from_utf8_lossy(&received).into_owned())
 }
 
 fn answer(status: &str, headers: &str, body: &str) -> String {
@@ -65,15 +65,15 @@ fn client(base: &str) -> Result<Client, Error> {
 
 /// Sends one request to a test server. Checks the result and the request lines that the server
 /// received.
-async fn check(request: Request, answers: &[&str], expected: &str, seen: &[&str]) {
-    let (base, asked) = canned(answers).expect("a port is free");
+async fn check(request: ApiRequest, answers: &[&str], expected: &str, seen: &[&str]) {
+    let (base, received) = canned(answers).expect("a port is free");
     let reply = client(&base).expect("the settings are good").send(&request).await;
     let ended = match reply.and_then(crate::Reply::check) {
         Ok(reply) => reply.status.as_u16().to_string(),
         Err(error) => error.status().map_or_else(|| error.to_string(), |s| s.as_u16().to_string()),
     };
     assert!(ended.contains(expected), "{ended:?} has no {expected:?}");
-    let lines: Vec<String> = asked
+    let lines: Vec<String> = received
         .try_iter()
         .map(|text| text.lines().next().unwrap_or_default().replace(" HTTP/1.1", ""))
         .collect();
@@ -87,7 +87,7 @@ async fn failed_requests_are_retried() {
     let early = answer("412 Precondition Failed", "", "{}");
     let never = answer("501 Not Implemented", "", "{}");
     let refused = answer("403 Forbidden", "", "{}");
-    let get = || Request::get("x");
+    let get = || ApiRequest::get("x");
     check(get(), &[&ok], "200", &["GET /v1/x"]).await;
     check(get(), &[&sealed, &ok], "200", &["GET /v1/x"; 2]).await;
     check(get(), &[&early, &sealed, &ok], "200", &["GET /v1/x"; 3]).await;
@@ -95,7 +95,7 @@ async fn failed_requests_are_retried() {
     check(get(), &[&never], "501", &["GET /v1/x"]).await;
     check(get(), &[&refused], "403", &["GET /v1/x"]).await;
     check(get(), &["", &ok], "200", &["GET /v1/x"; 2]).await;
-    let put = Request::put("x", json!({"a": 1}));
+    let put = ApiRequest::put("x", json!({"a": 1}));
     check(put.clone(), &[&sealed, &ok], "200", &["PUT /v1/x"; 2]).await;
     // The server may have executed the write, so it is not sent again.
     check(put.clone(), &["", &ok], "Put \"http://", &["PUT /v1/x"]).await;
@@ -110,7 +110,7 @@ async fn redirects_are_followed() {
     let there = answer("307 Temporary Redirect", "location: $BASE/v1/y?z=1\r\n", "");
     let relative = answer("307 Temporary Redirect", "location: /v1/w\r\n", "");
     let back = answer("307 Temporary Redirect", "location: $BASE/v1/x\r\n", "");
-    let put = || Request::put("x", json!({"a": 1}));
+    let put = || ApiRequest::put("x", json!({"a": 1}));
     check(put(), &[&there, &ok], "200", &["PUT /v1/x", "PUT /v1/y?z=1"]).await;
     check(put(), &[&relative, &ok], "200", &["PUT /v1/x", "PUT /v1/w"]).await;
     check(put(), &[&back], "redirected in a circle", &["PUT /v1/x"]).await;
@@ -121,11 +121,11 @@ async fn redirects_are_followed() {
 async fn redirected_requests_keep_token_and_body() {
     let there = answer("307 Temporary Redirect", "location: $BASE/v1/y\r\n", "");
     let ok = answer("200 OK", "", "{}");
-    let (base, asked) = canned(&[&there, &ok]).expect("a port is free");
+    let (base, received) = canned(&[&there, &ok]).expect("a port is free");
     let client = client(&base).expect("the settings are good");
     let reply = client.write("x", &json!({"a": 1})).await.expect("it is answered");
     assert_eq!(reply.url, format!("{base}/v1/y"));
-    for text in asked.try_iter() {
+    for text in received.try_iter() {
         assert!(text.contains("x-vault-token: s.t\r\n"), "{text}");
         assert!(text.contains("x-vault-request: true\r\n"), "{text}");
         assert!(text.ends_with(r#"{"a":1}"#), "{text}");
@@ -136,20 +136,20 @@ async fn redirected_requests_keep_token_and_body() {
 async fn files_are_sent_and_received() -> Result<(), Box<dyn std::error::Error>> {
     let there = answer("307 Temporary Redirect", "location: $BASE/v1/y\r\n", "");
     let refused = answer("400 Bad Request", "", "{}");
-    let (base, asked) = canned(&[&there, &refused, &answer("200 OK", "", "content")])?;
+    let (base, received) = canned(&[&there, &refused, &answer("200 OK", "", "content")])?;
     let client = client(&base)?;
     let mut file = tempfile::tempfile()?;
     file.write_all(b"{archive}")?;
 
-    let request = Request::new(Method::POST, "x");
+    let request = ApiRequest::new(Method::POST, "x");
     let reply = client.transfer(&request, Transfer::Upload(&file)).await?;
     assert_eq!((reply.status.as_u16(), reply.text.as_str()), (400, "{}"));
-    for text in asked.try_iter() {
+    for text in received.try_iter() {
         assert!(text.contains("content-length: 9\r\n") && text.ends_with("{archive}"), "{text}");
     }
 
     let mut file = tempfile::tempfile()?;
-    let reply = client.transfer(&Request::get("x"), Transfer::Download(&file)).await?;
+    let reply = client.transfer(&ApiRequest::get("x"), Transfer::Download(&file)).await?;
     file.rewind()?;
     assert_eq!((reply.text, io::read_to_string(&file)?), (String::new(), "content".to_owned()));
     Ok(())
@@ -157,14 +157,14 @@ async fn files_are_sent_and_received() -> Result<(), Box<dyn std::error::Error>>
 
 #[test]
 fn paths_and_queries_are_escaped() {
-    let check = |base: &str, request: Request, expected: &str| {
+    let check = |base: &str, request: ApiRequest, expected: &str| {
         assert_eq!(client(base).expect("the settings are good").url(&request), expected);
     };
-    check("http://h:1", Request::get("/secret/a b"), "http://h:1/v1/secret/a%20b");
-    check("http://h:1", Request::get("a?b#c%d"), "http://h:1/v1/a%3Fb%23c%25d");
-    check("http://h:1/x/", Request::list("a"), "http://h:1/x/v1/a?list=true");
-    check("http://h", Request::get("a").query("k", "v w"), "http://h/v1/a?k=v+w");
-    check("http://h", Request::new(Method::GET, "ü"), "http://h/v1/%C3%BC");
+    check("http://h:1", ApiRequest::get("/secret/a b"), "http://h:1/v1/secret/a%20b");
+    check("http://h:1", ApiRequest::get("a?b#c%d"), "http://h:1/v1/a%3Fb%23c%25d");
+    check("http://h:1/x/", ApiRequest::list("a"), "http://h:1/x/v1/a?list=true");
+    check("http://h", ApiRequest::get("a").query("k", "v w"), "http://h/v1/a?k=v+w");
+    check("http://h", ApiRequest::new(Method::GET, "ü"), "http://h/v1/%C3%BC");
 }
 
 #[test]

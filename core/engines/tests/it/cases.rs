@@ -11,8 +11,14 @@ use serde_json::{Value, json};
 use crate::mount::Mount;
 
 /// Makes a request, and compares the status and one part of the body.
-async fn check(mount: &Mount, ask: (Operation, &str, Value), status: u16, at: &str, want: Value) {
-    let (operation, path, data) = ask;
+async fn check(
+    mount: &Mount,
+    request: (Operation, &str, Value),
+    status: u16,
+    at: &str,
+    want: Value,
+) {
+    let (operation, path, data) = request;
     let seen = mount.send(operation, path, data).await;
     assert_eq!(seen.status, status, "{operation:?} {path}: {:?}", seen.body);
     let body = seen.body.unwrap_or_default();

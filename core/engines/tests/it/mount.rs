@@ -119,7 +119,7 @@ impl Mount {
 
 /// Authorizes a test request as if its path needed no token, and returns the grant.
 fn granted(request: &Request) -> Grant {
-    let asked = AccessRequest {
+    let access_request = AccessRequest {
         path: &request.path,
         capability: Capability::Read,
         auth: PathAuth::None,
@@ -127,7 +127,7 @@ fn granted(request: &Request) -> Grant {
         endpoint: &Verbatim,
         wrap_ttl: None,
     };
-    policy::decide(None, &asked).granted().expect("a grant")
+    policy::decide(None, &access_request).granted().expect("a grant")
 }
 
 fn request(operation: Operation, path: &str, data: Data) -> Request {

@@ -50,7 +50,7 @@ pub(crate) fn text<T>(result: Result<T>) -> String {
     result.map_or_else(|error| error.public.into_owned(), |_| "ok".to_owned())
 }
 
-fn ask(kind: &str) -> EnableRequest {
+fn enable_request(kind: &str) -> EnableRequest {
     EnableRequest { kind: kind.to_owned(), ..EnableRequest::default() }
 }
 
@@ -59,9 +59,9 @@ async fn enable(
     table: &MountTable,
     class: MountClass,
     path: &str,
-    ask: EnableRequest,
+    request: EnableRequest,
 ) -> String {
-    let answer = text(table.enable(store, class, path, ask).await);
+    let answer = text(table.enable(store, class, path, request).await);
     store.commit();
     answer
 }
@@ -87,7 +87,11 @@ async fn a_fresh_store_gets_the_built_in_mounts() {
 async fn enabling_checks_path_and_type() {
     let (store, table) = fresh().await;
     let check = async |class, path: &str, kind: &str, want: &str| {
-        assert_eq!(enable(&store, &table, class, path, ask(kind)).await, want, "{path} {kind}");
+        assert_eq!(
+            enable(&store, &table, class, path, enable_request(kind)).await,
+            want,
+            "{path} {kind}"
+        );
     };
     use MountClass::{Auth, Secret};
     check(Secret, "kv1", "kv", "ok").await;
@@ -125,8 +129,9 @@ async fn enabling_checks_the_settings() {
     let (store, table) = fresh().await;
     let check = async |config: MountConfig, options: &[(&str, &str)], want: &str| {
         let options = options.iter().map(|&(k, v)| (k.to_owned(), v.to_owned())).collect();
-        let ask = EnableRequest { kind: "kv".into(), config, options, ..EnableRequest::default() };
-        assert_eq!(enable(&store, &table, MountClass::Secret, "t", ask).await, want);
+        let request =
+            EnableRequest { kind: "kv".into(), config, options, ..EnableRequest::default() };
+        assert_eq!(enable(&store, &table, MountClass::Secret, "t", request).await, want);
         table.disable(&store, MountClass::Secret, "t").await.unwrap();
         store.commit();
     };
@@ -163,7 +168,7 @@ async fn enabling_checks_the_settings() {
 #[tokio::test]
 async fn disabling_deletes_the_data_of_a_mount() {
     let (store, table) = fresh().await;
-    enable(&store, &table, MountClass::Secret, "kv", ask("kv")).await;
+    enable(&store, &table, MountClass::Secret, "kv", enable_request("kv")).await;
     let prefix = table.at("kv").unwrap().data_prefix().to_owned();
     for n in 0..700 {
         store.put(&format!("{prefix}d{}/k{n}", n % 7), Bytes::from_static(b"x")).unwrap();
@@ -193,8 +198,8 @@ async fn disabling_deletes_the_data_of_a_mount() {
 #[tokio::test]
 async fn mounts_survive_a_restart() {
     let (store, table) = fresh().await;
-    enable(&store, &table, MountClass::Secret, "kv", ask("kv-v2")).await;
-    enable(&store, &table, MountClass::Auth, "up", ask("userpass")).await;
+    enable(&store, &table, MountClass::Secret, "kv", enable_request("kv-v2")).await;
+    enable(&store, &table, MountClass::Auth, "up", enable_request("userpass")).await;
     let again = MountTable::new(table.system_ttls());
     again.load(&store, catalog()).await.unwrap();
     assert!(again.at("kv").is_none(), "nothing serves before the commit");
@@ -211,7 +216,7 @@ async fn mounts_survive_a_restart() {
 #[tokio::test]
 async fn requests_of_a_missing_backend_return_the_reason() {
     let (store, table) = fresh().await;
-    enable(&store, &table, MountClass::Secret, "t", ask("transit")).await;
+    enable(&store, &table, MountClass::Secret, "t", enable_request("transit")).await;
     let again = MountTable::new(table.system_ttls());
     again.load(&store, Arc::new(BackendCatalog::default())).await.unwrap();
     store.commit();
@@ -227,19 +232,22 @@ async fn requests_of_a_missing_backend_return_the_reason() {
 #[tokio::test]
 async fn concurrent_changes_conflict() {
     let (store, table) = fresh().await;
-    table.enable(&store, MountClass::Secret, "one", ask("kv")).await.unwrap();
+    table.enable(&store, MountClass::Secret, "one", enable_request("kv")).await.unwrap();
     // The first change is committed, but its callback has not run yet.
-    let error = table.enable(&store, MountClass::Secret, "one/two", ask("kv")).await.unwrap_err();
+    let error = table
+        .enable(&store, MountClass::Secret, "one/two", enable_request("kv"))
+        .await
+        .unwrap_err();
     assert!(error.is_conflict());
     store.commit();
-    let second = table.enable(&store, MountClass::Secret, "one/two", ask("kv")).await;
+    let second = table.enable(&store, MountClass::Secret, "one/two", enable_request("kv")).await;
     assert_eq!(text(second), "path is already in use at one/");
 }
 
 #[tokio::test]
 async fn backends_see_only_their_part_of_the_storage() {
     let (store, table) = fresh().await;
-    enable(&store, &table, MountClass::Secret, "kv", ask("kv")).await;
+    enable(&store, &table, MountClass::Secret, "kv", enable_request("kv")).await;
     for (path, whole) in [("kv", false), ("cubbyhole", false), ("sys", true)] {
         let mount = table.at(path).unwrap();
         mount.view(&store).put(path, Bytes::new()).unwrap();

@@ -23,8 +23,8 @@ async fn mounts() -> (Memory, MountTable) {
         (MountClass::Auth, "up", "userpass"),
         (MountClass::Auth, "t-jwt", "jwt"),
     ] {
-        let ask = EnableRequest { kind: kind.to_owned(), ..EnableRequest::default() };
-        table.enable(&store, class, path, ask).await.unwrap();
+        let request = EnableRequest { kind: kind.to_owned(), ..EnableRequest::default() };
+        table.enable(&store, class, path, request).await.unwrap();
         store.commit();
     }
     (store, table)
@@ -33,10 +33,10 @@ async fn mounts() -> (Memory, MountTable) {
 #[tokio::test]
 async fn tuning_checks_the_settings() {
     let (store, table) = mounts().await;
-    let check = async |path: &str, ask: TuneRequest, want: &str| {
-        let answer = text(table.tune(&store, path, ask.clone()).await);
+    let check = async |path: &str, request: TuneRequest, want: &str| {
+        let answer = text(table.tune(&store, path, request.clone()).await);
         store.commit();
-        assert_eq!(answer, want, "{path} {ask:?}");
+        assert_eq!(answer, want, "{path} {request:?}");
     };
     let word = |word: &str| Some(word.to_owned());
     let default_ttl = |seconds| TuneRequest { default_lease_ttl: Some(seconds), ..tune() };
@@ -108,8 +108,8 @@ async fn backend_is_reopened_only_if_its_options_change() {
     let (store, table) = mounts().await;
     let backend = || Arc::as_ptr(&table.at("kv1").unwrap().backend).cast::<()>();
     let before = backend();
-    let ask = TuneRequest { description: Some("d".into()), options: options(&[]), ..tune() };
-    table.tune(&store, "kv1", ask).await.unwrap();
+    let request = TuneRequest { description: Some("d".into()), options: options(&[]), ..tune() };
+    table.tune(&store, "kv1", request).await.unwrap();
     store.commit();
     assert_eq!(backend(), before);
     assert_eq!(table.at("kv1").unwrap().record.description, "d");

@@ -19,7 +19,7 @@ use seal::{Auto, ConfiguredSeal, Protection, StaticProvider, WrapMode};
 use serde_json::{Value, json};
 
 use crate::{
-    ClusterContact, HealthState, InitRequest, JoinRequest, JoinTarget, Node, SealStatus,
+    ClusterContact, HealthState, InitRequest, JoinRequest, JoinTarget, Node, NodeSealStatus,
     UnsealRequest,
     tests::{
         replica::{Replica, TestCluster},
@@ -142,7 +142,7 @@ async fn static_seal() -> Protection {
     Protection::auto(auto)
 }
 
-async fn enter(node: &Node, key: &Secret<Vec<u8>>) -> Result<SealStatus> {
+async fn enter(node: &Node, key: &Secret<Vec<u8>>) -> Result<NodeSealStatus> {
     node.unseal(UnsealRequest::Key { key: key.clone(), migrate: false, seal: None }).await
 }
 

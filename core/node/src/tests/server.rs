@@ -21,8 +21,9 @@ use storage::{Cache, CacheOptions, Inmem};
 use tokio::sync::Notify;
 
 use crate::{
-    DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeComponents, NodeIdentity,
-    NodeSettings, SealStatus, SysSettings, SystemTtls, UnsealRequest, active::Active, state::State,
+    DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeAddresses, NodeComponents,
+    NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest, active::Active,
+    state::State,
 };
 
 const MONTH: std::time::Duration = std::time::Duration::from_secs(2_764_800);
@@ -121,10 +122,10 @@ impl Server {
         name: &str,
     ) -> Arc<Node> {
         let protection = Protection::shamir();
-        let identity = NodeIdentity {
+        let identity = NodeAddresses {
             api_addr: format!("https://{name}:8200"),
             cluster_addr: format!("https://{name}:8201"),
-            ..NodeIdentity::default()
+            ..NodeAddresses::default()
         };
         let mut components = Self::components(storage.clone(), protection);
         components.lock = Some(lock);
@@ -136,7 +137,7 @@ impl Server {
     pub(super) fn components(storage: Arc<dyn Storage>, protection: Protection) -> NodeComponents {
         let settings = NodeSettings {
             cluster_name: None,
-            identity: NodeIdentity::default(),
+            identity: NodeAddresses::default(),
             ttls: SystemTtls { default: MONTH, max: MONTH },
             storage_kind: "inmem".to_owned(),
             join: JoinSettings::default(),
@@ -184,12 +185,12 @@ impl Server {
         Self { key, ..self }
     }
 
-    pub(super) async fn unseal_again(&self) -> Result<SealStatus> {
+    pub(super) async fn unseal_again(&self) -> Result<NodeSealStatus> {
         self.node.seal().await.unwrap();
         self.unseal().await
     }
 
-    pub(super) async fn unseal(&self) -> Result<SealStatus> {
+    pub(super) async fn unseal(&self) -> Result<NodeSealStatus> {
         let key = self.key.clone();
         self.node.unseal(UnsealRequest::Key { key, migrate: false, seal: None }).await
     }

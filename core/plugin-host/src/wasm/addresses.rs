@@ -25,12 +25,12 @@ impl Default for Lookups {
 impl Lookups {
     /// Resolves a host name to its IP addresses.
     pub(crate) async fn of(self, host: String) -> io::Result<Vec<IpAddr>> {
-        let turn = self.0.acquire_owned().await.map_err(io::Error::other)?;
+        let permit = self.0.acquire_owned().await.map_err(io::Error::other)?;
         // A task of its own, which holds the permit until the system answers.
         let task = tokio::spawn(async move {
             let found = tokio::net::lookup_host((host.as_str(), 0)).await;
             let found = found.map(|all| all.map(|it| it.ip().to_canonical()).collect());
-            drop(turn);
+            drop(permit);
             found
         });
         task.await.map_err(io::Error::other)?

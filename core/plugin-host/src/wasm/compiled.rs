@@ -46,14 +46,14 @@ impl Entry {
         engine.precompile_compatibility_hash().hash(&mut settings);
         let name = format!("{}-{:016x}", hex::encode(sha256(component)), settings.finish());
         let (folder, digest) = (root.join(&name), root.join(format!("{name}.sha256")));
-        let told = |why: io::Error| format!("{}: {why}", folder.display());
+        let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
         if fs::read(&digest).ok() != code_digest(&folder).ok() {
             // Only the files: another server may be writing its notes there.
             for file in files(&folder).unwrap_or_default() {
-                remove(&file).map_err(told)?;
+                remove(&file).map_err(describe_error)?;
             }
         }
-        create(&folder).map_err(told)?;
+        create(&folder).map_err(describe_error)?;
         let mut config = CacheConfig::new();
         // The code is written once: another compression of it would have another digest.
         config.with_directory(&folder).with_optimized_compression_usage_counter_threshold(u64::MAX);
@@ -144,12 +144,12 @@ fn create(folder: &Path) -> io::Result<()> {
 pub(crate) fn private(folder: &Path) -> Result<PathBuf, String> {
     const WRITABLE_BY_OTHERS: u32 = 0o022;
     const STICKY: u32 = 0o1000;
-    let told = |why: io::Error| format!("{}: {why}", folder.display());
-    create(folder).map_err(told)?;
-    let folder = folder.canonicalize().map_err(told)?;
+    let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
+    create(folder).map_err(describe_error)?;
+    let folder = folder.canonicalize().map_err(describe_error)?;
     let user = rustix::process::geteuid().as_raw();
     for path in folder.ancestors() {
-        let found = path.metadata().map_err(told)?;
+        let found = path.metadata().map_err(describe_error)?;
         let owned = found.uid() == user || (found.uid() == 0 && path != folder);
         // In a sticky folder such as /tmp, only its owner can move an entry.
         let sticky = found.mode() & STICKY != 0 && path != folder;

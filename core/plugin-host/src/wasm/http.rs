@@ -143,8 +143,8 @@ impl HttpGrants {
             }
         }
         let most = with_margin(left).min(self.timeout);
-        let asked = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);
-        request = request.timeout(asked.min(most));
+        let requested = options.and_then(|it| it.first_byte_timeout).map_or(most, with_margin);
+        request = request.timeout(requested.min(most));
         let mut response = request.send().await.map_err(|error| self.failed(error))?;
         let mut answer = Response::builder().status(response.status());
         if let Some(headers) = answer.headers_mut() {
@@ -307,7 +307,7 @@ impl Resolve for Resolver {
 // === impl HttpHooks ===
 
 /// The response to a request, and a future that continues until its body has been read.
-type Sent = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
+type ResponseWithDriver = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
 
 impl HttpHooks {
     pub(crate) fn new(http: Option<Arc<HttpGrants>>, deadline: Instant) -> Self {
@@ -321,7 +321,7 @@ impl WasiHttpHooks for HttpHooks {
         request: Request<WasiBody>,
         _options: Option<RequestOptions>,
         _processed: Box<dyn Future<Output = Result<(), Error>> + Send>,
-    ) -> Box<dyn Future<Output = Result<Sent, Error>> + Send> {
+    ) -> Box<dyn Future<Output = Result<ResponseWithDriver, Error>> + Send> {
         let (http, options) = (self.http.clone(), self.options.take());
         let left = self.deadline.saturating_duration_since(Instant::now());
         Box::new(async move {

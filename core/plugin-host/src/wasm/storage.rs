@@ -91,11 +91,11 @@ impl Storage for WasmStorage {
         let end = Instant::now() + wait.min(op.remaining() / 10 * 9);
         let mut cursor = cursor.map(str::to_owned);
         loop {
-            let asked = Instant::now();
-            let left = end.saturating_duration_since(asked);
+            let poll_start = Instant::now();
+            let left = end.saturating_duration_since(poll_start);
             let found = self.poll(op, cursor.clone(), left.min(self.pool.poll_time())).await?;
             let pause = end.saturating_duration_since(Instant::now());
-            let pause = pause.min(POLL_PAUSE.saturating_sub(asked.elapsed()));
+            let pause = pause.min(POLL_PAUSE.saturating_sub(poll_start.elapsed()));
             if !found.keys.is_empty() || found.overflow || Instant::now() >= end {
                 return Ok(found);
             }

@@ -82,15 +82,17 @@ struct Lookup {
     denied: Option<IpAddr>,
     /// Permit for the DNS lookup. Held until the system answers. If the guest gives up first, it is
     /// held for [`LOOKUP`], because nothing reports the end of the lookup.
-    turn: Option<OwnedSemaphorePermit>,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Drop for Lookup {
     fn drop(&mut self) {
-        let (Some(turn), Ok(runtime)) = (self.turn.take(), Handle::try_current()) else { return };
+        let (Some(permit), Ok(runtime)) = (self.permit.take(), Handle::try_current()) else {
+            return;
+        };
         runtime.spawn(async move {
             tokio::time::sleep(LOOKUP).await;
-            drop(turn);
+            drop(permit);
         });
     }
 }
@@ -255,13 +257,13 @@ impl ip_name_lookup::Host for NameLookup<'_> {
             tcp.warn(&format!("the name {name} is not granted: a grant \"tcp\" may add it"));
             return Err(ErrorCode::AccessDenied.into());
         };
-        let Ok(turn) = Arc::clone(&tcp.lookups).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&tcp.lookups).try_acquire_owned() else {
             tcp.warn("a lookup was refused: too many names are being looked up at once");
             return Err(ErrorCode::TemporaryResolverFailure.into());
         };
         let host = host.to_owned();
         let stream = self.wasi.resolve_addresses(network, host.clone())?;
-        let lookup = Lookup { host, targets, begun: false, denied: None, turn: Some(turn) };
+        let lookup = Lookup { host, targets, begun: false, denied: None, permit: Some(permit) };
         self.tcp_access.lookups.insert(stream.rep(), lookup);
         Ok(stream)
     }
@@ -280,7 +282,7 @@ impl HostResolveAddressStream for NameLookup<'_> {
             let again = Resource::new_borrow(number);
             let answer = self.wasi.resolve_next_address(again)?;
             // The system has answered, so its thread is free again.
-            lookup.turn = None;
+            lookup.permit = None;
             let Some(address) = answer else {
                 let (Some(denied), false) = (lookup.denied, lookup.begun) else { return Ok(None) };
                 self.tcp_access.tcp.warn(&format!(

@@ -34,7 +34,7 @@ async fn panics() {
     let error = open(&loaded, &[("panics", "true")]).await.err().unwrap();
     assert_eq!(error.kind, ErrorKind::Panicked);
     // This panic happens after the provider was opened.
-    let error = open(&loaded, &[("panics_when_asked", "true")]).await.err().unwrap();
+    let error = open(&loaded, &[("panics_in_capabilities", "true")]).await.err().unwrap();
     assert_eq!(error.kind, ErrorKind::Panicked);
     let error = open(&loaded, &[("nothing", "1")]).await.err().unwrap();
     assert_eq!(error.kind, ErrorKind::ConfigInvalid);

@@ -60,12 +60,12 @@ async fn logs() {
     let storage = open(&load(&rust).unwrap(), &[]).await.unwrap().storage.unwrap();
     storage.get(op(), "log").await.unwrap();
     storage.get(op(), "panic").await.unwrap_err();
-    let said = lines("talks").join("\n");
+    let logged = lines("talks").join("\n");
     for words in ["opened what=\"everything\"", "asked for key=\"log\"", "the plugin panicked at "]
     {
-        assert!(said.contains(words), "{said} does not say {words}");
+        assert!(logged.contains(words), "{logged} does not say {words}");
     }
-    assert!(!said.contains("secret"), "{said}");
+    assert!(!logged.contains("secret"), "{logged}");
 
     let Some(path) = faulty(&[]) else { return };
     let mut flood = with_call_time(&path);
@@ -75,12 +75,12 @@ async fn logs() {
     let storage = open(&load(&flood).unwrap(), &[]).await.unwrap().storage.unwrap();
     assert_eq!(storage.get(op(), "log").await.unwrap().unwrap().value, "log");
     assert_eq!(storage.get(op(), "metrics").await.unwrap().unwrap().value, "metrics");
-    let said = lines("floods");
-    assert!((10..100).contains(&said.len()), "{} lines", said.len());
-    assert!(said.iter().all(|line| !line.contains('\n')));
+    let logged = lines("floods");
+    assert!((10..100).contains(&logged.len()), "{} lines", logged.len());
+    assert!(logged.iter().all(|line| !line.contains('\n')));
     tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
     storage.get(op(), "metrics").await.unwrap();
-    let said = lines("floods").join("\n");
-    assert!(said.contains("dropped log lines of the plugin"), "{said}");
-    assert!(said.contains("the plugin has too many series"), "{said}");
+    let logged = lines("floods").join("\n");
+    assert!(logged.contains("dropped log lines of the plugin"), "{logged}");
+    assert!(logged.contains("the plugin has too many series"), "{logged}");
 }

@@ -32,8 +32,8 @@ impl Service {
         tokio::spawn(async move {
             while let Ok((mut stream, _peer)) = listener.accept().await {
                 count.fetch_add(1, Ordering::Relaxed);
-                let mut asked = [0; 4];
-                let _ = stream.read_exact(&mut asked).await;
+                let mut received = [0; 4];
+                let _ = stream.read_exact(&mut received).await;
                 let _ = stream.write_all(b"pong").await;
             }
         });

@@ -32,8 +32,8 @@ fn tool(variable: &str, name: &str, install: &str) -> Option<PathBuf> {
 
 fn build(command: &mut Command) {
     let built = command.output().unwrap();
-    let said = String::from_utf8_lossy(&built.stderr);
-    assert!(built.status.success(), "{command:?}: {said}");
+    let stderr = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{command:?}: {stderr}");
 }
 
 async fn conforms(path: &Path) {

@@ -89,9 +89,9 @@ fn storage_file() -> PathBuf {
     if built.status.success() {
         return target.join("wasm32-wasip2/release/storage_file.wasm");
     }
-    let said = String::from_utf8_lossy(&built.stderr);
-    let absent = said.contains("target may not be installed");
-    assert!(absent, "the file storage does not build as a component:\n{said}");
+    let stderr = String::from_utf8_lossy(&built.stderr);
+    let absent = stderr.contains("target may not be installed");
+    assert!(absent, "the file storage does not build as a component:\n{stderr}");
     println!("the kept component is tested; to build one, run: rustup target add wasm32-wasip2");
     component("storage-file.wasm")
 }

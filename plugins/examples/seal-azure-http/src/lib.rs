@@ -3,6 +3,9 @@
 //!
 //! Its blobs are those of the seal `azurekeyvault`, so either of them unwraps the secrets of the
 //! other.
+//!
+//! The provider `AzureHttp` reads the settings and opens an `AzureSeal`, which wraps and unwraps
+//! secrets. Start with `AzureSeal::request`, which gets an access token and calls Key Vault.
 
 #![cfg(target_family = "wasm")]
 

@@ -1,7 +1,9 @@
 //! `seal "transit-http"`: an example of a seal that uses the transit engine of another server as
 //! KMS.
 //!
-//! `http.rs` sends the HTTP requests.
+//! The provider `TransitHttp` reads the settings and opens a `TransitSeal`, which wraps and unwraps
+//! secrets. Start with `TransitHttp::open`, then read the implementation of `Seal`. `http.rs` sends
+//! the HTTP requests.
 
 #![cfg(target_family = "wasm")]
 

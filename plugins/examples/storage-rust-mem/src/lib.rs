@@ -1,7 +1,8 @@
 //! `storage "mem-rust"`: an example of a storage that keeps its entries in memory.
 //!
-//! Replace the map with calls to your service. The trait `plugin_api::Storage` documents what each
-//! method must do.
+//! The provider `Plugin` opens a `MemoryStorage`, which holds the entries in a map. Start with the
+//! implementation of `Storage` for `MemoryStorage`. Replace the map with calls to your service. The
+//! trait `plugin_api::Storage` documents what each method must do.
 
 use std::{
     collections::BTreeMap,

@@ -11,9 +11,9 @@ use std::{
 };
 
 use bench::{
-    Args, Error, Outcome, Result, Target,
+    Args, Error, HttpTarget, LoadOutcome, Result,
     process::{Running, STATIC_SEAL, free_address, pinned},
-    report::{Report, Row},
+    report::{LoadReport, Row},
     target::secret,
     tls,
 };
@@ -44,7 +44,7 @@ async fn run(args: &Args) -> Result<()> {
         programs: program.parent().map(Path::to_owned).unwrap_or_default(),
         seconds: args.number("seconds", 5)?,
         connections: args.text("connections").unwrap_or("32").to_owned(),
-        report: Report::default(),
+        report: LoadReport::default(),
     };
     tls::write_certificate(&bench.folder)?;
     let binary = Path::new(args.required("binary")?);
@@ -67,7 +67,7 @@ struct Bench {
     programs: PathBuf,
     seconds: u32,
     connections: String,
-    report: Report,
+    report: LoadReport,
 }
 
 /// An unsealed server with secrets to read.
@@ -167,11 +167,11 @@ impl Bench {
         let file = self.folder.join(format!("{}.hcl", address.port()));
         fs::write(&file, config).map_err(Error::io("writing a configuration"))?;
         let target =
-            Target::new(&address.to_string(), secure.then(|| self.folder.join("cert.pem")))?;
+            HttpTarget::new(&address.to_string(), secure.then(|| self.folder.join("cert.pem")))?;
         Ok((self.again(binary, &file, target).await?, file))
     }
 
-    async fn again(&self, binary: &Path, config: &Path, target: Target) -> Result<Running> {
+    async fn again(&self, binary: &Path, config: &Path, target: HttpTarget) -> Result<Running> {
         let mut command = pinned(SERVER_CORE, binary);
         command.arg("server").arg(format!("-config={}", config.display()));
         Running::start(command, target, &config.with_extension("log")).await
@@ -197,7 +197,7 @@ impl Bench {
             command.arg("--cert").arg(self.folder.join("cert.pem"));
             command.arg("--key").arg(self.folder.join("key.pem"));
         }
-        let target = Target::new(&address.to_string(), server.running.target.ca.clone())?;
+        let target = HttpTarget::new(&address.to_string(), server.running.target.ca.clone())?;
         let running = Running::start(command, target, &self.folder.join("bare.log")).await?;
         let bare = Prepared { label: "bare", running, token: server.token.clone() };
         self.compare(&std::iter::once(&bare).chain(servers).collect::<Vec<_>>(), load, method).await
@@ -226,7 +226,7 @@ impl Bench {
         Ok(())
     }
 
-    async fn round(&self, server: &Prepared, method: &str) -> Result<Outcome> {
+    async fn round(&self, server: &Prepared, method: &str) -> Result<LoadOutcome> {
         let seconds = 1.0 / f64::from(ROUNDS_PER_SECOND);
         let mut command = pinned(LOAD_CORE, &self.programs.join("load"));
         command
@@ -268,7 +268,7 @@ impl Bench {
     }
 }
 
-async fn outcome(mut command: Command) -> Result<Outcome> {
+async fn outcome(mut command: Command) -> Result<LoadOutcome> {
     let running = tokio::task::spawn_blocking(move || command.output());
     let output = running.await.map_err(|error| Error::Unexpected(error.to_string()))?;
     let output = output.map_err(Error::io("starting the load"))?;

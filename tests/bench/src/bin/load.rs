@@ -5,7 +5,7 @@
 
 use std::{io::Write, path::PathBuf, sync::Arc, time::Duration};
 
-use bench::{Args, Error, Load, Result, Target, target::request};
+use bench::{Args, Error, HttpTarget, Load, Result, target::request};
 
 const OPTIONS: [&str; 11] = [
     "address",
@@ -38,7 +38,7 @@ fn load(args: &Args) -> Result<Load> {
         .collect();
     let rate: f64 = args.number("rate", 0.0)?;
     Ok(Load {
-        target: Target::new(args.required("address")?, args.text("ca").map(PathBuf::from))?,
+        target: HttpTarget::new(args.required("address")?, args.text("ca").map(PathBuf::from))?,
         requests: Arc::new(requests),
         status: args.number("status", 200)?,
         connections: args.number("connections", 32)?,

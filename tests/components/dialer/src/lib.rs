@@ -1,4 +1,8 @@
 //! A storage that opens network connections with `std::net`. The key of `get` contains the address.
+//!
+//! The tests of `plugin-host` use this component to check the network grants of the sandbox. The
+//! provider `Dialer` opens a `DialerStorage`. Start with `dial`, which maps each key to a network
+//! operation.
 
 use std::{
     io::{Read as _, Write as _},

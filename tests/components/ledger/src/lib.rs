@@ -1,5 +1,9 @@
 //! A storage with all capabilities that a component can have: batches, checks and changes. It also
 //! has an HA lock. Its data is one file in a granted folder.
+//!
+//! The provider `Ledger` opens a `LedgerStorage`, which implements both `Storage` and `HaLock`.
+//! `State` holds the data in memory, and `file.rs` stores each change as a `Record`. Start with
+//! `Ledger::open`, which rebuilds the state from the records.
 
 mod file;
 

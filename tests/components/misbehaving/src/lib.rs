@@ -1,4 +1,8 @@
 //! A storage that violates the rules for plugins. The key of a call selects the violation.
+//!
+//! The tests of `plugin-host` use this component to check that a faulty plugin cannot harm the
+//! server. The provider `Misbehaving` opens a `MisbehavingStorage`. Start with the function
+//! `value`, which lists the violations of `get`.
 
 use std::{sync::Arc, time::Duration};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Case, Outcome, Report};
+use super::{Case, CaseOutcome, Report};
 
 impl Report {
     /// Returns the conformance report as JUnit XML.
@@ -25,8 +25,9 @@ impl Report {
     }
 
     fn suite(&self, group: &[Case]) -> String {
-        let failed = group.iter().filter(|case| matches!(case.outcome, Outcome::Fail(_))).count();
-        let passed = group.iter().filter(|case| case.outcome == Outcome::Pass).count();
+        let failed =
+            group.iter().filter(|case| matches!(case.outcome, CaseOutcome::Fail(_))).count();
+        let passed = group.iter().filter(|case| case.outcome == CaseOutcome::Pass).count();
         let mut xml = format!(
             "  <testsuite name=\"{}\" tests=\"{}\" failures=\"{failed}\" skipped=\"{}\" time=\"{}\">\n",
             group.first().map(letter).unwrap_or_default(),
@@ -55,11 +56,11 @@ fn test_case(case: &Case) -> String {
     let (_, why) = case.outcome.parts();
     let why = escaped(&why);
     match case.outcome {
-        Outcome::Pass => format!("{head}/>\n"),
-        Outcome::Skip(_) | Outcome::Excused { .. } => {
+        CaseOutcome::Pass => format!("{head}/>\n"),
+        CaseOutcome::Skip(_) | CaseOutcome::Excused { .. } => {
             format!("{head}><skipped message=\"{why}\"/></testcase>\n")
         }
-        Outcome::Fail(_) => {
+        CaseOutcome::Fail(_) => {
             let first = why.lines().next().unwrap_or_default();
             format!("{head}><failure message=\"{first}\">{why}</failure></testcase>\n")
         }

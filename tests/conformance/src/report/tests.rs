@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use plugin_api::Capabilities;
 
-use super::{Case, Latency, Outcome, Report, Subject};
+use super::{Case, CaseOutcome, Latency, Report, Subject};
 use crate::{Class, Options};
 
 fn report() -> Report {
@@ -24,11 +24,16 @@ fn report() -> Report {
         outcome,
         time: Duration::from_micros(micros),
     };
-    let excused = Outcome::Excused { why: "too slow".into(), reason: "a slow disk".into() };
+    let excused = CaseOutcome::Excused { why: "too slow".into(), reason: "a slow disk".into() };
     report.cases = vec![
-        case("S01", "a missing key is none, and no error", Outcome::Pass, 1_500),
-        case("S02", "deleting is fine", Outcome::Fail("got \"<a>\" & b\u{1}\nline 2".into()), 20),
-        case("L01", "children", Outcome::Skip("nothing claimed".into()), 0),
+        case("S01", "a missing key is none, and no error", CaseOutcome::Pass, 1_500),
+        case(
+            "S02",
+            "deleting is fine",
+            CaseOutcome::Fail("got \"<a>\" & b\u{1}\nline 2".into()),
+            20,
+        ),
+        case("L01", "children", CaseOutcome::Skip("nothing claimed".into()), 0),
         case("L07", "large folders", excused, 2_000_000),
     ];
     let (p50, p99) = (Duration::from_micros(12), Duration::from_micros(340));

@@ -13,7 +13,7 @@ mod service;
 mod store;
 mod wire;
 
-use conformance::{Class, Options, Outcome, Report, ha_lock, storage};
+use conformance::{CaseOutcome, Class, Options, Report, ha_lock, storage};
 use plugin_api::Capabilities;
 
 use crate::{
@@ -33,7 +33,7 @@ fn options(only: &[&str]) -> Options {
 /// Checks that all conformance cases pass except these, which are skipped.
 fn assert_conforms(report: &Report, skipped: &[&str]) {
     report.assert_ok();
-    let skips = report.cases.iter().filter(|case| matches!(case.outcome, Outcome::Skip(_)));
+    let skips = report.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Skip(_)));
     let mut skips: Vec<&str> = skips.map(|case| case.id).collect();
     skips.sort_unstable();
     assert_eq!(skips, skipped, "{report}");
@@ -48,7 +48,7 @@ async fn assert_found(fault: &str, words: &str, run: impl AsyncFn() -> Report) {
         let report = run().await;
         found = match report.cases.as_slice() {
             [case] => match &case.outcome {
-                Outcome::Fail(why) => why.clone(),
+                CaseOutcome::Fail(why) => why.clone(),
                 other => format!("{}: {other:?}", case.id),
             },
             others => format!("{} cases", others.len()),

@@ -5,7 +5,7 @@ use std::{
     os::unix::fs::{PermissionsExt, symlink},
 };
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Value, json};
 
 use super::Shared;
@@ -20,7 +20,7 @@ async fn the_api_creates_no_audit_device() {
     for option in ["file_path", "path"] {
         let options = json!({option: target, "mode": "0755", "log_raw": "true"});
         for body in [json!({"type": "file", "options": options}), json!({"options": options})] {
-            let request = Request::put("sys/audit/planted", body);
+            let request = ApiRequest::put("sys/audit/planted", body);
             let reply = shared.root.send(&request).await.unwrap();
             assert_eq!(reply.status, 400, "{option}: {}", reply.text);
         }
@@ -82,7 +82,7 @@ audit_directory = "{folder}/audit"
 
 /// Tries to create an audit device with these options, and returns the status.
 async fn enable(root: &client::Client, options: Value) -> u16 {
-    let request = Request::put("sys/audit/extra", json!({"type": "file", "options": options}));
+    let request = ApiRequest::put("sys/audit/extra", json!({"type": "file", "options": options}));
     root.send(&request).await.unwrap().status.as_u16()
 }
 
@@ -165,7 +165,7 @@ async fn an_audit_log_hashes_values_of_every_type() {
     let policy = json!({"policy": "# typed-secret\npath \"a\" {}"});
     shared.root.write("sys/policies/acl/typed", &policy).await.unwrap();
     let path = "sys/raw/sys/policy/typed";
-    let raw = Request::get(path).query("encoding", "base64");
+    let raw = ApiRequest::get(path).query("encoding", "base64");
     let raw = shared.root.send(&raw).await.unwrap().check().unwrap();
     let encoded = raw.data().unwrap()["value"].as_str().unwrap();
     assert!(encoded.len() > 40, "{encoded}");

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -49,7 +49,7 @@ async fn a_joining_node_sends_no_credential_of_its_environment() {
     let attacker = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", attacker.local_addr().unwrap());
     let join = async |body| {
-        server.client(None).send(&Request::put("sys/storage/raft/join", body)).await.unwrap()
+        server.client(None).send(&ApiRequest::put("sys/storage/raft/join", body)).await.unwrap()
     };
 
     let search = format!("provider=aws tag_key=a tag_value=b endpoint={url}");

@@ -1,6 +1,6 @@
 //! Test of a server whose KMS fails in many ways while the server runs.
 
-use client::{Client, Request};
+use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 
 use super::{kms::Kms, recovery};
@@ -50,14 +50,14 @@ async fn each_fault_of_a_kms_is_logged_with_its_cause() {
     let health = root.health().await.unwrap();
     assert_eq!(health.status.as_u16(), 200);
     assert!(health.text.contains("\"seal_healthy\":false"), "{}", health.text);
-    let metrics = root.send(&Request::get("sys/metrics")).await.unwrap().text;
+    let metrics = root.send(&ApiRequest::get("sys/metrics")).await.unwrap().text;
     for name in ["seal_unreachable_time", "seal_encrypt_error", "seal_decrypt_time"] {
         assert!(metrics.contains(name), "{name}\n{metrics}");
     }
     kms.link.pass();
     works(&server, true, "the end").await;
 
-    let sanitized = root.send(&Request::get("sys/config/state/sanitized")).await.unwrap().text;
+    let sanitized = root.send(&ApiRequest::get("sys/config/state/sanitized")).await.unwrap().text;
     assert!(sanitized.contains("azurekeyvault") && !sanitized.contains(SECRET), "{sanitized}");
     assert!(!server.log().contains(SECRET));
 }
@@ -71,7 +71,7 @@ async fn works(server: &TestServer, is_expected: bool, cause: &str) {
         vec!["does not work", "key \"vault-kv-0000-autounseal\"", cause]
     };
     let reports = async |client: &Client| {
-        let reply = client.send(&Request::get("sys/seal-backend-status")).await.unwrap();
+        let reply = client.send(&ApiRequest::get("sys/seal-backend-status")).await.unwrap();
         let status: Value = serde_json::from_str(&reply.text).unwrap();
         assert_eq!(status["healthy"] == false, status["unhealthy_since"].is_string());
         let log = server.log();

@@ -1,6 +1,6 @@
 //! Tests that a change which one node has acknowledged holds on every node at once.
 
-use client::{Client, Request};
+use client::{ApiRequest, Client};
 use serde_json::json;
 
 use super::{
@@ -78,5 +78,5 @@ async fn check_access(cluster: &Cluster, token: &str, wanted: u16) {
 }
 
 async fn status(client: &Client) -> u16 {
-    client.send(&Request::get("kv/data/a")).await.unwrap().status.as_u16()
+    client.send(&ApiRequest::get("kv/data/a")).await.unwrap().status.as_u16()
 }

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 
 use super::{
@@ -42,7 +42,7 @@ async fn a_cluster_starts_after_a_year() {
         assert!(is_later, "faketime is missing; install it with `tests/run tools`");
         let found = node.root.read("kv/data/a").await.unwrap().unwrap();
         assert_eq!(found.data().unwrap()["data"]["value"], "kept");
-        let lookup = Request::get("auth/token/lookup-self");
+        let lookup = ApiRequest::get("auth/token/lookup-self");
         let reply = node.with_token(&expired).send(&lookup).await.unwrap();
         assert_eq!(reply.status.as_u16(), 403, "{}", reply.text);
     }

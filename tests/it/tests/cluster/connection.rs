@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{Client, Request};
+use client::{ApiRequest, Client};
 use conformance::Direction;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -69,7 +69,7 @@ async fn check_without_connection(cluster: &Cluster) {
 
 /// Writes a secret. Returns the status and the text of the reply.
 async fn write(client: Client, value: u64) -> (u16, String) {
-    let request = Request::put("kv/data/a", json!({"data": {"value": value}}));
+    let request = ApiRequest::put("kv/data/a", json!({"data": {"value": value}}));
     let reply = client.send(&request).await.unwrap();
     (reply.status.as_u16(), reply.text)
 }

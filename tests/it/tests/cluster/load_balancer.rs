@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use client::{Client, ClientSettings, Request};
+use client::{ApiRequest, Client, ClientSettings};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -127,8 +127,8 @@ async fn check(mut cluster: Cluster) {
 async fn use_secret(client: Client, is_stopped: Arc<AtomicBool>, count: Arc<AtomicUsize>) {
     while !is_stopped.load(SeqCst) {
         let value = count.fetch_add(1, SeqCst);
-        let write = Request::put("kv/data/a", json!({"data": {"value": value}}));
-        for request in [write, Request::get("kv/data/a")] {
+        let write = ApiRequest::put("kv/data/a", json!({"data": {"value": value}}));
+        for request in [write, ApiRequest::get("kv/data/a")] {
             if is_ok(&client, &request).await {
                 continue;
             }
@@ -144,7 +144,7 @@ async fn use_secret(client: Client, is_stopped: Arc<AtomicBool>, count: Arc<Atom
 async fn reach_active_node(client: &Client) {
     let mut streak = 0;
     while streak < STREAK {
-        if is_ok(client, &Request::get("sys/mounts")).await {
+        if is_ok(client, &ApiRequest::get("sys/mounts")).await {
             streak += 1;
         } else {
             streak = 0;
@@ -153,6 +153,6 @@ async fn reach_active_node(client: &Client) {
     }
 }
 
-async fn is_ok(client: &Client, request: &Request) -> bool {
+async fn is_ok(client: &Client, request: &ApiRequest) -> bool {
     client.send(request).await.is_ok_and(|reply| reply.status.is_success())
 }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -26,7 +26,7 @@ async fn a_node_without_the_others_is_not_active() {
         cluster.passive(left).await;
         let start = Instant::now();
         let (read, write) =
-            (Request::get("kv/data/a"), Request::put("kv/data/lost", secret("lost")));
+            (ApiRequest::get("kv/data/a"), ApiRequest::put("kv/data/lost", secret("lost")));
         while start.elapsed() < ALONE {
             assert_ne!(cluster[left].health().await, Health::Active);
             for request in [&read, &write] {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{Client, Reply, Request};
+use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
@@ -82,7 +82,7 @@ async fn write(root: &Client, value: &str, cas: u64) -> client::error::Result<Re
 
 /// Returns the time at which a node has become active, or `None` if it is not active.
 async fn active_since(root: &Client) -> Option<Value> {
-    let reply = root.send(&Request::get("sys/leader")).await.ok()?;
+    let reply = root.send(&ApiRequest::get("sys/leader")).await.ok()?;
     let leader: Value = serde_json::from_str(&reply.text).unwrap();
     (leader["is_self"] == true).then(|| leader["active_time"].clone())
 }

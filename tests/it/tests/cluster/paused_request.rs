@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use client::{Client, Reply, Request};
+use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -96,5 +96,5 @@ async fn read_all(mut pipe: File) {
 /// Writes the secret if its newest version is `cas`.
 async fn write(root: Client, value: &str, cas: u64) -> Reply {
     let secret: Value = json!({"data": {"value": value}, "options": {"cas": cas}});
-    root.send(&Request::put("kv/data/a", secret)).await.unwrap()
+    root.send(&ApiRequest::put("kv/data/a", secret)).await.unwrap()
 }

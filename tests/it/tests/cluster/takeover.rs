@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use client::{Client, Reply, Request};
+use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -38,10 +38,11 @@ async fn check(mut cluster: Cluster) {
 
     // These requests wait in the sockets of the stopped process.
     cluster[old].server.signal("STOP");
-    let read = tokio::spawn(send(cluster[old].root.clone(), Request::get("kv/data/a")));
-    let late = Request::put("kv/data/a", secret("late", 1));
+    let read = tokio::spawn(send(cluster[old].root.clone(), ApiRequest::get("kv/data/a")));
+    let late = ApiRequest::put("kv/data/a", secret("late", 1));
     let write = tokio::spawn(send(cluster[old].root.clone(), late));
-    let denied = tokio::spawn(send(cluster[old].with_token(&revoked), Request::get("kv/data/a")));
+    let denied =
+        tokio::spawn(send(cluster[old].with_token(&revoked), ApiRequest::get("kv/data/a")));
 
     let new = cluster.active_except(old).await;
     let root = cluster[new].root.clone();
@@ -80,7 +81,7 @@ async fn check_state(cluster: &Cluster, number: usize, renewed: &str, revoked: &
         (&found["data"]["value"], &found["metadata"]["version"]),
         (&json!("new"), &json!(2))
     );
-    let lookup = Request::get("auth/token/lookup-self");
+    let lookup = ApiRequest::get("auth/token/lookup-self");
     for (token, status) in [(renewed, 200), (revoked, 403)] {
         let reply = node.with_token(token).send(&lookup).await.unwrap();
         assert_eq!(reply.status.as_u16(), status, "node {number}: {}", reply.text);
@@ -91,6 +92,6 @@ fn secret(value: &str, cas: u64) -> Value {
     json!({"data": {"value": value}, "options": {"cas": cas}})
 }
 
-async fn send(client: Client, request: Request) -> Reply {
+async fn send(client: Client, request: ApiRequest) -> Reply {
     client.send(&request).await.unwrap()
 }

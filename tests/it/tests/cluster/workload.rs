@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use client::{Client, Error, Reply, Request};
+use client::{ApiRequest, Client, Error, Reply};
 use conformance::Random;
 use serde_json::{Value, json};
 use tokio::{task::JoinSet, time::sleep};
@@ -170,15 +170,15 @@ impl Shared {
     }
 }
 
-fn request(secret: usize, action: Action) -> Request {
+fn request(secret: usize, action: Action) -> ApiRequest {
     let path = format!("kv/data/{secret}");
     match action {
-        Action::Read => Request::get(path),
+        Action::Read => ApiRequest::get(path),
         Action::Write { value, cas } => {
             let options = cas.map_or_else(|| json!({}), |version| json!({ "cas": version }));
-            Request::put(path, json!({"data": {"value": value}, "options": options}))
+            ApiRequest::put(path, json!({"data": {"value": value}, "options": options}))
         }
-        Action::Delete => Request::delete(path),
+        Action::Delete => ApiRequest::delete(path),
     }
 }
 

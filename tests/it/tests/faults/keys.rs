@@ -70,8 +70,8 @@ async fn invalid_keys_do_not_count() {
 #[tokio::test]
 async fn nobody_initializes_twice() {
     let (server, client, keys) = sealed().await;
-    let ask = json!({"secret_shares": 1, "secret_threshold": 1});
-    assert_eq!(write(&client, "sys/init", ask.clone()).await, 400);
+    let body = json!({"secret_shares": 1, "secret_threshold": 1});
+    assert_eq!(write(&client, "sys/init", body.clone()).await, 400);
     server.unseal(&keys).await;
-    assert_eq!(write(&client, "sys/init", ask).await, 400);
+    assert_eq!(write(&client, "sys/init", body).await, 400);
 }

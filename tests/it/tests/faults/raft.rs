@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
-use client::{Client, Request};
+use client::{ApiRequest, Client};
 use serde_json::json;
 
 use super::{holds, mount::Disk, mount_kv, read, write};
@@ -64,7 +64,7 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
 
 /// Checks that a write fails, and that the response says why.
 async fn is_refused(root: &Client) {
-    let reply = root.send(&Request::put("kv/during", json!({"n": "2"}))).await.unwrap();
+    let reply = root.send(&ApiRequest::put("kv/during", json!({"n": "2"}))).await.unwrap();
     assert_eq!(reply.status.as_u16(), 500, "{}", reply.text);
     assert!(reply.text.contains("the storage has no space left"), "{}", reply.text);
 }

@@ -52,18 +52,19 @@ fn refused_in(home: &TempDir, config: &str, pieces: &[&str]) {
         std::thread::sleep(Duration::from_millis(5));
     }
     let output = child.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     // Log lines start with a time. They may contain other warnings.
     let is_log = |line: &&str| line.split(' ').next().is_some_and(|time| time.ends_with('Z'));
-    let said: Vec<_> = said.lines().filter(|line| !is_log(line)).collect();
-    let said = said.join("\n");
-    assert_eq!(output.status.code(), Some(1), "{config}\n{said}");
-    assert_eq!(said.lines().count(), 1, "{config}\n{said}");
-    let mut rest: &str = &said;
+    let stderr: Vec<_> = stderr.lines().filter(|line| !is_log(line)).collect();
+    let stderr = stderr.join("\n");
+    assert_eq!(output.status.code(), Some(1), "{config}\n{stderr}");
+    assert_eq!(stderr.lines().count(), 1, "{config}\n{stderr}");
+    let mut rest: &str = &stderr;
     for piece in pieces {
         let piece = filled(piece);
         let behind = rest.split_once(&piece).map(|(_, behind)| behind);
-        rest = behind.unwrap_or_else(|| panic!("{piece:?} is not in its place\n{config}\n{said}"));
+        rest =
+            behind.unwrap_or_else(|| panic!("{piece:?} is not in its place\n{config}\n{stderr}"));
     }
 }
 
@@ -240,9 +241,9 @@ fn missing_configuration_is_reported() {
         .env_clear()
         .output()
         .unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("/nosuch/c.hcl") && said.contains("check the path"), "{said}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("/nosuch/c.hcl") && stderr.contains("check the path"), "{stderr}");
 }
 
 /// Checks that a cluster node refuses a storage without conditional writes. Such a storage would

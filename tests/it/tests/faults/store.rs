@@ -76,16 +76,17 @@ async fn a_damaged_keyring_is_refused_and_can_be_restored() {
         if server.starts().await {
             let error = server.client(None).unseal(&keys.keys[0]).await.unwrap_err();
             assert_eq!(error.status().unwrap().as_u16(), 500, "the keys are right: {error}");
-            let told = server.log() + &error.to_string();
-            assert!(told.contains("keyring"), "{damage:?}: {error}\n{}", server.log_tail());
+            let messages = server.log() + &error.to_string();
+            assert!(messages.contains("keyring"), "{damage:?}: {error}\n{}", server.log_tail());
             assert!(server.client(None).seal_status().await.unwrap().sealed, "{damage:?}");
             assert_eq!(read(&root, "kv/sound").await.0, 503, "{damage:?}");
             assert!(server.stop().success());
         } else {
             let log = server.log();
-            let said = log.lines().last().unwrap();
-            let whole = said.contains("\"core/keyring\" is corrupt") && said.contains("a backup");
-            assert!(whole, "{damage:?}: {said}");
+            let last_line = log.lines().last().unwrap();
+            let whole =
+                last_line.contains("\"core/keyring\" is corrupt") && last_line.contains("a backup");
+            assert!(whole, "{damage:?}: {last_line}");
         }
         fs::write(&path, before).unwrap();
         server.start_again().await;
@@ -97,8 +98,8 @@ async fn a_damaged_keyring_is_refused_and_can_be_restored() {
 #[tokio::test]
 async fn damaged_entries_never_cause_wrong_responses() {
     let (mut server, root, keys) = filled(UNCACHED).await;
-    let ask = json!({"policies": ["default"], "ttl": "1h"});
-    let made = root.write("auth/token/create", &ask).await.unwrap();
+    let body = json!({"policies": ["default"], "ttl": "1h"});
+    let made = root.write("auth/token/create", &body).await.unwrap();
     let token = made.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned();
     let user = server.client(Some(&token));
     assert!(server.stop().success());
@@ -118,12 +119,12 @@ async fn damaged_entries_never_cause_wrong_responses() {
         };
         // A damaged secret, token or lease affects only itself. The server reports all other
         // damage.
-        let told: Vec<_> = server.log().lines().skip(lines).map(str::to_owned).collect();
-        let is_named = opened || told.join("\n").contains(&key) || key == STORED_KEYS;
-        assert!(is_named, "{key}: {told:?}");
+        let messages: Vec<_> = server.log().lines().skip(lines).map(str::to_owned).collect();
+        let is_named = opened || messages.join("\n").contains(&key) || key == STORED_KEYS;
+        assert!(is_named, "{key}: {messages:?}");
         let is_of_people =
             ["logical/", "sys/token/id", "sys/expire"].iter().any(|part| key.starts_with(part));
-        assert!(opened || !is_of_people, "{key}: {told:?}");
+        assert!(opened || !is_of_people, "{key}: {messages:?}");
         // The server may have rewritten or deleted the entry. Then it needs no repair.
         if path.exists() && damage.is_unchanged(path, &before) {
             fs::write(path, before).unwrap();

@@ -3,7 +3,7 @@
 
 use std::{fs, os::unix::fs::symlink};
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 
 use super::{holds, mount_kv, tree::entry, write};
@@ -26,7 +26,7 @@ async fn a_failed_sync_ends_the_server() {
     for n in 0..8 {
         let value = n.to_string().repeat(VALUE_BYTES);
         let path = format!("kv/{n}");
-        let answer = root.send(&Request::put(&path, json!({ "n": value }))).await;
+        let answer = root.send(&ApiRequest::put(&path, json!({ "n": value }))).await;
         // The server may end at any time from here.
         if answer.is_ok_and(|reply| reply.status.as_u16() == 204) {
             kept.push((path, value));

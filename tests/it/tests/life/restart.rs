@@ -1,6 +1,6 @@
 //! Tests of data and requests across restarts.
 
-use client::{InitRequest, Request};
+use client::{ApiRequest, InitRequest};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -43,7 +43,7 @@ async fn everything_is_there_after_a_restart() {
     let newest = data(&reader_client, "kv/data/app").await;
     assert_eq!(newest["data"], json!({"version": 2}));
     assert_eq!(newest["metadata"]["version"], json!(2));
-    let first = Request::get("kv/data/app").query("version", "1");
+    let first = ApiRequest::get("kv/data/app").query("version", "1");
     let first = root.send(&first).await.unwrap();
     assert_eq!(first.data().unwrap()["data"], json!({"version": 1}));
     assert_eq!(data(&root, "cubbyhole/mine").await, json!({"a": "b"}));
@@ -110,9 +110,9 @@ async fn a_request_in_flight_is_answered_before_the_end() {
     );
     let mut stream = certificate::connect(&server, &trusted).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
-    let mut asked = [0; 25];
-    stream.read_exact(&mut asked).await.unwrap();
-    assert_eq!(&asked, b"HTTP/1.1 100 Continue\r\n\r\n");
+    let mut interim_response = [0; 25];
+    stream.read_exact(&mut interim_response).await.unwrap();
+    assert_eq!(&interim_response, b"HTTP/1.1 100 Continue\r\n\r\n");
     server.signal("TERM");
     server.logged("stopping: finishing open requests").await;
     stream.write_all(body.as_bytes()).await.unwrap();

@@ -59,10 +59,10 @@ fn a_plugin_in_c_uses_libraries() {
 #[test]
 fn the_log_of_a_plugin_is_shown() {
     let projects = Projects::new();
-    let said = "static const char words[] = \"the service said no\";\n  host = the_host;\n  \
+    let replacement = "static const char words[] = \"the service said no\";\n  host = the_host;\n  \
                 host->log(host->ctx, SR_LOG_WARN, (sr_bytes){ (const uint8_t *)words, 3 }, (sr_bytes){ \
                 (const uint8_t *)words, sizeof words - 1 });";
-    let file = projects.modified_storage(&[("  host = the_host;", said)]);
+    let file = projects.modified_storage(&[("  host = the_host;", replacement)]);
     let tested = projects.plugin(&format!("test -volatile -only=S01 {file}")).exits(0);
     assert!(tested.err.contains("WARN the service said no"), "{}", tested.err);
     let measured = projects.plugin(&format!("bench -n=1 {file}")).exits(0);

@@ -184,8 +184,8 @@ impl Finished {
     #[track_caller]
     pub(super) fn prints(self, words: &[&str]) -> Self {
         for word in words {
-            let said = self.out.contains(word) || self.err.contains(word);
-            assert!(said, "{word:?} is missing in the output:\n{}\n{}", self.out, self.err);
+            let is_printed = self.out.contains(word) || self.err.contains(word);
+            assert!(is_printed, "{word:?} is missing in the output:\n{}\n{}", self.out, self.err);
         }
         self
     }

@@ -122,3 +122,14 @@ fn crates_inherit_the_lints() {
     };
     assert_none(files("Cargo.toml").into_iter().filter_map(complaint).collect());
 }
+
+/// Checks that only the request pipeline creates grants. Other code could get a grant by claiming
+/// that a path needs no token.
+#[test]
+fn only_the_pipeline_authorizes_requests() {
+    let allowed = ["core/policy/", "core/node/src/pipeline.rs", "core/sys/src/replay/"];
+    let mut sources = files(".rs");
+    sources.retain(|file| !file.is_test() && !allowed.iter().any(|it| file.path.starts_with(it)));
+    sources.retain(|file| file.text.contains("policy::") && file.text.contains("decide("));
+    assert_none(sources.iter().map(|file| format!("{} calls policy::decide", file.path)).collect());
+}

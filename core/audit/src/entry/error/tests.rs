@@ -70,7 +70,7 @@ fn other_words_of_error_texts_stay_readable() {
 fn long_error_texts_are_hashed_as_a_whole() {
     let long: &'static str = Box::leak("long ".repeat(500).into_boxed_str());
     check(json!({}), long, &format!("<{long}>"));
-    let data = json!({"a": "x".repeat(SENT_BYTES_MAX)});
+    let data = json!({"a": "x".repeat(VALUES_BYTES_MAX)});
     check(data, "the field \"ttl\"", "the field \"<ttl>\"");
     let numbers: Vec<_> = (100..100 + REPEATED_MAX + 1).collect();
     let all: Vec<_> = numbers.iter().map(ToString::to_string).collect();

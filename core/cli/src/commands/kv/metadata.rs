@@ -1,6 +1,6 @@
 //! `kv metadata …`: commands for the metadata of secrets.
 
-use client::{Method, Request};
+use client::{ApiRequest, Method};
 use serde_json::{Map, Value};
 
 use crate::{
@@ -111,7 +111,7 @@ fn path(args: &Args, session: &Session) -> Outcome<String> {
 fn get(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let path = path(args, &session)?;
-    let reply = session.find(&format!("Error reading {path}"), &Request::get(&path))?;
+    let reply = session.find(&format!("Error reading {path}"), &ApiRequest::get(&path))?;
     let secret = expect_secret(reply.as_ref(), &path)?;
     let simple = args.field().is_none() && args.format == Format::Table;
     let Some(data) = secret.data().as_object().filter(|_| simple) else {
@@ -150,7 +150,7 @@ fn patch(args: &Args) -> Outcome {
 fn change(args: &Args, method: Method) -> Outcome {
     let session = Session::open(args)?;
     let path = path(args, &session)?;
-    let request = Request::new(method, &path).body(Value::Object(settings(args)));
+    let request = ApiRequest::new(method, &path).body(Value::Object(settings(args)));
     let reply = session.request(&writing(&path), &request)?;
     generic::written(args, &path, Secret::of(&reply))
 }
@@ -178,6 +178,6 @@ fn settings(args: &Args) -> Map<String, Value> {
 fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let path = path(args, &session)?;
-    let reply = session.request(&format!("Error deleting {path}"), &Request::delete(&path))?;
+    let reply = session.request(&format!("Error deleting {path}"), &ApiRequest::delete(&path))?;
     generic::deleted(args, &path, &reply)
 }

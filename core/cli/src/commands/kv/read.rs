@@ -1,6 +1,6 @@
 //! `kv get`, `kv list` and `kv scan`.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::Value;
 
 use crate::{
@@ -16,7 +16,7 @@ pub(super) fn get(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let secret_path = SecretPath::find(args, &session)?;
     let path = secret_path.api("data");
-    let mut request = Request::get(&path);
+    let mut request = ApiRequest::get(&path);
     if let Some(version) = args.flags.number("version").filter(|_| secret_path.versioned) {
         request = request.query("version", version.to_string());
     }
@@ -60,14 +60,14 @@ fn print(args: &Args, secret_path: &SecretPath, path: &str, secret: &Secret) -> 
 }
 
 pub(super) fn list(args: &Args) -> Outcome {
-    names(args, "listing", |path| Request::list(path))
+    names(args, "listing", |path| ApiRequest::list(path))
 }
 
 pub(super) fn scan(args: &Args) -> Outcome {
-    names(args, "scanning", |path| Request::scan(path))
+    names(args, "scanning", |path| ApiRequest::scan(path))
 }
 
-fn names(args: &Args, doing: &str, request: impl Fn(&str) -> Request) -> Outcome {
+fn names(args: &Args, doing: &str, request: impl Fn(&str) -> ApiRequest) -> Outcome {
     let session = Session::open(args)?;
     let path = SecretPath::find(args, &session)?.api("metadata");
     let reply = session.find(&format!("Error {doing} {path}"), &request(&path))?;

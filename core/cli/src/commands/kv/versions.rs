@@ -1,7 +1,7 @@
 //! `kv delete`, `kv undelete`, `kv destroy` and `kv rollback`: commands for the versions of a
 //! secret.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Value, json};
 
 use crate::{
@@ -24,9 +24,9 @@ pub(super) fn delete(args: &Args) -> Outcome {
     let path = secret_path.api("data");
     let versions = args.flags.list("versions");
     let request = if versions.is_empty() || !secret_path.versioned {
-        Request::delete(&path)
+        ApiRequest::delete(&path)
     } else {
-        Request::put(secret_path.api("delete"), json!({ "versions": versions }))
+        ApiRequest::put(secret_path.api("delete"), json!({ "versions": versions }))
     };
     let reply = session.request(&format!("Error deleting {path}"), &request)?;
     generic::deleted(args, &path, &reply)
@@ -51,7 +51,7 @@ fn change(args: &Args, operation: &str) -> Outcome {
     let secret_path = SecretPath::find(args, &session)?;
     require_versions(&secret_path, operation)?;
     let path = secret_path.api(operation);
-    let request = Request::put(&path, json!({ "versions": versions }));
+    let request = ApiRequest::put(&path, json!({ "versions": versions }));
     let reply = session.request(&writing(&path), &request)?;
     generic::written(args, &path, Secret::of(&reply))
 }
@@ -66,15 +66,15 @@ pub(super) fn rollback(args: &Args) -> Outcome {
     let secret_path = SecretPath::find(args, &session)?;
     require_versions(&secret_path, "rollback")?;
     let path = secret_path.api("data");
-    let latest = pre_read(&session, &Request::get(&path))?;
+    let latest = pre_read(&session, &ApiRequest::get(&path))?;
     let current = latest.data().get("metadata").and_then(|metadata| metadata.get("version"));
-    let older = pre_read(&session, &Request::get(&path).query("version", version.to_string()))?;
+    let older = pre_read(&session, &ApiRequest::get(&path).query("version", version.to_string()))?;
     let Some(Value::Object(data)) = older.data().get("data").cloned() else {
         return Err(Failure::Remote(format!(
             "Version {version} at {path} was deleted or destroyed; there is nothing to roll back to"
         )));
     };
-    let request = Request::put(&path, versioned(data, current.cloned()));
+    let request = ApiRequest::put(&path, versioned(data, current.cloned()));
     let reply = session.request(&writing(&path), &request)?;
     generic::written(args, &path, Secret::of(&reply))
 }

@@ -1,6 +1,6 @@
 //! `kv put` and `kv patch`.
 
-use client::{Reply, Request, StatusCode};
+use client::{ApiRequest, Reply, StatusCode};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -21,7 +21,7 @@ pub(super) fn put(args: &Args) -> Outcome {
     let secret_path = SecretPath::find(args, &session)?;
     let path = secret_path.api("data");
     let body = if secret_path.versioned { versioned(data, cas(args)) } else { Value::Object(data) };
-    let reply = session.request(&writing(&path), &Request::put(&path, body))?;
+    let reply = session.request(&writing(&path), &ApiRequest::put(&path, body))?;
     written(args, &path, &reply)
 }
 
@@ -64,7 +64,7 @@ fn merge(
     path: &str,
     changes: &Map<String, Value>,
 ) -> Outcome<Result<Reply, client::Error>> {
-    let request = Request::patch(path, versioned(changes.clone(), cas(args)));
+    let request = ApiRequest::patch(path, versioned(changes.clone(), cas(args)));
     Ok(session.send(&request)?.and_then(Reply::check))
 }
 
@@ -82,7 +82,7 @@ fn read_and_write(
     path: &str,
     changes: Map<String, Value>,
 ) -> Outcome<Reply> {
-    let current = pre_read(session, &Request::get(path))?;
+    let current = pre_read(session, &ApiRequest::get(path))?;
     let Some(Value::Object(mut data)) = current.data().get("data").cloned() else {
         let text = format!("No data found at {path}; patch only works on existing data");
         return Err(Failure::Remote(text));
@@ -95,7 +95,7 @@ fn read_and_write(
     }
     let version = current.data().get("metadata").and_then(|metadata| metadata.get("version"));
     let cas = cas(args).or_else(|| version.cloned());
-    session.request(&writing(path), &Request::put(path, versioned(data, cas)))
+    session.request(&writing(path), &ApiRequest::put(path, versioned(data, cas)))
 }
 
 /// Returns the request body for writing a KV version 2 secret.
@@ -138,7 +138,7 @@ fn written(args: &Args, path: &str, reply: &Reply) -> Outcome {
 }
 
 /// Reads the secret from which a command creates the next version.
-pub(super) fn pre_read(session: &Session, request: &Request) -> Outcome<Secret> {
+pub(super) fn pre_read(session: &Session, request: &ApiRequest) -> Outcome<Secret> {
     let context = format!("Error doing pre-read at {}", request.path);
     let reply = session.send_now(request).and_then(Reply::found);
     let reply = reply.map_err(|error| Failure::request(&context, &error))?;

@@ -1,7 +1,7 @@
 //! `operator generate-root`: creates a root token with the consent of the key holders.
 
 use base64::{Engine, prelude::BASE64_STANDARD_NO_PAD};
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 
 use super::{
@@ -88,19 +88,19 @@ fn generate_root(args: &Args) -> Outcome {
     }
     if flags.is("cancel") {
         let nonce = flags.text("nonce").unwrap_or_default();
-        let request = Request::delete(attempt).query("nonce", nonce);
+        let request = ApiRequest::delete(attempt).query("nonce", nonce);
         session.request("Error canceling root token generation", &request)?;
         out::line("Success! Root token generation canceled (if it was started)");
         return Ok(());
     }
     if flags.is("status") {
-        let reply = session.request("Error reading the status", &Request::get(attempt))?;
+        let reply = session.request("Error reading the status", &ApiRequest::get(attempt))?;
         print(args, &data(&reply));
         return Ok(());
     }
     let state = key_holder::in_progress(args, &session, &attempt)?;
     let body = key_holder::enter_key(args, &state, "Unseal Key or Recovery Key")?;
-    let request = Request::put(format!("{folder}/update"), body);
+    let request = ApiRequest::put(format!("{folder}/update"), body);
     print(args, &data(&session.request("Error entering the key", &request)?));
     Ok(())
 }
@@ -113,7 +113,7 @@ fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
     let pgp_key = pgp_key.map(pgp_key::read).transpose()?.unwrap_or_default();
     let body = json!({ "otp": otp.unwrap_or_default(), "pgp_key": pgp_key });
     let reply =
-        session.request("Error initializing root generation", &Request::put(attempt, body))?;
+        session.request("Error initializing root generation", &ApiRequest::put(attempt, body))?;
     let state = data(&reply);
     print(args, &state);
     if !text::of_member(&state, "otp").is_empty() {

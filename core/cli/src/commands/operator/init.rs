@@ -1,6 +1,6 @@
 //! `operator init`: initializes a new server and prints its keys.
 
-use client::{InitRequest, InitResult, Reply, Request};
+use client::{ApiRequest, InitRequest, InitResult, Reply};
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -68,13 +68,13 @@ fn init(args: &Args) -> Outcome {
     if args.flags.is("status") {
         return status(args, &session);
     }
-    let state = session.send_now(&Request::get("sys/seal-status")).and_then(Reply::check);
+    let state = session.send_now(&ApiRequest::get("sys/seal-status")).and_then(Reply::check);
     let state = state.map_err(|error| Failure::request("Error initializing", &error))?;
     let recovery = state.member("recovery_seal").and_then(Value::as_bool).unwrap_or_default();
     let request = init_request(args, recovery)?;
     let body = serde_json::to_value(&request)
         .map_err(|error| Failure::Local(format!("Error initializing: {error}")))?;
-    let reply = session.request("Error initializing", &Request::put("sys/init", body))?;
+    let reply = session.request("Error initializing", &ApiRequest::put("sys/init", body))?;
     let result: InitResult = serde_json::from_str(&reply.text).map_err(|error| {
         Failure::Remote(format!("Error initializing: invalid response: {error}"))
     })?;
@@ -83,7 +83,7 @@ fn init(args: &Args) -> Outcome {
 }
 
 fn status(args: &Args, session: &Session) -> Outcome {
-    let reply = session.send(&Request::get("sys/init"))?.and_then(Reply::check);
+    let reply = session.send(&ApiRequest::get("sys/init"))?.and_then(Reply::check);
     let reply =
         reply.map_err(|error| Failure::Local(format!("Error checking init status: {error}")))?;
     let initialized = reply.member("initialized").and_then(Value::as_bool).unwrap_or_default();

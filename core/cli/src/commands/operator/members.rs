@@ -1,7 +1,7 @@
 //! `operator members` and `operator connectivity`: print the nodes of a cluster, and whether they
 //! can connect to each other.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -105,7 +105,7 @@ fn connectivity(args: &Args) -> Outcome {
 }
 
 fn nodes(args: &Args, context: &str, path: &str) -> Outcome<Vec<Node>> {
-    let reply = Session::open(args)?.request(context, &Request::get(path))?;
+    let reply = Session::open(args)?.request(context, &ApiRequest::get(path))?;
     let nodes = reply.data().and_then(|data| data.get("nodes")).and_then(Value::as_array);
     Ok(nodes.into_iter().flatten().filter_map(Value::as_object).cloned().collect())
 }

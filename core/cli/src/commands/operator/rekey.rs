@@ -2,7 +2,7 @@
 
 mod show;
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 
 use super::{
@@ -109,7 +109,7 @@ fn rekey(args: &Args) -> Outcome {
     let attempt = format!("{folder}/{stage}");
     if flags.is("cancel") {
         let nonce = flags.text("nonce").unwrap_or_default();
-        let request = Request::delete(attempt).query("nonce", nonce);
+        let request = ApiRequest::delete(attempt).query("nonce", nonce);
         session.request("Error canceling rotation", &request)?;
         out::line(match flags.is("verify") {
             true => "Success! All new keys must be entered again",
@@ -118,7 +118,7 @@ fn rekey(args: &Args) -> Outcome {
         return Ok(());
     }
     if flags.is("status") {
-        let reply = session.request("Error reading the status", &Request::get(attempt))?;
+        let reply = session.request("Error reading the status", &ApiRequest::get(attempt))?;
         show::status(args, &data(&reply));
         return Ok(());
     }
@@ -148,7 +148,7 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
         "backup": flags.is("backup"),
         "require_verification": flags.is("verify"),
     });
-    let request = Request::put(format!("{folder}/init"), body);
+    let request = ApiRequest::put(format!("{folder}/init"), body);
     let state = data(&session.request("Error initializing rotation", &request)?);
     if is(&state, "complete") {
         // These are the first recovery keys, so no present keys are needed.
@@ -175,7 +175,7 @@ fn enter_key(args: &Args, session: &Session, folder: &str) -> Outcome {
     };
     let state = key_holder::in_progress(args, session, &format!("{folder}/{stage}"))?;
     let body = key_holder::enter_key(args, &state, name)?;
-    let request = Request::put(format!("{folder}/{update}"), body);
+    let request = ApiRequest::put(format!("{folder}/{update}"), body);
     let state = data(&session.request("Error entering the key", &request)?);
     match (is(&state, "complete"), is_new_key) {
         (false, _) => show::status(args, &state),
@@ -191,10 +191,10 @@ fn backup(args: &Args, session: &Session, folder: &str) -> Outcome {
         _ => "sys/rotate/recovery/backup",
     };
     if args.flags.is("backup-delete") {
-        session.request("Error deleting the copy of the keys", &Request::delete(path))?;
+        session.request("Error deleting the copy of the keys", &ApiRequest::delete(path))?;
         out::line("Success! Deleted the copy of the keys (if it existed)");
         return Ok(());
     }
-    let reply = session.request("Error reading the copy of the keys", &Request::get(path))?;
+    let reply = session.request("Error reading the copy of the keys", &ApiRequest::get(path))?;
     Secret::of(&reply).map_or(Ok(()), |secret| crate::show::secret(args, &secret))
 }

@@ -1,6 +1,6 @@
 //! `operator seals …`: lists the seals of the server, and creates and removes Shamir seals.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Value, json};
 
 use super::{
@@ -79,7 +79,7 @@ fn path(args: &Args) -> String {
 
 fn list(args: &Args) -> Outcome {
     let reply =
-        Session::open(args)?.request("Error listing the seals", &Request::get("sys/seals"))?;
+        Session::open(args)?.request("Error listing the seals", &ApiRequest::get("sys/seals"))?;
     if args.format != Format::Table {
         return show::reply(args, &reply);
     }
@@ -100,7 +100,7 @@ fn list(args: &Args) -> Outcome {
 
 fn read(args: &Args) -> Outcome {
     let reply =
-        Session::open(args)?.request("Error reading the seal", &Request::get(path(args)))?;
+        Session::open(args)?.request("Error reading the seal", &ApiRequest::get(path(args)))?;
     show::reply(args, &reply)
 }
 
@@ -112,7 +112,7 @@ fn create(args: &Args) -> Outcome {
         "secret_threshold": threshold,
         "pgp_keys": pgp_key::read_all(args.flags.list("pgp-keys"))?,
     });
-    let request = Request::put(path(args), body);
+    let request = ApiRequest::put(path(args), body);
     let reply = Session::open(args)?.request("Error creating the seal", &request)?;
     if args.format != Format::Table {
         return show::reply(args, &reply);
@@ -130,7 +130,7 @@ fn create(args: &Args) -> Outcome {
 }
 
 fn delete(args: &Args) -> Outcome {
-    Session::open(args)?.request("Error removing the seal", &Request::delete(path(args)))?;
+    Session::open(args)?.request("Error removing the seal", &ApiRequest::delete(path(args)))?;
     out::line(&format!("Success! Removed the seal: {}", args.argument(0).trim()));
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! `operator unseal`: sends an unseal key to the server.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::json;
 
 use crate::{
@@ -50,7 +50,7 @@ fn unseal(args: &Args) -> Outcome {
         let seal = args.flags.text("seal").unwrap_or_default();
         json!({ "key": key(args)?, "migrate": args.flags.is("migrate"), "seal": seal })
     };
-    let reply = session.request("Error unsealing", &Request::put("sys/unseal", body))?;
+    let reply = session.request("Error unsealing", &ApiRequest::put("sys/unseal", body))?;
     status::print(args, &session, &reply)
 }
 

@@ -1,6 +1,6 @@
 //! `plugin list -running` and `plugin info -running`: print the plugins of a running server.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value};
 
 use crate::{
@@ -23,7 +23,7 @@ type Members = Map<String, Value>;
 /// Runs `plugin list -running`.
 pub(super) fn list(args: &Args) -> Outcome {
     let reply = Session::open(args)?
-        .request("Error listing plugins", &Request::get("sys/plugins/runtime"))?;
+        .request("Error listing plugins", &ApiRequest::get("sys/plugins/runtime"))?;
     let plugins = reply.data().and_then(|data| data.get("plugins")).cloned().unwrap_or_default();
     let header = ["Kind", "Name", "Loader", "Generation", "Calls", "Errors", "Last error"];
     let rows = plugins.as_array().into_iter().flatten().filter_map(Value::as_object).map(row);
@@ -58,7 +58,7 @@ pub(super) fn info(args: &Args) -> Outcome {
         let hint = "with -running, give the name of a plugin instead of a file";
         return Err(Failure::Local(format!("{name}: {hint}")));
     }
-    let request = Request::get(format!("sys/plugins/runtime/{name}"));
+    let request = ApiRequest::get(format!("sys/plugins/runtime/{name}"));
     let reply = Session::open(args)?.request("Error reading the plugin", &request)?;
     let all = show::data(&reply);
     let mut rows = Vec::new();

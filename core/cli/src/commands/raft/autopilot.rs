@@ -1,7 +1,7 @@
 //! `operator raft autopilot …`: the health of the members, and the settings for their automatic
 //! promotion and removal.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -88,7 +88,7 @@ const SETTINGS: &[Flag] = &[
 
 fn state(args: &Args) -> Outcome {
     let context = "Error checking autopilot state";
-    let request = Request::get("sys/storage/raft/autopilot/state");
+    let request = ApiRequest::get("sys/storage/raft/autopilot/state");
     let reply = Session::open(args)?.request(context, &request)?;
     let state = show::data(&reply);
     show::output(args, &state_text(&state), &state_document(&state));
@@ -97,7 +97,7 @@ fn state(args: &Args) -> Outcome {
 
 fn get_config(args: &Args) -> Outcome {
     let context = "Error reading the settings of autopilot";
-    let reply = Session::open(args)?.request(context, &Request::get(CONFIGURATION))?;
+    let reply = Session::open(args)?.request(context, &ApiRequest::get(CONFIGURATION))?;
     let config = reply.data().cloned().unwrap_or_default();
     let rows = [
         ("Cleanup Dead Servers", "cleanup_dead_servers"),
@@ -125,7 +125,7 @@ fn set_config(args: &Args) -> Outcome {
         body.extend(value.map(|value| (name.replace('-', "_"), value)));
     }
     let context = "Error changing the settings of autopilot";
-    Session::open(args)?.request(context, &Request::put(CONFIGURATION, Value::Object(body)))?;
+    Session::open(args)?.request(context, &ApiRequest::put(CONFIGURATION, Value::Object(body)))?;
     Ok(())
 }
 

@@ -2,7 +2,7 @@
 
 use std::{fs::File, path::Path};
 
-use client::{Method, Request, Transfer};
+use client::{ApiRequest, Method, Transfer};
 use tempfile::NamedTempFile;
 
 use crate::{
@@ -77,7 +77,7 @@ fn save(args: &Args) -> Outcome {
     // Only its owner may read it.
     let file = NamedTempFile::new_in(path.parent().unwrap_or(path))
         .map_err(|error| failed(pairs::cause(&error)))?;
-    let request = Request::get("sys/storage/raft/snapshot");
+    let request = ApiRequest::get("sys/storage/raft/snapshot");
     Session::open(args)?.transfer(
         "Error taking the snapshot",
         &request,
@@ -92,7 +92,7 @@ fn save(args: &Args) -> Outcome {
 fn restore(args: &Args) -> Outcome {
     let file = open(args)?;
     let endpoint = if args.flags.is("force") { "snapshot-force" } else { "snapshot" };
-    let request = Request::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
+    let request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
     let context = "Error installing the snapshot";
     Session::open(args)?.transfer(context, &request, Transfer::Upload(&file))?;
     Ok(())

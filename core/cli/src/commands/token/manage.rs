@@ -1,6 +1,6 @@
 //! `token lookup`, `token renew`, `token revoke` and `token capabilities`.
 
-use client::Request;
+use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -33,10 +33,10 @@ impl<'a> Target<'a> {
 pub(super) fn lookup(args: &Args) -> Outcome {
     let argument = args.arguments.first().map(String::as_str);
     let request = match Target::of(args, argument)? {
-        Target::Own => Request::get("auth/token/lookup-self"),
-        Target::Token(token) => Request::post("auth/token/lookup", json!({ "token": token })),
+        Target::Own => ApiRequest::get("auth/token/lookup-self"),
+        Target::Token(token) => ApiRequest::post("auth/token/lookup", json!({ "token": token })),
         Target::Accessor(accessor) => {
-            Request::post("auth/token/lookup-accessor", json!({ "accessor": accessor }))
+            ApiRequest::post("auth/token/lookup-accessor", json!({ "accessor": accessor }))
         }
     };
     let reply = Session::open(args)?.request("Error looking up token", &request)?;
@@ -60,7 +60,7 @@ pub(super) fn renew(args: &Args) -> Outcome {
             "auth/token/renew-accessor"
         }
     };
-    let request = Request::put(path, Value::Object(body));
+    let request = ApiRequest::put(path, Value::Object(body));
     let reply = Session::open(args)?.request("Error renewing token", &request)?;
     show::reply(args, &reply)
 }
@@ -80,17 +80,17 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         (_, "orphan" | "path") if own || accessor => {
             return Err(Failure::local("-mode cannot be used with -self or -accessor"));
         }
-        (None, _) => Request::put("auth/token/revoke-self", json!({})),
+        (None, _) => ApiRequest::put("auth/token/revoke-self", json!({})),
         (Some(name), "") if accessor => {
-            Request::put("auth/token/revoke-accessor", json!({ "accessor": name }))
+            ApiRequest::put("auth/token/revoke-accessor", json!({ "accessor": name }))
         }
-        (Some(token), "") => Request::put("auth/token/revoke", json!({ "token": token })),
+        (Some(token), "") => ApiRequest::put("auth/token/revoke", json!({ "token": token })),
         (Some(token), "orphan") => {
-            Request::put("auth/token/revoke-orphan", json!({ "token": token }))
+            ApiRequest::put("auth/token/revoke-orphan", json!({ "token": token }))
         }
         (Some(prefix), "path") => {
             let prefix = prefix.trim_matches('/');
-            Request::put(format!("sys/leases/revoke-prefix/{prefix}"), json!({}))
+            ApiRequest::put(format!("sys/leases/revoke-prefix/{prefix}"), json!({}))
         }
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
     };
@@ -107,13 +107,13 @@ pub(super) fn capabilities(args: &Args) -> Outcome {
     };
     let path = path.trim().trim_start_matches('/');
     let request = match target {
-        Target::Own => Request::post("sys/capabilities-self", json!({ "path": path })),
+        Target::Own => ApiRequest::post("sys/capabilities-self", json!({ "path": path })),
         Target::Token(token) => {
-            Request::post("sys/capabilities", json!({ "token": token, "path": path }))
+            ApiRequest::post("sys/capabilities", json!({ "token": token, "path": path }))
         }
         Target::Accessor(accessor) => {
             let body = json!({ "accessor": accessor, "path": path });
-            Request::post("sys/capabilities-accessor", body)
+            ApiRequest::post("sys/capabilities-accessor", body)
         }
     };
     let reply = Session::open(args)?.request("Error listing capabilities", &request)?;

@@ -9,14 +9,14 @@ use std::{
     time::Instant,
 };
 
-use bench::{Error, Latencies, Outcome, Result};
+use bench::{Error, Latencies, LoadOutcome, Result};
 
 use crate::VALUE;
 
 const ROUNDS: usize = 1000;
 
 /// Measures the minimum latency of a durable write. Blocks the thread for some seconds.
-pub(crate) fn writes() -> Result<Outcome> {
+pub(crate) fn writes() -> Result<LoadOutcome> {
     let mut latencies = Latencies::new()?;
     let start = Instant::now();
     send(&mut latencies).map_err(Error::io("measuring the disk"))?;

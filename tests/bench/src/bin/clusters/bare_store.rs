@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bench::{
-    Error, Outcome, Result,
+    Error, LoadOutcome, Result,
     load::{Sender, measure},
 };
 use tokio_postgres::{NoTls, Statement};
@@ -36,7 +36,7 @@ pub(crate) async fn writes(
     store: &Store,
     connections: usize,
     duration: Duration,
-) -> Result<Outcome> {
+) -> Result<LoadOutcome> {
     let mut writers = Vec::new();
     for number in 0..connections {
         let client = match store.kind {

@@ -10,7 +10,7 @@ use std::{
 };
 
 use bench::{
-    Error, Result, Target,
+    Error, HttpTarget, Result,
     process::{Running, STATIC_SEAL, free_address},
     tls,
 };
@@ -86,7 +86,7 @@ impl Cluster {
         command.arg("server").arg(format!("-config={}", file.display()));
         let ca = self.is_secure.then(|| self.folder.path().join("cert.pem"));
         let log = file.with_extension("log");
-        self.nodes.push(Running::start(command, Target { address, ca }, &log).await?);
+        self.nodes.push(Running::start(command, HttpTarget { address, ca }, &log).await?);
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use bench::{
-    Connection, Error, Latencies, Outcome, Result, Target,
+    Error, HttpConnection, HttpTarget, Latencies, LoadOutcome, Result,
     process::{Running, Signal},
     target::{request, secret},
 };
@@ -68,7 +68,11 @@ impl Fault {
 }
 
 /// Measures `runs` failovers.
-pub(crate) async fn measure(cluster: &mut Cluster, fault: Fault, runs: usize) -> Result<Outcome> {
+pub(crate) async fn measure(
+    cluster: &mut Cluster,
+    fault: Fault,
+    runs: usize,
+) -> Result<LoadOutcome> {
     let mut delays = Latencies::new()?;
     let begin = Instant::now();
     for _ in 0..runs {
@@ -114,7 +118,7 @@ async fn first_write(nodes: &[Running], token: &str) -> Result<()> {
     Err(Error::Unexpected(logs.collect::<Vec<_>>().join("\n")))
 }
 
-async fn is_acknowledged(target: Target, write: Vec<u8>) -> bool {
-    let Ok(mut connection) = Connection::open(&target).await else { return false };
+async fn is_acknowledged(target: HttpTarget, write: Vec<u8>) -> bool {
+    let Ok(mut connection) = HttpConnection::open(&target).await else { return false };
     matches!(connection.status(&write).await, Ok(200))
 }

@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command};
 
 use bench::{
-    Error, Result, Target,
+    Error, HttpTarget, Result,
     process::{Running, Signal, free_address},
 };
 use tempfile::TempDir;
@@ -94,7 +94,8 @@ async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<Running>> {
         command.arg(format!("--initial-advertise-peer-urls=http://{peer}"));
         command.arg(format!("--initial-cluster={}", cluster.join(",")));
         let log = folder.join(format!("{name}.log"));
-        members.push(Running::start(command, Target { address: client, ca: None }, &log).await?);
+        members
+            .push(Running::start(command, HttpTarget { address: client, ca: None }, &log).await?);
     }
     Ok(members)
 }
@@ -106,5 +107,5 @@ async fn start_postgresql(folder: &Path) -> Result<Running> {
     let mut server =
         postgresql::server(folder, address.port()).map_err(Error::io("starting PostgreSQL"))?;
     server.args(["-c", "max_connections=300"]);
-    Running::start(server, Target { address, ca: None }, &folder.join("log")).await
+    Running::start(server, HttpTarget { address, ca: None }, &folder.join("log")).await
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use bench::{Error, Outcome, Result};
+use bench::{Error, LoadOutcome, Result};
 
 /// Prints the header of the benchmark's result table.
 pub(crate) fn print_head() -> Result<()> {
@@ -11,13 +11,18 @@ pub(crate) fn print_head() -> Result<()> {
 }
 
 /// Prints the throughput and the latencies of a load test.
-pub(crate) fn print_load(name: &str, load: &Outcome, result: &str, target: &str) -> Result<()> {
-    let Outcome { per_second, .. } = load;
+pub(crate) fn print_load(name: &str, load: &LoadOutcome, result: &str, target: &str) -> Result<()> {
+    let LoadOutcome { per_second, .. } = load;
     print(&format!("| {name} | {per_second:.0} | {} | {result} | {target} |", latencies(load)))
 }
 
 /// Prints a result row with the durations of a repeated event, such as a failover.
-pub(crate) fn print_event(name: &str, event: &Outcome, result: &str, target: &str) -> Result<()> {
+pub(crate) fn print_event(
+    name: &str,
+    event: &LoadOutcome,
+    result: &str,
+    target: &str,
+) -> Result<()> {
     print(&format!("| {name} | – | {} | {result} | {target} |", latencies(event)))
 }
 
@@ -26,7 +31,7 @@ pub(crate) fn print_value(name: &str, result: &str, target: &str) -> Result<()> 
     print(&format!("| {name} | – | – | – | – | {result} | {target} |"))
 }
 
-fn latencies(outcome: &Outcome) -> String {
+fn latencies(outcome: &LoadOutcome) -> String {
     let [p50, p99, max] = [outcome.p50, outcome.p99, outcome.max].map(|micros| micros / 1000.0);
     format!("{p50:.2} | {p99:.2} | {max:.2}")
 }

@@ -1,6 +1,6 @@
 //! Measures a cluster of three nodes on one machine.
 
-use bench::{Outcome, Result};
+use bench::{LoadOutcome, Result};
 
 use crate::{
     Plan, bare_store,
@@ -81,6 +81,6 @@ async fn writes(plan: &Plan, name: &str, store: Option<&Store>, cluster: &Cluste
     print_load(&row, &outcome, &ratio(&outcome, &bare), "> 1.00 × bare etcd")
 }
 
-fn ratio(outcome: &Outcome, bare: &Outcome) -> String {
+fn ratio(outcome: &LoadOutcome, bare: &LoadOutcome) -> String {
     format!("{:.2} × bare", outcome.per_second / bare.per_second)
 }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bench::{
-    Connection, Error, Load, Outcome, Result,
+    Error, HttpConnection, Load, LoadOutcome, Result,
     process::Running,
     target::{request, secret},
 };
@@ -24,7 +24,7 @@ impl Cluster {
         method: &str,
         connections: usize,
         duration: Duration,
-    ) -> Result<Outcome> {
+    ) -> Result<LoadOutcome> {
         let body = if method == "PUT" { secret(VALUE) } else { String::new() };
         let one = |n| request(method, &format!("/v1/kv/data/s{n}"), &self.token, &body);
         let requests = (0..SECRETS).map(one).collect();
@@ -49,7 +49,7 @@ impl Cluster {
         for first in 0..FILLERS {
             let (target, one) = (self.active()?.target.clone(), Arc::clone(&one));
             tasks.spawn(async move {
-                let mut connection = Connection::open(&target).await?;
+                let mut connection = HttpConnection::open(&target).await?;
                 for number in (first..count).step_by(FILLERS) {
                     let status = connection.status(&one(number)).await?;
                     if !matches!(status, 200 | 204) {
@@ -73,7 +73,7 @@ pub(crate) async fn load(
     requests: Vec<Vec<u8>>,
     connections: usize,
     duration: Duration,
-) -> Result<Outcome> {
+) -> Result<LoadOutcome> {
     let (target, requests) = (node.target.clone(), Arc::new(requests));
     Load { target, requests, status: 200, connections, duration, rate: None }.run().await
 }

@@ -1,5 +1,8 @@
 //! A native plugin in Rust for tests: an in-memory storage with its HA lock, and an insecure seal.
 //! Some keys make the storage panic, block or wait forever.
+//!
+//! The provider `Everything` opens the storage `Misbehaving` and the seal `Toy`. Start with
+//! `Misbehaving::misbehave`, which lists the special keys.
 
 #![forbid(unsafe_code)]
 
@@ -36,10 +39,12 @@ impl Provider for Everything {
         if settings.take_bool("panics")?.unwrap_or_default() {
             panic!("a panic with a secret in its message");
         }
-        let panics_when_asked = settings.take_bool("panics_when_asked")?.unwrap_or_default();
+        let panics_in_capabilities =
+            settings.take_bool("panics_in_capabilities")?.unwrap_or_default();
         settings.finish()?;
         tracing::info!(what = "everything", "opened");
-        let storage = Misbehaving { inner: Inmem::new(), panics_when_asked, gate: Gate::default() };
+        let storage =
+            Misbehaving { inner: Inmem::new(), panics_in_capabilities, gate: Gate::default() };
         Ok(Opened {
             storage: Some(Arc::new(storage)),
             ha_lock: Some(Arc::new(InmemLock::new())),
@@ -52,7 +57,7 @@ impl Provider for Everything {
 struct Misbehaving {
     inner: Inmem,
     /// Whether the test storage's `capabilities` method panics.
-    panics_when_asked: bool,
+    panics_in_capabilities: bool,
     gate: Gate,
 }
 
@@ -103,7 +108,7 @@ impl Misbehaving {
 #[async_trait]
 impl Storage for Misbehaving {
     fn capabilities(&self) -> Capabilities {
-        assert!(!self.panics_when_asked, "the settings ask for this panic");
+        assert!(!self.panics_in_capabilities, "the settings ask for this panic");
         self.inner.capabilities()
     }
 

@@ -1,0 +1,26 @@
+//! Options of `plugin test`.
+
+use std::time::Duration;
+
+/// Options of a test run of the conformance suite.
+#[derive(Clone, Debug, Default)]
+pub struct TestOptions {
+    /// Length of the run of the conformance suite: `quick`, `full` or `soak`.
+    pub class: Option<String>,
+    /// Seed for random numbers, to repeat a run of the conformance suite.
+    pub seed: Option<u64>,
+    /// Cases (`S01`) or groups (`S`) to run; all if empty.
+    pub only: Vec<String>,
+    /// Conformance cases or groups that may fail, each with the reason.
+    pub exceptions: Vec<(String, String)>,
+    /// Whether the provider loses its data when it is closed.
+    pub volatile: bool,
+    /// Lease time for HA locks in the conformance tests.
+    pub ttl: Option<Duration>,
+    /// Setting with the address of the provider's service, for tests of network faults.
+    pub address_setting: Option<String>,
+    /// Name of the provider setting that holds the password for its service.
+    pub password_setting: Option<String>,
+    /// Maximum number of connections that the provider opens.
+    pub connections_max: Option<usize>,
+}
