@@ -34,7 +34,7 @@ pub(crate) enum Intent {
     Prefix(PrefixIntent),
 }
 
-/// Remaining records of a revoked token: its leases, its cubbyhole and its children.
+/// Stored work that cleans up after a revoked token: its leases, its cubbyhole and its children.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct TokenCleanup {
     pub id: String,

@@ -19,8 +19,8 @@ impl Broker {
         self.state.load().headers.as_ref().clone()
     }
 
-    /// Adds a header to the audit entries after the next commit. `hmac` says whether its value is
-    /// hashed.
+    /// Includes an HTTP request header in audit entries once the transaction of `view` is
+    /// committed. `hmac` says whether its value is hashed.
     pub async fn show_header(&self, view: &dyn View, name: &str, hmac: bool) -> Result<()> {
         let mut headers = read(view).await?;
         if headers.len() >= HEADERS_MAX {

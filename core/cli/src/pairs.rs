@@ -87,7 +87,7 @@ pub(crate) fn read_file(path: &str) -> Result<String, String> {
     bounded(file).map_err(|why| format!("read {path}: {why}"))
 }
 
-/// Returns the text of a system error in lower case and without its number.
+/// Returns the text of an I/O error with a lower-case first letter and without `(os error N)`.
 pub(crate) fn cause(error: &std::io::Error) -> String {
     let text = error.to_string();
     let text = text.split(" (os error").next().unwrap_or_default();

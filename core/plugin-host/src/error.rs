@@ -37,7 +37,7 @@ pub enum Error {
         source: plugin_api::Error,
     },
     /// The file of a `plugin` stanza cannot be loaded.
-    #[error("plugin {kind} \"{name}\" ({}): {source}", path.display())]
+    #[error("cannot load plugin {kind} \"{name}\" ({}): {source}", path.display())]
     Load {
         /// Kind of the plugin that cannot be loaded.
         kind: ProviderKind,
@@ -59,7 +59,7 @@ pub enum Error {
         why: String,
     },
     /// A `plugin` stanza is invalid.
-    #[error("plugin \"{kind}\" \"{name}\": {why}")]
+    #[error("invalid stanza plugin \"{kind}\" \"{name}\": {why}")]
     Stanza {
         /// First label of the invalid `plugin` stanza: the plugin's kind.
         kind: String,

@@ -10,13 +10,15 @@ pub enum LoadError {
     #[error("the plugin file does not exist; correct \"path\" or \"plugin_directory\"")]
     Missing,
     /// The plugin file exists but cannot be read.
-    #[error("the file cannot be read: {0}; give the server's user read permission")]
+    #[error("the plugin file cannot be read: {0}; give the server's user read permission")]
     Unreadable(io::Error),
     /// The path leads to a folder, a device or a pipe.
     #[error("the plugin is not a regular file; correct \"path\" in its stanza")]
     NotAFile,
     /// The plugin file exceeds [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
-    #[error("the file has {found} bytes, the limit is {limit}; remove its debug information")]
+    #[error(
+        "the plugin file has {found} bytes, the limit is {limit}; remove its debug information"
+    )]
     TooLarge {
         /// Size of the plugin file in bytes.
         found: u64,
@@ -33,8 +35,8 @@ pub enum LoadError {
     },
     /// The SHA-256 digest of the plugin's file differs from the digest in the `plugin` stanza.
     #[error(
-        "the file has the sha256 {found}, but the stanza says {wanted}; install the right file, or \
-         correct \"sha256\" if you know where this file comes from"
+        "the plugin file has the sha256 {found}, but the stanza says {wanted}; install the right \
+         file, or correct \"sha256\" if you know where this file comes from"
     )]
     WrongDigest {
         /// SHA-256 digest that the `plugin` stanza expects, in hexadecimal.

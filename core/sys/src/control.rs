@@ -61,7 +61,7 @@ pub struct HaNode {
     pub api_address: String,
     /// Cluster address at which other nodes reach the node.
     pub cluster_address: String,
-    /// Whether this is the active node.
+    /// Whether the listed cluster node is the active node.
     pub active: bool,
     /// Time of the node's last heartbeat. `None` for the node that handles the request.
     pub last_echo: Option<Timestamp>,

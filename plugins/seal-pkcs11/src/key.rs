@@ -28,7 +28,7 @@ impl KeyName {
         Some(Self { label: label.to_owned(), hex: hex.to_owned(), id })
     }
 
-    /// Parses the key name that is stored with an encrypted secret.
+    /// Parses the name of an HSM key, as stored with the secret that the key has encrypted.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (label, hex) = text.rsplit_once(':')?;
         Self::new(label, hex).filter(|name| !name.label.is_empty() || !name.id.is_empty())

@@ -214,7 +214,7 @@ fn a_plugin_is_inspected_without_running_it() {
     };
     let wrong = "0".repeat(64);
     fs::write(projects.path("s.hcl"), stanza(&wrong)).unwrap();
-    let expected = ["the file has the sha256", "write trust = \"full\""];
+    let expected = ["the plugin file has the sha256", "write trust = \"full\""];
     projects.plugin(&format!("doctor -config=s.hcl {file}")).exits(2).prints(&expected);
     projects.plugin("list -config=s.hcl").exits(0).prints(&[
         "c-storage",

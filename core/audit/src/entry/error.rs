@@ -28,7 +28,7 @@ const WORD_BYTES_MIN: usize = 3;
 
 /// State of a search for the client's request values in the error text of an audit entry.
 struct RequestValues<'t> {
-    /// Error text in lower case.
+    /// Error text of the audit entry in lower case, which is searched for values of the request.
     text: &'t str,
     /// Request values that occur in the error text.
     repeated: Vec<String>,

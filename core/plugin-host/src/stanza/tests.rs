@@ -58,7 +58,7 @@ fn stanzas() {
     check(
         "store",
         &[("path", "m")],
-        r#"plugin "store" "x": the kind "store" is unknown; write storage"#,
+        r#"invalid stanza plugin "store" "x": the kind "store" is unknown; write storage"#,
     );
     check("seal", &[], r#"the setting "path" is missing"#);
     check("seal", &[("path", "m"), ("trust", "some")], r#""trust" must be "full" or absent"#);

@@ -253,7 +253,7 @@ impl Origin {
     }
 }
 
-/// Creates the HTTP client settings that all grants of a plugin share.
+/// Returns an HTTP client builder with the settings for all addresses that a WASM plugin may call.
 fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
     Client::builder()
         .redirect(Policy::none())

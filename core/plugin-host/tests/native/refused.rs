@@ -12,7 +12,7 @@ fn refuses(spec: &PluginSpec, words: &str) {
         Err(error) => {
             let text = error.to_string();
             assert!(text.contains(words), "{text:?} does not say {words:?}");
-            assert!(text.starts_with("plugin "), "{text:?}");
+            assert!(text.starts_with("cannot load plugin "), "{text:?}");
             assert!(!text.contains("/proc/self"), "{text:?}");
         }
     }

@@ -10,7 +10,7 @@ use crate::fixtures::{component, folder, spec};
 fn sentence(spec: &PluginSpec) -> String {
     let error = load(spec).err().map(|error| error.to_string()).unwrap_or_default();
     assert!(!error.contains('\n'), "{error}");
-    let begins = format!("plugin {} \"tested\" ({}): ", spec.kind, spec.path.display());
+    let begins = format!("cannot load plugin {} \"tested\" ({}): ", spec.kind, spec.path.display());
     error.strip_prefix(&begins).unwrap_or_else(|| panic!("{error}")).to_owned()
 }
 
@@ -40,7 +40,7 @@ fn files() {
     let of = |path: &Path| spec(ProviderKind::Storage, path);
     let mut wrong = of(&component("misbehaving.wasm"));
     wrong.sha256 = Some([7; 32]);
-    check(&wrong, "the file has the sha256 ");
+    check(&wrong, "the plugin file has the sha256 ");
     wrong.sha256 = None;
     check(
         &wrong,
@@ -140,7 +140,7 @@ fn all_problems() {
     spec.sha256 = Some([7; 32]);
     let faults: Vec<String> = check_file(&spec).iter().map(ToString::to_string).collect();
     for words in [
-        "the file has the sha256 ",
+        "the plugin file has the sha256 ",
         "was built for a seal plugin and cannot be a storage",
         "imports wasi:http/types@",
         "imports wasi:http/outgoing-handler@",

@@ -44,7 +44,7 @@ pub(super) async fn list(store: &Store, call: Call<'_>, fields: Fields) -> Resul
     children(store, &call, &folder, &fields).await.map(Response::keys)
 }
 
-/// Lists all secrets below a folder.
+/// Handles a scan request of KV version 2: lists the secrets in a folder and its subfolders.
 pub(super) async fn scan(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
     let folder = path::folder(fields.str("path"))?;
     descendants(store, &call, &folder, &fields).await.map(Response::keys)

@@ -17,8 +17,8 @@ use crate::{
 
 const COMPONENT: &[u8] = include_bytes!("../../../../../tests/components/storage-rust-mem.wasm");
 
-/// Compiles the WASM component or reads its code from the cache. Reports whether the code was
-/// cached.
+/// Loads the test's WASM component with the code cache in `root`, and reports whether its code was
+/// already cached.
 fn is_cached(root: &Path) -> Result<bool, String> {
     let entry = Entry::open(root, &engine(None).unwrap(), COMPONENT)?;
     Component::new(&engine(Some(entry.cache())).unwrap(), COMPONENT).unwrap();
