@@ -221,7 +221,7 @@ impl Transaction {
     }
 
     /// Reports whether any value that this transaction has read has changed since. A handler may
-    /// then have read inconsistent entries, and its error means nothing.
+    /// then have read inconsistent entries, which can cause an internal error.
     pub async fn is_outdated(&self) -> Result<bool> {
         let reads: Vec<_> = self.state.lock().reads.iter().map(unchanged_read).collect();
         for check in reads {

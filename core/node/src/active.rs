@@ -176,7 +176,7 @@ impl Active {
     }
 
     /// Waits until this activation (the node's current period as the active node) ends. After that,
-    /// it must not change any external system, because the next activation takes over.
+    /// background work must not change any external system, because the next activation takes over.
     pub(crate) async fn ended(&self) {
         tokio::select! {
             () = self.leader_lease.ended() => {}

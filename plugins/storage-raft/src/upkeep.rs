@@ -130,11 +130,12 @@ impl Node {
     /// Asks the other members for the present members, if no leader is in contact with this node.
     ///
     /// The leader may have joined or moved while this node was down, or this node may have been
-    /// removed. In these cases, no log entry can tell it so.
+    /// removed. In these cases, this node cannot rely on receiving the change in its log.
     async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
-        // A joining node knows only old lists of members.
+        // A joining node knows only old lists of members. This call also runs while a leader is in
+        // contact, because it remembers the log entry for a later removal.
         let is_joining = self.directory.listed_at().is_none();
         if has_leader || is_joining || self.directory.is_removed() {
             return;
