@@ -78,7 +78,9 @@ pub fn translate(error: barrier::Error) -> Error {
                 let public = "the storage has no space left, so nothing was written";
                 with_source(Error::new(Code::Internal, public), error)
             }
-            _ if cause.retryable => {
+            // A former Raft leader reports `Unavailable` as not retryable, but its successor can
+            // serve the client.
+            kind if cause.retryable || kind == ErrorKind::Unavailable => {
                 Error::unavailable("the storage does not respond; retry the request", error)
             }
             _ => Error::internal(error),

@@ -7,7 +7,7 @@ use audit::Broker;
 use barrier::{Barrier, Claim, Transaction};
 use ha::{LeaderLease, LeaderLeaseState};
 use jiff::Timestamp;
-use logical::{Clock, Error, Result, View};
+use logical::{Clock, Code, Error, Result, View};
 use mount::{MountTable, TransactionView, view::translate};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -165,6 +165,11 @@ impl Active {
     /// be active by now. Such a result comes from memory, which may then be outdated. So the caller
     /// must read nothing from memory after this call.
     pub(crate) async fn confirm<T>(&self, result: Result<T>) -> Result<T> {
+        // The next active node must not repeat a request that may have taken effect, and a sealed
+        // node forwards nothing.
+        if matches!(&result, Err(Error { code: Code::Unconfirmed | Code::Sealed, .. })) {
+            return result;
+        }
         let is_active = match (self.leader_lease.state(), &self.claim) {
             (LeaderLeaseState::Valid, _) => true,
             (LeaderLeaseState::NotGuaranteed, Some(claim)) => {

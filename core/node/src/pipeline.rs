@@ -94,8 +94,8 @@ async fn retry<'r>(
 }
 
 /// Runs all stages of the request pipeline once, up to and including the commit. Returns conflicts
-/// to the caller. Sets `committed` if the request may have written something, so that the client
-/// must get the result.
+/// to the caller. Sets `committed` if the request has written something, so that the client must
+/// get the result.
 async fn attempt<'r>(
     active: &Active,
     request: &'r Request,
@@ -139,8 +139,8 @@ async fn attempt<'r>(
         }
         let awaited = decided.awaited_intent(&result);
         let has_writes = transaction.has_writes();
-        let result = intents::commit(active, transaction, awaited).await.and(result);
-        *committed = has_writes && !result.as_ref().is_err_and(Error::is_conflict);
+        intents::commit(active, transaction, awaited).await?;
+        *committed = has_writes;
         result
     } else {
         // The writes of a failed handler are discarded. Only the use of the token is counted.
@@ -385,6 +385,8 @@ async fn write_response_entry(
             "the request has taken effect, but its response cannot be audited and is withheld",
             error,
         )),
+        // Clients repeat a request after an audit error, although it may have taken effect.
+        Err(_) if result.as_ref().is_err_and(|error| error.code == Code::Unconfirmed) => result,
         Err(error) => Err(error),
         Ok(()) => result,
     }

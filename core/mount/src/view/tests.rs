@@ -16,6 +16,8 @@ fn barrier_errors_are_translated() {
     check(barrier::Error::Sealed, Code::Sealed);
     check(barrier::Error::Reserved("core/keyring".into()), Code::InvalidRequest);
     check(storage(ErrorKind::Unavailable), Code::Unavailable);
+    let no_leader = plugin_api::Error::new(ErrorKind::Unavailable, "not the leader");
+    check(plugin_api::Error { retryable: false, ..no_leader }.into(), Code::Unavailable);
     check(storage(ErrorKind::Corrupt), Code::Internal);
     check(storage(ErrorKind::InvalidArgument), Code::InvalidRequest);
     check(storage(ErrorKind::TooLarge), Code::TooLarge);

@@ -228,6 +228,34 @@ async fn a_failed_request_that_has_used_its_token_is_answered_after_the_lease() 
     server.check(counted, Err(Code::InvalidRequest)).await;
 }
 
+/// Checks that a write which the storage rejects is left to the next active node. Raft rejects the
+/// writes of a former leader before it checks the claim.
+#[tokio::test]
+async fn a_rejected_write_is_left_to_the_next_active_node() {
+    let server = Server::start().await;
+    server.stop_workers();
+    server.active().leader_lease.end();
+    server.storage.reject_batch(1);
+    let write = TestRequest::new(WRITE, "cubbyhole/a").with(json!({"k": "v"}));
+    server.check(write, Err(Code::Standby)).await;
+    assert!(!server.storage.will_reject_batch());
+}
+
+/// Checks that a request is not left to the next active node if its commit may have taken effect.
+/// The second request fails in its handler, and commits only the use of its token.
+#[tokio::test]
+async fn an_unconfirmed_write_is_not_left_to_the_next_active_node() {
+    for path in ["cubbyhole/a", "sys/wrapping/wrap"] {
+        let server = Server::start().await;
+        let token = server.token(json!({"num_uses": 5})).await;
+        server.stop_workers();
+        server.active().leader_lease.end();
+        server.storage.time_out_next();
+        let write = TestRequest::new(WRITE, path).with(json!({"k": "v"}));
+        server.check(TestRequest { token: &token, ..write }, Err(Code::Unconfirmed)).await;
+    }
+}
+
 #[tokio::test]
 async fn a_standby_whose_storage_hangs_reports_no_active_node() {
     let Cluster { second, .. } = &Cluster::start(false).await;

@@ -56,8 +56,9 @@ async fn check(mut cluster: Cluster) {
     cluster[old].server.signal("CONT");
     let read = read.await.unwrap();
     assert_eq!(read.data().unwrap()["data"]["value"], "new", "{}", read.text);
-    assert_eq!(write.await.unwrap().status.as_u16(), 400);
-    assert_eq!(denied.await.unwrap().status.as_u16(), 403);
+    for (reply, status) in [(write.await.unwrap(), 400), (denied.await.unwrap(), 403)] {
+        assert_eq!(reply.status.as_u16(), status, "{}", reply.text);
+    }
 
     // The node must not revoke the token either, whose old lease has expired.
     for number in 0..NODES {
