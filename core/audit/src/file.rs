@@ -13,6 +13,7 @@ use std::{
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::{Device, confined::ConfinedPath};
 
@@ -53,7 +54,7 @@ struct Sink {
 }
 
 enum Target {
-    File { location: Location, mode: Option<u32>, file: File },
+    File { location: Location, mode: Option<u32>, file: File, is_regular: bool },
     Stdout,
     Stderr,
     Discard,
@@ -110,7 +111,9 @@ impl FileDevice {
     /// `None`, an existing file keeps its mode.
     pub(crate) fn open(location: Location, mode: Option<u32>) -> io::Result<Self> {
         let target = match (location.open(mode)?, location) {
-            (Some(file), location) => Target::File { location, mode, file },
+            (Some(file), location) => {
+                Target::File { location, mode, is_regular: file.metadata()?.is_file(), file }
+            }
             (None, Location::Stdout) => Target::Stdout,
             (None, Location::Stderr) => Target::Stderr,
             (None, _) => Target::Discard,
@@ -174,9 +177,10 @@ impl Sink {
             entries
         };
         let written = match &mut self.target {
-            Target::File { file, .. } => file.write_all(entries),
-            Target::Stdout => flushed(io::stdout().lock(), entries),
-            Target::Stderr => flushed(io::stderr().lock(), entries),
+            Target::File { file, is_regular: true, .. } => file.write_all(entries),
+            Target::File { file, .. } => write_to_stream(file, entries),
+            Target::Stdout => write_to_stream(io::stdout(), entries),
+            Target::Stderr => write_to_stream(io::stderr(), entries),
             Target::Discard => Ok(()),
         };
         self.torn = written.is_err();
@@ -192,9 +196,10 @@ impl Sink {
     }
 
     fn reopen(&mut self) -> io::Result<()> {
-        if let Target::File { location, mode, file } = &mut self.target
+        if let Target::File { location, mode, file, is_regular } = &mut self.target
             && let Some(fresh) = location.open(*mode)?
         {
+            *is_regular = fresh.metadata()?.is_file();
             *file = fresh;
             self.torn = false;
         }
@@ -202,9 +207,14 @@ impl Sink {
     }
 }
 
-fn flushed(mut stream: impl Write, entries: &[u8]) -> io::Result<()> {
-    stream.write_all(entries)?;
-    stream.flush()
+/// Writes audit entries to a pipe or a terminal, which blocks for as long as nobody reads from it.
+/// Another thread runs the other tasks meanwhile, so that health checks and heartbeats continue.
+fn write_to_stream(mut stream: impl Write, entries: &[u8]) -> io::Result<()> {
+    let mut write = || stream.write_all(entries).and_then(|()| stream.flush());
+    match Handle::current().runtime_flavor() {
+        RuntimeFlavor::MultiThread => tokio::task::block_in_place(write),
+        _ => write(),
+    }
 }
 
 fn open(path: &Path, mode: u32) -> io::Result<File> {

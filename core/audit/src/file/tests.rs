@@ -1,6 +1,11 @@
 //! Tests of concurrent entries, missing folders, log rotation and a full disk.
 
-use std::sync::Arc;
+use std::{
+    io::Read,
+    os::fd::AsRawFd,
+    sync::{Arc, mpsc},
+    time::Duration,
+};
 
 use super::*;
 
@@ -85,4 +90,18 @@ async fn stderr_and_discard_are_valid_paths() {
     }
     let error = open_at("/proc/nowhere/x", None).err().unwrap();
     assert!(error.to_string().starts_with("cannot open /proc/nowhere/x: "), "{error}");
+}
+
+/// Checks that other tasks run while an entry waits for the reader of a pipe.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_full_pipe_does_not_block_other_tasks() {
+    let (mut reader, writer) = io::pipe().unwrap();
+    let device = open_at(&format!("/dev/fd/{}", writer.as_raw_fd()), None).unwrap();
+    let write = tokio::spawn(async move { device.write(&vec![b'x'; 4 << 20]).await });
+    reader.read_exact(&mut [0]).unwrap();
+    let (sender, receiver) = mpsc::channel();
+    tokio::spawn(async move { sender.send(()) });
+    receiver.recv_timeout(Duration::from_secs(20)).expect("the other task does not run");
+    drop(reader);
+    write.await.unwrap().unwrap_err();
 }

@@ -156,8 +156,6 @@ fn variables(number: usize) -> Variables {
     vec![
         ("LD_PRELOAD", source_address_library().to_owned()),
         ("SOURCE_ADDRESS", source_address(number).to_string()),
-        // Tests may block one of the threads.
-        ("TOKIO_WORKER_THREADS", "4".to_owned()),
     ]
 }
 
