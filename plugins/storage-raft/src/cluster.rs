@@ -78,7 +78,11 @@ impl ClusteredStorage for RaftCluster {
     async fn members(&self, _: Op) -> Result<Vec<Member>> {
         let metrics = self.0.metrics.borrow_watched();
         let members = &metrics.membership_config;
-        let voters: Vec<_> = members.voter_ids().collect();
+        let voters: Vec<_> = match members.membership().get_joint_config().as_slice() {
+            // Until a change of the voters is complete, writes need a majority of the earlier ones.
+            [earlier, _] => earlier.iter().cloned().collect(),
+            _ => members.voter_ids().collect(),
+        };
         let member = |(id, info): (&NodeId, &NodeInfo)| {
             let is_self = *id == self.0.id;
             let contact = metrics.heartbeat.as_ref().and_then(|times| (*times.get(id)?).as_ref());

@@ -189,8 +189,13 @@ impl Node {
         if !was_leader || self.is_seeking_election.swap(true, Ordering::SeqCst) {
             return;
         }
-        self.seek_election(rank, |node| is_leader(&node.metrics.borrow_watched().current_leader))
-            .await;
+        let is_unchanged = |node: &Self| is_leader(&node.metrics.borrow_watched().current_leader);
+        let mut role = self.raft.server_metrics();
+        tokio::select! {
+            () = self.seek_election(rank, is_unchanged) => {}
+            // This task must end with openraft, because it keeps the files of the node locked.
+            () = async { while role.changed().await.is_ok() {} } => {}
+        }
         self.is_seeking_election.store(false, Ordering::SeqCst);
     }
 

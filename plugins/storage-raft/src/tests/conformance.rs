@@ -9,9 +9,9 @@ use tempfile::TempDir;
 
 use super::{
     network::Network,
-    nodes::{op, open},
+    nodes::{Change, op, open},
 };
-use crate::provider;
+use crate::{provider, settings::Timing};
 
 /// Opens a Raft node for the conformance suites. All cases share it, because only one process can
 /// use the folder.
@@ -30,7 +30,9 @@ impl Single {
         if let Some(opened) = current {
             return Ok(opened);
         }
-        let node = open(&Network::default(), "node:8201", &self.folder, |_| ()).await?;
+        // The suite renews a lock every 500 ms, and the default lease lasts only 600 ms.
+        let change: Change = |settings| settings.timing = Timing::slower(3);
+        let node = open(&Network::default(), "node:8201", &self.folder, change).await?;
         let opened = provider::opened(node);
         let cluster = opened.storage.as_ref().unwrap().clustered().unwrap();
         if cluster.membership() == Membership::None {

@@ -1,17 +1,20 @@
 //! Tests of adding, moving and removing members.
 
+use std::{sync::atomic::Ordering, time::Duration};
+
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use openraft::{
     RaftLogReader as _, async_runtime::WatchReceiver as _, raft::AppendEntriesRequest,
     storage::RaftLogStorage as _,
 };
-use plugin_api::{Candidate, ErrorKind, Membership};
+use plugin_api::{Candidate, ErrorKind, Membership, Op};
 
 use super::{
     nodes::{Nodes, op, until},
     replication::{arrives, put},
 };
+use crate::settings::Timing;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_node_knows_it() {
@@ -208,4 +211,38 @@ async fn an_interrupted_removal_leaves_no_candidate_for_a_vote() {
     assert_eq!(member().await.unwrap().candidate, Candidate::NonVoter);
     cluster.remove(op(), &id).await.unwrap();
     until("the member is removed", async || member().await.is_none()).await;
+}
+
+/// Checks that a node is not shown as a voter while the cluster still needs all earlier voters. An
+/// operator would think that one of them may be stopped.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_incomplete_promotion_is_not_shown() {
+    let mut nodes = Nodes::start_with(2, |settings| settings.timing = Timing::slower(5)).await;
+    let new = nodes.add_node().await;
+    nodes.join(new).await;
+    let (leader, name) = (nodes.leader().await, &nodes.node(new).name);
+    let is_voter = async || {
+        let members = nodes.cluster(leader).members(op()).await.unwrap();
+        members.iter().any(|member| member.node.id == *name && member.voter)
+    };
+    nodes.network.isolate(nodes.address(1 - leader));
+    let short = Op::within(Duration::from_millis(100));
+    nodes.cluster(leader).promote(short, name).await.unwrap_err();
+    let has_begun = async || nodes.node(leader).members().voter_ids().count() == 3;
+    until("the promotion has begun", has_begun).await;
+    assert!(!is_voter().await);
+}
+
+/// Checks that a follower which is waiting to replace its leader closes its files when it stops.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stopped_node_does_not_wait_for_an_election() {
+    let mut nodes = Nodes::start_with(2, |settings| settings.timing = Timing::slower(50)).await;
+    let follower = nodes.node(1);
+    until("both nodes vote", async || follower.members().voter_ids().count() == 2).await;
+    nodes.stop(0).await;
+    let is_seeking = async || nodes.node(1).is_seeking_election.load(Ordering::SeqCst);
+    until("the follower seeks an election", is_seeking).await;
+    nodes.stop(1).await;
+    let restart = tokio::time::timeout(Duration::from_secs(15), nodes.restart(1));
+    restart.await.expect("the files are still locked");
 }

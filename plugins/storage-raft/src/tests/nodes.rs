@@ -76,6 +76,9 @@ impl Nodes {
         nodes.cluster(0).bootstrap(op()).await.unwrap();
         for number in 1..count {
             nodes.join(number).await;
+            // Like autopilot, the test promotes only a node that has received its membership.
+            let node = nodes.node(number);
+            until("the new node is a member", async || node.is_member(&node.id)).await;
             let id = nodes.cluster(number).this_node().id;
             let leader = nodes.leader().await;
             nodes.cluster(leader).promote(op(), &id).await.unwrap();
