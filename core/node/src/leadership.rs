@@ -91,11 +91,13 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     loop {
         if let Some(held_lock) = unsealed.held_lock() {
             let command = tokio::select! {
+                // A node that must step down pauses even if its lock has just expired.
+                biased;
+                command = unsealed.wait_for_end() => command,
                 loss = held_lock.renew_until_lost() => {
                     log_loss(&loss);
                     LeadershipCommand::Lead
                 }
-                command = unsealed.wait_for_end() => command,
             };
             drop(held_lock);
             let Some(node) = node.upgrade().filter(|_| command != LeadershipCommand::Stop) else {
