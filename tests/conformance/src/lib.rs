@@ -14,6 +14,7 @@ mod environment;
 pub mod ha_lock;
 pub mod loaded;
 mod options;
+mod port;
 mod process;
 mod proxy;
 mod random;
@@ -26,6 +27,7 @@ pub mod storage;
 pub use crate::{
     environment::{Environment, Network},
     options::{Class, Exception, Options, UnknownClass},
+    port::free_port,
     process::ProcessState,
     proxy::{Direction, Proxy},
     random::{Random, seed},

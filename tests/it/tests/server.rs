@@ -42,7 +42,6 @@ async fn check_confirmed_writes(text: &str, listener: &str) {
     client.write("sys/mounts/kv", &mount).await.unwrap();
     for round in 0..3 {
         let confirmed = write_until_killed(&mut server, &keys.root_token, round).await;
-        assert!(confirmed > 0, "nothing was written in round {round}");
         server.unseal(&keys).await;
         let client = server.client(Some(&keys.root_token));
         for n in 0..confirmed {
@@ -66,6 +65,7 @@ async fn write_until_killed(server: &mut TestServer, token: &str, round: u64) ->
             count.store(n + 1, Ordering::SeqCst);
         }
     });
+    server.until("confirm a write", async |_| confirmed.load(Ordering::SeqCst) > 0).await;
     tokio::time::sleep(std::time::Duration::from_millis(300)).await;
     server.kill_and_restart().await;
     writing.await.unwrap();

@@ -2,7 +2,6 @@
 
 use std::{
     fs,
-    net::TcpListener,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     time::{Duration, Instant},
@@ -306,6 +305,17 @@ impl TestServer {
         assert!(sent.success());
     }
 
+    /// Sends SIGSTOP and waits until all threads of the server have stopped.
+    pub(crate) async fn suspend(&self) {
+        self.signal("STOP");
+        let runs = |thread: fs::DirEntry| {
+            let status = fs::read_to_string(thread.path().join("status"));
+            status.is_ok_and(|status| !status.contains("(stopped)"))
+        };
+        let threads = || fs::read_dir(self.process().join("task")).unwrap().flatten();
+        self.until("stop its threads", async |_| !threads().any(runs)).await;
+    }
+
     /// Sends SIGHUP and waits until the server has reloaded.
     pub(crate) async fn reload(&self) {
         const DONE: &str = "configuration reload finished";
@@ -388,7 +398,7 @@ fn spawn(mut command: Command, folder: &Path, variables: &[(&str, String)]) -> C
 
 /// Returns a free loopback address.
 pub(crate) fn free_address() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    format!("127.0.0.1:{}", conformance::free_port().unwrap())
 }
 
 /// Builds a provider of this repository as a native library. Uses the target folder of this test, which

@@ -36,6 +36,8 @@ fn canned(answers: &[&str]) -> std::io::Result<(String, Receiver<String>)> {
 }
 
 fn read(stream: &mut TcpStream) -> std::io::Result<String> {
+    // Only a pause after the first byte ends the request.
+    stream.peek(&mut [0])?;
     stream.set_read_timeout(Some(Duration::from_millis(200)))?;
     let mut received = Vec::new();
     let mut chunk = [0; 4096];

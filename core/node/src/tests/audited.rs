@@ -1,14 +1,16 @@
 //! Tests that each request has a request entry and a response entry in the audit log, however it
 //! ends.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, os::fd::AsRawFd, sync::Arc, time::Duration};
 
+use audit::{DeclaredDevice, DeviceOptions};
 use logical::{Code, Operation, Wrap, WrapFormat};
 use plugin_api::{Op, Storage};
+use seal::Protection;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::server::{Server, TestRequest};
+use super::server::{FlakyStorage, Server, TestRequest};
 
 const READ: Operation = Operation::Read;
 const WRITE: Operation = Operation::Update;
@@ -218,4 +220,23 @@ async fn sealing_counts_the_use_of_its_token() {
     audited.server.unseal().await.unwrap();
     let lookup = TestRequest::new(WRITE, "auth/token/lookup").with(json!({ "token": token }));
     audited.server.check(lookup, Ok(("/num_uses", json!(4)))).await;
+}
+
+#[tokio::test]
+async fn an_audit_failure_does_not_hide_an_unconfirmed_write() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    let options = [("file_path".to_owned(), format!("/dev/fd/{}", writer.as_raw_fd()))].into();
+    let device = DeviceOptions { kind: "file".to_owned(), options, ..DeviceOptions::default() };
+    let devices = vec![DeclaredDevice { name: "pipe".to_owned(), device }];
+    let storage = Arc::new(FlakyStorage::default());
+    let node = Server::node_with(storage.clone(), Protection::shamir(), devices).await;
+    let server = Server::initialize(storage.clone(), node).await;
+    server.stop_workers();
+    storage.block_next_return();
+    let close_pipe = async {
+        storage.call_blocked().await;
+        drop(reader);
+        storage.unblock();
+    };
+    tokio::join!(server.write_with_timeout(WRITE, "cubbyhole/a", json!({"k": "v"})), close_pipe);
 }

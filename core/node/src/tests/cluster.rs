@@ -23,7 +23,8 @@ use crate::{
     },
 };
 
-const TTL: Duration = Duration::from_millis(300);
+/// TTL of the HA lock. It is long enough that a busy machine does not cause a failover.
+const TTL: Duration = Duration::from_secs(3);
 
 /// The HA lock service as one node reaches it.
 #[derive(Default)]

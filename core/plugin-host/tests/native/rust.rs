@@ -131,7 +131,8 @@ async fn acquire_waits_for_the_lock() {
     let lock = open(&loaded, &[]).await.unwrap().ha_lock.unwrap();
     let ttl = Duration::from_secs(60);
     assert_eq!(lock.acquire(op(), "lock", "first", ttl).await.unwrap(), Some(ttl));
-    let short = Op::within(Duration::from_millis(500));
+    // The plugin has the last tenth of this time for its answer.
+    let short = Op::within(Duration::from_secs(5));
     assert_eq!(lock.acquire(short, "lock", "second", ttl).await.unwrap(), None);
     let (waiting, released) = tokio::join!(
         lock.acquire(op(), "lock", "second", ttl),

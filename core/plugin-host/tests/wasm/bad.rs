@@ -1,5 +1,4 @@
 //! Tests of a component with errors, endless loops and wrong results. Each of them causes one clear
-
 //! error, and later calls work again.
 
 use std::{
@@ -16,11 +15,18 @@ fn misbehaving() -> PluginSpec {
     let mut spec = spec(ProviderKind::Storage, &component("misbehaving.wasm"));
     spec.limits = PluginLimits {
         memory_bytes: 64 << 20,
-        call_time: Duration::from_millis(300),
+        call_time: Duration::from_secs(30),
         fuel: 128 << 20,
         instances: 2,
         log_lines_per_second: 5,
     };
+    spec
+}
+
+/// Returns the misbehaving plugin with a short time limit, for tests that exceed the limit.
+fn with_short_calls() -> PluginSpec {
+    let mut spec = misbehaving();
+    spec.limits.call_time = Duration::from_millis(300);
     spec
 }
 
@@ -64,24 +70,22 @@ async fn check_on(storage: &Arc<dyn Storage>, key: &str, kind: ErrorKind, words:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn traps() {
-    let mut spec = misbehaving();
-    // A busy machine needs a while to allocate the memory.
-    spec.limits.call_time = Duration::from_secs(30);
     for (key, words) in [
         ("panic", "the plugin \"tested\" trapped: wasm `unreachable`"),
         ("exit", "the plugin \"tested\" ended itself with the status"),
         ("recurse", "call stack exhausted"),
         ("memory", "needs more than its limit \"memory\" of 67108864 bytes"),
     ] {
-        check_on(&storage(&spec, &[]).await, key, ErrorKind::Panicked, words).await;
+        check(key, ErrorKind::Panicked, words).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn time() {
     let late = "the plugin \"tested\" did not answer within its limit \"call_time\" of 300ms";
-    check("loop", ErrorKind::Timeout, late).await;
-    check("sleep", ErrorKind::Timeout, late).await;
+    for key in ["loop", "sleep"] {
+        check_on(&storage(&with_short_calls(), &[]).await, key, ErrorKind::Timeout, late).await;
+    }
     check("never", ErrorKind::Internal, "nothing in a component wakes").await;
 }
 
@@ -115,12 +119,7 @@ async fn listed(prefix: &str, words: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listings() {
-    let mut spec = misbehaving();
-    spec.limits.call_time = Duration::from_secs(20);
-    let patient = storage(&spec, &[]).await;
-    let error = patient.list(op(), "many/", "", 0).await.unwrap_err();
-    expect(&error, ErrorKind::Internal, "a listing has 1000000 names, the limit is 100000");
-    good(&patient).await;
+    listed("many/", "a listing has 1000000 names, the limit is 100000").await;
     listed("unordered/", "a listing is not in byte order").await;
     listed("deep/", "not an immediate child").await;
     listed("relative/", "has an invalid name").await;
@@ -150,9 +149,7 @@ async fn unclaimed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn floods() {
-    let mut spec = misbehaving();
-    spec.limits.call_time = Duration::from_secs(20);
-    let storage = storage(&spec, &[]).await;
+    let storage = bad().await;
     let begun = Instant::now();
     assert_eq!(storage.get(op(), "log/20000").await.unwrap(), None);
     assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
@@ -234,7 +231,7 @@ async fn a_call_without_a_free_instance_times_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn opening() {
-    let loaded = load(&misbehaving()).unwrap();
+    let loaded = load(&with_short_calls()).unwrap();
     let error = open(&loaded, &[("open", "panic")]).await.err().unwrap();
     expect(&error, ErrorKind::Panicked, "the plugin \"tested\" trapped");
     let error = open(&loaded, &[("open", "loop")]).await.err().unwrap();
@@ -247,7 +244,7 @@ async fn opening() {
 /// Checks that the time limit of `open` also covers the startup code of a WASM component.
 #[tokio::test(flavor = "multi_thread")]
 async fn starting() {
-    let mut spec = misbehaving();
+    let mut spec = with_short_calls();
     spec.grants = vec![SandboxGrant::Env { variable: "CARGO_PKG_NAME".to_owned() }];
     let error = open(&load(&spec).unwrap(), &[]).await.err().unwrap();
     expect(&error, ErrorKind::Timeout, "did not answer within its limit \"call_time\" of 300ms");
@@ -255,7 +252,7 @@ async fn starting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn closing() {
-    let storage = storage(&misbehaving(), &[("close", "loop")]).await;
+    let storage = storage(&with_short_calls(), &[("close", "loop")]).await;
     let error = storage.close().await.unwrap_err();
     expect(&error, ErrorKind::Timeout, "did not answer within its limit \"call_time\" of 300ms");
 }

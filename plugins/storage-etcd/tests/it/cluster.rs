@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    net::TcpListener,
     process::{Child, Command},
     time::{Duration, Instant},
 };
@@ -57,17 +56,12 @@ impl Cluster {
     /// Starts the processes of an etcd cluster, with files in this folder.
     pub(crate) fn spawn(folder: TempDir, members: usize, options: &[&str]) -> Self {
         log::record(LevelFilter::INFO);
-        // All ports stay bound until the last one is known, so that none is chosen twice.
-        let ports: Vec<_> =
-            (0..members * 2).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let port = |n: usize| ports[n].local_addr().unwrap().port();
-        let member = |n| Member {
-            client_port: port(2 * n),
-            peer_port: port(2 * n + 1),
+        let member = |_| Member {
+            client_port: conformance::free_port().unwrap(),
+            peer_port: conformance::free_port().unwrap(),
             process: Mutex::new(None),
         };
         let members = (0..members).map(member).collect();
-        drop(ports);
         let options = options.iter().map(|option| (*option).to_owned()).collect();
         let cluster = Self { folder, members, options };
         (0..cluster.members.len()).for_each(|n| cluster.run(n));

@@ -64,7 +64,7 @@ impl Postgres {
             "--icu-locale=en-US",
         ];
         programs::create(folder.path(), &options).unwrap();
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = conformance::free_port().unwrap();
         let process = Mutex::new(launch(folder.path(), port));
         let server = Self { folder, port, process };
         server.wait();

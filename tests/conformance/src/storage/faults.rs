@@ -94,10 +94,7 @@ fn unreachable<T>(what: &str, result: Result<T>) -> Verdict {
 
 async fn down_at_open(cx: &Context<'_>) -> Verdict {
     let network = network(cx)?;
-    // Nothing listens on a port that was free just now.
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").map_err(suite_error)?;
-    let address = listener.local_addr().map_err(suite_error)?.to_string();
-    drop(listener);
+    let address = format!("127.0.0.1:{}", crate::free_port().map_err(suite_error)?);
     let opened = timeout(HANG, network.open_at(&address)).await;
     let Ok(opened) = opened else { return fail(format!("opening hangs for {HANG:?}")) };
     match opened {
@@ -213,10 +210,10 @@ async fn cut(
     let result = storage.apply(short_op(), &[], &writes).await;
     proxy.pass();
     usable(cx, storage).await?;
-    let mut there = 0;
-    for key in &keys {
-        // Reads over another connection, which must see all committed writes.
-        there += usize::from(read(&cx.storage, key).await? == Some(value.clone()));
+    let mut there = count_stored(cx, &keys, &value).await?;
+    if there != 0 && result.as_ref().is_err_and(|error| error.maybe_applied) {
+        // The batch may have taken effect between two reads. An incomplete batch stays incomplete.
+        there = count_stored(cx, &keys, &value).await?;
     }
     let position = format!("cut after {bytes} bytes {way:?}, seed {}", cx.seed);
     match result {
@@ -230,6 +227,16 @@ async fn cut(
         )),
         _ => Ok(()),
     }
+}
+
+/// Counts the keys that have this value. Reads without the proxy, over another connection, which
+/// must see all committed writes.
+async fn count_stored(cx: &Context<'_>, keys: &[String], value: &Bytes) -> Verdict<usize> {
+    let mut count = 0;
+    for key in keys {
+        count += usize::from(read(&cx.storage, key).await?.as_ref() == Some(value));
+    }
+    Ok(count)
 }
 
 /// Waits until the storage works again.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{Terminal, fails, ok};
-use crate::support::binary;
+use crate::support::{binary, free_address};
 
 const LISTENER: &str = "listener \"tcp\" { address = \"127.0.0.1:0\" tls_disable = true }\n";
 /// Timeout for responses of the server.
@@ -114,7 +114,7 @@ impl Drop for KilledOnDrop {
 
 #[test]
 fn a_dev_server_with_tls_prints_its_authority() {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let free = free_address();
     let terminal = Terminal::new(&format!("https://{free}"), "root");
     let mut command = Command::new(binary());
     command.env_clear().env("HOME", terminal.home.path()).env("TMPDIR", terminal.home.path());

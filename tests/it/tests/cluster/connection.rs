@@ -58,6 +58,8 @@ async fn check_without_connection(cluster: &Cluster) {
     while active.link.connections() > 0 {
         sleep(Duration::from_millis(10)).await;
     }
+    // This request makes sure that the standby has run since the end of its connection.
+    standby.root.health().await.unwrap();
     let write = tokio::spawn(write(standby.root.clone(), 1));
     // The standby tries to connect several times.
     sleep(Duration::from_millis(500)).await;

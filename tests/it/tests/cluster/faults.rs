@@ -67,7 +67,7 @@ impl Fault {
                 cluster.revive(active).await;
             }
             Self::Pause => {
-                cluster[active].server.signal("STOP");
+                cluster[active].server.suspend().await;
                 cluster.active_except(active).await;
                 cluster[active].server.signal("CONT");
                 cluster.passive(active).await;

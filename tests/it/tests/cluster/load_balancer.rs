@@ -48,7 +48,7 @@ impl LoadBalancer {
     pub(crate) fn start<'a>(nodes: impl Iterator<Item = &'a str> + Clone) -> Self {
         let (any_node, active_node) = (free_address(), free_address());
         let mut text = "defaults\n mode http\n timeout connect 1s\n timeout client 60s\n \
-                        timeout server 60s\n retries 3\n option redispatch 1\n \
+                        timeout server 60s\n timeout check 10s\n retries 3\n option redispatch 1\n \
                         default-server check inter 200ms fall 1 rise 1\n"
             .to_owned();
         for (name, address, probe) in

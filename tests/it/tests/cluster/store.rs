@@ -3,12 +3,13 @@
 use std::{
     fs::{self, File},
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::Path,
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
+use conformance::free_port;
 use tempfile::TempDir;
 
 use crate::postgresql;
@@ -51,16 +52,8 @@ impl Store {
     /// Creates an empty store with several members and starts them. Returns when all of them accept
     /// connections. Only etcd can have more than one member.
     pub(crate) async fn start_members(kind: StoreKind, count: usize) -> Vec<Self> {
-        // All ports stay bound until the last one is known, so that none is chosen twice.
-        let bound: Vec<_> = (0..count)
-            .map(|_| [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap()))
-            .collect();
-        let ports = |pair: &[TcpListener; 2]| {
-            let [client, peer] = pair.each_ref().map(|port| port.local_addr().unwrap().port());
-            Ports { client, peer }
-        };
-        let members: Vec<Ports> = bound.iter().map(ports).collect();
-        drop(bound);
+        let ports = |_| Ports { client: free_port().unwrap(), peer: free_port().unwrap() };
+        let members: Vec<Ports> = (0..count).map(ports).collect();
         let start = |own: &Ports| {
             let folder = TempDir::new().unwrap();
             if kind == StoreKind::Postgresql {

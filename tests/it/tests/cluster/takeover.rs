@@ -37,7 +37,7 @@ async fn check(mut cluster: Cluster) {
     let renewed = cluster[old].create_token(json!({"ttl": TOKEN_TTL.as_secs()})).await;
 
     // These requests wait in the sockets of the stopped process.
-    cluster[old].server.signal("STOP");
+    cluster[old].server.suspend().await;
     let read = tokio::spawn(send(cluster[old].root.clone(), ApiRequest::get("kv/data/a")));
     let late = ApiRequest::put("kv/data/a", secret("late", 1));
     let write = tokio::spawn(send(cluster[old].root.clone(), late));
@@ -53,6 +53,8 @@ async fn check(mut cluster: Cluster) {
     root.write("sys/rotate", &json!({})).await.unwrap();
     sleep((TOKEN_TTL + Duration::from_secs(1)).saturating_sub(created.elapsed())).await;
 
+    let is_answered = [&read, &write, &denied].iter().any(|request| request.is_finished());
+    assert!(!is_answered, "the node has answered before it was stopped");
     cluster[old].server.signal("CONT");
     let read = read.await.unwrap();
     assert_eq!(read.data().unwrap()["data"]["value"], "new", "{}", read.text);

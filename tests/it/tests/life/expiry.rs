@@ -6,7 +6,7 @@ use client::Client;
 use serde_json::{Value, json};
 
 use super::{data, mount_kv, restart, status, token};
-use crate::support::{FILE, TestServer};
+use crate::support::{FILE, INMEM, TestServer};
 
 const SELF: &str = "auth/token/lookup-self";
 
@@ -24,7 +24,7 @@ async fn ends(server: &TestServer, client: &Client, root: &Client, accessor: &st
 
 #[tokio::test]
 async fn a_token_ends_with_its_time_and_its_children_with_it() {
-    let (server, root, _keys) = TestServer::unsealed(FILE).await;
+    let (server, root, _keys) = TestServer::unsealed(INMEM).await;
     let start = Instant::now();
     let policies = json!(["default", "maker"]);
     let maker = "path \"auth/token/create\" { capabilities = [\"update\"] }";
@@ -42,8 +42,8 @@ async fn a_token_ends_with_its_time_and_its_children_with_it() {
 #[tokio::test]
 async fn a_token_ends_in_time_after_a_restart_too() {
     let (mut server, root, keys) = TestServer::unsealed(FILE).await;
-    let short = token(&root, json!({"policies": ["default"], "ttl": "4s"})).await;
     let long = token(&root, json!({"policies": ["default"], "ttl": "1h"})).await;
+    let short = token(&root, json!({"policies": ["default"], "ttl": "4s"})).await;
     let (short, long) = (server.client(Some(&short)), server.client(Some(&long)));
     let name = accessor(&short).await;
     let expires = data(&long, SELF).await["expire_time"].clone();
@@ -55,8 +55,8 @@ async fn a_token_ends_in_time_after_a_restart_too() {
 #[tokio::test]
 async fn a_token_that_ended_while_the_server_was_down_is_refused_at_once() {
     let (mut server, root, keys) = TestServer::unsealed(FILE).await;
-    let start = Instant::now();
     let short = token(&root, json!({"policies": ["default"], "ttl": "1s"})).await;
+    let start = Instant::now();
     let short = server.client(Some(&short));
     assert!(server.stop().success());
     while start.elapsed() < Duration::from_secs(2) {

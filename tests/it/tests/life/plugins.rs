@@ -147,7 +147,7 @@ async fn a_blocked_plugin_does_not_stop_the_server() {
     let mut times = Vec::new();
     for _ in 0..21 {
         let start = Instant::now();
-        server.client(None).health().await.unwrap();
+        root.health().await.unwrap();
         assert_eq!(data(&root, "kv/cached").await, json!({"n": 1}));
         times.push(start.elapsed());
     }

@@ -1,0 +1,41 @@
+//! Free TCP ports for the processes that tests start.
+
+use std::{
+    io,
+    net::{Ipv4Addr, TcpListener},
+    sync::atomic::{AtomicU32, Ordering},
+};
+
+/// The lowest port for tests. All ports are below 32768, where Linux begins to choose ports itself.
+const FIRST: u16 = 10_000;
+/// Number of ports for tests. Each second port stays free, because it is the default cluster port
+/// of a server.
+const COUNT: u32 = 10_000;
+/// Distance between the first ports of two processes with consecutive IDs.
+const SPREAD: u32 = 3_821;
+
+/// Returns a free port of the loopback address, for a process that listens there later.
+///
+/// The port stays free while that process starts or restarts: the system does not choose it for
+/// other sockets, and further calls return other ports. Binding port 0 promises neither.
+pub fn free_port() -> io::Result<u16> {
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    let start = std::process::id() % COUNT * SPREAD;
+    let mut ports = (0..COUNT).map(|_| {
+        let index = start.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % COUNT;
+        FIRST + 2 * index as u16
+    });
+    let free = ports.find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
+    free.ok_or_else(|| io::Error::other("cannot listen on any port of the loopback address"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn no_port_is_returned_twice() {
+        let ports: BTreeSet<u16> = (0..1_000).map(|_| super::free_port().unwrap()).collect();
+        assert_eq!(ports.len(), 1_000);
+    }
+}
