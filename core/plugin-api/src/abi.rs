@@ -44,7 +44,7 @@ pub const WRITE_PUT: u32 = 1;
 pub const WRITE_DELETE: u32 = 2;
 
 /// A function of a native plugin that takes only the provider's handle and the call context.
-type Plain = unsafe extern "C" fn(*mut c_void, *const SrCall);
+type FunctionWithoutArguments = unsafe extern "C" fn(*mut c_void, *const SrCall);
 
 #[derive(Clone, Copy)]
 #[repr(C)]
@@ -213,7 +213,7 @@ pub struct SrStorage {
     pub list: Option<unsafe extern "C" fn(*mut c_void, SrBytes, SrBytes, u32, *const SrCall)>,
     pub apply: Option<unsafe extern "C" fn(*mut c_void, *const SrBatch, *const SrCall)>,
     pub changes: Option<unsafe extern "C" fn(*mut c_void, *const SrBytes, u64, *const SrCall)>,
-    pub health: Option<Plain>,
+    pub health: Option<FunctionWithoutArguments>,
 }
 
 #[derive(Clone, Copy)]
@@ -242,7 +242,7 @@ pub struct SrBlob {
 pub struct SrSeal {
     pub struct_size: u32,
     pub reserved: u32,
-    pub status: Option<Plain>,
+    pub status: Option<FunctionWithoutArguments>,
     pub wrap: Option<unsafe extern "C" fn(*mut c_void, SrBytes, SrBytes, *const SrCall)>,
     pub unwrap: Option<unsafe extern "C" fn(*mut c_void, *const SrBlob, SrBytes, *const SrCall)>,
     pub random: Option<unsafe extern "C" fn(*mut c_void, u64, *const SrCall)>,
@@ -258,7 +258,7 @@ pub struct SrPlugin {
     pub reserved: u32,
     pub manifest: SrBytes,
     pub open: Option<unsafe extern "C" fn(*const SrSetting, usize, *const SrCall)>,
-    pub close: Option<Plain>,
+    pub close: Option<FunctionWithoutArguments>,
     pub cancel: Option<unsafe extern "C" fn(*mut c_void, u64)>,
     pub query: Option<unsafe extern "C" fn(*const c_char, u32) -> *const c_void>,
 }

@@ -76,18 +76,18 @@ impl Capabilities {
     pub fn check_entry(&self, key: &str, value_bytes: usize) -> Result<()> {
         key::check_key(key)?;
         // Clients of Vault look for these two sentences.
-        within("put failed due to key being too large", key.len(), self.max_key_bytes)?;
-        within("put failed due to value being too large", value_bytes, self.max_value_bytes)
+        check_limit("put failed due to key being too large", key.len(), self.max_key_bytes)?;
+        check_limit("put failed due to value being too large", value_bytes, self.max_value_bytes)
     }
 
-    /// Checks the arguments of [`apply`](crate::Storage::apply): the claimed abilities, the size of
+    /// Checks the arguments of [`apply`](crate::Storage::apply): support for checks, the size of
     /// the batch, and each key and value.
     pub fn check_batch(&self, checks: &[Check], writes: &[Write]) -> Result<()> {
         if !self.checks && !checks.is_empty() {
             return Err(Error::unsupported("apply with checks"));
         }
-        within("the batch has too many writes", writes.len(), self.max_batch_ops)?;
-        within("the batch has too many checks", checks.len(), self.max_batch_ops)?;
+        check_limit("the batch has too many writes", writes.len(), self.max_batch_ops)?;
+        check_limit("the batch has too many checks", checks.len(), self.max_batch_ops)?;
         for write in writes {
             match write {
                 Write::Put(key, value) => self.check_entry(key, value.len())?,
@@ -98,11 +98,11 @@ impl Capabilities {
             self.check_entry(check.key(), 0)?;
         }
         let bytes = writes.iter().map(Write::bytes).fold(0, usize::saturating_add);
-        within("the batch has too many bytes", bytes, self.max_batch_bytes)
+        check_limit("the batch has too many bytes", bytes, self.max_batch_bytes)
     }
 }
 
-fn within(problem: &str, size: usize, limit: usize) -> Result<()> {
+fn check_limit(problem: &str, size: usize, limit: usize) -> Result<()> {
     if size <= limit {
         return Ok(());
     }

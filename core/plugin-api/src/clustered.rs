@@ -13,7 +13,7 @@ use crate::{Op, Result, transport::Fingerprint};
 /// change to the leader.
 #[async_trait]
 pub trait ClusteredStorage: Send + Sync {
-    /// Returns the identity of this node. It is the same after a restart, except the address.
+    /// Returns the identity of this node. Only its address can change with a restart.
     fn this_node(&self) -> NodeIdentity;
 
     /// Returns whether this node belongs to a cluster.
@@ -47,8 +47,8 @@ pub trait ClusteredStorage: Send + Sync {
     /// Transfers leadership to another voter, if there is one.
     async fn transfer_leadership(&self, op: Op) -> Result<()>;
 
-    /// Returns the number of the last write that is committed, and of the last one that this node
-    /// has applied.
+    /// Returns the index of the last committed write, and of the last write that this node has
+    /// applied.
     fn progress(&self) -> Progress;
 
     /// Returns all storage entries, in the order of their keys. Later writes do not change the
@@ -101,7 +101,7 @@ pub enum Candidate {
 /// A member of the cluster.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Member {
-    /// Name, address and key fingerprint of the cluster member.
+    /// ID, address and key fingerprint of the cluster member.
     pub node: NodeIdentity,
     /// Whether the cluster member is the leader.
     pub leader: bool,
@@ -111,7 +111,7 @@ pub struct Member {
     pub candidate: Candidate,
     /// Time since the cluster member's last contact with the leader. Only the leader knows this.
     pub last_contact: Option<Duration>,
-    /// Number of the last write that the member has stored. Only the leader knows this.
+    /// Index of the last write that the member has stored. Only the leader knows this.
     pub last_index: Option<u64>,
 }
 
@@ -122,6 +122,6 @@ pub struct Progress {
     pub term: u64,
     /// Index of the last write that the storage cluster has committed.
     pub committed: u64,
-    /// Number of the last write that this node has applied.
+    /// Index of the last write that this node has applied.
     pub applied: u64,
 }

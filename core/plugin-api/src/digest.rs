@@ -1,4 +1,4 @@
-//! The digest for the versions of [`Entry::hashed`](crate::Entry::hashed), and of plugin files.
+//! SHA-256, for plugin files and for the versions of [`Entry::hashed`](crate::Entry::hashed).
 
 use sha2::{Digest, Sha256};
 

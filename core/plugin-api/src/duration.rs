@@ -26,7 +26,7 @@ pub enum DurationError {
         /// The whole text that was given as a duration.
         text: String,
     },
-    /// The duration is negative where only positive ones make sense.
+    /// The duration is negative.
     #[error("duration \"{0}\" must not be negative")]
     Negative(String),
 }
@@ -38,8 +38,8 @@ pub fn parse(text: &str) -> Result<Duration, DurationError> {
     if text.is_empty() {
         return Ok(Duration::ZERO);
     }
-    let whole = text.strip_suffix('d').map_or((text, 1), |days| (days, 86_400));
-    if let (Ok(count), unit) = (whole.0.parse::<i64>(), whole.1) {
+    let (digits, unit) = text.strip_suffix('d').map_or((text, 1), |days| (days, 86_400));
+    if let Ok(count) = digits.parse::<i64>() {
         let count = u64::try_from(count).map_err(|_| DurationError::Negative(text.to_owned()))?;
         let seconds = count.checked_mul(unit).filter(|seconds| *seconds <= SECONDS_MAX);
         return seconds

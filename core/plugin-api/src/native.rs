@@ -7,7 +7,7 @@
 //! - `call.rs`: one call, from its arguments to its completion. `instance.rs`: an opened provider.
 //! - `functions.rs`: the functions of the contracts. `arguments.rs`: conversion of their arguments.
 //! - `answer.rs`: conversion of their results.
-//! - `host.rs`: the functions of the server. `log.rs`: sends `tracing` events and panics there.
+//! - `host.rs`: the functions of the server. `log.rs`: sends log events and panics to the server.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
 

@@ -18,8 +18,8 @@ pub trait Seal: Send + Sync {
     ///
     /// A seal must accept secrets of up to 64 bytes, and may return `too_large` for longer ones.
     ///
-    /// A seal should authenticate the additional data `aad` together with the secret. If the service
-    /// does not support this, the seal must always ignore `aad`.
+    /// A seal should authenticate the additional data `aad` together with the secret. If the
+    /// service does not support this, the seal must always ignore `aad`.
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob>;
 
     /// Decrypts a blob, which may be encrypted with an earlier version of the key. If the seal

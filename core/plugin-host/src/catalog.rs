@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use plugin_api::{HaLock, Opened, Provider, Seal, Settings, Storage, Transport};
 
-use crate::{Error, Loaded, PluginSpec, ProviderKind};
+use crate::{Error, LoadedPlugin, PluginSpec, ProviderKind};
 
 /// All providers of a server, identified by kind and label.
 #[derive(Clone, Default)]
 pub struct Catalog {
     providers: Vec<(ProviderKind, String, Arc<dyn Provider>)>,
-    loaded: Vec<(PluginSpec, Loaded)>,
+    loaded: Vec<(PluginSpec, LoadedPlugin)>,
 }
 
 impl Catalog {
@@ -25,9 +25,8 @@ impl Catalog {
     pub fn load(&mut self, specs: &[PluginSpec]) -> Result<(), Error> {
         let mut loaded = Vec::with_capacity(specs.len());
         for spec in specs {
-            let same =
-                |(it, _): &&(PluginSpec, Loaded)| it.kind == spec.kind && it.name == spec.name;
-            if self.loaded.iter().chain(&loaded).find(same).is_some() {
+            let mut earlier = self.loaded.iter().chain(&loaded);
+            if earlier.any(|(it, _)| it.kind == spec.kind && it.name == spec.name) {
                 let why =
                     "there are two stanzas of this name; give each plugin its own name".to_owned();
                 let (kind, name) = (spec.kind.to_string(), spec.name.clone());
@@ -42,7 +41,7 @@ impl Catalog {
     }
 
     /// Returns the loaded plugins in the order of their stanzas.
-    pub fn loaded(&self) -> &[(PluginSpec, Loaded)] {
+    pub fn loaded(&self) -> &[(PluginSpec, LoadedPlugin)] {
         &self.loaded
     }
 
@@ -51,12 +50,12 @@ impl Catalog {
         &self,
         kind: ProviderKind,
         name: &str,
-    ) -> Option<&(PluginSpec, Loaded)> {
+    ) -> Option<&(PluginSpec, LoadedPlugin)> {
         self.loaded.iter().find(|(spec, _)| spec.kind == kind && spec.name == name)
     }
 
     /// Adds a plugin or replaces the provider of the same kind and name.
-    pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: Loaded) {
+    pub(crate) fn replace(&mut self, spec: PluginSpec, loaded: LoadedPlugin) {
         self.providers.retain(|(kind, name, _)| (*kind, name) != (spec.kind, &spec.name));
         self.providers.push((spec.kind, spec.name.clone(), loaded.provider.clone()));
         self.loaded.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
@@ -85,23 +84,25 @@ impl Catalog {
             Some(transport) => provider.open_clustered(settings, transport).await,
             None => provider.open(settings).await,
         };
-        let opened = opened.map_err(|source| failed(ProviderKind::Storage, label, source))?;
-        let wrong = || Error::WrongKind { kind: ProviderKind::Storage, label: label.to_owned() };
-        Ok((opened.storage.ok_or_else(wrong)?, opened.ha_lock))
+        let opened = opened.map_err(|source| open_error(ProviderKind::Storage, label, source))?;
+        let wrong_kind =
+            || Error::WrongKind { kind: ProviderKind::Storage, label: label.to_owned() };
+        Ok((opened.storage.ok_or_else(wrong_kind)?, opened.ha_lock))
     }
 
     /// Opens the provider of a `ha_storage` stanza.
     pub async fn ha_lock(&self, label: &str, settings: Settings) -> Result<Arc<dyn HaLock>, Error> {
         let opened = self.open(ProviderKind::HaLock, label, settings).await?;
-        let wrong = || Error::WrongKind { kind: ProviderKind::HaLock, label: label.to_owned() };
-        opened.ha_lock.ok_or_else(wrong)
+        let wrong_kind =
+            || Error::WrongKind { kind: ProviderKind::HaLock, label: label.to_owned() };
+        opened.ha_lock.ok_or_else(wrong_kind)
     }
 
     /// Opens the provider of a `seal` stanza.
     pub async fn seal(&self, label: &str, settings: Settings) -> Result<Arc<dyn Seal>, Error> {
         let opened = self.open(ProviderKind::Seal, label, settings).await?;
-        let wrong = || Error::WrongKind { kind: ProviderKind::Seal, label: label.to_owned() };
-        opened.seal.ok_or_else(wrong)
+        let wrong_kind = || Error::WrongKind { kind: ProviderKind::Seal, label: label.to_owned() };
+        opened.seal.ok_or_else(wrong_kind)
     }
 
     /// Returns the provider with this kind and label.
@@ -118,11 +119,11 @@ impl Catalog {
         settings: Settings,
     ) -> Result<Opened, Error> {
         let provider = self.find(kind, label)?;
-        provider.open(settings).await.map_err(|source| failed(kind, label, source))
+        provider.open(settings).await.map_err(|source| open_error(kind, label, source))
     }
 }
 
-fn failed(kind: ProviderKind, label: &str, source: plugin_api::Error) -> Error {
+fn open_error(kind: ProviderKind, label: &str, source: plugin_api::Error) -> Error {
     Error::Open { kind, label: label.to_owned(), source }
 }
 

@@ -4,7 +4,7 @@ use plugin_api::{Blob, Changes, Error, ErrorKind, Page, Result, Secret, Version,
 
 use crate::telemetry::{truncated, without_control_characters};
 
-/// The most names in one page of a listing, and the most keys in one answer of `changes`.
+/// Maximum number of names in one page of a listing, and of keys in one answer of `changes`.
 pub(crate) const LIST_MAX: usize = 100_000;
 /// Maximum length in bytes of a text in a plugin's answer, such as a cursor or key ID. Does not
 /// apply to storage keys.
@@ -19,11 +19,12 @@ pub(crate) fn violation(reason: &str) -> Error {
     Error::new(ErrorKind::Internal, format!("the plugin violated the contract: {reason}"))
 }
 
+/// Returns a contract violation with this reason unless `holds` is true.
 pub(crate) fn ensure(holds: bool, reason: &str) -> Result<()> {
     if holds { Ok(()) } else { Err(violation(reason)) }
 }
 
-/// Returns an error message as one line of limited length.
+/// Returns a plugin's error message as one line of limited length.
 pub(crate) fn message(bytes: &[u8]) -> String {
     let start = bytes.get(..MESSAGE_BYTES_MAX).unwrap_or(bytes);
     truncated(&without_control_characters(&String::from_utf8_lossy(start)), MESSAGE_BYTES_MAX)
@@ -83,18 +84,21 @@ pub(crate) fn page(page: &Page, prefix: &str, after: &str, limit: usize) -> Resu
     Ok(())
 }
 
+/// Checks the number and the validity of the changed keys that a plugin reports.
 pub(crate) fn changes(changes: &Changes) -> Result<()> {
     ensure(changes.keys.len() <= LIST_MAX, "a list of changes has too many keys")?;
     let mut keys = changes.keys.iter();
     ensure(keys.all(|it| key::check_key(it).is_ok()), "a list of changes has an invalid key")
 }
 
+/// Checks the length of a secret that a seal plugin has wrapped.
 pub(crate) fn wrapped(blob: &Blob) -> Result<()> {
     let bytes = blob.ciphertext.len().max(blob.iv.len());
     ensure(bytes <= SECRET_BYTES_MAX, "a wrapped secret is too long")?;
     ensure(!blob.ciphertext.is_empty(), "a wrapped secret is empty")
 }
 
+/// Checks the length of an unwrapped secret or of random bytes from a seal plugin.
 pub(crate) fn secret(bytes: Vec<u8>) -> Result<Secret<Vec<u8>>> {
     let secret = Secret::new(bytes);
     ensure(secret.expose().len() <= SECRET_BYTES_MAX, "a secret is too long")?;

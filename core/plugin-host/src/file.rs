@@ -22,13 +22,13 @@ pub(crate) struct PluginFile {
 
 /// The file format of a plugin.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Form {
+pub(crate) enum Format {
     Elf,
     Wasm,
 }
 
-/// Returns the path of a plugin's file. A relative path starts at `plugin_directory`, or at the working
-/// directory if there is none.
+/// Returns the path of a plugin's file. A relative path starts at `plugin_directory`, or at the
+/// working directory if there is none.
 pub(crate) fn path_of(path: &Path, plugin_directory: Option<&Path>) -> PathBuf {
     match plugin_directory {
         Some(folder) => folder.join(path),
@@ -57,13 +57,13 @@ impl PluginFile {
     }
 
     /// Detects the format of a plugin's file by its first bytes.
-    pub(crate) fn form(&self) -> Result<Form, LoadError> {
+    pub(crate) fn format(&self) -> Result<Format, LoadError> {
         if self.bytes.starts_with(b"\x7fELF") {
-            Ok(Form::Elf)
+            Ok(Format::Elf)
         } else if self.bytes.starts_with(b"\0asm") {
-            Ok(Form::Wasm)
+            Ok(Format::Wasm)
         } else {
-            Err(LoadError::UnknownForm)
+            Err(LoadError::UnknownFormat)
         }
     }
 }

@@ -42,5 +42,5 @@ pub use crate::{
     load_error::LoadError,
     report::ReportSummary,
     runtime::{Change, OpenedStorage, ReloadRequest, ReloadResult, Runtime},
-    spec::{GrantTls, Loaded, Loader, PluginLimits, PluginSpec, SandboxGrant},
+    spec::{GrantTls, LoadedPlugin, Loader, PluginLimits, PluginSpec, SandboxGrant},
 };

@@ -1,18 +1,22 @@
 //! Checks the file of a `plugin` stanza and loads it with the loader for its format.
 
+#[cfg(all(feature = "native", target_os = "linux"))]
+use crate::native::{check as check_native, load as load_native};
+#[cfg(feature = "wasm")]
+use crate::wasm::{check as check_wasm, load as load_wasm};
 use crate::{
-    Error, HostVersion, LoadError, Loaded, PluginSpec, ReportSummary,
-    file::{Form, PluginFile},
+    Error, HostVersion, LoadError, LoadedPlugin, PluginSpec, ReportSummary,
+    file::{Format, PluginFile},
 };
 
 /// Loads a plugin. Its code runs only after its digest, kind and ABI version have been checked.
-pub fn load(spec: &PluginSpec) -> Result<Loaded, Error> {
-    load_for(spec, HostVersion::Ours)
+pub fn load(spec: &PluginSpec) -> Result<LoadedPlugin, Error> {
+    load_for(spec, HostVersion::Current)
 }
 
 /// Loads a plugin as an older or newer server would. Used to test plugins.
-pub fn load_for(spec: &PluginSpec, host: HostVersion) -> Result<Loaded, Error> {
-    loaded(spec, host).map_err(|source| Error::Load {
+pub fn load_for(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, Error> {
+    load_file(spec, host).map_err(|source| Error::Load {
         kind: spec.kind,
         name: spec.name.clone(),
         path: spec.path.clone(),
@@ -24,27 +28,27 @@ pub fn load_for(spec: &PluginSpec, host: HostVersion) -> Result<Loaded, Error> {
 ///
 /// Errors that only the dynamic linker or the WASM compiler can find are not included.
 pub fn check_file(spec: &PluginSpec) -> Vec<LoadError> {
-    let form = PluginFile::read(&spec.path).and_then(|image| Ok((image.form()?, image)));
-    let (form, image) = match form {
+    let detected = PluginFile::read(&spec.path).and_then(|file| Ok((file.format()?, file)));
+    let (format, file) = match detected {
         Ok(found) => found,
         Err(error) => return vec![error],
     };
-    let mut errors: Vec<LoadError> = image.check_digest(spec).err().into_iter().collect();
-    errors.extend(match form {
-        Form::Elf => check_native(spec, &image),
-        Form::Wasm => check_wasm(spec, &image),
+    let mut errors: Vec<LoadError> = file.check_digest(spec).err().into_iter().collect();
+    errors.extend(match format {
+        Format::Elf => check_native(spec, &file.bytes),
+        Format::Wasm => check_wasm(spec, &file.bytes),
     });
     errors
 }
 
-fn loaded(spec: &PluginSpec, host: HostVersion) -> Result<Loaded, LoadError> {
-    // Read before the files are used, so that the next reload notices a change in between.
+fn load_file(spec: &PluginSpec, host: HostVersion) -> Result<LoadedPlugin, LoadError> {
+    // The digest is computed first, so that the next reload notices any later change of TLS files.
     let tls_digest = spec.tls_digest();
-    let image = PluginFile::read(&spec.path)?;
-    image.check_digest(spec)?;
-    let mut loaded = match image.form()? {
-        Form::Elf => native(spec, image, host)?,
-        Form::Wasm => wasm(spec, image)?,
+    let file = PluginFile::read(&spec.path)?;
+    file.check_digest(spec)?;
+    let mut loaded = match file.format()? {
+        Format::Elf => load_native(spec, file, host)?,
+        Format::Wasm => load_wasm(spec, file)?,
     };
     loaded.tls_digest = tls_digest;
     let report = spec.report.as_deref();
@@ -52,42 +56,22 @@ fn loaded(spec: &PluginSpec, host: HostVersion) -> Result<Loaded, LoadError> {
     Ok(loaded)
 }
 
-#[cfg(all(feature = "native", target_os = "linux"))]
-fn native(spec: &PluginSpec, image: PluginFile, host: HostVersion) -> Result<Loaded, LoadError> {
-    crate::native::load(spec, image, host)
-}
-
-#[cfg(all(feature = "native", target_os = "linux"))]
-fn check_native(spec: &PluginSpec, image: &PluginFile) -> Vec<LoadError> {
-    crate::native::check(spec, &image.bytes)
-}
-
 #[cfg(not(all(feature = "native", target_os = "linux")))]
-fn check_native(_spec: &PluginSpec, _image: &PluginFile) -> Vec<LoadError> {
+fn check_native(_spec: &PluginSpec, _bytes: &[u8]) -> Vec<LoadError> {
     vec![LoadError::NoLoader("native")]
 }
 
 #[cfg(not(all(feature = "native", target_os = "linux")))]
-fn native(_spec: &PluginSpec, _image: PluginFile, _host: HostVersion) -> Result<Loaded, LoadError> {
+fn load_native(_: &PluginSpec, _: PluginFile, _: HostVersion) -> Result<LoadedPlugin, LoadError> {
     Err(LoadError::NoLoader("native"))
 }
 
-#[cfg(feature = "wasm")]
-fn wasm(spec: &PluginSpec, image: PluginFile) -> Result<Loaded, LoadError> {
-    crate::wasm::load(spec, image.bytes, image.digest)
-}
-
-#[cfg(feature = "wasm")]
-fn check_wasm(spec: &PluginSpec, image: &PluginFile) -> Vec<LoadError> {
-    crate::wasm::check(spec, &image.bytes)
-}
-
 #[cfg(not(feature = "wasm"))]
-fn check_wasm(_spec: &PluginSpec, _image: &PluginFile) -> Vec<LoadError> {
+fn check_wasm(_spec: &PluginSpec, _bytes: &[u8]) -> Vec<LoadError> {
     vec![LoadError::NoLoader("WASM")]
 }
 
 #[cfg(not(feature = "wasm"))]
-fn wasm(_spec: &PluginSpec, _image: PluginFile) -> Result<Loaded, LoadError> {
+fn load_wasm(_spec: &PluginSpec, _file: PluginFile) -> Result<LoadedPlugin, LoadError> {
     Err(LoadError::NoLoader("WASM"))
 }

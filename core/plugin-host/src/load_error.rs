@@ -12,7 +12,7 @@ pub enum LoadError {
     /// The plugin file exists but cannot be read.
     #[error("the plugin file cannot be read: {0}; give the server's user read permission")]
     Unreadable(io::Error),
-    /// The path leads to a folder, a device or a pipe.
+    /// The plugin's path leads to a folder, a device or a pipe.
     #[error("the plugin is not a regular file; correct \"path\" in its stanza")]
     NotAFile,
     /// The plugin file exceeds [`FILE_BYTES_MAX`](crate::FILE_BYTES_MAX).
@@ -46,7 +46,7 @@ pub enum LoadError {
     },
     /// The plugin file has an unknown format.
     #[error("the file is neither a library (ELF) nor a WASM component; name the built plugin")]
-    UnknownForm,
+    UnknownFormat,
     /// This server was built without the loader for the file's format.
     #[error("this server was built without support for {0} plugins; use a build that has it")]
     NoLoader(&'static str),
@@ -58,12 +58,12 @@ pub enum LoadError {
     NotTrusted,
     /// The plugin's native library cannot be parsed.
     #[error("the library cannot be read ({0}); it may be cut off: copy or build it again")]
-    Broken(String),
+    Malformed(String),
     /// The plugin's native library was built for another processor architecture.
     #[error(
         "the library was built for {found}, but this machine is {wanted}; build it for {wanted}"
     )]
-    Machine {
+    WrongArchitecture {
         /// Processor architecture that the native plugin was built for.
         found: String,
         /// Processor architecture of the server's machine.
@@ -93,7 +93,7 @@ pub enum LoadError {
         "the plugin was built for the older ABI {found}, and this server has {ours}; build it again \
          with this server's SDK"
     )]
-    Older {
+    OlderAbi {
         /// ABI version of the plugin.
         found: String,
         /// ABI version of this server.
@@ -104,7 +104,7 @@ pub enum LoadError {
         "the plugin was built for the newer ABI {found}, and this server has {ours}; use a newer \
          server, or build the plugin with this server's SDK"
     )]
-    Newer {
+    NewerAbi {
         /// ABI version of the plugin.
         found: String,
         /// ABI version of this server.
@@ -123,7 +123,7 @@ pub enum LoadError {
     #[cfg(feature = "wasm")]
     #[error(transparent)]
     Component(Box<crate::wasm::ComponentError>),
-    /// The entry point returned no function table, or an invalid one.
+    /// The native plugin's threads cannot be started, or its function table is missing or invalid.
     #[error("the plugin does not start ({0}); the server's log may say more")]
     Refused(String),
 }

@@ -10,10 +10,14 @@
 //! - `arguments.rs`: conversion of arguments to the ABI. `answer.rs`: conversion of results.
 //! - `packed.rs`: decoding of the packed lists in answers.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
-//! - `library.rs`: a loaded library, and the execution of its calls: threads, deadlines, cancellation,
-//!   answers.
+//! - `library.rs`: a loaded library, and the execution of its calls: threads, deadlines,
+//!   cancellation, answers.
 //! - `instance.rs`: an opened instance, which is closed after its last call.
 //! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts, implemented by calls.
+//!
+//! `library.rs`, `arguments.rs` and `instance.rs` use each other on purpose. The library owns the
+//! arguments of pending calls, and the arguments keep their instance open. A dropped instance asks
+//! the library to close it.
 
 #![expect(unsafe_code, reason = "a C ABI consists of raw pointers and function tables")]
 
@@ -26,7 +30,7 @@ use plugin_api::{
 };
 
 use crate::{
-    HostVersion, LoadError, Loaded, Loader, PluginSpec, ProviderKind,
+    HostVersion, LoadError, LoadedPlugin, Loader, PluginSpec, ProviderKind,
     file::PluginFile,
     native::{
         library::Library,
@@ -65,7 +69,7 @@ const RTLD_NODELETE: c_int = 0x1000;
 
 type Entry = unsafe extern "C" fn(*const SrHost) -> *const SrPlugin;
 
-/// Returns everything that is wrong with a library or its stanza. None of its code runs.
+/// Returns all errors of a plugin's library and its stanza. No code of the library runs.
 pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     let kind = image::manifest(bytes).and_then(|it| check_kind(spec.kind, &it)).err();
     let trust = (!spec.trust_full).then_some(LoadError::NotTrusted);
@@ -77,14 +81,14 @@ pub(crate) fn load(
     spec: &PluginSpec,
     file: PluginFile,
     host: HostVersion,
-) -> Result<Loaded, LoadError> {
+) -> Result<LoadedPlugin, LoadError> {
     let manifest = image::manifest(&file.bytes)?;
     check_kind(spec.kind, &manifest)?;
     if !spec.trust_full {
         return Err(LoadError::NotTrusted);
     }
     let library = Library::load(spec, &file.bytes, host, &manifest)?;
-    Ok(Loaded {
+    Ok(LoadedPlugin {
         provider: Arc::new(NativeProvider::new(library)),
         manifest,
         digest: file.digest,
@@ -110,11 +114,12 @@ impl Library {
         host: HostVersion,
         manifest: &Manifest,
     ) -> Result<&'static Self, LoadError> {
-        let file = image::sealed(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
+        let file =
+            image::sealed_copy(bytes).map_err(|error| LoadError::Linker(error.to_string()))?;
         let path = format!("/proc/self/fd/{}", file.as_raw_fd());
         let flags = unix::RTLD_NOW | unix::RTLD_LOCAL | RTLD_NODELETE;
         let failed = |error: libloading::Error| {
-            // The source names the missing symbol or library; the error itself only says "dlopen failed".
+            // The error only says "dlopen failed". Its source names the missing symbol or library.
             let why = std::error::Error::source(&error);
             let why = why.map_or_else(|| error.to_string(), ToString::to_string);
             LoadError::Linker(why.replace(&path, &spec.path.to_string_lossy()))

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use plugin_api::{HaLock, Seal, Settings, Storage, Transport};
 
 use crate::{
-    Catalog, Error, Loaded, PluginSpec, ProviderKind,
+    Catalog, Error, LoadedPlugin, PluginSpec, ProviderKind,
     runtime::{
         ha_lock::ReloadableHaLock, metrics::ProviderMetrics, seal::ReloadableSeal,
         storage::ReloadableStorage,
@@ -41,7 +41,7 @@ pub struct Runtime {
     catalog: Mutex<Catalog>,
     open: Mutex<Vec<Arc<OpenProvider>>>,
     /// Plugins that a reload loaded but could not use. The next reload may use them.
-    spare: Mutex<Vec<(PluginSpec, Loaded)>>,
+    spare: Mutex<Vec<(PluginSpec, LoadedPlugin)>>,
     /// Held during a reload, so that reloads run one after the other.
     reloading: tokio::sync::Mutex<()>,
 }

@@ -31,8 +31,8 @@ pub struct PluginSpec {
 }
 
 impl PluginSpec {
-    /// Returns a digest of the TLS files that grants name. These files can change without a change of
-    /// the stanza, and a reload must notice that.
+    /// Returns a digest of the TLS files that grants name. These files can change without a change
+    /// of the stanza, and a reload must notice that.
     pub(crate) fn tls_digest(&self) -> [u8; 32] {
         let mut all = Vec::new();
         for grant in &self.grants {
@@ -101,10 +101,10 @@ pub struct PluginLimits {
     pub memory_bytes: u64,
     /// Maximum duration of a plugin call, even if its deadline is later.
     pub call_time: Duration,
-    /// Most bytes that a plugin passes to the server in one result or in the arguments of one call.
-    /// Applies to sandboxed plugins. Their computing time is limited by `call_time`.
+    /// Maximum number of bytes that a sandboxed plugin passes to the server in one result or call.
+    /// This is not a limit on computing time, which `call_time` limits.
     pub fuel: u64,
-    /// Number of plugin instances that stay open between calls. Applies to sandboxed plugins.
+    /// Maximum number of instances of a sandboxed plugin. A plugin that is not shareable has one.
     pub instances: usize,
     /// Maximum number of the plugin's log lines per second. Further lines are counted and dropped.
     pub log_lines_per_second: u32,
@@ -112,7 +112,7 @@ pub struct PluginLimits {
 
 /// A provider that was loaded from a file.
 #[derive(Clone)]
-pub struct Loaded {
+pub struct LoadedPlugin {
     /// The provider that the loaded plugin implements. It is not open yet.
     pub provider: Arc<dyn Provider>,
     /// Manifest of the loaded plugin.
@@ -149,9 +149,9 @@ impl Default for PluginLimits {
     }
 }
 
-impl fmt::Debug for Loaded {
+impl fmt::Debug for LoadedPlugin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Loaded")
+        f.debug_struct("LoadedPlugin")
             .field("manifest", &self.manifest)
             .field("digest", &hex::encode(self.digest))
             .field("loader", &self.loader)

@@ -99,7 +99,7 @@ fn origins(values: &mut Values) -> Result<Vec<String>, String> {
     if origins.iter().any(|origin| origin.contains('@')) {
         return Err(
             "\"origins\" contains a user name; remove it, and put the credentials into the \
-                    stanza that uses the plugin"
+             stanza that uses the plugin"
                 .to_owned(),
         );
     }
@@ -127,21 +127,22 @@ fn incomplete(present: &str, missing: &str) -> String {
 impl PluginLimits {
     fn from_values(mut values: Values) -> Result<Self, String> {
         let mut limits = Self::default();
-        if let Some(bytes) = number(&mut values, "memory", |text| units::size(text).ok())? {
+        if let Some(bytes) = take_limit(&mut values, "memory", |text| units::size(text).ok())? {
             limits.memory_bytes = bytes;
         }
-        if let Some(time) = number(&mut values, "call_time", call_time)? {
+        if let Some(time) = take_limit(&mut values, "call_time", call_time)? {
             limits.call_time = time;
         }
-        if let Some(fuel) = number(&mut values, "fuel", |text| text.parse().ok())? {
+        if let Some(fuel) = take_limit(&mut values, "fuel", |text| text.parse().ok())? {
             limits.fuel = fuel;
         }
         let instances =
             |text: &str| text.parse().ok().filter(|it| (1..=INSTANCES_MAX).contains(it));
-        if let Some(instances) = number(&mut values, "instances", instances)? {
+        if let Some(instances) = take_limit(&mut values, "instances", instances)? {
             limits.instances = instances;
         }
-        if let Some(lines) = number(&mut values, "log_lines_per_second", |text| text.parse().ok())?
+        if let Some(lines) =
+            take_limit(&mut values, "log_lines_per_second", |text| text.parse().ok())?
         {
             limits.log_lines_per_second = lines;
         }
@@ -162,7 +163,7 @@ fn finish(values: &Values) -> Result<(), String> {
     }
 }
 
-fn number<T>(
+fn take_limit<T>(
     values: &mut Values,
     name: &str,
     parse: impl FnOnce(&str) -> Option<T>,

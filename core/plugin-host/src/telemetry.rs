@@ -88,9 +88,9 @@ impl PluginTelemetry {
 
     /// Updates the metric `plugin.<plugin>.<name>`, unless a limit on metrics is exceeded.
     pub(crate) fn metric(&self, name: &str, labels: &[(String, String)], update: &MetricUpdate) {
-        let texts = labels.iter().flat_map(|(name, value)| [name, value]);
+        let mut texts = labels.iter().flat_map(|(name, value)| [name, value]);
         let fits = |text: &str| text.len() <= METRIC_BYTES_MAX;
-        if labels.len() > LABELS_MAX || !fits(name) || !texts.into_iter().all(|it| fits(it)) {
+        if labels.len() > LABELS_MAX || !fits(name) || !texts.all(|it| fits(it)) {
             self.log(
                 Level::WARN,
                 "dropped a metric: its name or a label is too long, or it has too many labels",

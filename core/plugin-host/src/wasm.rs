@@ -1,4 +1,5 @@
-//! Loader for plugins that are WASM components. They run in a sandbox and reach only what is granted.
+//! Loader for plugins that are WASM components. They run in a sandbox and can use only the
+//! resources that their stanza grants. The running code of a component is called the guest.
 //!
 //! ```text
 //! load      outline → grants → compile → link      once; no code of the component runs
@@ -6,24 +7,25 @@
 //! call      contract → pool → instance → guest → checked answer
 //! ```
 //!
-//! An instance serves one call at a time. After a trap, a timeout or an exhausted limit it is dropped,
-//! and the next call gets a new one.
+//! An instance serves one call at a time. After a trap, a timeout or an exhausted limit it is
+//! dropped, and the next call gets a new one.
 //!
-//! - `outline.rs`, `component_error.rs`: imports and exports of a file, and the reasons why it is refused.
+//! - `outline.rs`, `component_error.rs`: imports and exports of a file, and errors of loading it.
 //! - `grants.rs`, `folders.rs`, `http.rs`, `tcp.rs`, `addresses.rs`: access to the machine and the
 //!   network. `limits.rs`, `log_stream.rs`: limits on memory and resources, and the log of a guest.
 //! - `component.rs`, `engine.rs`, `bindings.rs`: the compiled component and its interfaces.
-//!   `compiled.rs`: its code on disk.
+//!   `code_cache.rs`: its compiled code on disk.
 //! - `instance.rs`, `host_state.rs`: one instance, and the host's state for it. `linker.rs`: the
 //!   functions of the host that it can call.
-//! - `pool.rs`, `worker.rs`, `counters.rs`: the instances of a provider, the threads they run on, and
-//!   their number.
-//! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts. `convert.rs`: their types.
+//! - `pool.rs`, `worker.rs`, `counters.rs`: the instances of a provider, the threads they run on,
+//!   and their number.
+//! - `provider.rs`, `storage.rs`, `ha_lock.rs`, `seal.rs`: the contracts.
+//! - `convert.rs`: conversion between the types of WIT and Rust.
 //! - `check.rs` in the crate root: validation of answers, and the limits on them.
 
 mod addresses;
 mod bindings;
-mod compiled;
+mod code_cache;
 mod component;
 mod component_error;
 mod convert;
@@ -52,16 +54,14 @@ use plugin_api::{Manifest, manifest::WASM_SECTION};
 
 pub use crate::wasm::component_error::ComponentError;
 use crate::{
-    LoadError, Loaded, Loader, PluginSpec,
+    LoadError, LoadedPlugin, Loader, PluginSpec,
+    file::PluginFile,
     wasm::{component::CompiledComponent, outline::Outline, provider::WasmProvider},
 };
 
 /// Loads a component: checks its exports, imports and grants, and compiles it. No code of it runs.
-pub(crate) fn load(
-    spec: &PluginSpec,
-    bytes: Vec<u8>,
-    digest: [u8; 32],
-) -> Result<Loaded, LoadError> {
+pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, LoadError> {
+    let PluginFile { bytes, digest } = file;
     let outline = Outline::read(&bytes)?;
     let manifest = manifest(spec, &outline)?;
     outline.check_exports(spec.kind)?;
@@ -71,19 +71,18 @@ pub(crate) fn load(
     let component = CompiledComponent::compile(spec, &bytes)?;
     let instances = component.instances.clone();
     let provider = Arc::new(WasmProvider::new(Arc::new(component)));
-    let tls_digest = [0; 32];
-    Ok(Loaded {
+    Ok(LoadedPlugin {
         provider,
         manifest,
         digest,
         loader: Loader::Wasm,
         report: None,
-        tls_digest,
+        tls_digest: [0; 32],
         instances,
     })
 }
 
-/// Returns everything that is wrong with a component or its stanza, before it is compiled.
+/// Returns all errors of a component and its stanza that can be found without compiling it.
 pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     let outline = match Outline::read(bytes) {
         Ok(outline) => outline,

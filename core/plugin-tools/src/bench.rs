@@ -77,34 +77,34 @@ pub fn bench(target: &Target, count: usize, size: usize) -> crate::Result<Vec<Ca
     log::print_plugin_log();
     runtime::block_on(async {
         let subject = Subject::load(target)?;
-        measured(&subject, Load { count, size }).await.map_err(|error| {
+        measure_provider(&subject, Load { count, size }).await.map_err(|error| {
             crate::Error::new(format!("{}: {error} ({:?})", subject.about.name, error.kind))
         })
     })
 }
 
-async fn measured(subject: &Subject, load: Load) -> Result<Vec<CallTimes>> {
+async fn measure_provider(subject: &Subject, load: Load) -> Result<Vec<CallTimes>> {
     let opened = subject.open(&[]).await?;
     let mut all = Vec::new();
     if let Some(storage) = opened.storage {
         let inmem: Arc<dyn Storage> = Arc::new(storage::Inmem::new());
-        let inmem = of_storage(&inmem, load).await?;
-        let calls = of_storage(&storage, load).await?;
+        let inmem = measure_storage(&inmem, load).await?;
+        let calls = measure_storage(&storage, load).await?;
         all.extend(calls.into_iter().zip(inmem).map(|((call, times), (_, inmem_times))| {
             CallTimes { call, times, inmem_times: Some(inmem_times) }
         }));
         storage.close().await?;
     }
     if let Some(lock) = opened.ha_lock {
-        all.extend(of_lock(&lock, load).await?.map(without_comparison));
+        all.extend(measure_lock(&lock, load).await?.map(without_comparison));
     }
     if let Some(seal) = opened.seal {
-        all.extend(of_seal(&seal, load).await?.map(without_comparison));
+        all.extend(measure_seal(&seal, load).await?.map(without_comparison));
     }
     Ok(all)
 }
 
-async fn of_storage(
+async fn measure_storage(
     storage: &Arc<dyn Storage>,
     load: Load,
 ) -> Result<[(&'static str, Latencies); 4]> {
@@ -127,7 +127,10 @@ async fn of_storage(
     Ok([("put", put), ("get", get), ("list", list), ("delete", delete)])
 }
 
-async fn of_lock(lock: &Arc<dyn HaLock>, load: Load) -> Result<[(&'static str, Latencies); 3]> {
+async fn measure_lock(
+    lock: &Arc<dyn HaLock>,
+    load: Load,
+) -> Result<[(&'static str, Latencies); 3]> {
     let ttl = Duration::from_secs(30);
     let [mut acquire, mut renew, mut release] = std::array::from_fn(|_| Latencies::new());
     let (key, owner) = ("bench/lock", "bench");
@@ -142,7 +145,7 @@ async fn of_lock(lock: &Arc<dyn HaLock>, load: Load) -> Result<[(&'static str, L
     Ok([("acquire", acquire), ("renew", renew), ("release", release)])
 }
 
-async fn of_seal(seal: &Arc<dyn Seal>, load: Load) -> Result<[(&'static str, Latencies); 2]> {
+async fn measure_seal(seal: &Arc<dyn Seal>, load: Load) -> Result<[(&'static str, Latencies); 2]> {
     let secret = Secret::new(vec![7; 32]);
     let [mut wrap, mut unwrap] = std::array::from_fn(|_| Latencies::new());
     for _ in 0..load.count {

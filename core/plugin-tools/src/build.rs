@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::{
     error::{Error, Result},
     file::PluginFile,
+    templates::Language,
     tool::{self, CARGO, JAVASCRIPT, MAKE, PYTHON},
 };
 
@@ -61,16 +62,8 @@ pub fn build(folder: &Path, target: &str, report: &dyn Fn(&str)) -> Result<Built
     })
 }
 
-/// Programming language of a plugin project.
-enum Language {
-    Rust,
-    C,
-    Python,
-    JavaScript,
-}
-
-/// Returns an error if no server can load the file, whatever its stanza grants: for example, if the
-/// plugin imports something that no server provides.
+/// Fails if no server can load the plugin, whatever its stanza grants. For example, the plugin may
+/// import an interface that no server provides.
 fn check(file: &PluginFile) -> Result<()> {
     let errors = plugin_host::check_file(&file.spec()?);
     match errors.iter().find(|error| error.missing_grant().is_none()) {
@@ -104,7 +97,7 @@ fn rust(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
     match target {
         "native" => arguments.extend(["--features", "native"]),
         "wasm" => {
-            if !wasm_target_is_there(WASM) {
+            if !is_target_installed(WASM) {
                 return Err(Error::new(format!(
                     "the Rust target {WASM} is not installed; install it with: rustup target add \
                      {WASM}"
@@ -124,7 +117,7 @@ fn rust(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> {
     })
 }
 
-fn wasm_target_is_there(target: &str) -> bool {
+fn is_target_installed(target: &str) -> bool {
     let folder = tool::output("rustc", &["--print", "target-libdir", "--target", target]);
     folder.is_some_and(|folder| Path::new(folder.trim()).is_dir())
 }
@@ -143,16 +136,14 @@ fn library(message: &Value) -> Option<PathBuf> {
 
 /// Runs the `Makefile` of the project, which lists the libraries that the plugin uses.
 fn c(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let output = output(folder, "so")?;
-    let file = output.strip_prefix(folder).unwrap_or(&output).display().to_string();
+    let file = output_file(folder, "so")?;
     MAKE.run(folder, &[&format!("PLUGIN={file}")], report)?;
-    Ok(output)
+    Ok(folder.join(file))
 }
 
 fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let output = output(folder, "wasm")?;
-    let (description, world) = described(folder)?;
-    let file = output.strip_prefix(folder).unwrap_or(&output).display().to_string();
+    let file = output_file(folder, "wasm")?;
+    let (description, world) = read_plugin_json(folder)?;
     let world =
         if wants_http(&description) { world.replace("-plugin", "-http-plugin") } else { world };
     // Two interfaces are called "types". Their Python modules need names that do not depend on
@@ -162,16 +153,16 @@ fn python(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     arguments.extend(["--import-interface-name", "wasi:http/types@0.2.0=http_types"]);
     arguments.extend(["componentize", "app", "-o", &file]);
     PYTHON.run(folder, &arguments, report)?;
-    with_manifest(&output, &description)?;
+    let output = folder.join(&file);
+    append_manifest(&output, &description)?;
     Ok(output)
 }
 
 fn javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
-    let output = output(folder, "wasm")?;
-    let (description, world) = described(folder)?;
-    let file = output.strip_prefix(folder).unwrap_or(&output).display().to_string();
-    let here = folder.join("node_modules").is_dir();
-    if !here && tool::output("componentize-js", &["--version"]).is_none() {
+    let file = output_file(folder, "wasm")?;
+    let (description, world) = read_plugin_json(folder)?;
+    let has_local_tools = folder.join("node_modules").is_dir();
+    if !has_local_tools && tool::output("componentize-js", &["--version"]).is_none() {
         return Err(Error::new(format!(
             "componentize-js is not installed; install it with: npm --prefix {} ci",
             folder.display()
@@ -185,7 +176,8 @@ fn javascript(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
         arguments.push("http");
     }
     JAVASCRIPT.run(folder, &arguments, report)?;
-    with_manifest(&output, &description)?;
+    let output = folder.join(&file);
+    append_manifest(&output, &description)?;
     Ok(output)
 }
 
@@ -195,19 +187,18 @@ fn wants_http(description: &str) -> bool {
         .is_ok_and(|description| description.get("http") == Some(&Value::Bool(true)))
 }
 
-/// Creates the `build` folder and returns the path for the built plugin: `build/<name of the
-/// project folder>.<end>`.
-fn output(folder: &Path, end: &str) -> Result<PathBuf> {
+/// Creates the `build` folder. Returns the path for the built plugin, relative to the project:
+/// `build/<name of the project folder>.<extension>`.
+fn output_file(folder: &Path, extension: &str) -> Result<String> {
     let failed = |error: std::io::Error| Error::new(format!("{}: {error}", folder.display()));
-    let whole = fs::canonicalize(folder).map_err(failed)?;
-    let name = whole.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let build = folder.join("build");
-    fs::create_dir_all(&build).map_err(failed)?;
-    Ok(build.join(format!("{name}.{end}")))
+    let absolute = fs::canonicalize(folder).map_err(failed)?;
+    let name = absolute.file_name().unwrap_or_default().to_string_lossy();
+    fs::create_dir_all(folder.join("build")).map_err(failed)?;
+    Ok(format!("build/{name}.{extension}"))
 }
 
 /// Reads `plugin.json`. Returns the manifest and the WIT world to build for.
-fn described(folder: &Path) -> Result<(String, String)> {
+fn read_plugin_json(folder: &Path) -> Result<(String, String)> {
     let path = folder.join("plugin.json");
     let failed = |why: String| Error::new(format!("{}: {why}", path.display()));
     let text = fs::read_to_string(&path).map_err(|error| failed(error.to_string()))?;
@@ -226,7 +217,7 @@ fn described(folder: &Path) -> Result<(String, String)> {
 }
 
 /// Appends the manifest to a component as a custom section.
-fn with_manifest(path: &Path, manifest: &str) -> Result<()> {
+fn append_manifest(path: &Path, manifest: &str) -> Result<()> {
     let failed = |error: std::io::Error| Error::new(format!("{}: {error}", path.display()));
     let name = WASM_SECTION.as_bytes();
     let mut content = leb128(name.len());

@@ -6,7 +6,7 @@ use plugin_host::PluginSpec;
 
 use crate::{
     error::Result,
-    file::{ENTRY, Form, PluginFile, linker},
+    file::{ENTRY, Format, PluginFile, linker},
     runtime, subject,
 };
 
@@ -51,7 +51,7 @@ fn problem(text: impl Into<String>) -> Finding {
 pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Finding>> {
     let file = PluginFile::read(path)?;
     let config = config.map(subject::load_config).transpose()?;
-    let mut findings = described(&file);
+    let mut findings = describe(&file);
     let stanza = config.as_ref().and_then(|config| {
         let folder = config.plugin_directory.as_deref();
         Some(PluginSpec::from_stanza(subject::stanza(&file, config)?, folder))
@@ -68,10 +68,10 @@ pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Fin
         None => file.spec().map_err(|error| error.to_string()),
     };
     match spec {
-        // The stanza may still name another folder.
+        // The stanza may name a file in another folder, but the given file is checked.
         Ok(spec) => {
             let spec = PluginSpec { path: file.path.clone(), ..spec };
-            findings.extend(checked(&file, &spec, has_stanza, load));
+            findings.extend(check(&file, &spec, has_stanza, load));
         }
         Err(error) => findings.push(problem(error)),
     }
@@ -79,13 +79,13 @@ pub fn diagnose(path: &str, config: Option<&Path>, load: bool) -> Result<Vec<Fin
 }
 
 /// Returns findings about the plugin's manifest and the exports.
-fn described(file: &PluginFile) -> Vec<Finding> {
+fn describe(file: &PluginFile) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Ok(manifest) = &file.manifest {
         let kinds = manifest.kinds.join(", ");
         findings.push(ok(format!("the manifest says {kinds} \"{}\"", manifest.name)));
     }
-    let Form::Library(library) = &file.form else { return findings };
+    let Format::Library(library) = &file.format else { return findings };
     if library.has_entry() {
         findings.push(ok(format!("it exports {ENTRY}")));
     }
@@ -101,7 +101,7 @@ fn described(file: &PluginFile) -> Vec<Finding> {
 
 /// Checks a plugin file with the server's loader and the system's dynamic linker, and returns the
 /// findings.
-fn checked(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> Vec<Finding> {
+fn check(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -> Vec<Finding> {
     let mut findings: Vec<Finding> = plugin_host::check_file(spec)
         .iter()
         .map(|error| match error.missing_grant() {
@@ -110,24 +110,27 @@ fn checked(file: &PluginFile, spec: &PluginSpec, has_stanza: bool, load: bool) -
             _ => problem(error.to_string()),
         })
         .collect();
-    let is_library = matches!(file.form, Form::Library(_));
+    let is_library = matches!(file.format, Format::Library(_));
     if is_library {
         match linker::missing(&file.path) {
-            None => findings.push(note("libraries and symbols were not checked: this system has no suitable dynamic linker")),
+            None => findings.push(note(
+                "libraries and symbols were not checked: this system has no suitable dynamic \
+                 linker",
+            )),
             Some(missing) if missing.is_empty() => {
                 findings.push(ok("all libraries and symbols are found"));
             }
             Some(missing) => findings.extend(missing.into_iter().map(problem)),
         }
     }
-    let is_sound = !findings.iter().any(|finding| finding.severity != Severity::Ok);
-    if is_sound && (load || !is_library) {
-        findings.push(loaded(spec));
+    let is_ok = findings.iter().all(|finding| finding.severity == Severity::Ok);
+    if is_ok && (load || !is_library) {
+        findings.push(try_load(spec));
     }
     findings
 }
 
-fn loaded(spec: &PluginSpec) -> Finding {
+fn try_load(spec: &PluginSpec) -> Finding {
     // The loader may need an async runtime.
     let outcome = runtime::block_on(async {
         Ok(match plugin_host::load(spec) {

@@ -49,7 +49,7 @@ impl Factory {
     pub(crate) async fn opened(&self) -> Result<Opened> {
         let mut opened = self.opened.lock().await;
         if opened.is_none() {
-            *opened = Some(self.fresh().await?);
+            *opened = Some(self.open_with_retries().await?);
         }
         Ok(opened.clone().unwrap_or_default())
     }
@@ -79,7 +79,7 @@ impl Factory {
     }
 
     /// Opens the provider again, and retries until the previous handle has released its files.
-    async fn fresh(&self) -> Result<Opened> {
+    async fn open_with_retries(&self) -> Result<Opened> {
         let start = Instant::now();
         loop {
             match self.subject.open(&[]).await {
@@ -91,23 +91,23 @@ impl Factory {
     }
 
     /// Opens the provider under test again, and replaces its shared handles.
-    async fn again(&self) -> Result<Opened> {
+    async fn open_again(&self) -> Result<Opened> {
         *self.opened.lock().await = None;
         self.opened().await
     }
 
     /// Opens the tested provider so that it connects to the conformance suite's proxy (`host:port`)
     /// instead of directly to its external service.
-    async fn at(&self, proxy: &str, more: &[(&str, &str)]) -> Result<Opened> {
+    async fn open_through_proxy(&self, proxy: &str, more: &[(&str, &str)]) -> Result<Opened> {
         let setting = self.options.address_setting.as_deref().unwrap_or_default();
         self.subject.open_at(setting, proxy, more).await
     }
 
     /// Opens the provider under test at `address`, with a wrong password. Returns `None` if no
     /// setting for a password is known.
-    async fn denied(&self, address: &str, password: &str) -> Option<Result<Opened>> {
+    async fn open_with_password(&self, address: &str, password: &str) -> Option<Result<Opened>> {
         let setting = self.options.password_setting.clone()?;
-        Some(self.at(address, &[(&setting, password)]).await)
+        Some(self.open_through_proxy(address, &[(&setting, password)]).await)
     }
 
     fn upstream(&self) -> String {
@@ -121,7 +121,7 @@ impl Factory {
     }
 }
 
-fn some<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
+fn required<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
     part.ok_or_else(|| {
         Error::new(ErrorKind::Internal, format!("the provider opened without a {what}"))
     })
@@ -146,7 +146,7 @@ impl Environment for Factory {
 #[async_trait]
 impl storage::Factory for Factory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
-        some("storage", self.opened().await?.storage)
+        required("storage", self.opened().await?.storage)
     }
 
     async fn second(&self) -> Result<Option<Arc<dyn Storage>>> {
@@ -158,12 +158,12 @@ impl storage::Factory for Factory {
 
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Option<Arc<dyn Storage>>> {
         drop(storage);
-        if self.options.volatile { Ok(None) } else { Ok(self.again().await?.storage) }
+        if self.options.volatile { Ok(None) } else { Ok(self.open_again().await?.storage) }
     }
 
     async fn open_with(&self, name: &str, value: &str) -> Option<Result<Arc<dyn Storage>>> {
         let opened = self.subject.open(&[(name, value)]).await;
-        Some(opened.and_then(|opened| some("storage", opened.storage)))
+        Some(opened.and_then(|opened| required("storage", opened.storage)))
     }
 
     fn network(&self) -> Option<&dyn Network<dyn Storage>> {
@@ -178,7 +178,7 @@ impl storage::Factory for Factory {
 #[async_trait]
 impl ha_lock::Factory for Factory {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
-        some("lock", self.opened().await?.ha_lock)
+        required("lock", self.opened().await?.ha_lock)
     }
 
     async fn second(&self) -> Result<Option<Arc<dyn HaLock>>> {
@@ -197,7 +197,7 @@ impl ha_lock::Factory for Factory {
         if self.options.volatile {
             return Ok(None);
         }
-        match self.again().await {
+        match self.open_again().await {
             // The test case still has a handle, and a lock cannot be closed.
             Err(error) if error.kind == ErrorKind::Conflict => Ok(None),
             opened => Ok(opened?.ha_lock),
@@ -235,7 +235,7 @@ impl loaded::Factory for Factory {
     async fn copy(&self, host: loaded::SimulatedHost) -> Option<Result<Opened>> {
         let is_library = self.subject.file()?.exports().is_some();
         let host = match host {
-            loaded::SimulatedHost::Same => HostVersion::Ours,
+            loaded::SimulatedHost::Same => HostVersion::Current,
             _ if !is_library => return None,
             loaded::SimulatedHost::Older => HostVersion::Older,
             loaded::SimulatedHost::Newer => HostVersion::Newer,
@@ -247,12 +247,12 @@ impl loaded::Factory for Factory {
 #[async_trait]
 impl seal::Factory for Factory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
-        some("seal", self.opened().await?.seal)
+        required("seal", self.opened().await?.seal)
     }
 
     async fn open_with(&self, name: &str, value: &str) -> Option<Result<Arc<dyn Seal>>> {
         let opened = self.subject.open(&[(name, value)]).await;
-        Some(opened.and_then(|opened| some("seal", opened.seal)))
+        Some(opened.and_then(|opened| required("seal", opened.seal)))
     }
 
     fn network(&self) -> Option<&dyn Network<dyn Seal>> {
@@ -274,7 +274,7 @@ macro_rules! network {
             }
 
             async fn open_at(&self, address: &str) -> Result<Arc<dyn $contract>> {
-                some($what, self.at(address, &[]).await?.$part)
+                required($what, self.open_through_proxy(address, &[]).await?.$part)
             }
 
             async fn open_denied(
@@ -282,8 +282,8 @@ macro_rules! network {
                 address: &str,
                 password: &str,
             ) -> Option<Result<Arc<dyn $contract>>> {
-                let opened = self.denied(address, password).await?;
-                Some(opened.and_then(|opened| some($what, opened.$part)))
+                let opened = self.open_with_password(address, password).await?;
+                Some(opened.and_then(|opened| required($what, opened.$part)))
             }
 
             fn connections_max(&self) -> Option<usize> {

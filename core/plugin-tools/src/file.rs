@@ -24,13 +24,13 @@ pub(crate) struct PluginFile {
     pub(crate) bytes: usize,
     /// SHA-256 digest of the plugin's file.
     pub(crate) digest: [u8; 32],
-    pub(crate) form: Form,
+    pub(crate) format: Format,
     /// The plugin's manifest, or why it cannot be read.
     pub(crate) manifest: Result<Manifest, String>,
 }
 
 /// File format of a plugin: native library or WASM component.
-pub(crate) enum Form {
+pub(crate) enum Format {
     /// A native library with the C ABI.
     Library(Library),
     /// A WASM component.
@@ -42,35 +42,29 @@ impl PluginFile {
     pub(crate) fn read(path: &str) -> Result<Self> {
         let failed = |why: String| Error::new(format!("{path}: {why}"));
         let shown = Path::new(path);
-        let size = fs::metadata(shown).map_err(|error| failed(error.to_string()))?;
-        if !size.is_file() {
+        let metadata = fs::metadata(shown).map_err(|error| failed(error.to_string()))?;
+        if !metadata.is_file() {
             return Err(failed("this is not a file; name the built plugin".to_owned()));
         }
-        if size.len() > plugin_host::FILE_BYTES_MAX {
+        if metadata.len() > plugin_host::FILE_BYTES_MAX {
             return Err(failed(format!(
                 "the file has {} bytes, but a plugin may have at most {}; remove its debug symbols",
-                size.len(),
+                metadata.len(),
                 plugin_host::FILE_BYTES_MAX
             )));
         }
         let bytes = fs::read(shown).map_err(|error| failed(error.to_string()))?;
-        let (form, section) = parsed(&bytes).map_err(failed)?;
-        let manifest = match section {
-            Some(section) => Manifest::parse(&section).map_err(|error| error.to_string()),
-            None => Err("it has none".to_owned()),
-        };
-        let manifest = match (&form, manifest) {
-            // Without a manifest, the exports of a component say what it provides.
-            (Form::Component(component), Err(_)) if component.manifest_is_absent => {
-                Ok(component.described(shown))
-            }
-            (_, manifest) => manifest,
+        let (format, section) = parse(&bytes).map_err(failed)?;
+        let manifest = match (section, &format) {
+            (Some(section), _) => Manifest::parse(&section).map_err(|error| error.to_string()),
+            (None, Format::Component(component)) => Ok(component.default_manifest(shown)),
+            (None, Format::Library(_)) => Err("it has none".to_owned()),
         };
         Ok(Self {
             path: fs::canonicalize(shown).unwrap_or_else(|_| shown.to_owned()),
             bytes: bytes.len(),
             digest: digest::sha256(&bytes),
-            form,
+            format,
             manifest,
         })
     }
@@ -83,9 +77,9 @@ impl PluginFile {
     /// Returns the name of the loader that the server uses for this plugin file: `native` or
     /// `wasm`.
     pub(crate) fn loader(&self) -> &'static str {
-        match self.form {
-            Form::Library(_) => "native",
-            Form::Component(_) => "wasm",
+        match self.format {
+            Format::Library(_) => "native",
+            Format::Component(_) => "wasm",
         }
     }
 
@@ -129,11 +123,11 @@ impl PluginFile {
         grants.dedup();
         let grants: String = grants.iter().map(|grant| format!("\n  {grant}")).collect();
         let name = &manifest.name;
-        let trust = match self.form {
-            Form::Library(_) => {
+        let trust = match self.format {
+            Format::Library(_) => {
                 "\n  # A native plugin can do all that the server can.\n  trust  = \"full\""
             }
-            Form::Component(_) => "",
+            Format::Component(_) => "",
         };
         let (path, sha256) = (self.path.display(), self.sha256());
         let mut text = String::new();
@@ -151,14 +145,14 @@ impl PluginFile {
     }
 }
 
-fn parsed(bytes: &[u8]) -> Result<(Form, Option<Vec<u8>>), String> {
+fn parse(bytes: &[u8]) -> Result<(Format, Option<Vec<u8>>), String> {
     if bytes.starts_with(b"\x7fELF") {
         let (library, section) = Library::read(bytes)?;
-        return Ok((Form::Library(library), section));
+        return Ok((Format::Library(library), section));
     }
     if bytes.starts_with(b"\0asm") {
         let (component, section) = Component::read(bytes)?;
-        return Ok((Form::Component(component), section));
+        return Ok((Format::Component(component), section));
     }
     Err("the file is neither a library (ELF) nor a WASM component; name the built plugin"
         .to_owned())

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     error::Result,
-    file::{Form, PluginFile},
+    file::{Format, PluginFile},
 };
 
 /// Description of the file of a plugin.
@@ -47,15 +47,15 @@ pub struct PluginInfo {
 pub fn inspect(path: &str) -> Result<PluginInfo> {
     let file = PluginFile::read(path)?;
     let (sha256, loader) = (file.sha256(), file.loader());
-    let (machine, glibc, exports, imports, libraries) = match file.form {
-        Form::Library(library) => (
+    let (machine, glibc, exports, imports, libraries) = match file.format {
+        Format::Library(library) => (
             Some(library.machine),
             library.glibc.map(|(major, minor)| format!("{major}.{minor}")),
             library.exports,
             library.imports,
             Some(library.needed),
         ),
-        Form::Component(component) => (None, None, component.exports, component.imports, None),
+        Format::Component(component) => (None, None, component.exports, component.imports, None),
     };
     Ok(PluginInfo {
         path: file.path,

@@ -38,7 +38,7 @@ pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<ListedProvid
     let folder = config.plugin_directory.as_deref();
     for stanza in &config.plugins {
         all.push(match PluginSpec::from_stanza(stanza, folder) {
-            Ok(spec) => of_file(&spec),
+            Ok(spec) => list_entry(&spec),
             Err(error) => ListedProvider {
                 kind: stanza.kind.clone(),
                 name: stanza.name.clone(),
@@ -51,7 +51,7 @@ pub fn list(bundled: &Catalog, config: Option<&Path>) -> Result<Vec<ListedProvid
     Ok(all)
 }
 
-fn of_file(spec: &PluginSpec) -> ListedProvider {
+fn list_entry(spec: &PluginSpec) -> ListedProvider {
     let path = spec.path.display().to_string();
     let (loader, state) = match PluginFile::read(&path) {
         Err(error) => (String::new(), error.to_string()),

@@ -5,9 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use plugin_host::ProviderKind;
+
 use crate::{
     error::{Error, Result},
-    templates::{self, Lang, PluginKind},
+    templates::{self, Language},
 };
 
 /// Maximum length of the name of a plugin.
@@ -24,8 +26,8 @@ pub struct NewPlugin {
     pub name: Option<String>,
     /// Folder for the new plugin project. If not set, it is made from the plugin's name or kind.
     pub folder: Option<PathBuf>,
-    /// Source tree of Strongroom, which contains the Rust SDK. If not set, it is looked for around
-    /// the working folder and around this program.
+    /// Source tree of Strongroom, which contains the Rust SDK. If not set, it is searched for in
+    /// the working folder, the folder of this program, and their parents.
     pub sdk: Option<PathBuf>,
 }
 
@@ -42,17 +44,15 @@ pub struct NewProject {
 
 /// Creates a project with a small working provider, which the author then adapts.
 pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
-    let kind = PluginKind::parse(&plugin.kind).ok_or_else(|| {
-        Error::new(format!("-kind={}: the kinds are storage, ha-lock and seal", plugin.kind))
-    })?;
-    let language = Lang::parse(&plugin.language).ok_or_else(|| {
+    let kind = parse_kind(&plugin.kind)?;
+    let language = Language::parse(&plugin.language).ok_or_else(|| {
         Error::new(format!("-lang={}: the languages are rust, c, python and js", plugin.language))
     })?;
     let folder = plugin.folder.clone().unwrap_or_else(|| {
         PathBuf::from(plugin.name.as_deref().unwrap_or(match kind {
-            PluginKind::Storage => "my-storage",
-            PluginKind::HaLock => "my-lock",
-            PluginKind::Seal => "my-seal",
+            ProviderKind::Storage => "my-storage",
+            ProviderKind::HaLock => "my-lock",
+            ProviderKind::Seal => "my-seal",
         }))
     });
     let name = match &plugin.name {
@@ -61,15 +61,15 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     };
     check_name(&name)?;
     let sdk =
-        if language == Lang::Rust { find_sdk(plugin.sdk.as_deref())? } else { PathBuf::new() };
+        if language == Language::Rust { find_sdk(plugin.sdk.as_deref())? } else { PathBuf::new() };
     if fs::read_dir(&folder).is_ok_and(|mut entries| entries.next().is_some()) {
         return Err(Error::new(format!("{} is not empty", folder.display())));
     }
     for (path, content) in templates::files(kind, language) {
         let content = content.replace("{{dependencies}}", templates::dependencies(kind));
-        write(&folder.join(path), &filled(&content, &name, &sdk))?;
+        write(&folder.join(path), &fill_placeholders(&content, &name, &sdk))?;
     }
-    if language == Lang::Rust {
+    if language == Language::Rust {
         // The SDK was tested with these versions. Cargo removes those that the project does not
         // use.
         let lock = sdk.join("Cargo.lock");
@@ -78,6 +78,15 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     }
     let commands = commands(&folder, kind, language);
     Ok(NewProject { folder, source: templates::source(kind, language), commands })
+}
+
+fn parse_kind(word: &str) -> Result<ProviderKind> {
+    match word {
+        "storage" => Ok(ProviderKind::Storage),
+        "ha-lock" | "ha_lock" => Ok(ProviderKind::HaLock),
+        "seal" => Ok(ProviderKind::Seal),
+        _ => Err(Error::new(format!("-kind={word}: the kinds are storage, ha-lock and seal"))),
+    }
 }
 
 fn check_name(name: &str) -> Result<()> {
@@ -119,7 +128,7 @@ fn sdk_at(folder: &Path) -> Option<PathBuf> {
     folder.join(SDK_CRATE).is_file().then(|| fs::canonicalize(folder).ok())?
 }
 
-fn filled(content: &str, name: &str, sdk: &Path) -> String {
+fn fill_placeholders(content: &str, name: &str, sdk: &Path) -> String {
     let content = templates::EXAMPLES
         .iter()
         .fold(content.to_owned(), |content, example| content.replace(example, name));
@@ -137,10 +146,10 @@ fn write(path: &Path, content: &str) -> Result<()> {
     fs::write(path, content).map_err(failed)
 }
 
-fn commands(folder: &Path, kind: PluginKind, language: Lang) -> Vec<String> {
+fn commands(folder: &Path, kind: ProviderKind, language: Language) -> Vec<String> {
     // The seal in Python calls a key service; the project contains a small one for tests.
-    let has_service = kind == PluginKind::Seal && language == Lang::Python;
-    let volatile = if kind == PluginKind::Seal { "" } else { " -volatile" };
+    let has_service = kind == ProviderKind::Seal && language == Language::Python;
+    let volatile = if kind == ProviderKind::Seal { "" } else { " -volatile" };
     let mut commands =
         vec![format!("cd {}", folder.display()), "strongroom plugin build".to_owned()];
     commands.extend(has_service.then(|| "python3 kms.py &".to_owned()));

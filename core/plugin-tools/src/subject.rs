@@ -13,7 +13,7 @@ use plugin_host::{Catalog, HostVersion, PluginSpec, ProviderKind};
 
 use crate::{
     error::{Error, Result},
-    file::{Form, PluginFile},
+    file::{Format, PluginFile},
     service::ServiceAddress,
 };
 
@@ -66,7 +66,7 @@ impl LoadedFile {
 
     /// Loads another copy of the plugin.
     fn copy(&self, host: HostVersion) -> plugin_api::Result<Arc<dyn Provider>> {
-        let loaded = plugin_host::load_for(&self.spec, host).map_err(refused)?;
+        let loaded = plugin_host::load_for(&self.spec, host).map_err(provider_error)?;
         Ok(loaded.provider)
     }
 
@@ -81,7 +81,7 @@ impl LoadedFile {
         if spec == self.spec {
             return Ok(Arc::clone(&self.provider));
         }
-        Ok(plugin_host::load(&spec).map_err(refused)?.provider)
+        Ok(plugin_host::load(&spec).map_err(provider_error)?.provider)
     }
 }
 
@@ -111,9 +111,9 @@ impl Subject {
             source: Source::File(Arc::new(LoadedFile {
                 provider: loaded.provider,
                 spec,
-                exports: match file.form {
-                    Form::Library(library) => Some(library.exports),
-                    Form::Component(_) => None,
+                exports: match file.format {
+                    Format::Library(library) => Some(library.exports),
+                    Format::Component(_) => None,
                 },
                 before,
             })),
@@ -188,29 +188,29 @@ impl Subject {
         match &self.source {
             Source::File(file) => file.provider.open(settings).await,
             Source::Bundled(catalog, kind) => {
-                let mut opened = Opened::default();
-                let label = &self.about.name;
-                let failed = match kind {
+                let (label, mut opened) = (&self.about.name, Opened::default());
+                match kind {
                     ProviderKind::Storage => {
-                        catalog.storage(label, settings, None).await.map(|(it, _)| {
-                            opened.storage = Some(it);
-                        })
+                        let storage = catalog.storage(label, settings, None).await;
+                        opened.storage = Some(storage.map_err(provider_error)?.0);
                     }
-                    ProviderKind::HaLock => catalog.ha_lock(label, settings).await.map(|it| {
-                        opened.ha_lock = Some(it);
-                    }),
-                    ProviderKind::Seal => catalog.seal(label, settings).await.map(|it| {
-                        opened.seal = Some(it);
-                    }),
-                };
-                failed.map(|()| opened).map_err(refused)
+                    ProviderKind::HaLock => {
+                        let lock = catalog.ha_lock(label, settings).await;
+                        opened.ha_lock = Some(lock.map_err(provider_error)?);
+                    }
+                    ProviderKind::Seal => {
+                        let seal = catalog.seal(label, settings).await;
+                        opened.seal = Some(seal.map_err(provider_error)?);
+                    }
+                }
+                Ok(opened)
             }
         }
     }
 }
 
 /// Converts an error of the plugin host to a provider error. Keeps the provider's own error.
-fn refused(error: plugin_host::Error) -> plugin_api::Error {
+fn provider_error(error: plugin_host::Error) -> plugin_api::Error {
     match error {
         plugin_host::Error::Open { source, .. } => source,
         other => plugin_api::Error::new(ErrorKind::Internal, other.to_string()),
@@ -239,7 +239,8 @@ pub(crate) fn spec(file: &PluginFile, config: Option<&Config>) -> Result<PluginS
     Ok(spec)
 }
 
-/// Returns the `plugin` stanza with the path of a file, else the one with its name.
+/// Returns the `plugin` stanza whose path has the same file name as a plugin's file. Without one,
+/// returns the stanza with the name in the plugin's manifest.
 pub(crate) fn stanza<'a>(
     file: &PluginFile,
     config: &'a Config,
@@ -256,11 +257,10 @@ pub(crate) fn stanza<'a>(
 
 /// Returns the settings of the storage, lock or seal stanza that uses a provider.
 fn settings(config: &Config, kind: ProviderKind, name: &str) -> BTreeMap<String, String> {
-    let seals = || config.seals.iter().map(|seal| &seal.stanza);
     let used: Vec<&Stanza> = match kind {
         ProviderKind::Storage => vec![&config.storage],
         ProviderKind::HaLock => config.ha_storage.iter().chain([&config.storage]).collect(),
-        ProviderKind::Seal => seals().collect(),
+        ProviderKind::Seal => config.seals.iter().map(|seal| &seal.stanza).collect(),
     };
     let found = used.into_iter().find(|stanza| stanza.label == name);
     found.map(Stanza::flat).unwrap_or_default()

@@ -5,16 +5,11 @@
 //! `strongroom-plugin-{{name}}`: a plugin for Redis uses a package called `redis`, and cannot have
 //! the same name.
 
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum PluginKind {
-    Storage,
-    HaLock,
-    Seal,
-}
+use plugin_host::ProviderKind;
 
 /// Programming language of a plugin project.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Lang {
+pub(crate) enum Language {
     Rust,
     C,
     Python,
@@ -24,18 +19,7 @@ pub(crate) enum Lang {
 /// Path and content of a file in a new plugin project.
 type File = (&'static str, &'static str);
 
-impl PluginKind {
-    pub(crate) fn parse(word: &str) -> Option<Self> {
-        match word {
-            "storage" => Some(Self::Storage),
-            "ha-lock" | "ha_lock" => Some(Self::HaLock),
-            "seal" => Some(Self::Seal),
-            _ => None,
-        }
-    }
-}
-
-impl Lang {
+impl Language {
     pub(crate) fn parse(word: &str) -> Option<Self> {
         match word {
             "rust" => Some(Self::Rust),
@@ -108,22 +92,22 @@ const JAVASCRIPT: &[File] = &[
 ];
 
 /// Returns the path of the source file with the provider.
-pub(crate) fn source(kind: PluginKind, lang: Lang) -> &'static str {
+pub(crate) fn source(kind: ProviderKind, lang: Language) -> &'static str {
     match (lang, kind) {
-        (Lang::Rust, _) => "src/lib.rs",
-        (Lang::C, PluginKind::Storage) => "src/storage.c",
-        (Lang::C, PluginKind::HaLock) => "src/lock.c",
-        (Lang::C, PluginKind::Seal) => "src/seal.c",
-        (Lang::Python, _) => "app.py",
-        (Lang::JavaScript, _) => "app.js",
+        (Language::Rust, _) => "src/lib.rs",
+        (Language::C, ProviderKind::Storage) => "src/storage.c",
+        (Language::C, ProviderKind::HaLock) => "src/lock.c",
+        (Language::C, ProviderKind::Seal) => "src/seal.c",
+        (Language::Python, _) => "app.py",
+        (Language::JavaScript, _) => "app.js",
     }
 }
 
 /// Returns the dependencies of the Rust provider besides the SDK, as lines of `Cargo.toml`.
-pub(crate) fn dependencies(kind: PluginKind) -> &'static str {
+pub(crate) fn dependencies(kind: ProviderKind) -> &'static str {
     match kind {
-        PluginKind::Storage | PluginKind::HaLock => "",
-        PluginKind::Seal => {
+        ProviderKind::Storage | ProviderKind::HaLock => "",
+        ProviderKind::Seal => {
             "# The cipher of the example. Remove it when your KMS encrypts.\n\
              chacha20poly1305 = \"0.10\"\n"
         }
@@ -131,32 +115,34 @@ pub(crate) fn dependencies(kind: PluginKind) -> &'static str {
 }
 
 /// Returns all files of a plugin project.
-pub(crate) fn files(kind: PluginKind, lang: Lang) -> impl Iterator<Item = File> {
+pub(crate) fn files(kind: ProviderKind, lang: Language) -> impl Iterator<Item = File> {
     let common: &[&[File]] = match lang {
-        Lang::Rust => &[RUST],
-        Lang::C => &[C],
-        Lang::Python => &[PYTHON, WIT],
-        Lang::JavaScript => &[JAVASCRIPT, WIT],
+        Language::Rust => &[RUST],
+        Language::C => &[C],
+        Language::Python => &[PYTHON, WIT],
+        Language::JavaScript => &[JAVASCRIPT, WIT],
     };
     let test = match (kind, lang) {
-        (PluginKind::Storage, _) => template!("test-storage.hcl"),
-        (PluginKind::HaLock, _) => template!("test-ha-lock.hcl"),
-        (PluginKind::Seal, Lang::Python) => template!("python/test-seal.hcl"),
-        (PluginKind::Seal, _) => template!("test-seal.hcl"),
+        (ProviderKind::Storage, _) => template!("test-storage.hcl"),
+        (ProviderKind::HaLock, _) => template!("test-ha-lock.hcl"),
+        (ProviderKind::Seal, Language::Python) => template!("python/test-seal.hcl"),
+        (ProviderKind::Seal, _) => template!("test-seal.hcl"),
     };
     let readme = match lang {
-        Lang::Rust => template!("rust/README.md.in"),
-        Lang::C => template!("c/README.md.in"),
-        Lang::Python => template!("python/README.md.in"),
-        Lang::JavaScript => template!("js/README.md.in"),
+        Language::Rust => template!("rust/README.md.in"),
+        Language::C => template!("c/README.md.in"),
+        Language::Python => template!("python/README.md.in"),
+        Language::JavaScript => template!("js/README.md.in"),
     };
     let common = common.iter().flat_map(|files| files.iter().copied());
-    common.chain([("test.hcl", test), ("README.md", readme)]).chain(own(kind, lang).iter().copied())
+    common
+        .chain([("test.hcl", test), ("README.md", readme)])
+        .chain(specific_files(kind, lang).iter().copied())
 }
 
 /// Returns the files that only this kind of plugin in this language has.
-fn own(kind: PluginKind, lang: Lang) -> &'static [File] {
-    use {Lang as L, PluginKind as K};
+fn specific_files(kind: ProviderKind, lang: Language) -> &'static [File] {
+    use {Language as L, ProviderKind as K};
     match (lang, kind) {
         (L::Rust, K::Storage) => &[
             ("src/lib.rs", example!("storage-rust-mem/src/lib.rs")),

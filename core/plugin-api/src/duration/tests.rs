@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::parse;
 
-fn lasts(text: &str, want: Duration) {
+fn parses(text: &str, want: Duration) {
     assert_eq!(parse(text), Ok(want), "{text}");
 }
 
@@ -14,19 +14,19 @@ fn refuses(text: &str, want: &str) {
 
 #[test]
 fn durations_are_parsed() {
-    lasts("", Duration::ZERO);
-    lasts("0", Duration::ZERO);
-    lasts("0s", Duration::ZERO);
-    lasts("3600", Duration::from_secs(3600));
-    lasts("90s", Duration::from_secs(90));
-    lasts("1h30m", Duration::from_secs(5400));
-    lasts("1.5s", Duration::from_millis(1500));
-    lasts(".5s", Duration::from_millis(500));
-    lasts("100ms", Duration::from_millis(100));
-    lasts("2us3ns", Duration::from_nanos(2003));
-    lasts("7d", Duration::from_secs(604_800));
-    lasts("+1m", Duration::from_secs(60));
-    lasts("768h", Duration::from_secs(2_764_800));
+    parses("", Duration::ZERO);
+    parses("0", Duration::ZERO);
+    parses("0s", Duration::ZERO);
+    parses("3600", Duration::from_secs(3600));
+    parses("90s", Duration::from_secs(90));
+    parses("1h30m", Duration::from_secs(5400));
+    parses("1.5s", Duration::from_millis(1500));
+    parses(".5s", Duration::from_millis(500));
+    parses("100ms", Duration::from_millis(100));
+    parses("2us3ns", Duration::from_nanos(2003));
+    parses("7d", Duration::from_secs(604_800));
+    parses("+1m", Duration::from_secs(60));
+    parses("768h", Duration::from_secs(2_764_800));
 }
 
 #[test]

@@ -15,7 +15,7 @@ impl Host {
         Self(table)
     }
 
-    /// Returns whether the server keeps log lines of this level.
+    /// Reports whether the server keeps log lines of this level.
     pub fn log_enabled(&self, level: u32) -> bool {
         // SAFETY: the server's function with its `ctx`.
         self.0.log_enabled.is_some_and(|enabled| unsafe { enabled(self.0.ctx, level) } != 0)

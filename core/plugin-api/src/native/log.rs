@@ -28,7 +28,7 @@ pub(super) fn install() {
 
 impl Subscriber for HostLog {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && host().is_some_and(|it| it.log_enabled(number(metadata.level())))
+        metadata.is_event() && host().is_some_and(|it| it.log_enabled(abi_level(metadata.level())))
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -37,7 +37,7 @@ impl Subscriber for HostLog {
         let metadata = event.metadata();
         if let Some(host) = host() {
             let text = format!("{}{}", line.message, line.fields);
-            host.log(number(metadata.level()), metadata.target(), &text);
+            host.log(abi_level(metadata.level()), metadata.target(), &text);
         }
     }
 
@@ -71,7 +71,7 @@ impl Visit for Line {
     }
 }
 
-fn number(level: &Level) -> u32 {
+fn abi_level(level: &Level) -> u32 {
     match *level {
         Level::ERROR => abi::LOG_ERROR,
         Level::WARN => abi::LOG_WARN,

@@ -15,7 +15,7 @@ pub(crate) fn op(op: types::Op) -> Op {
 }
 
 /// Converts a limit to 32 bits. Larger values become the maximum.
-pub(crate) fn saturate(number: usize) -> u32 {
+fn saturate(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 

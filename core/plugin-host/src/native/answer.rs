@@ -15,7 +15,7 @@ use plugin_api::{
 use crate::{
     check::{self, ensure, text, violation},
     native::{
-        call::{NativeCall, Opening, Output},
+        call::{NativeCall, OpenResult, Output},
         instance::Instance,
         library::Library,
         packed,
@@ -58,7 +58,7 @@ unsafe fn output_of(
     // SAFETY: the caller's promise. `out` has the type that the header names for the function.
     unsafe {
         Ok(match call {
-            NativeCall::Open { .. } => Output::Opened(opening(library, &out(answer)?)?),
+            NativeCall::Open { .. } => Output::Opened(open_result(library, &out(answer)?)?),
             NativeCall::Get { .. } => {
                 let it: SrValue = out(answer)?;
                 let entry = || entry_of(slice(it.value)?, slice(it.version)?);
@@ -168,7 +168,7 @@ unsafe fn out<T: Copy>(answer: &SrAnswer) -> Result<T> {
     unsafe { read(answer.out.cast::<T>()) }.ok_or_else(|| violation("an answer has no content"))
 }
 
-fn opening(library: &'static Library, it: &SrOpened) -> Result<Opening> {
+fn open_result(library: &'static Library, it: &SrOpened) -> Result<OpenResult> {
     // Created first, so that the instance is closed if the answer is invalid.
     let instance = Instance::new(library, Handle(it.handle));
     let size = |number: u64| usize::try_from(number).unwrap_or(usize::MAX);
@@ -184,7 +184,7 @@ fn opening(library: &'static Library, it: &SrOpened) -> Result<Opening> {
         has_changes || !capabilities.changes,
         "it claims a capability and has no function for it",
     )?;
-    Ok(Opening { instance, interfaces: it.interfaces, capabilities })
+    Ok(OpenResult { instance, interfaces: it.interfaces, capabilities })
 }
 
 /// Returns a stored value with its version.

@@ -7,7 +7,7 @@ use plugin_api::{
     abi::{self, SrBatch, SrBlob, SrBytes, SrCall, SrCheck, SrSetting, SrWrite, struct_size},
 };
 
-use crate::native::{call::NativeCall, instance::OpenInstance, tables::Handle};
+use crate::native::{call::NativeCall, instance::InstanceGuard, tables::Handle};
 
 /// The arguments of a call to a native plugin. The structs of the ABI contain pointers into `call`
 /// and into the vectors.
@@ -17,7 +17,7 @@ pub(super) struct Arguments {
     /// Handle of the plugin instance. Null in the call that opens the instance.
     pub(super) handle: Handle,
     /// Guard that keeps the plugin instance open. `None` when an instance is opened or closed.
-    pub(super) instance: Option<OpenInstance>,
+    pub(super) instance: Option<InstanceGuard>,
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,
     pub(super) blob: Option<SrBlob>,
@@ -31,7 +31,7 @@ impl Arguments {
         call: NativeCall,
         context: SrCall,
         handle: Handle,
-        instance: Option<OpenInstance>,
+        instance: Option<InstanceGuard>,
     ) -> Self {
         let (mut settings, mut checks, mut writes) = (Vec::new(), Vec::new(), Vec::new());
         let (mut cursor, mut blob) = (None, None);

@@ -30,7 +30,7 @@ pub(super) enum NativeCall {
 /// The result of a successful call to a native plugin.
 pub(super) enum Output {
     Nothing,
-    Opened(Opening),
+    Opened(OpenResult),
     Entry(Option<Entry>),
     Page(Page),
     /// The new versions of the written keys.
@@ -44,7 +44,7 @@ pub(super) enum Output {
 }
 
 /// The result of opening a plugin.
-pub(super) struct Opening {
+pub(super) struct OpenResult {
     pub(super) instance: Instance,
     /// A combination of `STORAGE`, `HA_LOCK` and `SEAL` of the ABI.
     pub(super) interfaces: u32,

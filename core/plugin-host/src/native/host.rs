@@ -24,14 +24,14 @@ use crate::{
 #[repr(C)]
 struct HostTable {
     host: SrHost,
-    _newer: [u8; HostVersion::MORE],
+    _newer: [u8; HostVersion::NEWER_FIELDS_BYTES],
 }
 
 /// Creates the table of server functions for a native plugin. It is never freed.
 pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHost {
     let threads = std::thread::available_parallelism().map_or(2, usize::from).clamp(2, 8);
     let table = SrHost {
-        struct_size: host.knows(),
+        struct_size: host.table_size(),
         abi_major: abi::ABI_MAJOR,
         abi_minor: abi::ABI_MINOR,
         ctx: ptr::from_ref(library).cast_mut().cast(),
@@ -44,7 +44,10 @@ pub(super) fn table(library: &'static Library, host: HostVersion) -> *const SrHo
         worker_threads: threads as u32,
         reserved: 0,
     };
-    let table = Box::leak(Box::new(HostTable { host: table, _newer: [0; HostVersion::MORE] }));
+    let table = Box::leak(Box::new(HostTable {
+        host: table,
+        _newer: [0; HostVersion::NEWER_FIELDS_BYTES],
+    }));
     ptr::from_ref(table).cast()
 }
 
@@ -93,7 +96,7 @@ unsafe extern "C" fn log_enabled(_ctx: *mut c_void, level: u32) -> u32 {
 
 unsafe extern "C" fn log(ctx: *mut c_void, level: u32, target: SrBytes, message: SrBytes) {
     guarded(|| {
-        // SAFETY: the `ctx` of the host table, and texts that are valid until this function returns.
+        // SAFETY: the `ctx` of the host table, and texts that are valid during this function.
         let (library, target, message) = unsafe { (library(ctx), text(target), text(message)) };
         let fields = if target.is_empty() { vec![] } else { vec![("target".to_owned(), target)] };
         if let Some(library) = library {

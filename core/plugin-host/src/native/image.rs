@@ -15,10 +15,10 @@ use crate::LoadError;
 
 /// Returns the manifest of a library if this server can load the library.
 pub(crate) fn manifest(bytes: &[u8]) -> Result<Manifest, LoadError> {
-    let broken = |error: object::Error| LoadError::Broken(error.to_string());
+    let broken = |error: object::Error| LoadError::Malformed(error.to_string());
     let file = match ElfFile64::<Endianness>::parse(bytes) {
         Ok(file) => file,
-        Err(error) => return Err(other_class(bytes).unwrap_or_else(|| broken(error))),
+        Err(error) => return Err(error_if_32_bit(bytes).unwrap_or_else(|| broken(error))),
     };
     check_machine(&file)?;
     if file.kind() != ObjectKind::Dynamic {
@@ -39,12 +39,15 @@ pub(crate) fn manifest(bytes: &[u8]) -> Result<Manifest, LoadError> {
 }
 
 /// Returns the error for a 32-bit library, which the parser for 64 bits rejects.
-fn other_class(bytes: &[u8]) -> Option<LoadError> {
+fn error_if_32_bit(bytes: &[u8]) -> Option<LoadError> {
     let is_32 = bytes.get(4) == Some(&1);
-    is_32.then(|| LoadError::Machine { found: "a 32-bit machine".to_owned(), wanted: ours() })
+    is_32.then(|| LoadError::WrongArchitecture {
+        found: "a 32-bit machine".to_owned(),
+        wanted: host_architecture(),
+    })
 }
 
-fn ours() -> String {
+fn host_architecture() -> String {
     std::env::consts::ARCH.to_owned()
 }
 
@@ -58,32 +61,32 @@ fn check_machine(file: &ElfFile64<'_, Endianness>) -> Result<(), LoadError> {
         other => format!("{other:?}"),
     };
     let little = cfg!(target_endian = "little");
-    if found == ours() && file.is_little_endian() == little {
+    if found == host_architecture() && file.is_little_endian() == little {
         return Ok(());
     }
-    Err(LoadError::Machine { found, wanted: ours() })
+    Err(LoadError::WrongArchitecture { found, wanted: host_architecture() })
 }
 
 /// Checks the ABI version in a plugin's manifest. While the major version is 0, the minor version
 /// must be equal too.
 fn check_abi(manifest: &Manifest) -> Result<(), LoadError> {
-    let unclear = || LoadError::BadManifest(format!("\"abi\" must be like \"{ABI}\""));
-    let text = manifest.abi.as_deref().ok_or_else(unclear)?;
-    let (major, minor) = text.split_once('.').ok_or_else(unclear)?;
+    let invalid = || LoadError::BadManifest(format!("\"abi\" must be like \"{ABI}\""));
+    let text = manifest.abi.as_deref().ok_or_else(invalid)?;
+    let (major, minor) = text.split_once('.').ok_or_else(invalid)?;
     let version: (u16, u16) = match (major.parse(), minor.parse()) {
         (Ok(major), Ok(minor)) => (major, minor),
-        _ => return Err(unclear()),
+        _ => return Err(invalid()),
     };
     let (found, ours) = (text.to_owned(), ABI.to_owned());
     match version.cmp(&(ABI_MAJOR, ABI_MINOR)) {
-        std::cmp::Ordering::Less => Err(LoadError::Older { found, ours }),
-        std::cmp::Ordering::Greater => Err(LoadError::Newer { found, ours }),
+        std::cmp::Ordering::Less => Err(LoadError::OlderAbi { found, ours }),
+        std::cmp::Ordering::Greater => Err(LoadError::NewerAbi { found, ours }),
         std::cmp::Ordering::Equal => Ok(()),
     }
 }
 
-/// Copies the bytes to a file in memory that can no longer be changed.
-pub(super) fn sealed(bytes: &[u8]) -> std::io::Result<File> {
+/// Copies a plugin's library to a file in memory that can no longer be changed.
+pub(super) fn sealed_copy(bytes: &[u8]) -> std::io::Result<File> {
     let flags = MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING;
     let mut file = File::from(memfd_create("strongroom-plugin", flags)?);
     file.write_all(bytes)?;

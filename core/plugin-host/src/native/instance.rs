@@ -27,14 +27,14 @@ pub(super) struct Instance {
     library: &'static Library,
     /// The open plugin instance, or `None` once it is closed. Each call holds a read lock until it
     /// has been completed and its function has returned.
-    state: Arc<RwLock<Option<Open>>>,
+    state: Arc<RwLock<Option<OwnedHandle>>>,
 }
 
-/// A read lock on an open native plugin instance.
-pub(super) type OpenInstance = OwnedRwLockReadGuard<Option<Open>, Open>;
+/// A read lock that keeps a native plugin instance open during a call.
+pub(super) type InstanceGuard = OwnedRwLockReadGuard<Option<OwnedHandle>, OwnedHandle>;
 
-/// An open instance of a native plugin. Dropping this value closes the instance.
-pub(super) struct Open {
+/// The handle of an open instance of a native plugin. Dropping this value closes the instance.
+pub(super) struct OwnedHandle {
     library: &'static Library,
     handle: Handle,
 }
@@ -42,7 +42,7 @@ pub(super) struct Open {
 impl Instance {
     pub(super) fn new(library: &'static Library, handle: Handle) -> Self {
         library.open.fetch_add(1, Ordering::Relaxed);
-        Self { library, state: Arc::new(RwLock::new(Some(Open { library, handle }))) }
+        Self { library, state: Arc::new(RwLock::new(Some(OwnedHandle { library, handle }))) }
     }
 
     /// Calls a function of the native plugin instance.
@@ -60,13 +60,13 @@ impl Instance {
     /// running call does not end, the instance stays open.
     pub(super) async fn close(&self) -> Result<()> {
         let (plugin, call_time) = (&self.library.name, self.library.call_time);
-        let late = |reason: &str, time: Duration| {
+        let not_closed = |reason: &str, time: Duration| {
             let message = format!("the plugin {plugin} was not closed: {reason} within {time:?}");
             Err(Error::new(ErrorKind::Timeout, message))
         };
-        let patience = call_time.min(RUNNING_CALLS_MAX);
-        let Ok(mut state) = timeout(patience, self.state.write()).await else {
-            return late("a call did not end", patience);
+        let wait_max = call_time.min(RUNNING_CALLS_MAX);
+        let Ok(mut state) = timeout(wait_max, self.state.write()).await else {
+            return not_closed("a call did not end", wait_max);
         };
         let Some(open) = state.take() else { return Ok(()) };
         self.library.check_enabled()?;
@@ -74,18 +74,18 @@ impl Instance {
         std::mem::forget(open);
         match timeout(call_time, answer).await {
             Ok(Ok(answer)) => answer.map(drop),
-            _ => late("it did not answer", call_time),
+            _ => not_closed("it did not answer", call_time),
         }
     }
 }
 
-impl Open {
+impl OwnedHandle {
     pub(super) const fn handle(&self) -> Handle {
         self.handle
     }
 }
 
-impl Drop for Open {
+impl Drop for OwnedHandle {
     fn drop(&mut self) {
         // Nobody waits for the answer. A disabled plugin is not called any more.
         if self.library.check_enabled().is_ok() {

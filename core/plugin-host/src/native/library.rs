@@ -29,13 +29,13 @@ use crate::{
     native::{
         arguments::Arguments,
         call::{NativeCall, Output},
-        instance::OpenInstance,
+        instance::InstanceGuard,
         tables::{Handle, Tables},
     },
     telemetry::PluginTelemetry,
 };
 
-/// The most calls of one plugin that run at the same time, each on a thread. A plugin that leaves
+/// Maximum number of concurrent calls of one plugin, each on a thread. A plugin that leaves
 /// this many calls unanswered after their deadline gets no more calls.
 const CALLS_MAX: usize = 256;
 
@@ -91,7 +91,7 @@ fn threads(plugin: &str) -> io::Result<Runtime> {
     let threads = Builder::new_current_thread()
         .thread_name(format!("plugin-{plugin}"))
         .on_thread_start(|| _ = rustix::process::nice(NICE))
-        // Calls, and the cancellations and closings that follow them.
+        // One thread for each call, and one for its `cancel` or for a `close`.
         .max_blocking_threads(2 * CALLS_MAX)
         .thread_keep_alive(Duration::MAX)
         .build()?;
@@ -133,11 +133,11 @@ impl Library {
     pub(super) async fn call(
         &'static self,
         op: Op,
-        instance: Option<OpenInstance>,
+        instance: Option<InstanceGuard>,
         call: NativeCall,
     ) -> Result<Output> {
         self.check_usable()?;
-        // A long poll is asked to wait, so that time is added.
+        // The time for which a long poll may wait does not count against `call_time`.
         let wait = match &call {
             NativeCall::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
             _ => Duration::ZERO,
@@ -244,7 +244,7 @@ impl Library {
         call: NativeCall,
         deadline: Instant,
         handle: Handle,
-        instance: Option<OpenInstance>,
+        instance: Option<InstanceGuard>,
     ) -> (Arc<Arguments>, oneshot::Receiver<NativeResult>) {
         let (answer, receiver) = oneshot::channel();
         let mut calls = self.calls.lock();

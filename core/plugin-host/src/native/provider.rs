@@ -9,7 +9,7 @@ use crate::{
     ProviderKind,
     check::ensure,
     native::{
-        call::{NativeCall, Opening, Output},
+        call::{NativeCall, OpenResult, Output},
         ha_lock::NativeHaLock,
         library::Library,
         seal::NativeSeal,
@@ -37,18 +37,21 @@ impl Provider for NativeProvider {
     async fn open(&self, settings: Settings) -> Result<Opened> {
         let op = Op { deadline: Instant::now() + self.library.call_time };
         let settings = settings.into_values().into_iter().collect();
-        let Output::Opened(opening) =
+        let Output::Opened(result) =
             self.library.call(op, None, NativeCall::Open { settings }).await?
         else {
             return Err(unexpected());
         };
-        let Opening { instance, interfaces, capabilities } = opening;
+        let OpenResult { instance, interfaces, capabilities } = result;
         let (needed, kind) = match self.library.kind {
             ProviderKind::Storage => (abi::STORAGE, "storage"),
             ProviderKind::HaLock => (abi::HA_LOCK, "HA lock"),
             ProviderKind::Seal => (abi::SEAL, "seal"),
         };
-        ensure(interfaces & needed != 0, &format!("it opened an instance that is no {kind}"))?;
+        ensure(
+            interfaces & needed != 0,
+            &format!("it opened an instance that provides no {kind}"),
+        )?;
         let mut opened = Opened::default();
         if interfaces & abi::STORAGE != 0 {
             opened.storage = Some(Arc::new(NativeStorage::new(instance.clone(), capabilities)));

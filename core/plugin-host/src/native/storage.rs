@@ -1,6 +1,5 @@
-//! The storage of a native plugin. Calls that the plugin does not claim to support, and calls with
-//! invalid keys or sizes, are refused before they reach the plugin, so a plugin need not check
-//! them.
+//! The storage of a native plugin. The host refuses calls that the plugin does not claim to
+//! support, and calls with invalid keys or sizes. So a plugin need not check them.
 
 use std::time::Duration;
 

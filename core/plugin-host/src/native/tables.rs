@@ -44,7 +44,7 @@ impl Handle {
     pub(super) const NULL: Self = Self(ptr::null_mut());
 }
 
-// SAFETY: the server only passes the pointer back to the plugin, from any thread (R2 of the header).
+// SAFETY: the server only passes the pointer back to the plugin, from any thread (rule R2).
 unsafe impl Send for Handle {}
 // SAFETY: as above.
 unsafe impl Sync for Handle {}
@@ -111,7 +111,7 @@ impl Tables {
         text.is_ok_and(|text| Manifest::parse(text).is_ok_and(|manifest| manifest == *file))
     }
 
-    /// Returns whether the plugin promises that its functions never block.
+    /// Reports whether the plugin promises that its functions never block.
     pub(super) const fn is_nonblocking(&self) -> bool {
         self.plugin.flags & abi::NONBLOCKING != 0
     }

@@ -59,7 +59,7 @@ impl FailureLog {
     }
 
     /// Marks the error of an abandoned write as possibly applied.
-    pub(super) fn unfinished(&self, error: Error) -> Error {
+    pub(super) fn mark_abandoned(&self, error: Error) -> Error {
         match self.access {
             Access::Reads => error,
             Access::Writes => error.maybe_applied(),

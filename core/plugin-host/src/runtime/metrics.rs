@@ -196,7 +196,7 @@ impl Drop for CallTimer<'_> {
     fn drop(&mut self) {
         if self.expects_result {
             let error = Error::new(ErrorKind::Timeout, "the caller stopped waiting for the result");
-            let error = self.operation.failures.unfinished(error);
+            let error = self.operation.failures.mark_abandoned(error);
             self.operation.record(self.start.elapsed(), Some(&error));
         }
     }

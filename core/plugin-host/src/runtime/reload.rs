@@ -13,7 +13,7 @@ use plugin_api::{
 };
 
 use crate::{
-    Error, Loaded, PluginSpec, ProviderKind, Runtime,
+    Error, LoadedPlugin, PluginSpec, ProviderKind, Runtime,
     runtime::{
         Contract, OpenProvider, ha_lock::ReloadableHaLock, seal::ReloadableSeal,
         storage::ReloadableStorage,
@@ -123,7 +123,7 @@ impl Runtime {
                 self.keep_spare(spec, loaded);
                 return Err(error);
             }
-            change = provider.replaced(settings);
+            change = provider.record_replacement(settings);
         }
         self.catalog.lock().replace(spec, loaded);
         Ok(change)
@@ -131,7 +131,7 @@ impl Runtime {
 
     /// Loads a plugin's file, or reuses the identical plugin from an earlier failed reload. Native
     /// libraries are never unloaded, so loading the same one again would waste memory.
-    async fn load(&self, spec: &PluginSpec, tls_digest: &[u8; 32]) -> Result<Loaded, Error> {
+    async fn load(&self, spec: &PluginSpec, tls_digest: &[u8; 32]) -> Result<LoadedPlugin, Error> {
         let spare = {
             let mut all = self.spare.lock();
             let index =
@@ -147,7 +147,7 @@ impl Runtime {
         loaded.map_err(|_panicked| failed(spec, "the loader panicked"))?
     }
 
-    fn keep_spare(&self, spec: PluginSpec, loaded: Loaded) {
+    fn keep_spare(&self, spec: PluginSpec, loaded: LoadedPlugin) {
         let mut spare = self.spare.lock();
         spare.retain(|(it, _)| (it.kind, &it.name) != (spec.kind, &spec.name));
         spare.push((spec, loaded));
@@ -155,8 +155,8 @@ impl Runtime {
 }
 
 impl OpenProvider {
-    /// Notes that the plugin was replaced and opened with these settings.
-    fn replaced(&self, settings: Settings) -> Change {
+    /// Records that the plugin was replaced and opened with these settings.
+    fn record_replacement(&self, settings: Settings) -> Change {
         let mut state = self.state.lock();
         state.generation += 1;
         state.opened_at = Timestamp::now();
@@ -177,7 +177,7 @@ struct Replacement<'r> {
     provider: &'r OpenProvider,
     /// Provider that can open the old plugin version again. `None` if the provider is bundled.
     old: Option<&'r Arc<dyn Provider>>,
-    new: &'r Loaded,
+    new: &'r LoadedPlugin,
     settings: &'r Settings,
 }
 
@@ -207,9 +207,7 @@ impl Replacement<'_> {
             let probe = storage.probe.lock().clone();
             let probe = Probe(probe.ok_or("no version of the plugin is open")?);
             check_or_close(storage, &new, &probe).await?;
-            probe.remove(new.as_ref()).await;
-            storage.replace_ha_lock(ha_lock);
-            storage.slot.fill(new);
+            resume(storage, (new, ha_lock), &probe).await;
             return Ok(());
         };
         let probe = Probe::write(old.as_ref()).await?;
@@ -259,19 +257,15 @@ impl Replacement<'_> {
             Err(why) => Err(why),
         };
         let why = match opened {
-            Ok((new, ha_lock)) => {
-                probe.remove(new.as_ref()).await;
-                storage.replace_ha_lock(ha_lock);
-                storage.slot.fill(new);
+            Ok(new) => {
+                resume(storage, new, &probe).await;
                 return Ok(());
             }
             Err(why) => why,
         };
         match self.reopen_old().await {
-            Ok((old, ha_lock)) => {
-                probe.remove(old.as_ref()).await;
-                storage.replace_ha_lock(ha_lock);
-                storage.slot.fill(old);
+            Ok(old) => {
+                resume(storage, old, &probe).await;
                 Err(why)
             }
             Err(reopen) => {
@@ -312,6 +306,13 @@ impl Replacement<'_> {
             }
         }
     }
+}
+
+/// Deletes the test entry and puts an opened plugin into the empty slot, so that calls continue.
+async fn resume(storage: &ReloadableStorage, (plugin, ha_lock): StorageAndLock, probe: &Probe) {
+    probe.remove(plugin.as_ref()).await;
+    storage.replace_ha_lock(ha_lock);
+    storage.slot.fill(plugin);
 }
 
 fn replace_ha_lock(lock: &ReloadableHaLock, opened: Opened) -> Result<(), String> {

@@ -24,7 +24,7 @@ pub(super) struct Generation<T: ?Sized> {
 }
 
 /// A version of a plugin that has been replaced and gets no more calls.
-pub(super) struct Replaced<T: ?Sized> {
+pub(super) struct ReplacedPlugin<T: ?Sized> {
     pub(super) plugin: Arc<T>,
     /// Whether all calls of the replaced plugin have ended.
     pub(super) is_idle: bool,
@@ -70,7 +70,11 @@ impl<T: ?Sized> Slot<T> {
 
     /// Sends new calls to another plugin. Returns the old one once its calls have ended, or after
     /// `time_max`.
-    pub(super) async fn replace(&self, plugin: Arc<T>, time_max: Duration) -> Option<Replaced<T>> {
+    pub(super) async fn replace(
+        &self,
+        plugin: Arc<T>,
+        time_max: Duration,
+    ) -> Option<ReplacedPlugin<T>> {
         let (generation, released) = Generation::new(plugin);
         let released = std::mem::replace(&mut *self.released.lock(), released);
         let old = self.current.swap(Some(generation));
@@ -84,7 +88,7 @@ impl<T: ?Sized> Slot<T> {
         let old = self.current.swap(None)?;
         let (_sender, unused) = oneshot::channel();
         let released = std::mem::replace(&mut *self.released.lock(), unused);
-        let Replaced { plugin, is_idle } = wait_for_calls(old, released, time_max).await;
+        let ReplacedPlugin { plugin, is_idle } = wait_for_calls(old, released, time_max).await;
         if is_idle {
             return Some(plugin);
         }
@@ -112,9 +116,9 @@ async fn wait_for_calls<T: ?Sized>(
     generation: Arc<Generation<T>>,
     released: oneshot::Receiver<()>,
     time_max: Duration,
-) -> Replaced<T> {
+) -> ReplacedPlugin<T> {
     let plugin = Arc::clone(&generation.plugin);
     drop(generation);
     let is_idle = tokio::time::timeout(time_max, released).await.is_ok();
-    Replaced { plugin, is_idle }
+    ReplacedPlugin { plugin, is_idle }
 }

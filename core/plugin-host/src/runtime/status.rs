@@ -6,7 +6,7 @@ use plugin_api::Storage;
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Loaded, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
+    LoadedPlugin, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
     runtime::{
         Contract, OpenProvider,
         metrics::{CallSummary, LastError},
@@ -36,7 +36,7 @@ fn status(
     kind: ProviderKind,
     name: &str,
     open: Option<&OpenProvider>,
-    loaded: Option<&(PluginSpec, Loaded)>,
+    loaded: Option<&(PluginSpec, LoadedPlugin)>,
 ) -> Map<String, Value> {
     let mut all = Map::new();
     let mut add = |name: &str, value: Value| _ = all.insert(name.to_owned(), value);

@@ -64,9 +64,7 @@ impl ReloadableStorage {
             health: metrics.operation("health", Access::Reads),
         }
     }
-}
 
-impl ReloadableStorage {
     /// Uses the HA lock of a new version of the plugin.
     pub(super) fn replace_ha_lock(&self, lock: Option<Arc<dyn HaLock>>) {
         if let Some(current) = &self.ha_lock {

@@ -1,4 +1,4 @@
-//! Name resolution for plugins, and the addresses that no grant can open.
+//! Name resolution for plugins, and the IP addresses that no grant can allow.
 
 use std::{
     io,
@@ -24,7 +24,7 @@ impl Default for Lookups {
 
 impl Lookups {
     /// Resolves a host name to its IP addresses.
-    pub(crate) async fn of(self, host: String) -> io::Result<Vec<IpAddr>> {
+    pub(crate) async fn resolve(self, host: String) -> io::Result<Vec<IpAddr>> {
         let permit = self.0.acquire_owned().await.map_err(io::Error::other)?;
         // A task of its own, which holds the permit until the system answers.
         let task = tokio::spawn(async move {
@@ -38,11 +38,11 @@ impl Lookups {
 }
 
 /// Returns the address if the host is an IP address and not a name.
-pub(crate) fn literal(host: &str) -> Option<IpAddr> {
+pub(crate) fn ip_literal(host: &str) -> Option<IpAddr> {
     host.trim_start_matches('[').trim_end_matches(']').parse().ok()
 }
 
-/// Reports whether an address is closed to all plugins. These are link-local, multicast and
+/// Reports whether an address is denied to all plugins. These are link-local, multicast and
 /// unspecified addresses, and metadata services of clouds, which hand out credentials.
 pub(crate) fn is_denied(address: IpAddr) -> bool {
     /// IPv4 addresses of cloud metadata services outside the link-local range.

@@ -11,11 +11,11 @@ use crate::{
     telemetry::{PluginTelemetry, truncated},
     wasm::{
         bindings::{ha_lock, provider, seal, storage, storage_changes},
-        compiled::Entry,
+        code_cache::CacheEntry,
         component_error::ComponentError,
         counters::Counters,
         engine::engine,
-        grants::{Grants, Writing},
+        grants::{FolderAccess, Grants},
         host_state::HostState,
         http::{HttpGrants, HttpHooks},
         limits::{MemoryLimiter, RESOURCES_MAX},
@@ -73,14 +73,14 @@ impl CompiledComponent {
     /// Creates the host's state for a new instance, which is stopped at `deadline`.
     pub(crate) fn new_state(
         &self,
-        writing: Writing,
+        access: FolderAccess,
         deadline: Instant,
     ) -> wasmtime::Result<HostState> {
         let mut table = ResourceTable::new();
         table.set_max_capacity(RESOURCES_MAX);
         let tcp_access = TcpAccess::new(self.tcp.clone());
         Ok(HostState {
-            wasi: self.grants.context(&self.telemetry, &tcp_access, writing)?,
+            wasi: self.grants.context(&self.telemetry, &tcp_access, access)?,
             http: WasiHttpCtx::new(),
             http_hooks: HttpHooks::new(self.http.clone(), deadline),
             tcp_access,
@@ -101,7 +101,7 @@ impl CompiledComponent {
     }
 
     /// Returns the error for a WASM plugin that was stopped at its `call_time` limit.
-    pub(crate) fn overdue(&self, what: &str) -> Error {
+    pub(crate) fn call_time_exceeded(&self, what: &str) -> Error {
         let limit = self.limits.call_time;
         let what = format!("did not {what} within its limit \"call_time\" of {limit:?}");
         self.error(ErrorKind::Timeout, &what)
@@ -110,7 +110,7 @@ impl CompiledComponent {
 
 /// Compiles a component, or reads the code that an earlier start has kept on disk.
 fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError> {
-    let broken = |why: wasmtime::Error| ComponentError::Broken(one_line(&why));
+    let broken = |why: wasmtime::Error| ComponentError::Malformed(one_line(&why));
     let plain = engine(None).map_err(no_engine)?;
     let Some(folder) = &spec.code_cache else {
         return Component::new(&plain, bytes).map_err(broken);
@@ -122,7 +122,7 @@ fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError>
              again: {why}"
         );
     };
-    let entry = match Entry::open(folder, &plain, bytes) {
+    let entry = match CacheEntry::open(folder, &plain, bytes) {
         Ok(entry) => entry,
         Err(why) => {
             not_kept(&why);
@@ -131,7 +131,7 @@ fn compile(spec: &PluginSpec, bytes: &[u8]) -> Result<Component, ComponentError>
     };
     let caching = engine(Some(entry.cache())).map_err(no_engine)?;
     let component = Component::new(&caching, bytes).map_err(broken)?;
-    if let Err(why) = entry.keep() {
+    if let Err(why) = entry.record_use() {
         not_kept(&why.to_string());
     }
     Ok(component)
@@ -145,13 +145,13 @@ fn link(
     component: &Component,
     kind: ProviderKind,
 ) -> Result<(InstancePre<HostState>, Indices), ComponentError> {
-    let unfit = |why: wasmtime::Error| ComponentError::Unfit(one_line(&why));
+    let mismatch = |why: wasmtime::Error| ComponentError::TypeMismatch(one_line(&why));
     let linker = linker(component.engine()).map_err(no_engine)?;
-    let linked = linker.instantiate_pre(component).map_err(unfit)?;
+    let linked = linker.instantiate_pre(component).map_err(mismatch)?;
     // The interface of the stanza's kind is required. The others are optional, but must have the
     // right types.
     let indices = Indices {
-        provider: provider::GuestIndices::new(&linked).map_err(unfit)?,
+        provider: provider::GuestIndices::new(&linked).map_err(mismatch)?,
         storage: optional(storage::GuestIndices::new(&linked), kind == ProviderKind::Storage)?,
         storage_changes: optional(storage_changes::GuestIndices::new(&linked), false)?,
         ha_lock: optional(ha_lock::GuestIndices::new(&linked), kind == ProviderKind::HaLock)?,
@@ -163,7 +163,7 @@ fn link(
 fn optional<T>(found: wasmtime::Result<T>, needed: bool) -> Result<Option<T>, ComponentError> {
     match found {
         Ok(found) => Ok(Some(found)),
-        Err(why) if needed => Err(ComponentError::Unfit(one_line(&why))),
+        Err(why) if needed => Err(ComponentError::TypeMismatch(one_line(&why))),
         Err(_absent) => Ok(None),
     }
 }

@@ -12,7 +12,7 @@ pub enum ComponentError {
     CoreModule,
     /// The plugin file cannot be parsed or compiled.
     #[error("the component cannot be read ({0}); it may be cut off: copy or build it again")]
-    Broken(String),
+    Malformed(String),
     /// The WASM component exports none of the plugin interfaces.
     #[error(
         "the component exports no interface of strongroom:plugin (it exports {found}); build it \
@@ -59,7 +59,7 @@ pub enum ComponentError {
         /// Example of a sandbox grant that would allow the WASM component's import.
         grant: &'static str,
     },
-    /// The component imports something that this server does not have.
+    /// The component imports an interface that this server does not provide.
     #[error("the component imports {import}, which this server does not provide; {advice}")]
     NotProvided {
         /// Name of the WASM component's import that the server does not provide.
@@ -80,7 +80,7 @@ pub enum ComponentError {
         "the component does not match the plugin interfaces: {0}; build it again with this \
          server's wit/ folder"
     )]
-    Unfit(String),
+    TypeMismatch(String),
     /// The WASM engine cannot be started on this machine.
     #[error("the WASM engine cannot be set up: {0}")]
     Engine(String),

@@ -34,13 +34,13 @@ pub(crate) fn engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
         .async_stack_size(CALL_STACK_BYTES)
         .cache(cache);
     let engine = Engine::new(&config)?;
-    clock()?.lock().push(engine.weak());
+    timed_engines()?.lock().push(engine.weak());
     Ok(engine)
 }
 
 /// Returns the WASM engines that the timer thread interrupts. The first call starts the timer
 /// thread.
-fn clock() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
+fn timed_engines() -> wasmtime::Result<&'static Mutex<Vec<EngineWeak>>> {
     if let Some(engines) = ENGINES.get() {
         return Ok(engines);
     }

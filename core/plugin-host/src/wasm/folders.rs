@@ -29,7 +29,7 @@ pub(crate) struct FolderLocks {
 
 /// A folder that a plugin may write to, and the name of its grant.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Writable<'a> {
+pub(crate) struct WritableFolder<'a> {
     pub(crate) name: &'a str,
     pub(crate) path: &'a Path,
 }
@@ -38,7 +38,7 @@ impl FolderLocks {
     /// Locks all writable folders of a plugin, or none. The error `Conflict` means that a folder is
     /// in use.
     pub(crate) async fn acquire(
-        folders: &[Writable<'_>],
+        folders: &[WritableFolder<'_>],
         telemetry: &PluginTelemetry,
     ) -> Result<Self> {
         let mut locked: Vec<PathBuf> = Vec::new();
@@ -56,10 +56,10 @@ impl FolderLocks {
             match lock(&path).await {
                 Ok(file) => files.push(file),
                 Err(TryLockError::WouldBlock) => return Err(in_use(*folder)),
-                // Some file systems do not support locks. There the operator is responsible.
+                // Some file systems do not support locks. The operator must then exclude writers.
                 Err(TryLockError::Error(why)) => {
                     let line = format!(
-                        "the folder {} cannot be locked ({why}); see to it that nothing else \
+                        "the folder {} cannot be locked ({why}); make sure that nothing else \
                          writes there",
                         folder.path.display()
                     );
@@ -83,7 +83,7 @@ async fn lock(path: &Path) -> Result<File, TryLockError> {
     file.try_lock().map(|()| file)
 }
 
-fn in_use(folder: Writable<'_>) -> Error {
+fn in_use(folder: WritableFolder<'_>) -> Error {
     let message = format!(
         "the folder {} of the grant \"dir\" \"{}\" is in use by another server or plugin; close \
          that one first, or grant another folder",

@@ -10,14 +10,14 @@ use crate::{
     PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        compiled::private, component_error::ComponentError, folders::Writable,
+        code_cache::private_folder, component_error::ComponentError, folders::WritableFolder,
         log_stream::LogStream, outline::Outline, tcp::TcpAccess,
     },
 };
 
 /// Interfaces that every WASM component may import. Without a grant they give access to nothing
 /// outside the instance.
-const FREE: &[&str] = &[
+const ALWAYS_ALLOWED: &[&str] = &[
     "strongroom:plugin/types",
     "strongroom:plugin/log",
     "strongroom:plugin/metrics",
@@ -44,12 +44,12 @@ const FREE: &[&str] = &[
     "wasi:random/insecure-seed",
     "wasi:random/random",
 ];
-/// Interfaces for sockets, which every component may import too: the runtimes of some languages, such
-/// as Python, always do. Without a grant "tcp" no socket can be opened (`tcp.rs`).
+/// Prefix of the socket interfaces. Every component may import them, because the runtimes of some
+/// languages, such as Python, always do. Opening a socket needs a `tcp` grant (`tcp.rs`).
 const SOCKETS: &str = "wasi:sockets/";
 /// WASI interfaces that a plugin may import only with an `http` grant.
 const HTTP: &[&str] = &["wasi:http/types", "wasi:http/outgoing-handler"];
-/// The most random bytes that a guest may request at once.
+/// Maximum number of random bytes that a guest may request at once.
 const RANDOM_BYTES_MAX: u64 = 64 << 10;
 
 /// The folders and environment variables that every instance of a plugin gets.
@@ -68,11 +68,11 @@ struct Folder {
 
 /// Whether a WASM instance may write to its granted folders.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Writing {
-    Granted,
+pub(crate) enum FolderAccess {
+    AsGranted,
     /// The WASM instance can only read its granted folders, because another plugin or server is
     /// using one of them.
-    Denied,
+    ReadOnly,
 }
 
 /// Returns an error for each import that is not available to a plugin with this stanza.
@@ -90,7 +90,7 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
     if name.starts_with("wasi:") && !version.starts_with("0.2.") {
         return not_provided("build it for WASI 0.2 (the target wasm32-wasip2)");
     }
-    if FREE.contains(&name) || name.starts_with(SOCKETS) {
+    if ALWAYS_ALLOWED.contains(&name) || name.starts_with(SOCKETS) {
         return Ok(());
     }
     if HTTP.contains(&name) {
@@ -109,7 +109,7 @@ impl Grants {
     /// Reads the grants of a stanza, and checks that the folders and variables exist.
     pub(crate) fn new(spec: &PluginSpec) -> Result<Self, ComponentError> {
         let mut grants = Self { folders: Vec::new(), environment: Vec::new() };
-        let compiled = spec.code_cache.as_deref().and_then(|folder| private(folder).ok());
+        let code_cache = spec.code_cache.as_deref().and_then(|folder| private_folder(folder).ok());
         for grant in &spec.grants {
             match grant {
                 SandboxGrant::Http { .. } | SandboxGrant::Tcp { .. } => (),
@@ -121,7 +121,7 @@ impl Grants {
                     let found = path.canonicalize().map_err(unusable)?;
                     let overlaps =
                         |other: &PathBuf| other.starts_with(&found) || found.starts_with(other);
-                    if *writable && compiled.as_ref().is_some_and(overlaps) {
+                    if *writable && code_cache.as_ref().is_some_and(overlaps) {
                         let why = "the server keeps compiled plugins there, which run outside the \
                                    sandbox; choose another \"plugin_cache_directory\"";
                         return Err(refused("dir", name, why));
@@ -144,9 +144,9 @@ impl Grants {
     }
 
     /// Returns the folders that the plugin may write to.
-    pub(crate) fn writable(&self) -> Vec<Writable<'_>> {
+    pub(crate) fn writable(&self) -> Vec<WritableFolder<'_>> {
         let writable = self.folders.iter().filter(|it| it.permissions == FsPerms::ReadWrite);
-        writable.map(|it| Writable { name: &it.name, path: &it.path }).collect()
+        writable.map(|it| WritableFolder { name: &it.name, path: &it.path }).collect()
     }
 
     /// Creates the WASI context of a new instance. Its output goes to the server's log.
@@ -154,7 +154,7 @@ impl Grants {
         &self,
         telemetry: &Arc<PluginTelemetry>,
         tcp_access: &TcpAccess,
-        writing: Writing,
+        access: FolderAccess,
     ) -> wasmtime::Result<WasiCtx> {
         let mut builder = WasiCtxBuilder::new();
         builder
@@ -163,13 +163,13 @@ impl Grants {
             .envs(&self.environment)
             .max_random_size(RANDOM_BYTES_MAX);
         for folder in &self.folders {
-            let permissions = match writing {
-                Writing::Granted => folder.permissions,
-                Writing::Denied => FsPerms::ReadOnly,
+            let permissions = match access {
+                FolderAccess::AsGranted => folder.permissions,
+                FolderAccess::ReadOnly => FsPerms::ReadOnly,
             };
             builder.preopened_dir(&folder.path, &folder.name, permissions)?;
         }
-        tcp_access.admit(&mut builder);
+        tcp_access.restrict_sockets(&mut builder);
         Ok(builder.build())
     }
 }

@@ -29,7 +29,7 @@ use crate::{
     PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{Lookups, is_denied, literal},
+        addresses::{Lookups, ip_literal, is_denied},
         component_error::ComponentError,
     },
 };
@@ -39,9 +39,9 @@ const BODY_BYTES_MAX: usize = 16 << 20;
 /// Maximum number of a plugin's idle HTTP connections for each origin.
 const IDLE_CONNECTIONS_MAX: usize = 8;
 /// Time after which a plugin's idle HTTP connection is closed.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time limit for opening a plugin's HTTP connection.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The HTTP origins that a plugin may reach and the connections to them, shared by the plugin's
 /// instances.
@@ -109,7 +109,8 @@ impl HttpGrants {
                 };
                 let origins = origins.iter().map(|text| Origin::parse(text, methods));
                 let origins = origins.collect::<Result<_, _>>().map_err(refused)?;
-                let client = tls::with(client(timeout, &lookups), tls).map_err(refused)?;
+                let client =
+                    tls::with_certificates(client(timeout, &lookups), tls).map_err(refused)?;
                 let client = client.build().map_err(|why| refused(tls::causes(&why)))?;
                 clients.push(GrantedClient { origins, client });
             }
@@ -167,8 +168,8 @@ impl HttpGrants {
         while let Some(frame) = body.frame().await {
             let Ok(data) = frame.map_err(&failed)?.into_data() else { continue };
             let Some(memory) = self.reserve(collected.bytes.len(), data.len()) else {
-                let line = "a body was refused: it has more than 16 MiB, or the bodies that the \
-                            plugin keeps exceed its limit \"memory\"";
+                let line = "an HTTP body was refused: it has more than 16 MiB, or the bodies that \
+                            the plugin keeps exceed its limit \"memory\"";
                 self.telemetry.log(Level::WARN, line, &[]);
                 return Err(too_large(None));
             };
@@ -191,7 +192,11 @@ impl HttpGrants {
     fn failed(&self, error: reqwest::Error) -> Error {
         // The query of a URL may contain a secret.
         let error = error.without_url();
-        self.telemetry.log(Level::WARN, &format!("a request failed: {}", tls::causes(&error)), &[]);
+        self.telemetry.log(
+            Level::WARN,
+            &format!("an HTTP request failed: {}", tls::causes(&error)),
+            &[],
+        );
         if error.is_timeout() {
             Error::HttpResponseTimeout
         } else if error.is_connect() {
@@ -227,7 +232,7 @@ impl Origin {
         // The URL parser also accepts addresses in other forms, such as a single number.
         let read = reqwest::Url::parse(text).ok();
         let read = read.as_ref().and_then(|url| url.host_str()).unwrap_or(host);
-        if literal(read).is_some_and(is_denied) {
+        if ip_literal(read).is_some_and(is_denied) {
             let why = "is a link-local or metadata address, which no plugin may reach";
             return Err(format!("\"{text}\" {why}"));
         }
@@ -249,7 +254,7 @@ impl Origin {
             && host.as_deref() == Some(&self.host)
             && port(uri) == Some(self.port)
             && (self.methods.is_empty() || self.methods.contains(method))
-            && !literal(&self.host).is_some_and(is_denied)
+            && !ip_literal(&self.host).is_some_and(is_denied)
     }
 }
 
@@ -259,10 +264,10 @@ fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
         .redirect(Policy::none())
         .no_proxy()
         .dns_resolver(Arc::new(Resolver(lookups.clone())))
-        .connect_timeout(CONNECT)
+        .connect_timeout(CONNECT_TIMEOUT)
         .timeout(timeout)
         .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-        .pool_idle_timeout(IDLE)
+        .pool_idle_timeout(IDLE_TIMEOUT)
 }
 
 /// Returns nine tenths of a time limit, so that the WASM guest can still handle a timeout.
@@ -292,7 +297,7 @@ impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let lookups = self.0.clone();
         Box::pin(async move {
-            let found = lookups.of(name.as_str().to_owned()).await?;
+            let found = lookups.resolve(name.as_str().to_owned()).await?;
             let allowed = found.into_iter().filter(|it| !is_denied(*it));
             let allowed: Vec<_> = allowed.map(|it| SocketAddr::new(it, 0)).collect();
             if allowed.is_empty() {

@@ -17,7 +17,7 @@ use crate::{
         convert,
         counters::CountGuard,
         engine::YIELD_TICKS,
-        grants::Writing,
+        grants::FolderAccess,
         host_state::HostState,
         limits::RESOURCES_MAX,
     },
@@ -62,7 +62,7 @@ where
 /// Why a call to a WASM plugin failed.
 pub(crate) enum CallError {
     /// The WASM guest returned an error. The instance can be used again.
-    Refused(Error),
+    Returned(Error),
     /// The WASM guest trapped or was stopped. The instance must be dropped.
     Fatal(Error),
 }
@@ -75,25 +75,22 @@ impl Instance {
     pub(crate) async fn open(
         component: &Arc<CompiledComponent>,
         settings: &[(String, String)],
-        writing: Writing,
+        access: FolderAccess,
     ) -> Result<(Self, provider::Opened), Error> {
         let limit = component.call_limit();
         let failed = |why: wasmtime::Error| {
             component.error(ErrorKind::Internal, &format!("cannot be started: {}", one_line(&why)))
         };
-        let started = timeout_at(limit.into(), Self::start(component, writing, limit)).await;
-        let started = started.map_err(|_elapsed| component.overdue("start"))?;
-        let mut live = started.map_err(failed)?;
+        let started = timeout_at(limit.into(), Self::start(component, access, limit)).await;
+        let started = started.map_err(|_elapsed| component.call_time_exceeded("start"))?;
+        let mut instance = started.map_err(failed)?;
         let settings = settings.to_vec();
-        let open: GuestCall<provider::Opened> = Box::new(move |live, _op| {
-            Box::pin(async move {
-                let Self { store, exports, .. } = live;
-                exports.provider.call_open(store, &settings).await
-            })
+        let open = guest_call(move |Self { store, exports, .. }, _op| {
+            Box::pin(async move { exports.provider.call_open(store, &settings).await })
         });
-        match live.run(limit, limit, open).await {
-            Ok(opened) => Ok((live, opened)),
-            Err(CallError::Refused(error) | CallError::Fatal(error)) => Err(error),
+        match instance.run(limit, limit, open).await {
+            Ok(opened) => Ok((instance, opened)),
+            Err(CallError::Returned(error) | CallError::Fatal(error)) => Err(error),
         }
     }
 
@@ -101,10 +98,10 @@ impl Instance {
     /// `limit`.
     async fn start(
         component: &Arc<CompiledComponent>,
-        writing: Writing,
+        access: FolderAccess,
         limit: Instant,
     ) -> wasmtime::Result<Self> {
-        let state = component.new_state(writing, limit)?;
+        let state = component.new_state(access, limit)?;
         let mut store = Store::new(component.linked.engine(), state);
         store.limiter(|state| &mut state.memory);
         store.set_hostcall_fuel(usize::try_from(component.limits.fuel).unwrap_or(usize::MAX));
@@ -113,24 +110,17 @@ impl Instance {
         store.epoch_deadline_async_yield_and_update(YIELD_TICKS);
         let instance = component.linked.instantiate_async(&mut store).await?;
         let indices = &component.indices;
+        let provider = indices.provider.load(&mut store, &instance)?;
+        let storage = indices.storage.as_ref().map(|it| it.load(&mut store, &instance));
+        let changes = indices.storage_changes.as_ref().map(|it| it.load(&mut store, &instance));
+        let ha_lock = indices.ha_lock.as_ref().map(|it| it.load(&mut store, &instance));
+        let seal = indices.seal.as_ref().map(|it| it.load(&mut store, &instance));
         let exports = Exports {
-            provider: indices.provider.load(&mut store, &instance)?,
-            storage: match &indices.storage {
-                Some(index) => Some(index.load(&mut store, &instance)?),
-                None => None,
-            },
-            storage_changes: match &indices.storage_changes {
-                Some(index) => Some(index.load(&mut store, &instance)?),
-                None => None,
-            },
-            ha_lock: match &indices.ha_lock {
-                Some(index) => Some(index.load(&mut store, &instance)?),
-                None => None,
-            },
-            seal: match &indices.seal {
-                Some(index) => Some(index.load(&mut store, &instance)?),
-                None => None,
-            },
+            provider,
+            storage: storage.transpose()?,
+            storage_changes: changes.transpose()?,
+            ha_lock: ha_lock.transpose()?,
+            seal: seal.transpose()?,
         };
         let counted = component.instances.open();
         Ok(Self { store, exports, component: Arc::clone(component), _counted: counted })
@@ -150,45 +140,40 @@ impl Instance {
         let op = convert::op(deadline.saturating_duration_since(Instant::now()));
         match timeout_at(limit.into(), call(self, op)).await {
             Ok(Ok(Ok(answer))) => Ok(answer),
-            Ok(Ok(Err(error))) => Err(CallError::Refused(convert::error(error))),
+            Ok(Ok(Err(error))) => Err(CallError::Returned(convert::error(error))),
             Ok(Err(trap)) => Err(CallError::Fatal(self.trapped(&trap))),
-            Err(_elapsed) => Err(CallError::Fatal(self.component.overdue("answer"))),
+            Err(_elapsed) => Err(CallError::Fatal(self.component.call_time_exceeded("answer"))),
         }
     }
 
     /// Calls `close` of the provider, so that it releases its files and connections.
     pub(crate) async fn close(mut self) -> Result<(), Error> {
-        let close: GuestCall<()> = Box::new(|live, _op| {
-            Box::pin(async move {
-                let Self { store, exports, .. } = live;
-                exports.provider.call_close(store).await
-            })
+        let close = guest_call(move |Self { store, exports, .. }, _op| {
+            Box::pin(async move { exports.provider.call_close(store).await })
         });
         let limit = self.component.call_limit();
         match self.run(limit, limit, close).await {
             Ok(()) => Ok(()),
-            Err(CallError::Refused(error) | CallError::Fatal(error)) => Err(error),
+            Err(CallError::Returned(error) | CallError::Fatal(error)) => Err(error),
         }
     }
 
     /// Reports whether the WASM instance has nearly reached its memory limit.
-    pub(crate) fn is_tight(&self) -> bool {
-        self.store.data().memory.is_tight()
+    pub(crate) fn is_near_memory_limit(&self) -> bool {
+        self.store.data().memory.is_near_memory_limit()
     }
 
     /// Returns the error for a WASM call that ended with a trap.
     fn trapped(&self, trap: &wasmtime::Error) -> Error {
         let cause = trap.root_cause().to_string();
         let what = if let Some(limit) = self.store.data().memory.exhausted() {
-            format!("needs more than its limit \"memory\" of {limit} bytes; raise it if it must")
+            format!("needs more than its limit \"memory\" of {limit} bytes; raise the limit")
         } else if let Some(I32Exit(status)) = trap.downcast_ref::<I32Exit>() {
-            format!("ended itself with the status {status}")
+            format!("exited with the status {status}")
         } else if cause.contains("fuel allocated for hostcalls has been exhausted") {
             // wasmtime has no public type for this error.
             let limit = self.store.hostcall_fuel();
-            format!(
-                "handed over more than its limit \"fuel\" of {limit} bytes at once; raise it if it must"
-            )
+            format!("passed more than its limit \"fuel\" of {limit} bytes at once; raise the limit")
         } else {
             let cause = cause.strip_prefix("wasm trap: ").unwrap_or(&cause);
             format!("trapped: {}", check::message(cause.as_bytes()))

@@ -2,10 +2,10 @@
 
 use wasmtime::ResourceLimiter;
 
-/// The most resources (files, streams, requests) of a WASM instance. Each may hold a file
+/// Maximum number of resources (files, streams, requests) of a WASM instance. Each may hold a file
 /// descriptor or a whole directory listing.
 pub(crate) const RESOURCES_MAX: usize = 128;
-/// The most elements in all tables of a WASM instance.
+/// Maximum number of elements in all tables of a WASM instance.
 const TABLE_ELEMENTS_MAX: usize = 1_000_000;
 /// Maximum number of core instances, and of tables, in a WASM component.
 const PARTS_MAX: usize = 1_000;
@@ -34,7 +34,7 @@ impl MemoryLimiter {
     }
 
     /// Reports whether a WASM instance uses more than three quarters of its memory limit.
-    pub(crate) fn is_tight(&self) -> bool {
+    pub(crate) fn is_near_memory_limit(&self) -> bool {
         self.used > self.limit / 4 * 3
     }
 }

@@ -55,7 +55,7 @@ impl HasData for HasNameLookup {
 /// Sends an HTTP request of a WASM guest.
 ///
 /// The handler of wasmtime-wasi-http 48 never removes the options of a request from the resource
-/// table, so that an instance traps after about a hundred requests. This function removes them first.
+/// table. So an instance traps after about a hundred requests. This function removes them first.
 /// Version 51 has corrected this.
 fn send_request(
     mut store: StoreContextMut<'_, HostState>,

@@ -21,26 +21,24 @@ const WRITE_BYTES_MAX: usize = 64 << 10;
 pub(crate) struct LogStream {
     telemetry: Arc<PluginTelemetry>,
     level: Level,
-    begun: Arc<Mutex<Vec<u8>>>,
+    /// Output since the last line break.
+    line: Arc<Mutex<Vec<u8>>>,
 }
 
 impl LogStream {
     pub(crate) fn new(telemetry: Arc<PluginTelemetry>, level: Level) -> Self {
-        Self { telemetry, level, begun: Arc::default() }
+        Self { telemetry, level, line: Arc::default() }
     }
 
     fn push(&self, bytes: &[u8]) {
-        let mut begun = self.begun.lock();
+        let mut line = self.line.lock();
         for byte in bytes {
-            let full = begun.len() >= LINE_BYTES_MAX;
-            if *byte != b'\n' {
-                if !full {
-                    begun.push(*byte);
-                }
-                continue;
+            if *byte == b'\n' {
+                self.telemetry.log(self.level, &String::from_utf8_lossy(&line), &[]);
+                line.clear();
+            } else if line.len() < LINE_BYTES_MAX {
+                line.push(*byte);
             }
-            self.telemetry.log(self.level, &String::from_utf8_lossy(&begun), &[]);
-            begun.clear();
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::{ProviderKind, wasm::component_error::ComponentError};
 const PACKAGE: &str = "strongroom:plugin/";
 /// The version of the plugin interfaces.
 const VERSION: &str = "0.2.0";
-/// The most imports, and the most exports, of a component.
+/// Maximum number of imports, and of exports, of a component.
 const NAMES_MAX: usize = 1_000;
 
 /// The names of a component's imports and exports, and its manifest.
@@ -26,7 +26,7 @@ impl Outline {
     /// Reads the imports, exports and manifest section of a WASM component.
     pub(crate) fn read(bytes: &[u8]) -> Result<Self, ComponentError> {
         let broken = |error: wasmparser::BinaryReaderError| {
-            ComponentError::Broken(error.message().trim_end_matches('.').to_owned())
+            ComponentError::Malformed(error.message().trim_end_matches('.').to_owned())
         };
         if Parser::is_core_wasm(bytes) {
             return Err(ComponentError::CoreModule);
@@ -57,7 +57,7 @@ impl Outline {
             }
             if outline.imports.len().max(outline.exports.len()) > NAMES_MAX {
                 let why = format!("it has more than {NAMES_MAX} imports or exports");
-                return Err(ComponentError::Broken(why));
+                return Err(ComponentError::Malformed(why));
             }
         }
         Ok(outline)

@@ -2,13 +2,12 @@
 //!
 //! ```text
 //! call ──▶ permit ──▶ instance: an idle one, or a new one ──▶ guest ──▶ idle again
-//!                        └ trap, timeout, limit: the instance is dropped, the next call gets a new one
+//!                        └ trap, timeout, limit: the instance is dropped and later replaced
 //! ```
 //!
 //! A call begins on its caller's task. Most guests answer at once, and moving the call to another
 //! task would cost several times as much as the call itself. A call that has to wait continues on a
-//! task of its own, within the plugin's limits, so that a caller who gives up does not interrupt
-//! the guest.
+//! task of its own. So a caller that stops waiting does not interrupt the guest.
 
 use std::{
     future::poll_fn,
@@ -26,13 +25,13 @@ use crate::wasm::{
     bindings::provider,
     component::CompiledComponent,
     folders::FolderLocks,
-    grants::Writing,
+    grants::FolderAccess,
     instance::{CallError, GuestCall, Instance},
     worker,
 };
 
 /// Idle time after which a WASM instance is closed. The last instance is kept.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time for which a long poll may occupy a WASM instance.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Number of calls after which a WASM instance of a shareable provider is replaced.
@@ -51,11 +50,11 @@ const BACKOFF_MAX: Duration = Duration::from_secs(10);
 /// The WASM instances of one opened provider. They are closed in the background when the pool is
 /// dropped.
 pub(crate) struct Pool {
-    shared: Arc<Shared>,
+    shared: Arc<PoolState>,
 }
 
 /// The state that the calls to a pool of WASM instances share.
-struct Shared {
+struct PoolState {
     component: Arc<CompiledComponent>,
     settings: Vec<(String, String)>,
     shareable: bool,
@@ -83,7 +82,7 @@ struct PooledInstance {
 /// Consecutive failures of WASM instances.
 #[derive(Default)]
 struct Failures {
-    in_a_row: u32,
+    consecutive: u32,
     not_before: Option<Instant>,
 }
 
@@ -96,7 +95,7 @@ pub(crate) enum Effect {
 
 /// A call that holds a semaphore permit, and so may use an instance of the pool.
 struct PermittedCall {
-    shared: Arc<Shared>,
+    shared: Arc<PoolState>,
     /// Permit of the call to use a WASM instance. Released after the instance is idle again, so
     /// that the next call finds it.
     permit: OwnedSemaphorePermit,
@@ -114,12 +113,12 @@ impl Pool {
             match FolderLocks::acquire(&component.grants.writable(), &component.telemetry).await {
                 Ok(folders) => folders,
                 Err(in_use) => {
-                    return Err(wrong_setting(&component, &settings).await.unwrap_or(in_use));
+                    return Err(settings_error(&component, &settings).await.unwrap_or(in_use));
                 }
             };
-        let (first, opened) = open(&component, &settings, Writing::Granted).await?;
+        let (first, opened) = open(&component, &settings, FolderAccess::AsGranted).await?;
         let max = if opened.shareable { component.limits.instances.max(1) } else { 1 };
-        let shared = Shared {
+        let shared = PoolState {
             component,
             settings,
             shareable: opened.shareable,
@@ -207,11 +206,11 @@ impl Drop for Pool {
 
 /// Opens a plugin without write access when its folders are in use, and returns the error if its
 /// settings are invalid. An error about a wrong setting is more useful than one about the folders.
-async fn wrong_setting(
+async fn settings_error(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
 ) -> Option<Error> {
-    let refused = open(component, settings, Writing::Denied).await.err()?;
+    let refused = open(component, settings, FolderAccess::ReadOnly).await.err()?;
     (refused.kind == ErrorKind::ConfigInvalid).then_some(refused)
 }
 
@@ -219,10 +218,10 @@ async fn wrong_setting(
 async fn open(
     component: &Arc<CompiledComponent>,
     settings: &[(String, String)],
-    writing: Writing,
+    access: FolderAccess,
 ) -> Result<(Instance, provider::Opened)> {
     let (component, settings) = (Arc::clone(component), settings.to_vec());
-    worker::finish(Box::pin(async move { Instance::open(&component, &settings, writing).await }))
+    worker::finish(Box::pin(async move { Instance::open(&component, &settings, access).await }))
         .await
 }
 
@@ -241,7 +240,7 @@ impl PermittedCall {
         // deadline.
         instance.used = Instant::now();
         if instance.used >= op.deadline {
-            shared.give_back(instance);
+            shared.release(instance);
             return Err(shared.busy());
         }
         let busy = shared.component.instances.busy();
@@ -249,9 +248,9 @@ impl PermittedCall {
         let ended = instance.instance.run(op.deadline, limit, call).await;
         drop(busy);
         match &ended {
-            Ok(_) | Err(CallError::Refused(_)) => {
+            Ok(_) | Err(CallError::Returned(_)) => {
                 shared.failures.lock().clear();
-                shared.give_back(instance);
+                shared.release(instance);
             }
             Err(CallError::Fatal(_)) => {
                 drop(instance);
@@ -261,7 +260,7 @@ impl PermittedCall {
         }
         drop(permit);
         ended.map_err(|ended| match ended {
-            CallError::Refused(error) => error,
+            CallError::Returned(error) => error,
             CallError::Fatal(error) if effect == Effect::Write => error.maybe_applied(),
             CallError::Fatal(error) => error,
         })
@@ -275,14 +274,14 @@ impl PooledInstance {
         Self { instance: Box::new(instance), calls: 0, used: Instant::now() }
     }
 
-    fn is_worn(&self) -> bool {
-        self.calls >= CALLS_MAX || self.instance.is_tight()
+    fn needs_replacement(&self) -> bool {
+        self.calls >= CALLS_MAX || self.instance.is_near_memory_limit()
     }
 }
 
-// === impl Shared ===
+// === impl PoolState ===
 
-impl Shared {
+impl PoolState {
     /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
     async fn wait_for_permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
         // The semaphore reserves a free permit for the first waiting task, even before that task
@@ -312,11 +311,11 @@ impl Shared {
                 }
             }
         }
-        match Instance::open(&self.component, &self.settings, Writing::Granted).await {
+        match Instance::open(&self.component, &self.settings, FolderAccess::AsGranted).await {
             Ok((instance, _same)) => Ok(PooledInstance::new(instance)),
             Err(mut error) => {
                 self.failures.lock().add();
-                // `Conflict` has another meaning as the answer to a call than as that to `open`.
+                // `Conflict` from `open` means "in use", but the caller expects a failed check.
                 if error.kind == ErrorKind::Conflict {
                     error.kind = ErrorKind::Unavailable;
                 }
@@ -325,14 +324,14 @@ impl Shared {
         }
     }
 
-    fn give_back(&self, mut instance: PooledInstance) {
+    fn release(&self, mut instance: PooledInstance) {
         instance.calls += 1;
-        if self.shareable && instance.is_worn() {
+        if self.shareable && instance.needs_replacement() {
             return;
         }
         let mut idle = self.idle.lock();
         idle.push(instance);
-        if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE) {
+        if idle.len() > 1 && idle.first().is_some_and(|it| it.used.elapsed() >= IDLE_TIMEOUT) {
             let unused = idle.remove(0);
             tokio::spawn(worker::finish(Box::pin(unused.instance.close())));
         }
@@ -340,7 +339,7 @@ impl Shared {
 
     async fn close(&self) -> Result<()> {
         let all = u32::try_from(self.max).unwrap_or(u32::MAX);
-        let Ok(_places) = self.permits.acquire_many(all).await else { return Ok(()) };
+        let Ok(_permits) = self.permits.acquire_many(all).await else { return Ok(()) };
         // Closed while all permits are held, so that no call can begin in between.
         self.permits.close();
         let idle = std::mem::take(&mut *self.idle.lock());
@@ -357,7 +356,7 @@ impl Shared {
 
     fn busy(&self) -> Error {
         let what = "had no free instance before the deadline; raise \"instances\" in its limits if \
-                    this goes on";
+                    this happens often";
         self.component.error(ErrorKind::Timeout, what)
     }
 }
@@ -366,8 +365,8 @@ impl Shared {
 
 impl Failures {
     fn add(&mut self) {
-        self.in_a_row = self.in_a_row.saturating_add(1);
-        if let Some(beyond) = self.in_a_row.checked_sub(FAILURES_MAX) {
+        self.consecutive = self.consecutive.saturating_add(1);
+        if let Some(beyond) = self.consecutive.checked_sub(FAILURES_MAX) {
             let wait = BACKOFF_MIN.saturating_mul(1 << beyond.min(16)).min(BACKOFF_MAX);
             self.not_before = Some(Instant::now() + wait);
         }

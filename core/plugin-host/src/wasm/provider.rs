@@ -25,29 +25,25 @@ impl WasmProvider {
 
     /// Checks that the opened provider has the kind of its stanza and exports what it claims.
     fn check(&self, opened: &provider::Opened) -> Result<()> {
-        let fulfils = match self.component.kind {
+        let has_kind = match self.component.kind {
             ProviderKind::Storage => opened.storage.is_some(),
             ProviderKind::HaLock => opened.ha_lock,
             ProviderKind::Seal => opened.seal,
         };
         let exports = &self.component.indices;
-        if !fulfils {
-            return Err(check::violation(
-                "open did not return the kind of provider that the plugin stanza declares",
-            ));
-        }
-        if opened.ha_lock && exports.ha_lock.is_none() {
-            return Err(check::violation(
-                "open returned an HA lock, but the component does not export ha-lock",
-            ));
-        }
+        check::ensure(
+            has_kind,
+            "open did not return the kind of provider that the plugin stanza declares",
+        )?;
+        check::ensure(
+            !opened.ha_lock || exports.ha_lock.is_some(),
+            "open returned an HA lock, but the component does not export ha-lock",
+        )?;
         let changes = opened.storage.is_some_and(|caps| caps.changes);
-        if changes && exports.storage_changes.is_none() {
-            return Err(check::violation(
-                "open reported support for changes, but storage-changes is not exported",
-            ));
-        }
-        Ok(())
+        check::ensure(
+            !changes || exports.storage_changes.is_some(),
+            "open reported support for changes, but storage-changes is not exported",
+        )
     }
 }
 

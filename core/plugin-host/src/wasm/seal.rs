@@ -58,11 +58,10 @@ impl Seal for WasmSeal {
             Box::pin(async move { exports.seal()?.call_random(store, op, length).await })
         });
         let bytes = check::secret(self.pool.call(op, Effect::Read, call).await?)?;
-        if bytes.expose().len() != length {
-            return Err(check::violation(
-                "it gave another number of random bytes than it was asked for",
-            ));
-        }
+        check::ensure(
+            bytes.expose().len() == length,
+            "it returned a wrong number of random bytes",
+        )?;
         Ok(bytes)
     }
 }

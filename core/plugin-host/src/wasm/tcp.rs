@@ -35,13 +35,13 @@ use crate::{
     PluginSpec, SandboxGrant,
     telemetry::PluginTelemetry,
     wasm::{
-        addresses::{LOOKUPS_MAX, is_denied, literal},
+        addresses::{LOOKUPS_MAX, ip_literal, is_denied},
         component_error::ComponentError,
     },
 };
 
 /// Assumed maximum duration of a DNS lookup by the operating system.
-const LOOKUP: Duration = Duration::from_secs(30);
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The granted hosts and ports of a plugin.
 pub(crate) struct TcpGrants {
@@ -64,7 +64,7 @@ struct Target {
 /// The TCP access of one WASM instance. Without a grant all connections are refused.
 pub(crate) struct TcpAccess {
     tcp: Arc<TcpGrants>,
-    found: Arc<Mutex<Resolved>>,
+    found: Arc<Mutex<ResolvedAddresses>>,
     /// The WASM instance's current DNS lookups, by the number of their resource.
     lookups: BTreeMap<u32, Lookup>,
 }
@@ -72,16 +72,19 @@ pub(crate) struct TcpAccess {
 /// IP addresses from the last DNS lookup of each of a plugin's TCP grants, by the index of the
 /// grant.
 #[derive(Debug, Default)]
-struct Resolved(BTreeMap<usize, Vec<IpAddr>>);
+struct ResolvedAddresses(BTreeMap<usize, Vec<IpAddr>>);
 
 /// A DNS lookup of a WASM guest. The guest reads its addresses one by one.
 struct Lookup {
     host: String,
+    /// Indices of the TCP grants for this host.
     targets: Vec<usize>,
-    begun: bool,
+    /// Whether the guest has read an allowed address.
+    has_address: bool,
+    /// The last resolved address that no plugin may reach.
     denied: Option<IpAddr>,
     /// Permit for the DNS lookup. Held until the system answers. If the guest gives up first, it is
-    /// held for [`LOOKUP`], because nothing reports the end of the lookup.
+    /// held for [`LOOKUP_TIME_MAX`], because nothing reports the end of the lookup.
     permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -91,7 +94,7 @@ impl Drop for Lookup {
             return;
         };
         runtime.spawn(async move {
-            tokio::time::sleep(LOOKUP).await;
+            tokio::time::sleep(LOOKUP_TIME_MAX).await;
             drop(permit);
         });
     }
@@ -127,13 +130,13 @@ impl TcpGrants {
         if let Some((number, target)) = all().find(|(_, target)| target.name == name) {
             return Some((&target.host, vec![number]));
         }
-        let on_it: Vec<_> = all().filter(|(_, target)| target.host == name).collect();
-        let (_, first) = on_it.first()?;
-        Some((&first.host, on_it.iter().map(|(number, _)| *number).collect()))
+        let matching: Vec<_> = all().filter(|(_, target)| target.host == name).collect();
+        let (_, first) = matching.first()?;
+        Some((&first.host, matching.iter().map(|(number, _)| *number).collect()))
     }
 
     /// Returns why a plugin's TCP connection to an address is refused, or `None` if it is allowed.
-    fn refusal(&self, found: &Resolved, address: SocketAddr) -> Option<String> {
+    fn refusal(&self, found: &ResolvedAddresses, address: SocketAddr) -> Option<String> {
         let ip = address.ip().to_canonical();
         if is_denied(ip) {
             return Some(format!(
@@ -142,7 +145,7 @@ impl TcpGrants {
         }
         let is_target = |(number, target): (usize, &Target)| {
             let looked_up = found.0.get(&number).is_some_and(|all| all.contains(&ip));
-            target.port == address.port() && (looked_up || literal(&target.host) == Some(ip))
+            target.port == address.port() && (looked_up || ip_literal(&target.host) == Some(ip))
         };
         if self.targets.iter().enumerate().any(is_target) {
             return None;
@@ -167,7 +170,7 @@ impl Target {
                 "\"{address}\" is not a host and a port, as in db.example.com:5432"
             ));
         };
-        let ip = literal(host).map(|ip| ip.to_canonical());
+        let ip = ip_literal(host).map(|ip| ip.to_canonical());
         if ip.is_some_and(is_denied) {
             let why = "is a link-local or metadata address, which no plugin may reach";
             return Err(format!("\"{address}\" {why}"));
@@ -190,13 +193,13 @@ impl TcpAccess {
     }
 
     /// Lets the sockets of a WASM instance connect to the granted addresses only.
-    pub(crate) fn admit(&self, builder: &mut WasiCtxBuilder) {
+    pub(crate) fn restrict_sockets(&self, builder: &mut WasiCtxBuilder) {
         if self.tcp.targets.is_empty() {
             builder.allow_tcp(false).allow_udp(false);
             return;
         }
         let (tcp, found) = (self.tcp.clone(), self.found.clone());
-        let may = move |address: SocketAddr, deed: SocketAddrUse| match deed {
+        let is_allowed = move |address: SocketAddr, usage: SocketAddrUse| match usage {
             SocketAddrUse::TcpConnect => match tcp.refusal(&found.lock(), address) {
                 None => true,
                 Some(line) => {
@@ -207,7 +210,7 @@ impl TcpAccess {
             // A socket is bound to any local address and port before it connects.
             SocketAddrUse::TcpBind => address.ip().is_unspecified() && address.port() == 0,
             _ => {
-                tcp.warn("a plugin may connect, and not listen: no grant allows it");
+                tcp.warn("a socket operation was refused: a plugin may only open TCP connections");
                 false
             }
         };
@@ -215,7 +218,7 @@ impl TcpAccess {
             .allow_tcp(true)
             .allow_udp(false)
             .allow_ip_name_lookup(true)
-            .socket_addr_check(move |address, deed| Box::pin(ready(may(address, deed))));
+            .socket_addr_check(move |address, usage| Box::pin(ready(is_allowed(address, usage))));
     }
 }
 
@@ -258,12 +261,13 @@ impl ip_name_lookup::Host for NameLookup<'_> {
             return Err(ErrorCode::AccessDenied.into());
         };
         let Ok(permit) = Arc::clone(&tcp.lookups).try_acquire_owned() else {
-            tcp.warn("a lookup was refused: too many names are being looked up at once");
+            tcp.warn("a DNS lookup was refused: too many names are being looked up at once");
             return Err(ErrorCode::TemporaryResolverFailure.into());
         };
         let host = host.to_owned();
         let stream = self.wasi.resolve_addresses(network, host.clone())?;
-        let lookup = Lookup { host, targets, begun: false, denied: None, permit: Some(permit) };
+        let lookup =
+            Lookup { host, targets, has_address: false, denied: None, permit: Some(permit) };
         self.tcp_access.lookups.insert(stream.rep(), lookup);
         Ok(stream)
     }
@@ -284,7 +288,9 @@ impl HostResolveAddressStream for NameLookup<'_> {
             // The system has answered, so its thread is free again.
             lookup.permit = None;
             let Some(address) = answer else {
-                let (Some(denied), false) = (lookup.denied, lookup.begun) else { return Ok(None) };
+                let (Some(denied), false) = (lookup.denied, lookup.has_address) else {
+                    return Ok(None);
+                };
                 self.tcp_access.tcp.warn(&format!(
                     "the name {} leads only to addresses that no plugin may reach, as {denied}",
                     lookup.host
@@ -299,12 +305,12 @@ impl HostResolveAddressStream for NameLookup<'_> {
             let mut found = self.tcp_access.found.lock();
             for target in &lookup.targets {
                 let addresses = found.0.entry(*target).or_default();
-                if !lookup.begun {
+                if !lookup.has_address {
                     addresses.clear();
                 }
                 addresses.push(ip);
             }
-            lookup.begun = true;
+            lookup.has_address = true;
             return Ok(Some(address));
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps guests that compute for long away from the threads that serve requests.
+//! Moves long computations of WASM guests away from the threads that serve requests.
 
 use std::{
     future::poll_fn,

@@ -39,8 +39,8 @@ pub(crate) fn c(source: &str, defines: &[&str]) -> Option<PathBuf> {
     Some(built)
 }
 
-/// Builds a plugin in Rust. It has its own target folder, because cargo may have locked the usual one.
-pub(crate) fn rust(folder: &str, arguments: &[&str], name: &str) -> PathBuf {
+/// Builds a plugin in Rust. It has its own target folder, because cargo may lock the usual one.
+fn rust(folder: &str, arguments: &[&str], name: &str) -> PathBuf {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("libraries");
     let output = Command::new(env!("CARGO"))
         .current_dir(root().join(folder))
@@ -56,6 +56,12 @@ pub(crate) fn rust(folder: &str, arguments: &[&str], name: &str) -> PathBuf {
 pub(crate) fn everything() -> PathBuf {
     let folder = "core/plugin-host/tests/native/everything";
     rust(folder, &["build", "--quiet"], "libeverything.so")
+}
+
+/// Builds the file storage as a native plugin.
+pub(crate) fn storage_file() -> PathBuf {
+    let command = ["rustc", "--quiet", "-p", "storage-file", "--features", "native"];
+    rust(".", &[&command[..], &["--crate-type", "cdylib"]].concat(), "libstorage_file.so")
 }
 
 /// Returns a `plugin` stanza for a file, with its digest.

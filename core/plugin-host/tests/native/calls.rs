@@ -7,7 +7,7 @@ use plugin_api::{Bytes, Check, Error, ErrorKind, Storage, Write};
 
 use crate::fixtures::{CALL_TIME, faulty, op, open, storage, with_call_time};
 
-async fn fresh() -> Option<Arc<dyn Storage>> {
+async fn open_storage() -> Option<Arc<dyn Storage>> {
     Some(storage(&with_call_time(&faulty(&[])?), &[]).await)
 }
 
@@ -29,7 +29,7 @@ async fn check_get(storage: &dyn Storage, key: &str, kind: ErrorKind, words: &st
 
 #[tokio::test]
 async fn answers() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     let it = storage.as_ref();
     check_get(it, "panicked", ErrorKind::Panicked, "it panicked").await;
     check_get(it, "unknown", ErrorKind::Internal, "who knows [31m \u{fffd}").await;
@@ -55,7 +55,7 @@ async fn check_put(storage: &dyn Storage, key: &str, words: &str) {
 
 #[tokio::test]
 async fn answers_to_writes() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     let it = storage.as_ref();
     check_put(it, "null", "a call was completed without answer").await;
     check_put(it, "empty", "an answer has no content").await;
@@ -70,7 +70,7 @@ async fn answers_to_writes() {
 
 #[tokio::test]
 async fn deadlines() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     let it = storage.as_ref();
     let began = Instant::now();
     let words = "the plugin tested did not answer get within 500.0ms";
@@ -92,7 +92,7 @@ async fn deadlines() {
 /// has completed the call.
 #[tokio::test]
 async fn dropped() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     for _ in 0..20 {
         let mut call = storage.get(op(), "thread");
         let begun = poll_fn(|context| Poll::Ready(call.as_mut().poll(context))).await;
@@ -183,7 +183,7 @@ async fn check_list(storage: &dyn Storage, prefix: &str, limit: usize, words: &s
 
 #[tokio::test]
 async fn listings() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     let it = storage.as_ref();
     check_list(it, "million/", 0, "a list has 1000000 names, the limit is 100000").await;
     check_list(it, "good/", 1, "a listing has 2 names, the limit is 1").await;
@@ -206,14 +206,14 @@ async fn openings() {
     check_open("never", ErrorKind::Timeout, "the plugin tested did not answer open within").await;
     check_open("claims", ErrorKind::Internal, "it claims a capability and has no function for it")
         .await;
-    check_open("seal", ErrorKind::Internal, "it opened an instance that is no storage").await;
+    check_open("seal", ErrorKind::Internal, "it opened an instance that provides no storage").await;
     good_call(open(&loaded, &[]).await.unwrap().storage.unwrap().as_ref()).await;
 }
 
 /// Checks that calls beyond a plugin's declared capabilities do not reach the plugin.
 #[tokio::test]
 async fn unclaimed() {
-    let Some(storage) = fresh().await else { return };
+    let Some(storage) = open_storage().await else { return };
     let checks = [Check::Absent("good".to_owned())];
     let error = storage.apply(op(), &checks, &[]).await.unwrap_err();
     check(&error, ErrorKind::Unsupported, "apply with checks is not supported");

@@ -8,7 +8,7 @@ use std::{
 };
 
 use plugin_api::{Op, Opened, Settings, Storage};
-use plugin_host::{Loaded, PluginSpec, ProviderKind, load};
+use plugin_host::{LoadedPlugin, PluginSpec, ProviderKind, load};
 
 pub(crate) use crate::build::{everything, spec};
 
@@ -32,7 +32,10 @@ pub(crate) fn settings(pairs: &[(&str, &str)]) -> Settings {
     Settings::new(owned.collect::<BTreeMap<_, _>>())
 }
 
-pub(crate) async fn open(loaded: &Loaded, pairs: &[(&str, &str)]) -> plugin_api::Result<Opened> {
+pub(crate) async fn open(
+    loaded: &LoadedPlugin,
+    pairs: &[(&str, &str)],
+) -> plugin_api::Result<Opened> {
     loaded.provider.open(settings(pairs)).await
 }
 

@@ -12,7 +12,7 @@ use plugin_api::{Bytes, Entry, Settings, Storage};
 use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
 
 use crate::{
-    build::rust,
+    build::storage_file,
     fixtures::{everything, op, settings, spec},
 };
 
@@ -24,7 +24,7 @@ fn runtime(spec: &PluginSpec) -> Runtime {
 
 /// Returns a stanza for a copy of a native plugin with another digest. Bytes after the last ELF
 /// section have no effect.
-fn again(kind: ProviderKind, library: &Path, folder: &Path, text: &str) -> PluginSpec {
+fn new_version(kind: ProviderKind, library: &Path, folder: &Path, text: &str) -> PluginSpec {
     let mut bytes = std::fs::read(library).unwrap();
     bytes.extend_from_slice(text.as_bytes());
     let path = folder.join(format!("{text}.so"));
@@ -35,11 +35,6 @@ fn again(kind: ProviderKind, library: &Path, folder: &Path, text: &str) -> Plugi
 async fn reload(runtime: &Runtime, spec: PluginSpec, settings: Settings) -> Result<Change, String> {
     let mut done = runtime.reload(vec![ReloadRequest { spec, settings: Some(settings) }]).await;
     done.remove(0).outcome.map_err(|error| error.to_string())
-}
-
-fn storage_file() -> std::path::PathBuf {
-    let command = ["rustc", "--quiet", "-p", "storage-file", "--features", "native"];
-    rust(".", &[&command[..], &["--crate-type", "cdylib"]].concat(), "libstorage_file.so")
 }
 
 /// Reads and writes until `stop` is set, and returns the number of rounds. No call may fail.
@@ -75,7 +70,7 @@ async fn storages_that_lock_their_folder_are_replaced() {
     let calls: Vec<_> = (0..4).map(|i| traffic(storage.clone(), stop.clone(), i)).collect();
     assert_eq!(reload(&runtime, first, settings(&path)).await, Ok(Change::None));
     for generation in 2..=4 {
-        let next = again(
+        let next = new_version(
             ProviderKind::Storage,
             &library,
             folder.path(),
@@ -85,12 +80,12 @@ async fn storages_that_lock_their_folder_are_replaced() {
         assert_eq!(done, Ok(Change::Replaced { generation }));
     }
     // The new version cannot be opened, so the old one is opened again.
-    let next = again(ProviderKind::Storage, &library, folder.path(), "refused");
+    let next = new_version(ProviderKind::Storage, &library, folder.path(), "refused");
     let wrong = [("path", data.to_str().unwrap()), ("colour", "blue")];
     let why = reload(&runtime, next, settings(&wrong)).await.unwrap_err();
     assert!(why.contains("keeps its old version") && why.contains("colour"), "{why}");
     // A change of the settings alone also reopens the plugin.
-    let present = again(ProviderKind::Storage, &library, folder.path(), "generation-4");
+    let present = new_version(ProviderKind::Storage, &library, folder.path(), "generation-4");
     assert_eq!(reload(&runtime, present.clone(), settings(&path)).await, Ok(Change::None));
     let elsewhere = folder.path().join("elsewhere");
     let elsewhere = settings(&[("path", elsewhere.to_str().unwrap())]);
@@ -131,7 +126,7 @@ async fn data_is_not_lost() {
     let runtime = runtime(&spec(ProviderKind::Storage, &library));
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
-    let next = again(
+    let next = new_version(
         ProviderKind::Storage,
         &library,
         folder.path(),
@@ -154,7 +149,7 @@ async fn a_bad_file_changes_nothing() {
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
     let text = folder.path().join("text.so");
     std::fs::write(&text, "not a library").unwrap();
-    let mut wrong = again(ProviderKind::Storage, &library, folder.path(), "other");
+    let mut wrong = new_version(ProviderKind::Storage, &library, folder.path(), "other");
     wrong.sha256 = Some([7; 32]);
     for (next, words) in [(spec(ProviderKind::Storage, &text), "text.so"), (wrong, "sha256")] {
         let why = reload(&runtime, next, settings(&[])).await.unwrap_err();
@@ -172,7 +167,7 @@ async fn a_plugin_is_replaced_for_all_seals_that_use_it() {
         runtime.seal("tested", settings(&[])).await.unwrap(),
         runtime.seal("tested", settings(&[])).await.unwrap(),
     ];
-    let next = again(ProviderKind::Seal, &library, folder.path(), "next");
+    let next = new_version(ProviderKind::Seal, &library, folder.path(), "next");
     let done = reload(&runtime, next.clone(), settings(&[])).await;
     assert_eq!(done, Ok(Change::Replaced { generation: 2 }));
     let shown = runtime.status();

@@ -7,7 +7,7 @@ use plugin_host::{ProviderKind, load};
 
 use crate::fixtures::{everything, op, open, spec, storage, with_call_time};
 
-async fn fresh() -> Arc<dyn Storage> {
+async fn open_storage() -> Arc<dyn Storage> {
     storage(&spec(ProviderKind::Storage, &everything()), &[]).await
 }
 
@@ -27,7 +27,7 @@ async fn check_panic(storage: &dyn Storage, key: &str) {
 
 #[tokio::test]
 async fn panics() {
-    let storage = fresh().await;
+    let storage = open_storage().await;
     check_panic(storage.as_ref(), "panic").await;
     check_panic(storage.as_ref(), "panic-later").await;
     let loaded = load(&spec(ProviderKind::Storage, &everything())).unwrap();
@@ -46,7 +46,7 @@ async fn panics() {
 /// delay closing.
 #[tokio::test]
 async fn cancels() {
-    let storage = fresh().await;
+    let storage = open_storage().await;
     let short = || Op::within(Duration::from_millis(30));
     for _ in 0..10 {
         let read = storage.get(short(), "never").await.unwrap_err();
@@ -64,7 +64,7 @@ async fn cancels() {
 /// gets only its own answers, and no call stays pending.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn callers_that_give_up() {
-    let storage = fresh().await;
+    let storage = open_storage().await;
     let mut tasks = tokio::task::JoinSet::new();
     for i in 0..30_u64 {
         let storage = storage.clone();
@@ -73,8 +73,8 @@ async fn callers_that_give_up() {
             storage.put(op(), &key, value.clone()).await.unwrap();
             for round in 0..60 {
                 // The plugin answers after 20 ms.
-                let patience = Duration::from_micros(19_500 + 100 * ((i + round) % 20));
-                let late = tokio::time::timeout(patience, storage.get(op(), "later"));
+                let timeout = Duration::from_micros(19_500 + 100 * ((i + round) % 20));
+                let late = tokio::time::timeout(timeout, storage.get(op(), "later"));
                 let gave_up = late.await.is_err();
                 let entry = storage.get(op(), &key).await.unwrap().unwrap();
                 assert_eq!(entry.value, value, "{gave_up}");
@@ -91,7 +91,7 @@ async fn callers_that_give_up() {
 /// thread here.
 #[tokio::test]
 async fn blocked_calls_delay_nothing_else() {
-    let storage = fresh().await;
+    let storage = open_storage().await;
     let mut blocked = tokio::task::JoinSet::new();
     for _ in 0..50 {
         let storage = storage.clone();
@@ -145,7 +145,7 @@ async fn acquire_waits_for_the_lock() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_calls() {
-    let storage = fresh().await;
+    let storage = open_storage().await;
     let mut tasks = tokio::task::JoinSet::new();
     for i in 0..2_000_u32 {
         let storage = storage.clone();

@@ -19,9 +19,9 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{HaLock, Opened, Result, Seal, Settings, Storage};
-use plugin_host::{Loaded, ProviderKind, load};
+use plugin_host::{LoadedPlugin, ProviderKind, load};
 
-use crate::build::{c, everything, rust, spec};
+use crate::build::{c, everything, spec};
 
 /// Lock that lets only one conformance suite run at a time.
 static RUNNING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
@@ -64,7 +64,7 @@ impl conformance::seal::Factory for Shared {
 
 /// Opens file storages. Only one can be open at a time, so test cases share it until `reopen`.
 struct FileStorages {
-    loaded: Loaded,
+    loaded: LoadedPlugin,
     folder: tempfile::TempDir,
     opened: Mutex<Option<Arc<dyn Storage>>>,
 }
@@ -134,7 +134,7 @@ async fn storage_in_c() {
 
 /// Runs a test again in a process with few malloc arenas, and reports whether it did. By default,
 /// glibc keeps freed memory per thread, about 100 MB after a few rounds, which looks like a leak.
-fn in_few_arenas(test: &str) -> bool {
+fn rerun_with_few_arenas(test: &str) -> bool {
     const ARENAS: &str = "MALLOC_ARENA_MAX";
     if std::env::var_os(ARENAS).is_some() {
         return false;
@@ -149,12 +149,10 @@ fn in_few_arenas(test: &str) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn storage_file() {
     let _running = RUNNING.lock().await;
-    if in_few_arenas("storage_file") {
+    if rerun_with_few_arenas("storage_file") {
         return;
     }
-    let command = ["rustc", "--quiet", "-p", "storage-file", "--features", "native"];
-    let command = [&command[..], &["--crate-type", "cdylib"]].concat();
-    let path = rust(".", &command, "libstorage_file.so");
+    let path = build::storage_file();
     let loaded = load(&spec(ProviderKind::Storage, &path)).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let files = FileStorages { loaded, folder, opened: Mutex::new(None) };

@@ -72,7 +72,7 @@ async fn check_on(storage: &Arc<dyn Storage>, key: &str, kind: ErrorKind, words:
 async fn traps() {
     for (key, words) in [
         ("panic", "the plugin \"tested\" trapped: wasm `unreachable`"),
-        ("exit", "the plugin \"tested\" ended itself with the status"),
+        ("exit", "the plugin \"tested\" exited with the status"),
         ("recurse", "call stack exhausted"),
         ("memory", "needs more than its limit \"memory\" of 67108864 bytes"),
     ] {
@@ -102,11 +102,7 @@ async fn fuel() {
     spec.limits.fuel = 1 << 20;
     let storage = storage(&spec, &[]).await;
     let error = storage.get(op(), "value/2000000").await.unwrap_err();
-    expect(
-        &error,
-        ErrorKind::Panicked,
-        "handed over more than its limit \"fuel\" of 1048576 bytes",
-    );
+    expect(&error, ErrorKind::Panicked, "passed more than its limit \"fuel\" of 1048576 bytes");
     good(&storage).await;
 }
 

@@ -68,7 +68,7 @@ async fn refused(storage: &Arc<dyn Storage>, key: &str, words: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address() {
+async fn a_grant_with_an_ip_address() {
     let (service, other) = (Service::start().await, Service::start().await);
     let storage = storage(&granted(&[("db", format!("127.0.0.1:{}", service.port))]), &[]).await;
     reached(&storage, &format!("call/127.0.0.1:{}", service.port)).await;
@@ -89,7 +89,7 @@ async fn an_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name() {
+async fn a_grant_with_a_host_name() {
     let (service, other) = (Service::start().await, Service::start().await);
     let storage = storage(&granted(&[("db", format!("LocalHost:{}", service.port))]), &[]).await;
     // The address is allowed only after the component has looked up the name.
@@ -131,8 +131,8 @@ async fn no_grant() {
     let service = Service::start().await;
     let storage = storage(&granted(&[]), &[]).await;
     let address = format!("127.0.0.1:{}", service.port);
-    for deed in ["call", "listen", "datagram"] {
-        refused(&storage, &format!("{deed}/{address}"), "").await;
+    for action in ["call", "listen", "datagram"] {
+        refused(&storage, &format!("{action}/{address}"), "").await;
     }
     refused(&storage, &format!("call/localhost:{}", service.port), "PermissionDenied").await;
     refused(&storage, "resolve/example.com", "PermissionDenied").await;

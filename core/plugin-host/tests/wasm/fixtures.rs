@@ -8,7 +8,10 @@ use std::{
 };
 
 use plugin_api::{Op, Opened, Seal, Settings, Storage, digest};
-use plugin_host::{Loaded, PluginLimits, PluginSpec, ProviderKind, SandboxGrant, load};
+use plugin_host::{
+    Catalog, GrantTls, LoadedPlugin, PluginLimits, PluginSpec, ProviderKind, Runtime, SandboxGrant,
+    load,
+};
 
 /// Returns the folder of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -47,12 +50,27 @@ pub(crate) fn folder(name: &str, path: &Path, writable: bool) -> SandboxGrant {
     SandboxGrant::Dir { name: name.to_owned(), path: path.to_owned(), writable }
 }
 
+/// Returns an HTTP grant with the name `kms` that allows all methods.
+pub(crate) fn http_grant(origins: &[&str], tls: GrantTls) -> SandboxGrant {
+    let origins = origins.iter().map(|origin| (*origin).to_owned()).collect();
+    SandboxGrant::Http { name: "kms".to_owned(), origins, methods: Vec::new(), tls }
+}
+
+pub(crate) fn runtime(spec: &PluginSpec) -> Runtime {
+    let mut catalog = Catalog::default();
+    catalog.load(std::slice::from_ref(spec)).unwrap();
+    Runtime::new(catalog)
+}
+
 pub(crate) fn settings(pairs: &[(&str, &str)]) -> Settings {
     let owned = pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned()));
     Settings::new(owned.collect::<BTreeMap<_, _>>())
 }
 
-pub(crate) async fn open(loaded: &Loaded, pairs: &[(&str, &str)]) -> plugin_api::Result<Opened> {
+pub(crate) async fn open(
+    loaded: &LoadedPlugin,
+    pairs: &[(&str, &str)],
+) -> plugin_api::Result<Opened> {
     loaded.provider.open(settings(pairs)).await
 }
 

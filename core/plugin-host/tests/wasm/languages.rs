@@ -1,7 +1,6 @@
 //! Builds the example storages in Python and JavaScript, and runs the conformance suite on them.
 //!
 //! The tests are skipped if the build tools are not installed. The variables `COMPONENTIZE_PY` and
-
 //! `COMPONENTIZE_JS` contain the paths of tools that are not in the `PATH`.
 
 use std::{

@@ -8,14 +8,14 @@ use std::{
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{ErrorKind, HaLock, Opened, Result, Storage};
-use plugin_host::{Loaded, PluginSpec, ProviderKind, load};
+use plugin_host::{LoadedPlugin, PluginSpec, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, spec};
 
-/// Storage and HA lock of the component `ledger` in a temporary folder. All nodes of a test share one
-/// instance, because the folder can be open only once.
+/// Storage and HA lock of the component `ledger` in a temporary folder. All nodes of a test share
+/// one instance, because the folder can be open only once.
 struct Ledger {
-    loaded: Loaded,
+    loaded: LoadedPlugin,
     opened: Mutex<Option<Opened>>,
     _folder: tempfile::TempDir,
 }
@@ -49,7 +49,7 @@ impl Ledger {
 
     /// Closes the WASM storage component, and opens it again with the same data. Only one instance
     /// can use the data at a time.
-    async fn again(&self) -> Result<Opened> {
+    async fn close_and_open(&self) -> Result<Opened> {
         let before = self.opened.lock().take();
         if let Some(storage) = before.and_then(|opened| opened.storage) {
             storage.close().await?;
@@ -72,7 +72,7 @@ impl conformance::storage::Factory for Ledger {
 
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Option<Arc<dyn Storage>>> {
         drop(storage);
-        Ok(self.again().await?.storage)
+        Ok(self.close_and_open().await?.storage)
     }
 
     async fn open_with(&self, name: &str, value: &str) -> Option<Result<Arc<dyn Storage>>> {
@@ -89,7 +89,7 @@ impl conformance::ha_lock::Factory for Ledger {
 
     async fn reopen(&self, lock: Arc<dyn HaLock>) -> Result<Option<Arc<dyn HaLock>>> {
         drop(lock);
-        Ok(self.again().await?.ha_lock)
+        Ok(self.close_and_open().await?.ha_lock)
     }
 
     fn ttl(&self) -> Duration {
@@ -148,7 +148,7 @@ async fn a_lock_outlives_its_instance() {
     let lock = ledger.opened().await.unwrap().ha_lock.unwrap();
     let ttl = Duration::from_secs(60);
     assert_eq!(lock.acquire(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
-    let lock = ledger.again().await.unwrap().ha_lock.unwrap();
+    let lock = ledger.close_and_open().await.unwrap().ha_lock.unwrap();
     assert_eq!(lock.acquire(op(), "core/lock", "two", ttl).await.unwrap(), None);
     assert_eq!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
 }

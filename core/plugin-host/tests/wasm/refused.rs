@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use plugin_host::{GrantTls, PluginSpec, ProviderKind, SandboxGrant, check_file, load};
 
-use crate::fixtures::{component, folder, spec};
+use crate::fixtures::{component, folder, http_grant, spec};
 
-/// Loads a plugin, and returns the error without its beginning, which names the stanza and the file.
-fn sentence(spec: &PluginSpec) -> String {
+/// Loads a plugin, and returns the error without the prefix that names the stanza and the file.
+fn load_error(spec: &PluginSpec) -> String {
     let error = load(spec).err().map(|error| error.to_string()).unwrap_or_default();
     assert!(!error.contains('\n'), "{error}");
     let begins = format!("cannot load plugin {} \"tested\" ({}): ", spec.kind, spec.path.display());
@@ -15,7 +15,7 @@ fn sentence(spec: &PluginSpec) -> String {
 }
 
 fn check(spec: &PluginSpec, words: &str) {
-    let found = sentence(spec);
+    let found = load_error(spec);
     assert!(found.contains(words), "want: {words}\ngot:  {found}");
 }
 
@@ -50,7 +50,7 @@ fn files() {
     check(&of(&text), "neither a library (ELF) nor a WASM component");
     for length in [8, 9, 1_000, whole.len() / 2, whole.len() - 1] {
         let cut = files.file("cut.wasm", whole.get(..length).unwrap());
-        let found = sentence(&of(&cut));
+        let found = load_error(&of(&cut));
         let right = found.contains("it may be cut off") || found.contains("exports no interface");
         assert!(right, "{length}: {found}");
     }
@@ -84,10 +84,10 @@ fn worlds() {
     let files = Files(tempfile::tempdir().unwrap());
     let mut other = bytes("storage-rust-mem.wasm");
     let (name, newer) = (b"/provider@0.2.0", b"/provider@0.3.0");
-    let places: Vec<usize> =
+    let offsets: Vec<usize> =
         other.windows(name.len()).enumerate().filter(|(_, it)| it == name).map(|it| it.0).collect();
-    for place in places {
-        other.get_mut(place..place + name.len()).unwrap().copy_from_slice(newer);
+    for offset in offsets {
+        other.get_mut(offset..offset + name.len()).unwrap().copy_from_slice(newer);
     }
     check(
         &spec(ProviderKind::Storage, &files.file("newer.wasm", &other)),
@@ -105,12 +105,7 @@ fn imports_and_grants() {
         spec.grants = vec![grant];
         spec
     };
-    let http = |origin: &str| SandboxGrant::Http {
-        name: "kms".to_owned(),
-        origins: vec![origin.to_owned()],
-        methods: Vec::new(),
-        tls: GrantTls::default(),
-    };
+    let http = |origin: &str| http_grant(&[origin], GrantTls::default());
     check(
         &granted(http("kms")),
         "the grant \"http\" \"kms\" cannot be used: \"kms\" needs a scheme",

@@ -3,25 +3,17 @@
 use std::{path::Path, time::Duration};
 
 use plugin_api::{Bytes, Secret};
-use plugin_host::{
-    Catalog, Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime, SandboxGrant,
-};
+use plugin_host::{Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime};
 use serde_json::{Value, json};
 
 use crate::{
-    fixtures::{component, op, settings, spec},
+    fixtures::{component, http_grant, op, runtime, settings, spec},
     kms::{Kms, TOKEN},
 };
 
-fn runtime(spec: &PluginSpec) -> Runtime {
-    let mut catalog = Catalog::default();
-    catalog.load(std::slice::from_ref(spec)).unwrap();
-    Runtime::new(catalog)
-}
-
 /// Writes a copy of a WASM component with another digest. The copy has one more custom section,
 /// which has no effect.
-fn again(first: &PluginSpec, folder: &Path) -> PluginSpec {
+fn new_version(first: &PluginSpec, folder: &Path) -> PluginSpec {
     let mut bytes = std::fs::read(&first.path).unwrap();
     bytes.extend_from_slice(b"\0\x0b\x0ageneration");
     let path = folder.join("again.wasm");
@@ -42,7 +34,7 @@ async fn a_storage_in_memory_is_not_replaced() {
     let runtime = runtime(&first);
     let storage = runtime.storage("tested", settings(&[]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
-    let second = again(&first, folder.path());
+    let second = new_version(&first, folder.path());
     let why = reload(&runtime, second).await.unwrap_err();
     assert!(why.contains("does not see the data"), "{why}");
     assert_eq!(storage.get(op(), "a").await.unwrap().unwrap().value, "value");
@@ -57,7 +49,7 @@ async fn a_new_version_takes_over_the_folder() {
     let storage =
         runtime.storage("tested", settings(&[("path", "data")]), None).await.unwrap().storage;
     storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
-    let second = again(&first, folder.path());
+    let second = new_version(&first, folder.path());
     assert_eq!(reload(&runtime, second).await, Ok(Change::Replaced { generation: 2 }));
     assert_eq!(storage.get(op(), "a").await.unwrap().unwrap().value, "value");
     storage.put(op(), "b", Bytes::from_static(b"more")).await.unwrap();
@@ -81,29 +73,20 @@ async fn a_new_version_takes_over_the_folder() {
 async fn a_new_seal_must_unwrap_existing_secrets() {
     let (folder, kms) = (tempfile::tempdir().unwrap(), Kms::start().await);
     let mut first = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
-    first.grants = vec![SandboxGrant::Http {
-        name: "kms".to_owned(),
-        origins: vec![kms.address.clone()],
-        methods: Vec::new(),
-        tls: GrantTls::default(),
-    }];
+    first.grants = vec![http_grant(&[kms.address.as_str()], GrantTls::default())];
     let own = [("address", kms.address.as_str()), ("token", TOKEN), ("key_name", "unseal")];
     let runtime = runtime(&first);
     let seal = runtime.seal("tested", settings(&own)).await.unwrap();
     let secret = Secret::new(b"root key".to_vec());
     let blob = seal.wrap(op(), &secret, b"").await.unwrap();
-    let second = again(&first, folder.path());
+    let second = new_version(&first, folder.path());
     assert_eq!(reload(&runtime, second).await, Ok(Change::Replaced { generation: 2 }));
     assert_eq!(seal.unwrap(op(), &blob, b"").await.unwrap(), secret);
     // Another KMS cannot unwrap the secret, so the present seal stays in use.
     let other = Kms::start().await;
     let mut moved = first.clone();
-    moved.grants = vec![SandboxGrant::Http {
-        name: "kms".to_owned(),
-        origins: vec![kms.address.clone(), other.address.clone()],
-        methods: Vec::new(),
-        tls: GrantTls::default(),
-    }];
+    let origins = [kms.address.as_str(), other.address.as_str()];
+    moved.grants = vec![http_grant(&origins, GrantTls::default())];
     let elsewhere = [("address", other.address.as_str()), ("token", TOKEN), ("key_name", "unseal")];
     let wanted = ReloadRequest { spec: moved, settings: Some(settings(&elsewhere)) };
     let why = runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap_err().to_string();

@@ -8,7 +8,7 @@ use std::{
 use async_trait::async_trait;
 use conformance::{Environment, seal::Factory};
 use plugin_api::{ErrorKind, Result, Seal, Secret};
-use plugin_host::{GrantTls, Loaded, PluginSpec, ProviderKind, SandboxGrant, load};
+use plugin_host::{GrantTls, LoadedPlugin, PluginSpec, ProviderKind, SandboxGrant, load};
 
 use crate::{
     fixtures::{component, op, open, seal, spec},
@@ -31,13 +31,13 @@ fn settings<'a>(address: &'a str, token: &'a str) -> Vec<(&'a str, &'a str)> {
 }
 
 /// Seal for the conformance suite, with its KMS.
-struct Tested {
+struct SealFactory {
     kms: Kms,
-    loaded: Loaded,
+    loaded: LoadedPlugin,
 }
 
 #[async_trait]
-impl Factory for Tested {
+impl Factory for SealFactory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
         let opened = open(&self.loaded, &settings(&self.kms.address, TOKEN)).await?;
         Ok(opened.seal.unwrap())
@@ -69,7 +69,7 @@ impl Factory for Tested {
     }
 }
 
-impl Environment for Tested {
+impl Environment for SealFactory {
     fn secrets(&self) -> Vec<String> {
         vec![TOKEN.to_owned()]
     }
@@ -79,7 +79,7 @@ impl Environment for Tested {
 async fn conforms() {
     let kms = Kms::start().await;
     let loaded = load(&granted(&kms.address)).unwrap();
-    let report = conformance::seal::all(&Tested { kms, loaded }).await;
+    let report = conformance::seal::all(&SealFactory { kms, loaded }).await;
     println!("{report}");
     report.assert_ok();
 }

@@ -6,14 +6,14 @@ use async_trait::async_trait;
 use conformance::storage::Factory;
 use parking_lot::Mutex;
 use plugin_api::{Result, Storage};
-use plugin_host::{Loaded, Loader, ProviderKind, load};
+use plugin_host::{LoadedPlugin, Loader, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, root, spec, storage, target_folder};
 
 /// Opens a WASM component for the conformance suite. All cases share one instance until it is
 /// reopened.
 pub(crate) struct Components {
-    loaded: Loaded,
+    loaded: LoadedPlugin,
     settings: Vec<(&'static str, &'static str)>,
     /// Whether the data still exists after the storage was reopened.
     durable: bool,
@@ -22,7 +22,7 @@ pub(crate) struct Components {
 
 impl Components {
     pub(crate) fn new(
-        loaded: Loaded,
+        loaded: LoadedPlugin,
         settings: &[(&'static str, &'static str)],
         durable: bool,
     ) -> Self {
@@ -75,7 +75,7 @@ async fn in_memory() {
     report.assert_ok();
 }
 
-/// Builds the file storage as a WASM component. Returns the compiled one of the repository if the
+/// Builds the file storage as a WASM component. Returns the prebuilt component if the
 /// target `wasm32-wasip2` is not installed.
 fn storage_file() -> PathBuf {
     let target = target_folder();
@@ -92,7 +92,9 @@ fn storage_file() -> PathBuf {
     let stderr = String::from_utf8_lossy(&built.stderr);
     let absent = stderr.contains("target may not be installed");
     assert!(absent, "the file storage does not build as a component:\n{stderr}");
-    println!("the kept component is tested; to build one, run: rustup target add wasm32-wasip2");
+    println!(
+        "the prebuilt component is tested; to build one, run: rustup target add wasm32-wasip2"
+    );
     component("storage-file.wasm")
 }
 

@@ -8,9 +8,7 @@ use std::{
 };
 
 use plugin_api::Secret;
-use plugin_host::{
-    Catalog, Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, Runtime, SandboxGrant, load,
-};
+use plugin_host::{Change, GrantTls, PluginSpec, ProviderKind, ReloadRequest, load};
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::{
     RootCertStore, ServerConfig,
@@ -20,7 +18,7 @@ use rustls::{
 use tokio_rustls::TlsAcceptor;
 
 use crate::{
-    fixtures::{component, op, seal, spec},
+    fixtures::{component, http_grant, op, runtime, seal, spec},
     kms::{Kms, TOKEN},
 };
 
@@ -80,12 +78,7 @@ impl Authority {
 fn granted(origin: &str, tls: GrantTls) -> PluginSpec {
     let mut spec = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
     spec.limits.call_time = Duration::from_secs(5);
-    spec.grants = vec![SandboxGrant::Http {
-        name: "kms".to_owned(),
-        origins: vec![origin.to_owned()],
-        methods: Vec::new(),
-        tls,
-    }];
+    spec.grants = vec![http_grant(&[origin], tls)];
     spec
 }
 
@@ -125,9 +118,7 @@ async fn renewed_files() {
     let (authority, other) = (Authority::new(), Authority::new());
     let tls = GrantTls { ca_file: Some(authority.file("ca.pem")), client: authority.client() };
     let spec = granted("https://kms.example.com", tls);
-    let mut catalog = Catalog::default();
-    catalog.load(std::slice::from_ref(&spec)).unwrap();
-    let runtime = Runtime::new(catalog);
+    let runtime = runtime(&spec);
     let reload = async || {
         let wanted = ReloadRequest { spec: spec.clone(), settings: None };
         runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap()

@@ -15,7 +15,6 @@ pub(crate) struct Component {
     pub(crate) imports: Vec<String>,
     /// Interfaces that the WASM component exports.
     pub(crate) exports: Vec<String>,
-    pub(super) manifest_is_absent: bool,
 }
 
 impl Component {
@@ -52,7 +51,6 @@ impl Component {
                 _ => (),
             }
         }
-        component.manifest_is_absent = manifest.is_none();
         Ok((component, manifest))
     }
 
@@ -63,7 +61,7 @@ impl Component {
     }
 
     /// Creates a manifest from the name of the file and the exports, for a component without one.
-    pub(super) fn described(&self, path: &Path) -> Manifest {
+    pub(super) fn default_manifest(&self, path: &Path) -> Manifest {
         let mut manifest = Manifest::default();
         let stem = path.file_stem().unwrap_or_default();
         manifest.name = stem.to_string_lossy().replace('_', "-");

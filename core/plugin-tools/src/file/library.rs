@@ -51,7 +51,7 @@ impl Library {
             exports,
             imports,
             needed: needed(file.elf_section_table(), file.endian(), bytes).map_err(broken)?,
-            glibc: newest(file.elf_section_table(), file.endian(), bytes).map_err(broken)?,
+            glibc: glibc_version(file.elf_section_table(), file.endian(), bytes).map_err(broken)?,
         };
         Ok((library, section.map(<[u8]>::to_vec)))
     }
@@ -73,7 +73,7 @@ fn needed(
 }
 
 /// Returns the highest version `GLIBC_x.y` among the versions of the imported symbols.
-fn newest(
+fn glibc_version(
     sections: &Sections<'_>,
     endian: Endianness,
     bytes: &[u8],

@@ -74,7 +74,6 @@ function mac(secret, ...parts) {
 // ---- encryption; your KMS replaces this part ----
 
 // Encrypts or decrypts by XOR with the key stream.
-
 function xorStream(nonce, text) {
   let block;
   return text.map((byte, at) => {

@@ -1,4 +1,4 @@
-//! Tests of the addresses that are closed to all plugins.
+//! Tests of the addresses that are denied to all plugins.
 
 use super::is_denied;
 

@@ -31,7 +31,7 @@ fn pages() {
 }
 
 #[test]
-fn a_page_that_goes_nowhere() {
+fn an_empty_page_cannot_report_more() {
     let got = page(storage::Page { keys: Vec::new(), more: true }, "", "", 0);
     assert!(got.unwrap_err().message.ends_with("but reports that more follow"));
 }
@@ -100,9 +100,9 @@ fn kinds() {
         ErrorKind::Panicked,
     ];
     assert_eq!(names.len(), kinds.len());
-    for (place, (name, kind)) in names.iter().zip(kinds).enumerate() {
+    for (index, (name, kind)) in names.iter().zip(kinds).enumerate() {
         assert_eq!(name.replace('-', ""), format!("{kind:?}").to_lowercase());
-        assert_eq!(kind as usize, place + 1, "{name}");
+        assert_eq!(kind as usize, index + 1, "{name}");
     }
 }
 

@@ -8,12 +8,15 @@ use crate::GrantTls;
 
 /// Adds the certificates of a plugin's grant to an HTTP client. An error names the file and the
 /// reason.
-pub(crate) fn with(mut client: ClientBuilder, tls: &GrantTls) -> Result<ClientBuilder, String> {
+pub(crate) fn with_certificates(
+    mut client: ClientBuilder,
+    tls: &GrantTls,
+) -> Result<ClientBuilder, String> {
     if let Some(path) = &tls.ca_file {
         let bundle = Certificate::from_pem_bundle(&read("ca_file", path)?);
-        let authorities = bundle.map_err(|why| wrong("ca_file", path, &causes(&why)))?;
+        let authorities = bundle.map_err(|why| file_error("ca_file", path, &causes(&why)))?;
         if authorities.is_empty() {
-            return Err(wrong("ca_file", path, "there is no certificate in it"));
+            return Err(file_error("ca_file", path, "there is no certificate in it"));
         }
         client = client.tls_certs_only(authorities);
     }
@@ -23,7 +26,7 @@ pub(crate) fn with(mut client: ClientBuilder, tls: &GrantTls) -> Result<ClientBu
         both.extend(read("client_key_file", key)?);
         let identity = Identity::from_pem(&both).map_err(|why| {
             let why = format!("with the key of {}: {}", key.display(), causes(&why));
-            wrong("client_cert_file", certificate, &why)
+            file_error("client_cert_file", certificate, &why)
         })?;
         client = client.identity(identity);
     }
@@ -31,10 +34,10 @@ pub(crate) fn with(mut client: ClientBuilder, tls: &GrantTls) -> Result<ClientBu
 }
 
 fn read(setting: &str, path: &Path) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|why| wrong(setting, path, &why.to_string()))
+    fs::read(path).map_err(|why| file_error(setting, path, &why.to_string()))
 }
 
-fn wrong(setting: &str, path: &Path, why: &str) -> String {
+fn file_error(setting: &str, path: &Path, why: &str) -> String {
     format!("{setting}: {}: {why}", path.display())
 }
 

@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use tokio::sync::Semaphore;
 
-use super::{Resolved, Target, TcpGrants};
+use super::{ResolvedAddresses, Target, TcpGrants};
 use crate::telemetry::PluginTelemetry;
 
 fn tcp(grants: &[(&str, &str)]) -> TcpGrants {
@@ -42,7 +42,7 @@ fn named(name: &str, want: Option<(&str, &[usize])>) {
         ("other.example.com", "third.example.com:1"),
     ]);
     let got = tcp.named(name);
-    assert_eq!(got.as_ref().map(|(host, on_it)| (*host, &on_it[..])), want, "{name}");
+    assert_eq!(got.as_ref().map(|(host, matching)| (*host, &matching[..])), want, "{name}");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn connect(address: &str, words: Option<&str>) {
         tcp(&[("db", "db.example.com:5432"), ("ip", "10.0.0.7:80"), ("six", "[2001:db8::7]:80")]);
     let ips = ["10.0.0.1", "10.0.0.2", "169.254.169.254"];
     let ips = ips.iter().map(|ip| ip.parse::<IpAddr>().unwrap()).collect();
-    let found = Resolved([(0, ips)].into());
+    let found = ResolvedAddresses([(0, ips)].into());
     let refusal = tcp.refusal(&found, address.parse().unwrap());
     match (words, &refusal) {
         (None, None) => (),

@@ -1,4 +1,4 @@
-//! Compiled code on disk: when it is used, when it is not, and what is deleted.
+//! Tests of the disk cache for compiled code: hits, damaged entries, eviction and permissions.
 
 use std::{
     fs::{self, Permissions},
@@ -9,7 +9,7 @@ use std::{
 use tempfile::TempDir;
 use wasmtime::component::Component;
 
-use super::{ENTRIES_MAX, Entry, code_digest, is_entry};
+use super::{CacheEntry, ENTRIES_MAX, code_digest, is_entry};
 use crate::{
     PluginLimits, PluginSpec, ProviderKind, SandboxGrant,
     wasm::{engine::engine, grants::Grants},
@@ -20,9 +20,9 @@ const COMPONENT: &[u8] = include_bytes!("../../../../../tests/components/storage
 /// Loads the test's WASM component with the code cache in `root`, and reports whether its code was
 /// already cached.
 fn is_cached(root: &Path) -> Result<bool, String> {
-    let entry = Entry::open(root, &engine(None).unwrap(), COMPONENT)?;
+    let entry = CacheEntry::open(root, &engine(None).unwrap(), COMPONENT)?;
     Component::new(&engine(Some(entry.cache())).unwrap(), COMPONENT).unwrap();
-    entry.keep().unwrap();
+    entry.record_use().unwrap();
     Ok(entry.cache.cache_hits() > 0)
 }
 
@@ -92,7 +92,7 @@ fn folders_that_others_can_change_are_refused() {
 /// Checks that no plugin gets write access to the cache of compiled code. Such a plugin could leave
 /// its sandbox at the next start.
 #[test]
-fn no_plugin_may_write_there() {
+fn no_plugin_may_write_to_the_cache() {
     let root = TempDir::new().unwrap();
     let cache = root.path().join("plugins");
     let check = |granted: &Path, writable, refused| {

@@ -1,12 +1,12 @@
-//! Compiled components on disk, so that a server with a large component starts quickly.
+//! Disk cache for the compiled code of components, so that a server starts quickly.
 //!
-//! wasmtime writes the files, and runs what it finds in them **outside the sandbox**. This module decides
-//! what it may find:
+//! wasmtime writes the files, and runs their code **outside the sandbox**. This module protects the
+//! files:
 //!
 //! - Only the server's user and root can change the folder.
 //! - Each component has an entry of its own, named after its SHA-256 and the engine's settings.
-//! - Beside an entry lies the digest of its code. An entry that a crash or a bad disk has damaged does
-//!   not match it, is deleted, and the component is compiled again.
+//! - Each entry has a file with the digest of its code. If a crash or a bad disk has damaged the
+//!   code, it is deleted, and the component is compiled again.
 //!
 //! ```text
 //! <folder>/<entry>/…        written by wasmtime
@@ -25,37 +25,36 @@ use std::{
 use plugin_api::digest::sha256;
 use wasmtime::{Cache, CacheConfig, Engine};
 
-/// The most WASM components whose code is kept. Beyond it, the one that was not used for longest is
-/// deleted.
+/// Maximum number of components in the code cache. The least recently used ones are deleted.
 const ENTRIES_MAX: usize = 16;
 
 /// The compiled code of one WASM component.
-pub(crate) struct Entry {
+pub(crate) struct CacheEntry {
     folder: PathBuf,
     digest: PathBuf,
     cache: Cache,
 }
 
-// === impl Entry ===
+// === impl CacheEntry ===
 
-impl Entry {
+impl CacheEntry {
     /// Opens the cache entry for the compiled code of a component, or creates an empty one.
     pub(crate) fn open(root: &Path, engine: &Engine, component: &[u8]) -> Result<Self, String> {
-        let root = private(root)?;
+        let root = private_folder(root)?;
         let mut settings = DefaultHasher::new();
         engine.precompile_compatibility_hash().hash(&mut settings);
         let name = format!("{}-{:016x}", hex::encode(sha256(component)), settings.finish());
         let (folder, digest) = (root.join(&name), root.join(format!("{name}.sha256")));
         let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
         if fs::read(&digest).ok() != code_digest(&folder).ok() {
-            // Only the files: another server may be writing its notes there.
+            // The folders remain, because wasmtime in another server may be writing to them.
             for file in files(&folder).unwrap_or_default() {
                 remove(&file).map_err(describe_error)?;
             }
         }
         create(&folder).map_err(describe_error)?;
         let mut config = CacheConfig::new();
-        // The code is written once: another compression of it would have another digest.
+        // wasmtime must not compress the code again later, which would change its digest.
         config.with_directory(&folder).with_optimized_compression_usage_counter_threshold(u64::MAX);
         let cache = Cache::new(config).map_err(|why| why.to_string())?;
         Ok(Self { folder, digest, cache })
@@ -66,9 +65,8 @@ impl Entry {
         self.cache.clone()
     }
 
-    /// Keeps the compiled code of a WASM component in the disk cache. Stores the digest of new
-    /// code, or marks cached code as just used.
-    pub(crate) fn keep(&self) -> io::Result<()> {
+    /// Stores the digest of newly compiled code, or marks cached code as just used.
+    pub(crate) fn record_use(&self) -> io::Result<()> {
         if self.cache.cache_hits() > 0 {
             return File::options().write(true).open(&self.digest)?.set_modified(SystemTime::now());
         }
@@ -88,8 +86,8 @@ fn files(entry: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Returns the digests of the compiled WASM code in a cache entry. Files with an extension are
-/// notes about it.
+/// Returns the digests of the compiled WASM code in a cache entry. Files with an extension
+/// contain wasmtime's statistics.
 fn code_digest(entry: &Path) -> io::Result<Vec<u8>> {
     let mut code = files(entry)?;
     code.retain(|path| path.extension().is_none());
@@ -139,9 +137,9 @@ fn create(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)
 }
 
-/// Creates the folder if it does not exist, and returns its path without symbolic links. Refuses one
-/// that another user can change, or move away by changing a folder above it.
-pub(crate) fn private(folder: &Path) -> Result<PathBuf, String> {
+/// Creates the cache folder if necessary, and returns its path without symbolic links. Fails if
+/// another user can change the folder or one of its parents.
+pub(crate) fn private_folder(folder: &Path) -> Result<PathBuf, String> {
     const WRITABLE_BY_OTHERS: u32 = 0o022;
     const STICKY: u32 = 0o1000;
     let describe_error = |why: io::Error| format!("{}: {why}", folder.display());
