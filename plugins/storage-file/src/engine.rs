@@ -28,7 +28,7 @@ use crate::{
     engine::{
         folder::{Folder, SyncError, sync, sync_folder},
         journal::Journal,
-        staged::Staged,
+        staged::StagedChanges,
     },
 };
 
@@ -103,7 +103,7 @@ impl Engine {
         sync_folder(&folder.internal())?;
         let mut writer = Writer { journal, unsynced: BTreeSet::new() };
         for changes in &records {
-            let staged = Staged::stage(&folder, changes)?;
+            let staged = StagedChanges::stage(&folder, changes)?;
             writer.unsynced.extend(staged.place()?);
         }
         if !records.is_empty() {
@@ -239,21 +239,21 @@ impl Engine {
         if changes.is_empty() {
             return Ok(());
         }
-        let staged = Staged::stage(&self.folder, changes)?;
+        let staged = StagedChanges::stage(&self.folder, changes)?;
         let record = journal::encode(changes);
         writer.journal.append(&record)?;
         if let Err(error) = writer.journal.sync() {
-            let why = error.to_string();
-            *self.health.write() = Health::ReadOnly(why.clone());
-            return Err(Error::from(FileError::ReadOnly(why)).maybe_applied());
+            let reason = error.to_string();
+            *self.health.write() = Health::ReadOnly(reason.clone());
+            return Err(Error::from(FileError::ReadOnly(reason)).maybe_applied());
         }
         let mut health = self.health.write();
         match staged.place() {
             Ok(touched) => writer.unsynced.extend(touched),
             Err(error) => {
-                let why = error.to_string();
-                *health = Health::Stopped(why.clone());
-                return Err(Error::from(FileError::Stopped(why)).maybe_applied());
+                let reason = error.to_string();
+                *health = Health::Stopped(reason.clone());
+                return Err(Error::from(FileError::Stopped(reason)).maybe_applied());
             }
         }
         drop(health);
@@ -261,7 +261,7 @@ impl Engine {
             // Files that cannot be opened stay in the journal, and the next write tries again.
             && let Err(SyncError::Sync(error)) = writer.checkpoint(&self.folder)
         {
-            // This group is durable in the journal. Later ones would not be.
+            // This group is durable in the journal, so it succeeds. Later groups are refused.
             *self.health.write() = Health::ReadOnly(error.to_string());
         }
         Ok(())
@@ -291,7 +291,7 @@ impl Writer {
         }
         // If writing the header fails, the next opening may use the old or the new one, and could
         // ignore later records. So the store must become read-only.
-        self.journal.restart().map_err(SyncError::Sync)?;
+        self.journal.clear().map_err(SyncError::Sync)?;
         self.unsynced.clear();
         Ok(())
     }
@@ -303,17 +303,15 @@ impl Health {
     fn check_readable(&self) -> Result<(), FileError> {
         match self {
             Self::Healthy | Self::ReadOnly(_) => Ok(()),
-            Self::Stopped(why) => Err(FileError::Stopped(why.clone())),
+            Self::Stopped(reason) => Err(FileError::Stopped(reason.clone())),
             Self::Closed => Err(FileError::Closed),
         }
     }
 
     fn check_writable(&self) -> Result<(), FileError> {
         match self {
-            Self::Healthy => Ok(()),
-            Self::ReadOnly(why) => Err(FileError::ReadOnly(why.clone())),
-            Self::Stopped(why) => Err(FileError::Stopped(why.clone())),
-            Self::Closed => Err(FileError::Closed),
+            Self::ReadOnly(reason) => Err(FileError::ReadOnly(reason.clone())),
+            _ => self.check_readable(),
         }
     }
 }

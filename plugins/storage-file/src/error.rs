@@ -1,4 +1,4 @@
-//! The errors of the file storage, and their conversion to the errors of the contract.
+//! The errors of the file storage, and their conversion to `plugin_api::Error`.
 
 use std::{
     io,
@@ -45,41 +45,41 @@ pub enum FileError {
     Full(PathBuf),
     /// The file is not accessible, or the file system is read-only.
     #[error(
-        "no permission to {doing} {}; give the server's user the right to it, on a writable file \
-         system",
+        "no permission to {operation} {}; give the server's user the right to it, on a writable \
+         file system",
         path.display()
     )]
     Denied {
         /// File operation that was denied, as a verb.
-        doing: &'static str,
+        operation: &'static str,
         /// File or folder to which access was denied.
         path: PathBuf,
     },
     /// A file system error that has no more specific variant.
-    #[error("could not {doing} {}: {source}", path.display())]
+    #[error("could not {operation} {}: {source}", path.display())]
     Io {
         /// File operation that failed, as a verb.
-        doing: &'static str,
+        operation: &'static str,
         /// File or folder on which the I/O operation failed.
         path: PathBuf,
         /// Operating system error that made the file operation fail.
         source: io::Error,
     },
     /// The file of a storage key cannot be decoded.
-    #[error("the entry {key:?} is corrupt: {why}; restore it from a backup")]
+    #[error("the entry {key:?} is corrupt: {reason}; restore it from a backup")]
     CorruptEntry {
         /// Key of the corrupt storage entry.
         key: String,
         /// Reason why the storage entry's file cannot be decoded.
-        why: &'static str,
+        reason: &'static str,
     },
     /// The file storage's journal cannot be decoded.
-    #[error("the journal {} is corrupt: {why}; restore the folder from a backup", path.display())]
+    #[error("the journal {} is corrupt: {reason}; restore the folder from a backup", path.display())]
     CorruptJournal {
         /// Path of the corrupt journal file.
         path: PathBuf,
         /// Reason why the journal cannot be decoded.
-        why: &'static str,
+        reason: &'static str,
     },
     /// An fsync has failed, so data may be missing on the disk.
     #[error(
@@ -99,14 +99,14 @@ pub enum FileError {
 impl FileError {
     /// Converts an error of the operating system. Full disks and missing permissions get their own
     /// variants, because the operator can fix them.
-    pub(crate) fn io(doing: &'static str, path: &Path, source: io::Error) -> Self {
+    pub(crate) fn io(operation: &'static str, path: &Path, source: io::Error) -> Self {
         let path = path.to_owned();
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full(path),
             io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
-                Self::Denied { doing, path }
+                Self::Denied { operation, path }
             }
-            _ => Self::Io { doing, path, source },
+            _ => Self::Io { operation, path, source },
         }
     }
 

@@ -1,4 +1,4 @@
-//! Implements the provider and the storage contract. Runs the engine on threads that may block.
+//! Implements the provider and the `Storage` trait. Runs the engine on threads that may block.
 
 use std::sync::Arc;
 

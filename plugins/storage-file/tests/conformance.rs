@@ -10,13 +10,13 @@ use storage_file::{FileConfig, FileProvider, FileStorage};
 
 /// Factory that opens the storage for the conformance suite. Only one instance can use the folder,
 /// so all cases share it.
-struct Files {
+struct FileFactory {
     folder: tempfile::TempDir,
     opened: Mutex<Option<Arc<dyn Storage>>>,
 }
 
-impl Files {
-    async fn fresh(&self) -> Result<Arc<dyn Storage>> {
+impl FileFactory {
+    async fn open_new(&self) -> Result<Arc<dyn Storage>> {
         let config = FileConfig { path: self.folder.path().to_owned() };
         let storage: Arc<dyn Storage> = Arc::new(FileStorage::open(config).await?);
         *self.opened.lock() = Some(storage.clone());
@@ -25,27 +25,27 @@ impl Files {
 }
 
 #[async_trait]
-impl Factory for Files {
+impl Factory for FileFactory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         let opened = self.opened.lock().clone();
         match opened {
             Some(storage) => Ok(storage),
-            None => self.fresh().await,
+            None => self.open_new().await,
         }
     }
 
     async fn reopen(&self, storage: Arc<dyn Storage>) -> Result<Option<Arc<dyn Storage>>> {
         drop(storage);
         self.opened.lock().take();
-        Ok(Some(self.fresh().await?))
+        Ok(Some(self.open_new().await?))
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conforms() {
     let folder = tempfile::tempdir().unwrap();
-    let files = Files { folder, opened: Mutex::new(None) };
-    let report = conformance::storage::all(&files).await;
+    let factory = FileFactory { folder, opened: Mutex::new(None) };
+    let report = conformance::storage::all(&factory).await;
     println!("{report}");
     report.assert_ok();
 }

@@ -110,17 +110,17 @@ fn child() {
 
 /// The moment at which the crash test kills the writing child process.
 #[derive(Clone, Copy)]
-enum Moment {
+enum KillTime {
     /// The writing process is killed this long after its start, while it opens the store and
     /// applies the journal.
-    Starting(Duration),
+    AfterStart(Duration),
     /// The writing process is killed this long after its first acknowledged batch.
-    Writing(Duration),
+    AfterFirstBatch(Duration),
 }
 
 /// Starts a child process that writes to the storage folder, and kills it. Returns the last
 /// acknowledged batch of each writer.
-fn crash(folder: &Path, moment: Moment) -> Vec<u64> {
+fn crash(folder: &Path, time: KillTime) -> Vec<u64> {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["child", "--exact", "--ignored", "--nocapture"])
         .env(FOLDER, folder)
@@ -141,11 +141,11 @@ fn crash(folder: &Path, moment: Moment) -> Vec<u64> {
         }
         acked
     });
-    match moment {
-        Moment::Starting(life) => std::thread::sleep(life),
-        Moment::Writing(life) => {
+    match time {
+        KillTime::AfterStart(delay) => std::thread::sleep(delay),
+        KillTime::AfterFirstBatch(delay) => {
             ack.recv_timeout(Duration::from_secs(30)).unwrap();
-            std::thread::sleep(life);
+            std::thread::sleep(delay);
         }
     }
     assert_eq!(child.try_wait().unwrap(), None, "the child ended by itself");
@@ -163,10 +163,11 @@ async fn a_crash_loses_no_acknowledged_batch_and_leaves_none_in_part() {
     let folder = tempfile::tempdir().unwrap();
     let mut last = vec![0; WRITERS as usize];
     for round in 0..crashes.unwrap_or(CRASHES) {
-        let life = Duration::from_micros(random.below(50_000) as u64);
+        let delay = Duration::from_micros(random.below(50_000) as u64);
         let starting = random.percent(25);
-        let moment = if starting { Moment::Starting(life) } else { Moment::Writing(life) };
-        let acked = crash(folder.path(), moment);
+        let time =
+            if starting { KillTime::AfterStart(delay) } else { KillTime::AfterFirstBatch(delay) };
+        let acked = crash(folder.path(), time);
         let storage = open(folder.path()).await;
         for writer in 0..WRITERS {
             let (number, before) = (stored(&storage, writer).await, last[writer as usize]);

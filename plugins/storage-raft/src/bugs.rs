@@ -6,7 +6,7 @@ use std::cell::Cell;
 /// Reports whether a test has enabled a deliberate bug, either for the current thread or in the
 /// field `bug` of a given value.
 #[cfg(test)]
-macro_rules! sabotaged {
+macro_rules! bug_enabled {
     ($bug:ident) => {
         $crate::bugs::ACTIVE.get() == Some($crate::bugs::Bug::$bug)
     };
@@ -16,7 +16,7 @@ macro_rules! sabotaged {
 }
 
 #[cfg(not(test))]
-macro_rules! sabotaged {
+macro_rules! bug_enabled {
     ($bug:ident) => {
         false
     };

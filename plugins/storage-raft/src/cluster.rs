@@ -28,7 +28,7 @@ impl ClusteredStorage for RaftCluster {
     }
 
     fn membership(&self) -> Membership {
-        if self.0.directory.is_removed() {
+        if self.0.known_members.is_removed() {
             Membership::Removed
         } else if self.0.is_member(&self.0.id) {
             Membership::Member
@@ -39,11 +39,11 @@ impl ClusteredStorage for RaftCluster {
 
     async fn bootstrap(&self, op: Op) -> Result<()> {
         let node = &self.0;
-        let members = BTreeMap::from([(node.id.clone(), info(&node.identity(), Candidate::Voter))]);
-        let refused = |error: &dyn std::fmt::Display| {
+        let members =
+            BTreeMap::from([(node.id.clone(), node_info(&node.identity(), Candidate::Voter))]);
+        node.raft.initialize(members).await.map_err(|error| {
             Error::new(ErrorKind::Conflict, format!("cannot create a storage cluster: {error}"))
-        };
-        node.raft.initialize(members).await.map_err(|error| refused(&error))?;
+        })?;
         node.raft.runtime_config().elect(true);
         node.become_leader(op).await
     }
@@ -53,7 +53,7 @@ impl ClusteredStorage for RaftCluster {
             let problem = "this node already belongs to a storage cluster";
             return Err(Error::new(ErrorKind::Conflict, problem));
         }
-        *self.0.sponsors.lock() = members;
+        *self.0.join_peers.lock() = members;
         Ok(())
     }
 
@@ -71,7 +71,7 @@ impl ClusteredStorage for RaftCluster {
             }
             return self.0.update_address(&id, &node.address).await;
         }
-        let change = ChangeMembers::AddNodes(BTreeMap::from([(id, info(&node, candidate))]));
+        let change = ChangeMembers::AddNodes(BTreeMap::from([(id, node_info(&node, candidate))]));
         self.0.change_members(op, change, true).await
     }
 
@@ -93,7 +93,7 @@ impl ClusteredStorage for RaftCluster {
                     address: info.address.clone(),
                     fingerprint: id.to_string(),
                 },
-                // After a restart, openraft still names this node if it was the leader.
+                // After a restart, `current_leader` still names this node if it was the leader.
                 leader: match is_self {
                     true => metrics.state == ServerState::Leader,
                     false => metrics.current_leader.as_ref() == Some(id),
@@ -179,7 +179,7 @@ impl ClusteredStorage for RaftCluster {
                 let entries = entries.next().await?;
                 let is_end = entries.is_empty();
                 count += entries.len() as u64;
-                // An import without entries has an empty part, too.
+                // An import without entries needs one `Stage` command too, which sets its ID.
                 if !is_end || count == 0 {
                     // An import can fill the disk between two regular checks.
                     self.0.update_free_space();
@@ -200,7 +200,7 @@ impl ClusteredStorage for RaftCluster {
             },
             Err(error) => {
                 step(Change::Discard).await.ok();
-                // Nobody has seen the staged entries.
+                // Readers never see staged entries, so the import certainly had no effect.
                 Err(Error { maybe_applied: false, ..error })
             }
         }
@@ -268,7 +268,7 @@ impl Node {
     }
 }
 
-fn info(node: &NodeIdentity, candidate: Candidate) -> NodeInfo {
+fn node_info(node: &NodeIdentity, candidate: Candidate) -> NodeInfo {
     NodeInfo {
         name: node.id.clone(),
         address: node.address.clone(),

@@ -34,7 +34,8 @@ impl From<LogId> for types::LogId {
     }
 }
 
-/// Encoded Raft vote for a node in a term. A committed vote means that this node is the leader.
+/// Encoded Raft vote for a node in a term. A committed vote means that the named node is the
+/// leader.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Vote {
     #[prost(uint64, tag = "1")]
@@ -61,7 +62,7 @@ impl From<Vote> for types::Vote {
     }
 }
 
-/// A Raft log entry. An entry without command and membership marks the begin of a term.
+/// A Raft log entry. An entry without command and membership marks the start of a term.
 #[derive(Clone, Eq, PartialEq, Message)]
 pub(crate) struct Entry {
     #[prost(uint64, tag = "1")]

@@ -2,8 +2,8 @@
 //! the settings.
 //!
 //! ```text
-//! storage, lock, cluster      the contracts that the server uses
-//! start, upkeep               the start of a node and its regular work
+//! storage, lock, cluster      the interfaces that the server uses
+//! start, maintenance          the start of a node and its regular work
 //! node                        holds openraft and its parts
 //! network, link ─▶ service    requests between the members
 //! log        state, machine   the log and the entries on disk
@@ -25,6 +25,7 @@ mod lock;
 mod lock_state;
 mod log;
 mod machine;
+mod maintenance;
 mod members;
 mod message;
 mod network;
@@ -40,6 +41,5 @@ mod storage;
 #[cfg(test)]
 mod tests;
 mod types;
-mod upkeep;
 
 pub use crate::provider::RaftProvider;

@@ -73,7 +73,7 @@ impl Link {
         }
         match std::mem::replace(&mut self.state, LinkState::Closed) {
             LinkState::Open(open) => Ok(open),
-            // Not possible after the code above.
+            // Unreachable: the code above has handled the other states.
             _ => Err(Error::new(ErrorKind::Unavailable, "the connection is closed")),
         }
     }

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use crate::{
     link::Link,
-    message::{Ready, RequestBody},
+    message::{Empty, RequestBody},
     node::Node,
     types::NodeId,
 };
@@ -32,17 +32,17 @@ const TRANSFER_MAX: Duration = Duration::from_secs(1);
 /// The HA lock of a Raft node.
 pub(crate) struct RaftLock(pub(crate) Arc<Node>);
 
-/// Counts a call that waits for the HA lock.
-struct Waiting<'a>(&'a AtomicUsize);
+/// Guard that counts a call as waiting for the HA lock, until the guard is dropped.
+struct WaiterGuard<'a>(&'a AtomicUsize);
 
-impl<'a> Waiting<'a> {
+impl<'a> WaiterGuard<'a> {
     fn new(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::SeqCst);
         Self(count)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
@@ -58,7 +58,7 @@ impl HaLock for RaftLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         let node = &self.0;
-        let _waiting = Waiting::new(&node.lock.waiting);
+        let _waiting = WaiterGuard::new(&node.lock.waiting);
         let mut metrics = node.metrics.clone();
         let mut role = node.raft.server_metrics();
         let mut announced: Option<(Option<NodeId>, Instant)> = None;
@@ -138,12 +138,12 @@ impl Node {
         let Some(leader) = leader.filter(|leader| **leader != self.id) else { return };
         let Some(info) = self.members().get_node(leader).cloned() else { return };
         let mut link = Link::new(self.transport.clone(), leader.clone(), info.address);
-        // If this fails, the next one follows after a second.
-        tokio::spawn(async move { link.call(RequestBody::Ready(Ready {}), READY_PERIOD).await });
+        // If this request fails, `acquire` sends another one after a second.
+        tokio::spawn(async move { link.call(RequestBody::Ready(Empty {}), READY_PERIOD).await });
     }
 
-    /// Transfers the leadership to a voter that can be active, preferably `to`. Returns when another
-    /// node is the leader, or after a second. Does nothing while somebody holds the lock.
+    /// Transfers the leadership to a voter that can be active, preferably `to`. Returns when
+    /// another node is the leader, or after a second. Does nothing while somebody holds the lock.
     ///
     /// If the other node fails, openraft still ends the leadership of this one: it sends no
     /// heartbeats, so the others elect a new leader.
@@ -160,7 +160,7 @@ impl Node {
         };
         let Some(next) = next else { return };
         let term = self.metrics.borrow_watched().current_term;
-        let term = if sabotaged!(self.settings, LockDuringTransfer) { 0 } else { term };
+        let term = if bug_enabled!(self.settings, LockDuringTransfer) { 0 } else { term };
         if !self.lock.begin_transfer(term) {
             return;
         }

@@ -12,8 +12,8 @@
 //! acknowledged, so it is removed. All other damage is an error. There is one exception: if a crash
 //! leaves no group after a damaged one, the damaged group looks like an incomplete one.
 //!
-//! The crate `raft-log` is not used, because tests cannot interrupt its I/O, it stops for good
-//! after a write error, and a full disk can prevent a restart.
+//! The crate `raft-log` is not used, because tests cannot interrupt its I/O. It also stops
+//! permanently after a write error, and a full disk can prevent a restart.
 
 use std::{
     io,
@@ -43,7 +43,7 @@ mod tests;
 mod writer;
 
 pub(crate) use crate::log::error::LogError;
-use crate::log::{shared::Shared, writer::Writer};
+use crate::log::{shared::SharedLog, writer::Writer};
 
 /// Sizes of the files and the cache of the Raft log, in bytes. Tests use smaller ones.
 #[derive(Clone, Copy, Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct LogStore(Arc<Handle>);
 
 /// Shared handle that closes the Raft log when the last [`LogStore`] is dropped.
 struct Handle {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     writer: Mutex<Option<thread::JoinHandle<()>>>,
     /// Cluster members that replace those in older Raft log entries during a recovery.
     new_members: OnceLock<NewMembers>,
@@ -97,7 +97,7 @@ impl LogStore {
     /// does not exist. `lock` makes sure that only one process uses the folder, and is dropped
     /// after the last write.
     pub(crate) fn open(folder: &Path, lock: impl Send + 'static) -> Result<Self, LogError> {
-        let failed = |doing| move |error| LogError::io(doing, folder.to_owned(), error);
+        let failed = |operation| move |error| LogError::io(operation, folder.to_owned(), error);
         let disk = Folder::open(folder).map_err(failed("open the folder"))?;
         let (store, writer) = Self::open_on(Arc::new(disk), SIZES)?;
         let thread = thread::Builder::new().name("raft-log".to_owned());
@@ -113,7 +113,7 @@ impl LogStore {
     /// Opens the Raft log on a disk. The caller runs the writer.
     fn open_on(disk: Arc<dyn Disk>, sizes: Sizes) -> Result<(Self, Writer), LogError> {
         let log = recovery::recover(&*disk, sizes)?;
-        let shared = Arc::new(Shared::new(disk, sizes, log));
+        let shared = Arc::new(SharedLog::new(disk, sizes, log));
         let writer = Writer::new(shared.clone());
         let handle = Handle { shared, writer: Mutex::default(), new_members: OnceLock::new() };
         Ok((Self(Arc::new(handle)), writer))

@@ -130,8 +130,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let state = self.0.clone();
-        let view = blocking(move || state.checkpoint()).await?;
+        let view = self.0.checkpoint_async().await?;
         Ok(SnapshotData::Local(view).into_snapshot())
     }
 }

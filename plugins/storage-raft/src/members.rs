@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use parking_lot::Mutex;
 
 use crate::{
-    message::{MemberList, Refused},
+    message::{MemberList, Refusal},
     types::{LogId, Metrics, NodeId, StoredMembership},
 };
 
@@ -17,8 +17,8 @@ use crate::{
 ///
 /// A removed node receives the log entry that removes it only by chance. But the members refuse its
 /// connections, and tell it which log entry has the present members. A member that has not
-/// received the latest entries yet may refuse a new node by mistake. Then its entry is older than
-/// the last one that lists this node.
+/// received the latest entries yet may refuse a new node by mistake. The entry in such a refusal is
+/// older than the last entry that lists the new node.
 #[derive(Default)]
 pub(crate) struct Members {
     /// Raft metrics of this node. They exist after openraft was started.
@@ -76,9 +76,9 @@ impl Members {
         self.is_removed.load(Ordering::Relaxed)
     }
 
-    /// Checks whether another node has refused this node because it was removed from the cluster.
-    pub(crate) fn check(&self, refused: &Refused) {
-        let Some(theirs) = refused.members_at.map(LogId::from) else { return };
+    /// Marks this node as removed from the cluster, if another member's refusal proves the removal.
+    pub(crate) fn detect_removal(&self, refusal: &Refusal) {
+        let Some(theirs) = refusal.members_at.map(LogId::from) else { return };
         let Some(own) = self.listed_at() else { return };
         if own < theirs && !self.is_removed.swap(true, Ordering::Relaxed) {
             tracing::error!(

@@ -39,13 +39,13 @@ pub(crate) enum RequestBody {
     Snapshot(Vote),
     /// Tells the Raft leader that the sender can be active.
     #[prost(message, tag = "6")]
-    Ready(Ready),
+    Ready(Empty),
     /// Tells the Raft leader the new address of the sender.
     #[prost(message, tag = "7")]
-    Moved(Moved),
+    Moved(AddressChange),
     /// Asks for the members of the Raft cluster.
     #[prost(message, tag = "8")]
-    ListMembers(ListMembers),
+    ListMembers(Empty),
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -81,14 +81,12 @@ pub(crate) struct Transfer {
     pub(crate) last: Option<LogId>,
 }
 
+/// The body of a request or reply that has no fields.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Ready {}
-
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct ListMembers {}
+pub(crate) struct Empty {}
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Moved {
+pub(crate) struct AddressChange {
     #[prost(string, tag = "1")]
     pub(crate) address: String,
 }
@@ -103,23 +101,23 @@ pub(crate) struct Reply {
 pub(crate) enum ReplyBody {
     /// The log of the node matches the leader's log up to this entry.
     #[prost(message, tag = "1")]
-    Matches(Matches),
-    /// The log of the node has another entry at this position. The connection ends.
+    Matches(LogMatch),
+    /// The node's log lacks this entry, which precedes the new entries. The connection ends.
     #[prost(message, tag = "2")]
     Conflict(LogId),
     /// The node has voted for another Raft leader. The connection ends.
     #[prost(message, tag = "3")]
     HigherVote(Vote),
     #[prost(message, tag = "4")]
-    Voted(Voted),
+    Voted(VoteReply),
     /// The vote of the node after it has installed a snapshot.
     #[prost(message, tag = "5")]
     Installed(Vote),
     #[prost(message, tag = "6")]
-    Done(Done),
+    Done(Empty),
     /// The Raft node does not serve the sender. The connection ends.
     #[prost(message, tag = "7")]
-    Refused(Refused),
+    Refused(Refusal),
     #[prost(message, tag = "8")]
     Members(MemberList),
 }
@@ -135,13 +133,13 @@ pub(crate) struct MemberList {
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Matches {
+pub(crate) struct LogMatch {
     #[prost(message, optional, tag = "1")]
     pub(crate) last: Option<LogId>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Voted {
+pub(crate) struct VoteReply {
     #[prost(message, required, tag = "1")]
     pub(crate) vote: Vote,
     #[prost(message, optional, tag = "2")]
@@ -150,11 +148,8 @@ pub(crate) struct Voted {
     pub(crate) is_granted: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Message)]
-pub(crate) struct Done {}
-
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Refused {
+pub(crate) struct Refusal {
     #[prost(string, tag = "1")]
     pub(crate) reason: String,
     /// ID of the last committed Raft membership entry. Set only if that membership does not include
@@ -215,7 +210,7 @@ impl From<Candidacy> for VoteRequest<TypeConfig> {
     }
 }
 
-impl From<VoteResponse<TypeConfig>> for Voted {
+impl From<VoteResponse<TypeConfig>> for VoteReply {
     fn from(response: VoteResponse<TypeConfig>) -> Self {
         Self {
             vote: response.vote.into(),
@@ -225,8 +220,8 @@ impl From<VoteResponse<TypeConfig>> for Voted {
     }
 }
 
-impl From<Voted> for VoteResponse<TypeConfig> {
-    fn from(voted: Voted) -> Self {
+impl From<VoteReply> for VoteResponse<TypeConfig> {
+    fn from(voted: VoteReply) -> Self {
         let vote: crate::types::Vote = voted.vote.into();
         Self::new(vote, voted.last.map(Into::into), voted.is_granted)
     }
@@ -252,7 +247,7 @@ impl From<Transfer> for TransferLeaderRequest<TypeConfig> {
 impl From<StreamAppendResult<TypeConfig>> for ReplyBody {
     fn from(result: StreamAppendResult<TypeConfig>) -> Self {
         match result {
-            Ok(last) => Self::Matches(Matches { last: last.map(LogId::from) }),
+            Ok(last) => Self::Matches(LogMatch { last: last.map(LogId::from) }),
             Err(StreamAppendError::Conflict(log_id)) => Self::Conflict(log_id.into()),
             Err(StreamAppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }

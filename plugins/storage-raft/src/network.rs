@@ -77,7 +77,8 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
             // openraft pauses after an error while it prepares the first request.
             let first = input.next().await;
             let is_empty = first.is_none();
-            let open = self.link().take(option.soft_ttl()).await.map_err(|error| failed(&error))?;
+            let open =
+                self.link().take(option.soft_ttl()).await.map_err(|error| rpc_error(&error))?;
             let input = (!is_empty).then(|| stream::iter(first).chain(input));
             let pipeline = Pipeline { client: self, open: Some(open), input, sent: 0 };
             let answers = stream::unfold(Some(pipeline), |pipeline| async move {
@@ -130,7 +131,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 open.send(Request::encode(RequestBody::Append(request.into()))).await
             {
                 self.open = None;
-                return Some(Err(failed(&error)));
+                return Some(Err(rpc_error(&error)));
             }
         }
     }
@@ -144,7 +145,7 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
             Ok(ReplyBody::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id.into()))),
             Ok(ReplyBody::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(vote.into()))),
             Ok(other) => Err(self.client.unexpected(other)),
-            Err(error) => Err(failed(&error)),
+            Err(error) => Err(rpc_error(&error)),
         };
         // The other node closes the connection, too.
         self.open = None;
@@ -187,7 +188,7 @@ impl NetTransferLeader<TypeConfig> for PeerClient {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let call = RequestBody::Transfer(request.into());
-        match self.link().call(call, option.soft_ttl()).await.map_err(|error| failed(&error))? {
+        match self.link().call(call, option.soft_ttl()).await.map_err(|error| rpc_error(&error))? {
             ReplyBody::Done(_) => Ok(Ok(())),
             other => Err(self.unexpected(other)),
         }
@@ -228,7 +229,7 @@ impl PeerClient {
         call: RequestBody,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        match self.link().call(call, option.soft_ttl()).await.map_err(|error| failed(&error))? {
+        match self.link().call(call, option.soft_ttl()).await.map_err(|error| rpc_error(&error))? {
             ReplyBody::Voted(voted) => Ok(voted.into()),
             other => Err(self.unexpected(other)),
         }
@@ -258,7 +259,7 @@ impl PeerClient {
             self.link.restore(open);
             Ok(answer)
         };
-        match transfer.await.map_err(|error| failed(&error))? {
+        match transfer.await.map_err(|error| rpc_error(&error))? {
             ReplyBody::Installed(vote) => Ok(SnapshotResponse::new(vote.into())),
             other => Err(self.unexpected(other)),
         }
@@ -269,7 +270,7 @@ impl PeerClient {
     fn unexpected(&self, answer: ReplyBody) -> RpcError {
         let reason = match answer {
             ReplyBody::Refused(refused) => {
-                self.members.check(&refused);
+                self.members.detect_removal(&refused);
                 refused.reason
             }
             _ => "the other node sent a reply of an unexpected type".to_owned(),
@@ -279,7 +280,7 @@ impl PeerClient {
 }
 
 /// Converts an error of a peer connection. After [`NetworkError`], openraft soon tries again.
-fn failed(error: &plugin_api::Error) -> RpcError {
+fn rpc_error(error: &plugin_api::Error) -> RpcError {
     match error.kind {
         ErrorKind::Timeout => NetworkError::new(error).into(),
         _ => Unreachable::new(error).into(),

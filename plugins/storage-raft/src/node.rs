@@ -22,7 +22,7 @@ use crate::{
     folder::NodeFolder,
     lease::Leadership,
     lock_state::LockState,
-    log::{LogError, LogStore},
+    log::LogStore,
     machine::Raft,
     members::Members,
     recovery::Recovery,
@@ -33,7 +33,7 @@ use crate::{
 
 /// Free disk space that the Raft log and state machine need, in bytes. With less, the node accepts
 /// no entries.
-const RESERVE: u64 = 128 << 20;
+const FREE_BYTES_MIN: u64 = 128 << 20;
 
 /// A node of the Raft cluster.
 pub(crate) struct Node {
@@ -46,11 +46,11 @@ pub(crate) struct Node {
     pub(crate) log: LogStore,
     pub(crate) state: State,
     pub(crate) transport: Arc<dyn Transport>,
-    pub(crate) directory: Arc<Members>,
+    pub(crate) known_members: Arc<Members>,
     pub(crate) lock: LockState,
     /// Nodes of the cluster that this node joins. It accepts their connections although it does not
     /// know the members yet.
-    pub(crate) sponsors: Mutex<Vec<NodeIdentity>>,
+    pub(crate) join_peers: Mutex<Vec<NodeIdentity>>,
     /// Time until which this node does not vote, because it may have confirmed a leader's lease
     /// before it was restarted.
     pub(crate) votes_from: Instant,
@@ -64,7 +64,7 @@ pub(crate) struct Node {
     pub(crate) is_full: Arc<AtomicBool>,
     #[cfg(test)]
     pub(crate) simulates_full_disk: AtomicBool,
-    pub(crate) upkeep: Mutex<Option<JoinHandle<()>>>,
+    pub(crate) maintenance: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl Node {
@@ -82,7 +82,7 @@ impl Node {
         let is_alone = metrics.membership_config.voter_ids().eq([self.id.clone()]);
         let confirmed = match metrics.last_quorum_acked {
             // No other node can vote.
-            _ if is_alone || sabotaged!(self.settings, LeaseWithoutMajority) => now,
+            _ if is_alone || bug_enabled!(self.settings, LeaseWithoutMajority) => now,
             Some(time) => time.into_inner(),
             None => return None,
         };
@@ -96,8 +96,8 @@ impl Node {
     /// Waits until this node can answer reads.
     ///
     /// The leader must have a valid lease. All other nodes answer from their own copy, which may be
-    /// outdated. This is harmless, because only the leader can be the active node, and what a
-    /// sealed node or a standby reads never depends on the latest writes.
+    /// outdated. This is harmless: only the leader can be the active node, and sealed nodes and
+    /// standbys do not need the latest writes.
     pub(crate) async fn confirm_state(&self, op: Op) -> Result<()> {
         let mut metrics = self.metrics.clone();
         while self.leadership().is_none() && self.is_leader() {
@@ -213,9 +213,9 @@ impl Node {
         let Ok(free) = self.log.free_space() else { return };
         #[cfg(test)]
         let free = if self.simulates_full_disk.load(Ordering::Relaxed) { 0 } else { free };
-        let is_full = free < RESERVE;
+        let is_full = free < FREE_BYTES_MIN;
         if is_full != self.is_full.swap(is_full, Ordering::Relaxed) {
-            let (free, reserve) = (free >> 20, RESERVE >> 20);
+            let (free, reserve) = (free >> 20, FREE_BYTES_MIN >> 20);
             if is_full {
                 tracing::error!(
                     "only {free} MiB are free on the disk of the storage, so it accepts no writes \
@@ -230,7 +230,7 @@ impl Node {
     /// Returns the error of a node whose log or state machine has failed.
     pub(crate) fn failure(&self, error: &impl ToString) -> Error {
         match self.log.failure() {
-            Some(error) => damaged(error),
+            Some(error) => corrupt(error),
             None => {
                 let error = Error::new(ErrorKind::Corrupt, error.to_string());
                 with_full_path(error, &self.settings.path.join(NodeFolder::NAME))
@@ -240,14 +240,12 @@ impl Node {
 
     /// Stops the Raft node and closes its files.
     pub(crate) async fn stop(&self) -> Result<()> {
-        if let Some(upkeep) = self.upkeep.lock().take() {
-            upkeep.abort();
+        if let Some(maintenance) = self.maintenance.lock().take() {
+            maintenance.abort();
         }
         self.raft.shutdown().await.ok();
-        // The next start then reads no log entries. It works without a checkpoint, too.
-        let state = self.state.clone();
-        let checkpoint = crate::state::blocking(move || state.checkpoint().map(drop)).await;
-        if let Err(error) = checkpoint {
+        // After a checkpoint, the next start need not apply log entries again.
+        if let Err(error) = self.state.checkpoint_async().await {
             tracing::warn!(
                 "storage \"raft\": the checkpoint at shutdown failed, so the next start applies \
                  more log entries and takes longer: {error}"
@@ -258,7 +256,7 @@ impl Node {
     }
 }
 
-/// Converts an error of the Raft log. After it, only a restart can help.
-pub(crate) fn damaged(error: LogError) -> Error {
+/// Converts a fatal error of the Raft log or of openraft.
+pub(crate) fn corrupt(error: impl ToString) -> Error {
     Error::new(ErrorKind::Corrupt, error.to_string())
 }

@@ -1,10 +1,11 @@
 //! Recovery of a cluster that has lost the majority of its voters for good.
 //!
-//! An operator writes the remaining members to the file `peers.json`, which has the format of Vault,
-//! and puts it on each of them. When a node starts, it uses these members instead of the stored ones.
+//! An operator writes the remaining members to the file `peers.json`, which has the format of
+//! Vault, and puts it on each of them. When a node starts, it uses these members instead of the
+//! stored ones.
 //!
-//! The first leader needs the votes of all voters in the file, so it is the one with the latest data.
-//! It stores the new members in the log. A node deletes its file when it has received them.
+//! The first leader needs the votes of all voters in the file, so it is the one with the latest
+//! data. It stores the new members in the log. A node deletes its file when it has received them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

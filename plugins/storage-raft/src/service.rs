@@ -10,8 +10,9 @@ use prost::Message;
 
 use crate::{
     codec::{LogId, Vote},
-    message::{Append, Done, MemberList, Refused, Reply, ReplyBody, Request, RequestBody},
+    message::{Append, Empty, MemberList, Refusal, Reply, ReplyBody, Request, RequestBody},
     node::Node,
+    snapshot::SnapshotData,
     types::NodeId,
 };
 
@@ -31,14 +32,14 @@ impl Node {
 
     /// Reports whether a node is a member, or belongs to the cluster that this node is joining.
     fn is_known(&self, peer: &NodeId) -> bool {
-        let is_sponsor =
-            || self.sponsors.lock().iter().any(|node| node.fingerprint == peer.fingerprint());
-        self.belongs_to_cluster(peer) || (!self.is_member(&self.id) && is_sponsor())
+        let is_join_peer =
+            || self.join_peers.lock().iter().any(|node| node.fingerprint == peer.fingerprint());
+        self.belongs_to_cluster(peer) || (!self.is_member(&self.id) && is_join_peer())
     }
 
     /// Reports whether a node is a member, even if the log of this node does not say so yet.
     fn belongs_to_cluster(&self, peer: &NodeId) -> bool {
-        self.directory.newest().get_node(peer).is_some()
+        self.known_members.newest().get_node(peer).is_some()
     }
 
     fn member_list(&self) -> MemberList {
@@ -47,12 +48,12 @@ impl Node {
         MemberList { log_id, members: committed.membership().clone().into() }
     }
 
-    fn refusal(&self, peer: &NodeId) -> Refused {
+    fn refusal(&self, peer: &NodeId) -> Refusal {
         // The next leader may undo a removal that is not committed.
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
         let members_at = committed.log_id().filter(|_| committed.get_node(peer).is_none());
         let reason = "this node is not a member of the cluster".to_owned();
-        Refused { reason, members_at: members_at.map(LogId::from) }
+        Refusal { reason, members_at: members_at.map(LogId::from) }
     }
 
     async fn serve_peer(
@@ -65,7 +66,8 @@ impl Node {
             let answer = match decode(message)? {
                 RequestBody::Append(first) => {
                     let served = self.serve_appends(first, sender, receiver).await;
-                    // A new member may have become known only now.
+                    // A joining node may have learned only from these entries that the peer is a
+                    // member.
                     if self.is_member(peer) {
                         self.leader_disconnected(peer).await;
                     }
@@ -94,7 +96,7 @@ impl Node {
         let accepts = move |append: &Append| {
             ready(append.entries.is_empty() || !is_full.load(Ordering::Relaxed))
         };
-        // openraft's stream must not borrow the node, so this one ends with the connection.
+        // The requests must not borrow the node, so their stream owns the receiver.
         let requests = stream::unfold((Some(first), receiver), |(first, mut receiver)| async {
             let append = match first {
                 Some(first) => first,
@@ -130,7 +132,7 @@ impl Node {
             return Err(Error::new(ErrorKind::Full, problem));
         }
         let received = self.state.receive(messages).await?;
-        let snapshot = crate::snapshot::SnapshotData::Received(received).into_snapshot();
+        let snapshot = SnapshotData::Received(received).into_snapshot();
         let installed = self.raft.install_full_snapshot(vote.into(), snapshot).await;
         let response = installed.map_err(|error| self.failure(&error))?;
         Ok(ReplyBody::Installed(response.vote.into()))
@@ -144,7 +146,7 @@ impl Node {
         Ok(match call {
             RequestBody::Vote(_) | RequestBody::PreVote(_)
                 if Instant::now() < self.votes_from
-                    && !sabotaged!(self.settings, VoteAfterRestart) =>
+                    && !bug_enabled!(self.settings, VoteAfterRestart) =>
             {
                 refused("this node was restarted and does not vote yet".to_owned())
             }
@@ -157,21 +159,21 @@ impl Node {
             RequestBody::Transfer(transfer) => {
                 let handled = self.raft.handle_transfer_leader(transfer.into()).await;
                 match handled.map_err(|error| self.failure(&error))? {
-                    Ok(()) => ReplyBody::Done(Done {}),
+                    Ok(()) => ReplyBody::Done(Empty {}),
                     Err(error) => refused(error.to_string()),
                 }
             }
             RequestBody::Ready(_) => {
                 self.record_readiness(peer.clone()).await;
-                ReplyBody::Done(Done {})
+                ReplyBody::Done(Empty {})
             }
             RequestBody::Moved(moved) => match self.update_address(peer, &moved.address).await {
-                Ok(()) => ReplyBody::Done(Done {}),
+                Ok(()) => ReplyBody::Done(Empty {}),
                 Err(error) => refused(error.message),
             },
             RequestBody::ListMembers(_) => ReplyBody::Members(self.member_list()),
             RequestBody::Append(_) | RequestBody::Snapshot(_) => {
-                refused("unexpected request".to_owned())
+                refused("this node did not expect log entries or a snapshot".to_owned())
             }
         })
     }
@@ -179,35 +181,34 @@ impl Node {
     /// Prepares an election if the leader has closed its connection, for example because its
     /// process has ended. So the cluster need not wait until the election timeout.
     async fn leader_disconnected(&self, peer: &NodeId) {
-        let is_leader = |leader: &Option<NodeId>| leader.as_ref() == Some(peer);
-        let (was_leader, rank) = {
-            let metrics = self.metrics.borrow_watched();
-            let rank = metrics.membership_config.voter_ids().position(|id| id == self.id);
-            (is_leader(&metrics.current_leader), rank)
-        };
+        let rank = self.members().voter_ids().position(|id| id == self.id);
         let Some(rank) = rank else { return };
-        if !was_leader || self.is_seeking_election.swap(true, Ordering::SeqCst) {
+        if !self.follows(peer) || self.is_seeking_election.swap(true, Ordering::SeqCst) {
             return;
         }
-        let is_unchanged = |node: &Self| is_leader(&node.metrics.borrow_watched().current_leader);
         let mut role = self.raft.server_metrics();
         tokio::select! {
-            () = self.seek_election(rank, is_unchanged) => {}
+            () = self.seek_election(rank, peer) => {}
             // This task must end with openraft, because it keeps the files of the node locked.
             () = async { while role.changed().await.is_ok() {} } => {}
         }
         self.is_seeking_election.store(false, Ordering::SeqCst);
     }
 
+    fn follows(&self, leader: &NodeId) -> bool {
+        self.metrics.borrow_watched().current_leader.as_ref() == Some(leader)
+    }
+
     /// Repeatedly asks the other Raft members whether they would vote for this node. They refuse
     /// while the leader's lease lasts, so a leader that has only reconnected is not disturbed.
-    async fn seek_election(&self, rank: usize, is_leader_unchanged: impl Fn(&Self) -> bool) {
+    /// `rank` is this node's position among the voters. It keeps them from asking at the same time.
+    async fn seek_election(&self, rank: usize, leader: &NodeId) {
         let timing = self.settings.timing;
         let lag = timing.heartbeat / 5 * u32::try_from(rank).unwrap_or_default();
         let deadline = Instant::now() + timing.election_max + timing.heartbeat;
         // The last heartbeat was less than one interval ago.
         tokio::time::sleep(timing.election_max - timing.heartbeat * 2 + lag).await;
-        while Instant::now() < deadline && is_leader_unchanged(self) {
+        while Instant::now() < deadline && self.follows(leader) {
             if Instant::now() >= self.votes_from {
                 self.raft.trigger().elect(true).await.ok();
             }
@@ -224,5 +225,5 @@ fn decode(message: Bytes) -> Result<RequestBody> {
 }
 
 fn refused(reason: String) -> ReplyBody {
-    ReplyBody::Refused(Refused { reason, members_at: None })
+    ReplyBody::Refused(Refusal { reason, members_at: None })
 }

@@ -50,7 +50,7 @@ pub(crate) struct Timing {
 
 impl Timing {
     /// Returns the default timeouts multiplied by `factor`, for slow networks and disks.
-    pub(crate) fn slower(factor: u32) -> Self {
+    pub(crate) fn with_multiplier(factor: u32) -> Self {
         let millis = |millis| Duration::from_millis(millis) * factor;
         Self { heartbeat: millis(100), election_min: millis(300), election_max: millis(600) }
     }
@@ -71,7 +71,7 @@ impl RaftSettings {
             trailing_logs: number(&mut settings, "trailing_logs", 10_000)?,
             max_entry_bytes: size(&mut settings, "max_entry_size", 1 << 20)?,
             max_batch_bytes: size(&mut settings, "max_transaction_size", 8 << 20)?,
-            timing: Timing::slower(factor),
+            timing: Timing::with_multiplier(factor),
             checkpoint_bytes: 64 << 20,
             #[cfg(test)]
             bug: None,

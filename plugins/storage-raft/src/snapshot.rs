@@ -1,9 +1,10 @@
 //! Snapshots between nodes, as a sequence of messages.
 //!
-//! The first message has the position in the log, the following ones the entries in the order of
-//! their keys, and the last one their number and a checksum of all messages before it. The receiver
-//! stores the entries in tables of their own, and [`State::install`] then replaces the present
-//! entries by them in one transaction. So a crash leaves either the old or the new state.
+//! The first message has the position in the log. The following messages have the entries in the
+//! order of their keys. The last message has the number of entries and a checksum of all messages
+//! before it. The receiver stores the entries in tables of their own, and [`State::install`] then
+//! replaces the present entries by them in one transaction. So a crash leaves either the old or the
+//! new state.
 
 use std::{ops::Bound, time::Duration};
 
@@ -21,7 +22,7 @@ use tokio::{
 use crate::{
     state::{
         ENTRIES, Position, RECEIVED, RECEIVED_STAGED, Record, STAGED, State, StateError, View,
-        blocking, clear, produce, record,
+        blocking, blocking_stream, clear, record,
     },
     types::{LeaderTerm, NodeId, NodeInfo},
 };
@@ -45,11 +46,11 @@ pub(crate) enum SnapshotData {
     /// A local snapshot: this node's Raft state machine at a checkpoint.
     Local(View),
     /// A Raft snapshot that was received from another node and is not installed yet.
-    Received(Received),
+    Received(ReceivedSnapshot),
 }
 
 /// A complete snapshot of another Raft node.
-pub(crate) struct Received {
+pub(crate) struct ReceivedSnapshot {
     position: Position,
     /// Lock guard that keeps another snapshot transfer from replacing the received entries.
     _receiving: OwnedMutexGuard<()>,
@@ -96,7 +97,7 @@ impl SnapshotData {
 impl View {
     /// Returns the messages that transfer this Raft snapshot to another node.
     pub(crate) fn messages(self) -> Messages {
-        Messages(produce(move |send| {
+        Messages(blocking_stream(move |send| {
             let (mut checksum, mut records) = (Hasher::new(), 0);
             let mut send_part = |message: SnapshotMessage| {
                 records += message.records.len() as u64;
@@ -129,7 +130,7 @@ impl State {
     pub(crate) async fn receive(
         &self,
         messages: &mut dyn MessageReceiver,
-    ) -> Result<Received, StateError> {
+    ) -> Result<ReceivedSnapshot, StateError> {
         let _receiving = self.lock_receiving().await;
         let (mut checksum, mut count, mut first) = (Hasher::new(), 0, None);
         for number in 0.. {
@@ -144,7 +145,7 @@ impl State {
             if let Some(end) = end {
                 let complete = end == End { records: count, checksum: checksum.finalize() };
                 return match first {
-                    Some(position) if complete => Ok(Received { position, _receiving }),
+                    Some(position) if complete => Ok(ReceivedSnapshot { position, _receiving }),
                     _ => Err(unusable("its checksum is wrong")),
                 };
             }
@@ -188,7 +189,7 @@ impl State {
 
     /// Replaces the contents of the Raft state machine with a received snapshot, and makes them
     /// durable.
-    pub(crate) fn install(&self, received: Received) -> Result<(), StateError> {
+    pub(crate) fn install(&self, received: ReceivedSnapshot) -> Result<(), StateError> {
         self.install_received(received.position)
     }
 }

@@ -15,14 +15,14 @@ use crate::{
     lock_state::LockState,
     log::LogStore,
     machine::{Raft, StateMachine},
+    maintenance,
     members::Members,
     network::Network,
-    node::{Node, damaged},
+    node::{Node, corrupt},
     recovery::Recovery,
     settings::RaftSettings,
     state::{State, with_full_path},
     types::{Metrics, NodeId},
-    upkeep,
 };
 
 /// Time for the only voter of a cluster to become its leader. It applies its log first.
@@ -56,15 +56,15 @@ impl Node {
         let name = folder.node_id(settings.node_id.as_deref(), default)?;
         let id = NodeId::new(fingerprint);
 
-        let directory = Arc::new(Members::default());
-        let network = Network { transport: transport.clone(), members: directory.clone() };
+        let known_members = Arc::new(Members::default());
+        let network = Network { transport: transport.clone(), members: known_members.clone() };
         let config = Arc::new(config(&settings)?);
         let mut machine = StateMachine::new(state.clone());
         let recovery = Recovery::begin(folder.path(), &id, &mut log, &mut machine).await?;
         let raft = Raft::new(id.clone(), config, network, log.clone(), machine).await;
-        let raft = raft.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
+        let raft = raft.map_err(corrupt)?;
         let metrics = loaded_metrics(&raft).await?;
-        directory.observe(metrics.clone());
+        known_members.observe(metrics.clone());
 
         let has_other_voters =
             metrics.borrow_watched().membership_config.voter_ids().any(|voter| voter != id);
@@ -78,9 +78,9 @@ impl Node {
             log,
             state,
             transport,
-            directory,
+            known_members,
             lock: LockState::default(),
-            sponsors: Mutex::default(),
+            join_peers: Mutex::default(),
             votes_from: Instant::now() + pause,
             is_seeking_election: AtomicBool::new(false),
             member_change: tokio::sync::Mutex::default(),
@@ -89,22 +89,23 @@ impl Node {
             is_full: Arc::default(),
             #[cfg(test)]
             simulates_full_disk: AtomicBool::new(false),
-            upkeep: Mutex::default(),
+            maintenance: Mutex::default(),
         });
         acceptor.0.get_or_init(|| Arc::downgrade(&node));
-        node.start_work(pause).await?;
+        node.start_maintenance(pause).await?;
         Ok(node)
     }
 
     /// Starts the Raft node's periodic maintenance. The node takes part in elections after `pause`.
-    async fn start_work(self: &Arc<Self>, pause: Duration) -> Result<()> {
+    async fn start_maintenance(self: &Arc<Self>, pause: Duration) -> Result<()> {
         self.update_free_space();
         let is_alone = self.members().voter_ids().eq([self.id.clone()]);
         if is_alone {
             // No other node can be the leader, so there is nothing to wait for.
             self.become_leader(Op::within(ELECTION_MAX)).await?;
         }
-        *self.upkeep.lock() = Some(tokio::spawn(upkeep::run(Arc::downgrade(self), pause)));
+        *self.maintenance.lock() =
+            Some(tokio::spawn(maintenance::run(Arc::downgrade(self), pause)));
         Ok(())
     }
 }
@@ -113,7 +114,7 @@ impl Node {
 async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
     let opened = tokio::task::spawn_blocking(move || {
         let (folder, lock) = NodeFolder::open(&path)?;
-        let log = LogStore::open(&folder.log_path()?, lock).map_err(damaged)?;
+        let log = LogStore::open(&folder.log_path()?, lock).map_err(corrupt)?;
         let state = State::open(folder.path());
         let state = state.map_err(|error| with_full_path(error.into(), folder.path()))?;
         Ok::<_, Error>((folder, log, state))
@@ -135,7 +136,7 @@ async fn load_key(
         return Err(folder.key_is_missing());
     }
     // The first file of the log must exist before the key, see `NodeFolder::log_path`.
-    log.sync().await.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
+    log.sync().await.map_err(corrupt)?;
     let key = transport.generate_key()?;
     folder.store_key(&key)?;
     Ok(key)
@@ -143,12 +144,11 @@ async fn load_key(
 
 /// Returns the metrics of openraft, as soon as they contain the stored members.
 async fn loaded_metrics(raft: &Raft) -> Result<Metrics> {
-    let stopped = |error: &dyn std::fmt::Display| Error::new(ErrorKind::Corrupt, error.to_string());
     let stored = raft.with_raft_state(|state| *state.membership_state.effective().log_id()).await;
-    let stored = stored.map_err(|error| stopped(&error))?;
+    let stored = stored.map_err(corrupt)?;
     let mut metrics = raft.metrics();
     while *metrics.borrow_watched().membership_config.log_id() < stored {
-        metrics.changed().await.map_err(|error| stopped(&error))?;
+        metrics.changed().await.map_err(corrupt)?;
     }
     Ok(metrics)
 }
@@ -167,7 +167,7 @@ fn config(settings: &RaftSettings) -> Result<Config> {
         max_in_snapshot_log_to_keep: settings.trailing_logs,
         replication_lag_threshold: u64::MAX,
         enable_pre_vote: Some(true),
-        // `upkeep` allows elections as soon as this node may vote.
+        // `maintenance::run` allows elections as soon as this node may vote.
         enable_elect: false,
         enable_leader_restore: Some(false),
         removed_leader_step_down: StepDownPolicy::Never,

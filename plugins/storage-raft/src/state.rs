@@ -1,15 +1,16 @@
 //! The state of a node: its entries with their versions, and its position in the log.
 //!
-//! Log entries change only memory, because the log already has them. A checkpoint writes all changes
-//! to a redb database, in one transaction. After a crash, the log is applied again from there.
+//! Log entries change only memory, because the log already has them. A checkpoint writes all
+//! changes to a redb database, in one transaction. After a crash, the log is applied again from
+//! there.
 //!
 //! Neither reads nor log entries wait for a checkpoint. Writing each group of log entries to redb
-//! without a sync took ten times as long, and then all writes waited for up to 0.4 seconds during a
+//! without a sync took ten times as long. All writes then waited for up to 0.4 seconds during a
 //! checkpoint.
 //!
 //! redb reuses the pages that the last checkpoint has freed, and removes free space at the end of
-//! the file. So the file has at most twice the size of the largest content, and about 100 MiB for the
-//! changes of running checkpoints. It is not compacted, because this would delay the start.
+//! the file. So the file has at most twice the size of the largest content, and about 100 MiB for
+//! the changes of running checkpoints. It is not compacted, because this would delay the start.
 
 use std::{
     fs::{self, File},
@@ -27,14 +28,14 @@ use redb::{
 };
 
 use self::{
-    blocking::catch,
-    changes::Unsaved,
+    blocking::catch_panic,
+    changes::UnsavedChanges,
     damage::{ReadFailure, confirm_absence},
     list::Listing,
     position::POSITION,
 };
 pub(crate) use self::{
-    blocking::{blocking, produce},
+    blocking::{blocking, blocking_stream},
     error::{StateError, with_full_path},
     position::Position,
     record::Record,
@@ -78,7 +79,7 @@ pub(crate) struct State(Arc<Inner>);
 struct Inner {
     /// Database that contains the Raft state machine as of the last checkpoint.
     db: Arc<Database>,
-    unsaved: RwLock<Unsaved>,
+    unsaved: RwLock<UnsavedChanges>,
     /// Lock that is held while the state database advances to a later position in the Raft log.
     saving: Mutex<()>,
     /// Locked while a snapshot is received, until it is installed.
@@ -111,7 +112,7 @@ impl State {
     }
 
     fn with_backend(backend: impl StorageBackend, cache: usize) -> Result<Self, StateError> {
-        catch(|| {
+        catch_panic(|| {
             let db = Database::builder().set_cache_size(cache).create_with_backend(backend)?;
             let state = Self(Arc::new(Inner {
                 db: Arc::new(db),
@@ -190,10 +191,16 @@ impl State {
         self.view()
     }
 
+    /// Makes a checkpoint on the thread pool for blocking work.
+    pub(crate) async fn checkpoint_async(&self) -> Result<View, StateError> {
+        let state = self.clone();
+        blocking(move || state.checkpoint()).await
+    }
+
     /// Writes the unsaved changes of the Raft state to the database. The caller has locked
     /// `saving`.
     fn save(&self) -> Result<(), StateError> {
-        let (changes, position) = self.0.unsaved.write().save();
+        let (changes, position) = self.0.unsaved.write().begin_checkpoint();
         self.write(|write| {
             let mut table = write.open_table(ENTRIES)?;
             for (number, (key, change)) in changes.iter().enumerate() {
@@ -222,8 +229,8 @@ impl State {
         self.write_with(Durability::Immediate, change)
     }
 
-    /// Runs a write transaction on the state database. If it is not durable, the next durable one
-    /// makes it so.
+    /// Runs a write transaction on the state database. A transaction without durability becomes
+    /// durable with the next durable transaction.
     pub(crate) fn write_with<T>(
         &self,
         durability: Durability,
@@ -245,7 +252,7 @@ impl State {
 
     /// Returns a read-only view of the Raft state machine at the last checkpoint.
     pub(crate) fn view(&self) -> Result<View, StateError> {
-        catch(|| {
+        catch_panic(|| {
             let read = self.0.db.begin_read()?;
             let position = Position::load(&read.open_table(POSITION)?)?;
             let read_failure = self.0.read_failure.clone();
@@ -262,7 +269,7 @@ impl State {
             replace(write, STAGED, RECEIVED_STAGED)?;
             position.store(write)
         })?;
-        *self.0.unsaved.write() = Unsaved { position, ..Unsaved::default() };
+        *self.0.unsaved.write() = UnsavedChanges { position, ..UnsavedChanges::default() };
         Ok(())
     }
 

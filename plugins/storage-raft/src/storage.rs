@@ -1,4 +1,4 @@
-//! The storage contract.
+//! The implementation of [`Storage`] for a Raft node.
 
 use std::sync::Arc;
 

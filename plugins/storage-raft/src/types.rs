@@ -31,8 +31,8 @@ pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, NodeId, NodeIn
 
 /// The ID of a node: the fingerprint of its key.
 ///
-/// So a node that has lost its data is another node for Raft, although it has the same name. With the
-/// same ID it would find itself in the old lists of members, and could elect itself.
+/// So a node that has lost its data is another node for Raft, although it has the same name. With
+/// the same ID it would find itself in the old lists of members, and could elect itself.
 #[derive(Clone, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct NodeId(
     /// Text of the node's key fingerprint. openraft clones IDs many times for each log entry, so
@@ -84,5 +84,5 @@ pub(crate) enum Outcome {
     CheckFailed(usize),
 }
 
-/// The state of openraft, which it updates after each event.
+/// Receiver for openraft's metrics (role, members, log positions), updated after each event.
 pub(crate) type Metrics = WatchReceiverOf<TypeConfig, openraft::RaftMetrics<TypeConfig>>;

@@ -64,7 +64,7 @@ impl Folder {
         if path.exists() && !path.is_dir() {
             return Err(FileError::NotAFolder(path.to_owned()));
         }
-        let made = !path.exists();
+        let is_new = !path.exists();
         make_folders(path).map_err(|error| match error.kind() {
             io::ErrorKind::NotADirectory => FileError::NotAFolder(path.to_owned()),
             _ => FileError::io("make the folder", path, error),
@@ -80,9 +80,9 @@ impl Folder {
         locks.extend(lock_folder(&root)?);
         let folder = Self { root, locks: Mutex::new(locks) };
         folder.migrate()?;
-        folder.clear_new()?;
+        folder.clear_staging_folder()?;
         sync_folder(&folder.root)?;
-        if let (true, Some(parent)) = (made, folder.root.parent()) {
+        if is_new && let Some(parent) = folder.root.parent() {
             // Without permission to read the parent folder, it cannot be synced.
             match sync_folder(parent) {
                 Err(SyncError::Open(FileError::Denied { .. })) => (),
@@ -143,19 +143,15 @@ impl Folder {
     }
 
     /// Deletes staged files of batches that were never acknowledged.
-    fn clear_new(&self) -> Result<(), FileError> {
+    fn clear_staging_folder(&self) -> Result<(), FileError> {
         let path = self.new_files();
-        match fs::remove_dir_all(&path) {
-            Ok(()) => (),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => (),
-            Err(error) => return Err(FileError::io("clear", &path, error)),
-        }
+        tree::remove_folder(&path)?;
         make_folders(&path).map_err(|error| FileError::io("make the folder", &path, error))
     }
 }
 
 /// Returns the options for a new file that only the server's user can access.
-pub(crate) fn private() -> OpenOptions {
+pub(crate) fn private_file_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true);
     #[cfg(unix)]
@@ -165,17 +161,17 @@ pub(crate) fn private() -> OpenOptions {
 
 /// Writes a file and syncs it.
 pub(crate) fn write_synced(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    let write = |path: &Path| {
-        let mut file = private().open(path)?;
+    let write = || {
+        let mut file = private_file_options().open(path)?;
         file.write_all(content)?;
         file.sync_all()
     };
-    write(path).map_err(|error| FileError::io("write", path, error))
+    write().map_err(|error| FileError::io("write", path, error))
 }
 
 /// Syncs the names in a folder. Succeeds if the folder does not exist.
 pub(crate) fn sync_folder(path: &Path) -> Result<(), SyncError> {
-    // A component cannot open a folder as a file. The server syncs the folder instead.
+    // A WASM component cannot open a folder as a file. The server syncs the folder instead.
     if cfg!(target_family = "wasm") {
         return Ok(());
     }
@@ -195,10 +191,9 @@ pub(crate) fn sync(path: &Path) -> Result<(), SyncError> {
 }
 
 fn lock(root: &Path, path: &Path) -> Result<File, FileError> {
-    let mut options = private();
-    options.truncate(false);
-    let file = options.open(path).map_err(|error| FileError::io("open", path, error))?;
-    match wait_for(&file) {
+    let file = private_file_options().truncate(false).open(path);
+    let file = file.map_err(|error| FileError::io("open", path, error))?;
+    match lock_with_retries(&file) {
         Ok(()) => Ok(file),
         // The file system has no locks. The operator must make sure that only one server uses it.
         Err(TryLockError::Error(error)) if error.kind() == io::ErrorKind::Unsupported => Ok(file),
@@ -207,18 +202,18 @@ fn lock(root: &Path, path: &Path) -> Result<File, FileError> {
     }
 }
 
-/// Locks the root folder itself. The server does the same for a component, which cannot lock files.
-/// Returns `None` if folders cannot be locked; the lock file must then suffice.
+/// Locks the root folder itself. The server locks this folder for a WASM component, which cannot
+/// lock files. Returns `None` if folders cannot be locked; the lock file must then suffice.
 fn lock_folder(root: &Path) -> Result<Option<File>, FileError> {
     let Ok(folder) = File::open(root) else { return Ok(None) };
-    match wait_for(&folder) {
+    match lock_with_retries(&folder) {
         Ok(()) => Ok(Some(folder)),
         Err(TryLockError::Error(_)) => Ok(None),
         Err(TryLockError::WouldBlock) => Err(FileError::InUse(root.to_owned())),
     }
 }
 
-fn wait_for(file: &File) -> Result<(), TryLockError> {
+fn lock_with_retries(file: &File) -> Result<(), TryLockError> {
     for _ in 1..LOCK_TRIES {
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_PAUSE),
@@ -236,7 +231,7 @@ fn migrate_folder(path: &Path, internal: &Path) -> Result<(), FileError> {
             continue;
         }
         migrate_folder(&inner, internal)?;
-        if let Some(new_name) = layout::migrated(&name) {
+        if let Some(new_name) = layout::migrated_name(&name) {
             let target = path.join(new_name);
             fs::rename(&inner, &target).map_err(|error| FileError::io("rename", &inner, error))?;
             sync_folder(path)?;

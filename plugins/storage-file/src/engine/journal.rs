@@ -38,7 +38,7 @@ const MAGIC: &[u8; 8] = b"SRJOURN1";
 /// Size of a disk block in bytes. Each header has its own block, so that a crash while one is
 /// written cannot damage the other.
 const BLOCK: usize = 4_096;
-const RECORDS: usize = 2 * BLOCK;
+const RECORDS_OFFSET: usize = 2 * BLOCK;
 const DIGEST: usize = 32;
 const RECORD_HEADER: usize = 24 + 2 * DIGEST;
 
@@ -57,7 +57,7 @@ pub(crate) struct Journal {
 struct RecordHeader {
     number: u64,
     length: usize,
-    body: [u8; DIGEST],
+    body_digest: [u8; DIGEST],
 }
 
 // === impl Journal ===
@@ -68,23 +68,23 @@ impl Journal {
     pub(crate) fn open(path: &Path) -> Result<(Self, Vec<Changes>), FileError> {
         let failed = |error| FileError::io("read", path, error);
         if !path.try_exists().map_err(failed)? {
-            make(path)?;
+            create(path)?;
         }
         let mut file = OpenOptions::new().read(true).write(true).open(path).map_err(failed)?;
         let mut content = Vec::new();
         file.read_to_end(&mut content).map_err(failed)?;
-        let corrupt = |why| FileError::CorruptJournal { path: path.to_owned(), why };
+        let corrupt = |reason| FileError::CorruptJournal { path: path.to_owned(), reason };
         let generation = generation(&content).ok_or_else(|| corrupt("both headers are damaged"))?;
         let mut journal =
-            Self { file, path: path.to_owned(), generation, number: 0, end: RECORDS as u64 };
+            Self { file, path: path.to_owned(), generation, number: 0, end: RECORDS_OFFSET as u64 };
         let mut records = Vec::new();
-        let mut rest = content.get(RECORDS..).unwrap_or_default();
+        let mut rest = content.get(RECORDS_OFFSET..).unwrap_or_default();
         while let Some(header) = record_header(rest, generation)
             && header.number == journal.number
         {
             let after = rest.get(RECORD_HEADER..).unwrap_or_default();
             let (body, next) = after.split_at_checked(header.length).unwrap_or((after, &[]));
-            if body.len() != header.length || digest::sha256(body) != header.body {
+            if body.len() != header.length || digest::sha256(body) != header.body_digest {
                 break;
             }
             let changes = decode(body).ok_or_else(|| corrupt("a record cannot be decoded"))?;
@@ -120,19 +120,19 @@ impl Journal {
         self.file.sync_data().map_err(|error| self.failed("sync", error))
     }
 
-    /// Removes all journal records. The files that they describe must be synced.
-    pub(crate) fn restart(&mut self) -> Result<(), FileError> {
+    /// Removes all journal records. The caller must first sync the files that the records change.
+    pub(crate) fn clear(&mut self) -> Result<(), FileError> {
         let generation = self.generation + 1;
         let at = (generation as usize % 2 * BLOCK) as u64;
         self.write_at(at, &header(generation)).map_err(|error| self.failed("write", error))?;
         self.sync()?;
-        (self.generation, self.number, self.end) = (generation, 0, RECORDS as u64);
+        (self.generation, self.number, self.end) = (generation, 0, RECORDS_OFFSET as u64);
         Ok(())
     }
 
     /// Returns the size of the journal records, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        self.end.saturating_sub(RECORDS as u64)
+        self.end.saturating_sub(RECORDS_OFFSET as u64)
     }
 
     fn write_at(&mut self, at: u64, bytes: &[u8]) -> io::Result<()> {
@@ -140,8 +140,8 @@ impl Journal {
         self.file.write_all(bytes)
     }
 
-    fn failed(&self, doing: &'static str, error: io::Error) -> FileError {
-        FileError::io(doing, &self.path, error)
+    fn failed(&self, operation: &'static str, error: io::Error) -> FileError {
+        FileError::io(operation, &self.path, error)
     }
 }
 
@@ -186,8 +186,8 @@ fn take_block(body: &mut Bytes) -> Option<Bytes> {
 }
 
 /// Creates a journal without records, at its full length.
-fn make(path: &Path) -> Result<(), FileError> {
-    let mut content = vec![0; RECORDS + JOURNAL_BYTES_MAX as usize];
+fn create(path: &Path) -> Result<(), FileError> {
+    let mut content = vec![0; RECORDS_OFFSET + JOURNAL_BYTES_MAX as usize];
     if let Some(place) = content.get_mut(BLOCK..BLOCK + header(1).len()) {
         place.copy_from_slice(&header(1));
     }
@@ -206,7 +206,7 @@ fn header(generation: u64) -> Vec<u8> {
 
 /// Returns the current generation number of the journal, or `None` if both headers are damaged.
 fn generation(content: &[u8]) -> Option<u64> {
-    let headers = [content.get(..BLOCK), content.get(BLOCK..RECORDS)];
+    let headers = [content.get(..BLOCK), content.get(BLOCK..RECORDS_OFFSET)];
     headers.into_iter().flatten().filter_map(header_generation).max()
 }
 
@@ -221,9 +221,13 @@ fn record_header(bytes: &[u8], generation: u64) -> Option<RecordHeader> {
     let its_generation = fields.try_get_u64().ok()?;
     let number = fields.try_get_u64().ok()?;
     let length = usize::try_from(fields.try_get_u64().ok()?).ok()?;
-    let body = fields.try_into().ok()?;
-    let whole = digest::sha256(bytes.get(..RECORD_HEADER - DIGEST)?) == *sum;
-    (whole && its_generation == generation).then_some(RecordHeader { number, length, body })
+    let body_digest = fields.try_into().ok()?;
+    let is_intact = digest::sha256(bytes.get(..RECORD_HEADER - DIGEST)?) == *sum;
+    (is_intact && its_generation == generation).then_some(RecordHeader {
+        number,
+        length,
+        body_digest,
+    })
 }
 
 /// Reports whether the rest of the journal contains a record with a number greater than `number`.

@@ -87,7 +87,7 @@ pub(crate) fn name_of(name: &str, is_folder: bool) -> Name<'_> {
 }
 
 /// Returns the new name of a folder that Vault has created, or `None` if the name does not change.
-pub(crate) fn migrated(name: &str) -> Option<String> {
+pub(crate) fn migrated_name(name: &str) -> Option<String> {
     let ours = ["%_", "%%", "%+"].iter().any(|mark| name.starts_with(mark));
     (name.starts_with(['_', '%']) && !ours).then(|| format!("%{name}"))
 }

@@ -5,7 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    fs,
     io::Write as _,
     path::{Path, PathBuf},
 };
@@ -17,7 +17,7 @@ use crate::{
 
 /// Storage changes whose new files wait in a temporary folder for the commit. Dropping this value
 /// deletes these files.
-pub(crate) struct Staged {
+pub(crate) struct StagedChanges {
     root: PathBuf,
     puts: Vec<Put>,
     deletes: Vec<PathBuf>,
@@ -40,7 +40,7 @@ struct NewFolders {
     paths: BTreeMap<PathBuf, PathBuf>,
 }
 
-impl Staged {
+impl StagedChanges {
     /// Writes the files of changed entries to the staging folder. They are not synced, because the
     /// journal contains them until the next checkpoint.
     pub(crate) fn stage(folder: &folder::Folder, changes: &Changes) -> Result<Self, FileError> {
@@ -84,16 +84,16 @@ impl Staged {
     ) -> Result<(), FileError> {
         if let Some(new) = self.new_folders.stage(&self.root, &path)? {
             self.puts.push(Put { new: None, path });
-            return make(&new, content);
+            return write_file(&new, content);
         }
         // Only one group is staged at a time, so a number is a unique name.
         let new = folder.new_files().join(self.puts.len().to_string());
         self.puts.push(Put { new: Some(new.clone()), path });
-        make(&new, content)
+        write_file(&new, content)
     }
 }
 
-impl Drop for Staged {
+impl Drop for StagedChanges {
     fn drop(&mut self) {
         // Files that cannot be deleted now are overwritten, or deleted when the store is opened.
         for new in self.puts.iter().filter_map(|put| put.new.as_ref()) {
@@ -118,12 +118,7 @@ impl NewFolders {
         };
         if self.paths.is_empty() {
             // Files of an earlier group must not be placed with this one.
-            match fs::remove_dir_all(&self.staging) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    return Err(FileError::io("clear", &self.staging, error));
-                }
-                _ => {}
-            }
+            tree::remove_folder(&self.staging)?;
         }
         self.paths.insert(top.to_owned(), new_top);
         if let Some(parent) = new.parent() {
@@ -134,7 +129,8 @@ impl NewFolders {
     }
 }
 
-fn make(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    let made = folder::private().open(path).and_then(|mut file| file.write_all(content));
-    made.map_err(|error| FileError::io("write", path, error))
+fn write_file(path: &Path, content: &[u8]) -> Result<(), FileError> {
+    let written =
+        folder::private_file_options().open(path).and_then(|mut file| file.write_all(content));
+    written.map_err(|error| FileError::io("write", path, error))
 }

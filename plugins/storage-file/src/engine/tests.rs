@@ -9,6 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use plugin_api::{Check, Error, ErrorKind, Op, Result, Write};
+use tempfile::TempDir;
 
 use super::{
     Engine, Health,
@@ -18,6 +19,12 @@ use super::{
 
 fn op() -> Op {
     Op::within(Duration::from_secs(30))
+}
+
+fn new_store() -> (TempDir, Engine) {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Engine::open(folder.path()).unwrap();
+    (folder, engine)
 }
 
 fn put(engine: &Engine, key: &str, value: &str) -> Result<()> {
@@ -46,17 +53,19 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// Collects all keys below a prefix, with their values.
-fn everything(engine: &Engine, prefix: &str, all: &mut BTreeMap<String, Bytes>) {
+/// Returns all keys below a prefix, with their values.
+fn entries(engine: &Engine, prefix: &str) -> BTreeMap<String, Bytes> {
+    let mut all = BTreeMap::new();
     for name in engine.list(prefix, "", 0).unwrap().keys {
         let key = format!("{prefix}{name}");
         if name.ends_with('/') {
-            everything(engine, &key, all);
+            all.extend(entries(engine, &key));
         } else {
             let value = engine.get(&key).unwrap().unwrap();
             all.insert(key, value);
         }
     }
+    all
 }
 
 #[test]
@@ -103,8 +112,7 @@ fn a_store_of_openbao_opens() {
     let folder = tempfile::tempdir().unwrap();
     copy(&golden, folder.path());
     let engine = Engine::open(folder.path()).unwrap();
-    let mut all = BTreeMap::new();
-    everything(&engine, "", &mut all);
+    let all = entries(&engine, "");
     assert_eq!(all.len(), 38);
     assert!(all["core/seal-config"].starts_with(b"{\"type\":\"shamir\""));
     assert_eq!(&all["core/keyring"][..5], &[0, 0, 0, 1, 2], "term 1, version 2");
@@ -129,8 +137,7 @@ fn folders_with_another_meaning_in_vault_are_renamed() {
     }
     for _ in 0..2 {
         let engine = Engine::open(folder.path()).unwrap();
-        let mut all = BTreeMap::new();
-        everything(&engine, "", &mut all);
+        let all = entries(&engine, "");
         let keys: Vec<&str> = all.keys().map(String::as_str).collect();
         assert_eq!(keys, ["_top/x", "kv/%/x", "kv/_team/_deep/x", "kv/_team/x", "kv/team_"]);
     }
@@ -138,8 +145,7 @@ fn folders_with_another_meaning_in_vault_are_renamed() {
 
 #[test]
 fn entries_of_all_versions_are_read_and_others_are_corrupt() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     let corrupt = Err(ErrorKind::Corrupt);
     let cases = [
         ("{\"Value\":\"dg==\"}\n", Ok("v")),
@@ -182,8 +188,7 @@ fn lost_files_are_restored_from_the_journal() {
     fs::write(old.path().join("_kept"), "").unwrap();
     for _ in 0..2 {
         let engine = Engine::open(old.path()).unwrap();
-        let mut all = BTreeMap::new();
-        everything(&engine, "", &mut all);
+        let all = entries(&engine, "");
         let want = [("kept", "2"), ("new/deep/k", "2")];
         assert_eq!(all, want.map(|(key, value)| (key.into(), value.into())).into());
     }
@@ -191,8 +196,7 @@ fn lost_files_are_restored_from_the_journal() {
 
 #[test]
 fn a_checkpoint_empties_the_journal() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     for n in 0..super::UNSYNCED_MAX + 10 {
         let writes = (0..20).map(|m| Write::Put(format!("{n}/{m}"), Bytes::from("v"))).collect();
         engine.write(op(), Vec::new(), writes).unwrap();
@@ -206,8 +210,7 @@ fn a_checkpoint_empties_the_journal() {
 
 #[test]
 fn only_one_process_can_open_the_folder() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     let error = open_error(folder.path());
     assert_eq!(error.kind, ErrorKind::Conflict);
     assert!(error.message.contains("in use by another process"), "{error}");
@@ -236,8 +239,7 @@ fn invalid_paths_are_refused() {
 
 #[test]
 fn an_error_while_staging_changes_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     put(&engine, "k", "1").unwrap();
     fs::remove_dir_all(folder.path().join("_/new")).unwrap();
     let error = put(&engine, "k", "2").unwrap_err();
@@ -252,8 +254,7 @@ fn an_error_while_staging_changes_nothing() {
 
 #[test]
 fn an_error_while_placing_stops_the_store_until_it_is_reopened() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     let foreign = folder.path().join("folder");
     fs::write(&foreign, "").unwrap();
     let error = put(&engine, "folder/k", "1").unwrap_err();
@@ -271,8 +272,7 @@ fn an_error_while_placing_stops_the_store_until_it_is_reopened() {
 
 #[test]
 fn a_failed_sync_makes_the_store_read_only() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (_folder, engine) = new_store();
     put(&engine, "k", "1").unwrap();
     *engine.health.write() = Health::ReadOnly("could not sync x: i/o error".to_owned());
     assert_eq!(engine.get("k").unwrap(), Some(Bytes::from("1")));
@@ -288,8 +288,7 @@ fn a_failed_sync_makes_the_store_read_only() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_failed_sync_at_a_checkpoint_is_reported_and_not_repeated() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     put(&engine, "spoilt", "1").unwrap();
     let file = folder.path().join("_spoilt");
     fs::remove_file(&file).unwrap();
@@ -321,8 +320,7 @@ fn a_failed_sync_at_a_checkpoint_is_reported_and_not_repeated() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_file_that_cannot_be_opened_is_synced_at_a_later_checkpoint() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     put(&engine, "shut", "1").unwrap();
     let file = folder.path().join("_shut");
     fs::remove_file(&file).unwrap();
@@ -367,8 +365,7 @@ fn errors_of_open_and_sync_are_distinguished() {
 
 #[test]
 fn a_write_after_its_deadline_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (_folder, engine) = new_store();
     let late = Op::within(Duration::ZERO);
     let checks = vec![Check::Absent("k".to_owned())];
     let error = engine.write(late, checks, vec![Write::Delete("k".to_owned())]).unwrap_err();
@@ -391,8 +388,7 @@ fn only_the_servers_user_has_access() {
 
 #[test]
 fn missing_folders_are_placed_with_their_files() {
-    let folder = tempfile::tempdir().unwrap();
-    let engine = Engine::open(folder.path()).unwrap();
+    let (folder, engine) = new_store();
     // Files of an earlier, failed batch must not be placed.
     let left = folder.path().join("_/new/t/a/b");
     fs::create_dir_all(&left).unwrap();
@@ -404,8 +400,7 @@ fn missing_folders_are_placed_with_their_files() {
     let mut batch = vec![Write::Delete("a/b/c".to_owned())];
     batch.extend(writes);
     engine.write(op(), Vec::new(), batch).unwrap();
-    let mut all = BTreeMap::new();
-    everything(&engine, "", &mut all);
+    let all = entries(&engine, "");
     let keys: Vec<_> = all.keys().map(String::as_str).collect();
     assert_eq!(keys, ["a/b/d", "a/e/f/g", "a/e/h", "top", "x/y"]);
     assert!(all.iter().all(|(key, value)| key.as_bytes() == value));

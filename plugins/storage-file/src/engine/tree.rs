@@ -27,7 +27,7 @@ pub(crate) fn read(root: &Path, key: &str) -> Result<Option<Bytes>, FileError> {
     };
     match entry::decode(&content) {
         Ok(value) => Ok(Some(value)),
-        Err(why) => Err(FileError::CorruptEntry { key: key.to_owned(), why }),
+        Err(reason) => Err(FileError::CorruptEntry { key: key.to_owned(), reason }),
     }
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn list(
             more = true;
         }
     };
-    collect(&root.join(layout::folder_of(prefix)), "", &mut take)?;
+    list_folder(&root.join(layout::folder_of(prefix)), "", &mut take)?;
     Ok(Page { keys: page.into_iter().collect(), more })
 }
 
@@ -94,10 +94,18 @@ pub(crate) fn remove(root: &Path, path: &Path) -> Result<(), FileError> {
     Ok(())
 }
 
+/// Removes a folder with its content. Succeeds if the folder does not exist.
+pub(crate) fn remove_folder(path: &Path) -> Result<(), FileError> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(|error| FileError::io("clear", path, error)),
+    }
+}
+
 /// Returns the names in a folder, and whether each is a folder. Ignores names that are not UTF-8.
 pub(crate) fn names(path: &Path) -> Result<Vec<(String, bool)>, FileError> {
     let mut names = Vec::new();
-    each(path, |name, is_folder| names.push((name.to_owned(), is_folder)))?;
+    for_each_name(path, |name, is_folder| names.push((name.to_owned(), is_folder)))?;
     Ok(names)
 }
 
@@ -120,18 +128,19 @@ fn is_wasi(error: &io::Error, number: i32) -> bool {
     cfg!(target_os = "wasi") && error.raw_os_error() == Some(number)
 }
 
-fn collect(path: &Path, prefix: &str, take: &mut impl FnMut(String)) -> Result<(), FileError> {
+/// Passes the key names in a folder to `take`. `prefix` is the beginning of a split key segment.
+fn list_folder(path: &Path, prefix: &str, take: &mut impl FnMut(String)) -> Result<(), FileError> {
     let mut parts: Vec<(PathBuf, String)> = Vec::new();
-    each(path, |name, is_folder| match layout::name_of(name, is_folder) {
+    for_each_name(path, |name, is_folder| match layout::name_of(name, is_folder) {
         Name::Leaf(leaf) => take(format!("{prefix}{leaf}")),
         Name::Folder(folder) => take(format!("{prefix}{folder}/")),
         Name::Part(part) => parts.push((path.join(name), format!("{prefix}{part}"))),
         Name::Foreign => (),
     })?;
-    parts.iter().try_for_each(|(path, prefix)| collect(path, prefix, &mut *take))
+    parts.iter().try_for_each(|(path, prefix)| list_folder(path, prefix, &mut *take))
 }
 
-fn each(path: &Path, mut visit: impl FnMut(&str, bool)) -> Result<(), FileError> {
+fn for_each_name(path: &Path, mut visit: impl FnMut(&str, bool)) -> Result<(), FileError> {
     let failed = |error| FileError::io("list", path, error);
     let entries = match fs::read_dir(path) {
         Ok(entries) => entries,

@@ -211,12 +211,6 @@ impl SimulatedDisk {
         state.image.apply(&operation);
         state.operations.push(operation);
     }
-
-    fn open_file(&self, name: &str) -> io::Result<Box<dyn File>> {
-        let file = self.0.lock().image.names.get(name).copied();
-        let file = file.ok_or(io::ErrorKind::NotFound)?;
-        Ok(Box::new(SimulatedFile { disk: self.clone(), file }))
-    }
 }
 
 impl Disk for SimulatedDisk {
@@ -229,17 +223,19 @@ impl Disk for SimulatedDisk {
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
-        self.open_file(name)
+        let file = self.0.lock().image.names.get(name).copied();
+        let file = file.ok_or(io::ErrorKind::NotFound)?;
+        Ok(Box::new(SimulatedFile { disk: self.clone(), file }))
     }
 
     fn create(&self, name: &str) -> io::Result<Box<dyn File>> {
         let file = self.0.lock().image.files.len();
         self.perform(Operation::Create { name: name.to_owned(), file });
-        self.open_file(name)
+        self.open(name)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.open_file(name)?;
+        self.open(name)?;
         self.perform(Operation::Remove { name: name.to_owned() });
         Ok(())
     }

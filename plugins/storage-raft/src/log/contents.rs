@@ -26,8 +26,8 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    /// Returns the ID of the last Raft log entry. If there are no entries, returns that of the last
-    /// deleted one.
+    /// Returns the ID of the last Raft log entry. If there are no entries, returns the ID of the
+    /// last purged entry.
     pub(super) fn last(&self) -> Option<LogId> {
         match self.entries.back() {
             Some((term, _)) => Some(LogId { term: *term, index: self.end() - 1 }),
@@ -93,7 +93,7 @@ impl Contents {
             }
         }
         let is_newer = self.state.purged.is_none_or(|purged| purged.index < last.index);
-        if is_newer && !sabotaged!(PurgeNotStored) {
+        if is_newer && !bug_enabled!(PurgeNotStored) {
             self.state.purged = Some(last);
         }
     }

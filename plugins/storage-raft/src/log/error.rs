@@ -30,8 +30,8 @@ pub(crate) enum LogError {
     )]
     Full(PathBuf),
     /// A file system error that has no more specific variant.
-    #[error("could not {doing} {}: {source}", path.display())]
-    Io { doing: &'static str, path: PathBuf, source: Arc<io::Error> },
+    #[error("could not {operation} {}: {source}", path.display())]
+    Io { operation: &'static str, path: PathBuf, source: Arc<io::Error> },
     /// An appended entry would leave a gap in the indexes of the Raft log.
     #[error("cannot append to the Raft log: entry {index} cannot follow entry {last}")]
     Gap { last: u64, index: u64 },
@@ -41,11 +41,11 @@ pub(crate) enum LogError {
 }
 
 impl LogError {
-    /// Converts an error of the operating system. `doing` is a verb.
-    pub(super) fn io(doing: &'static str, path: PathBuf, source: io::Error) -> Self {
+    /// Converts an error of the operating system. `operation` is a verb.
+    pub(super) fn io(operation: &'static str, path: PathBuf, source: io::Error) -> Self {
         match source.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full(path),
-            _ => Self::Io { doing, path, source: Arc::new(source) },
+            _ => Self::Io { operation, path, source: Arc::new(source) },
         }
     }
 }

@@ -25,8 +25,8 @@ use crate::{
 /// Maximum size of the Raft log entries that are sent or applied at once, in bytes.
 const BATCH_BYTES_MAX: usize = 2 << 20;
 
-/// Consecutive Raft log entries. The segments contain the first ones, and the cache contained the
-/// others.
+/// Consecutive Raft log entries that a read has selected: first the locations of entries that are
+/// only in the files, then copies of cached entries.
 pub(super) struct Selection {
     locations: Vec<RecordLocation>,
     segments: BTreeMap<u32, Arc<Segment>>,

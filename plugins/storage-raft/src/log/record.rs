@@ -109,7 +109,7 @@ pub(super) fn read(
     }
     let end = offset + HEADER + length;
     let covered = bytes.get(offset + 4..end)?;
-    if checksum(segment, covered) != sum && !sabotaged!(NoChecksum) {
+    if checksum(segment, covered) != sum && !bug_enabled!(NoChecksum) {
         return None;
     }
     Some(Record { group, kind, payload: bytes.slice(offset + HEADER..end), end })

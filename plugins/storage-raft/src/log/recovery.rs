@@ -26,7 +26,7 @@ use crate::{
 /// log. The limit only has to be small enough that random data hardly ever looks like a group.
 const GROUPS_MAX: u64 = 1 << 32;
 
-/// The Raft log while its segments are read.
+/// State of the Raft log's recovery: what it has read from the segments so far.
 struct Recovery {
     /// The first Raft log segment.
     first: SegmentId,
@@ -105,7 +105,8 @@ impl Recovery {
     fn read(&mut self, disk: &dyn Disk, id: SegmentId) -> Result<bool, LogError> {
         let segment = Arc::new(Segment::open(disk, id)?);
         let bytes = segment.read_all()?;
-        // Whether this segment was synced. The segments before it are deleted.
+        // If earlier segments were deleted, this one must begin with a durable group. Its number is
+        // where the count of the groups continues.
         let is_synced = id == self.first && id.number > 1;
         if is_synced {
             let first = record::read(&bytes, 0, id, &(1..=u64::MAX));
@@ -127,7 +128,7 @@ impl Recovery {
         // incomplete.
         let later = self.group + 1..=self.group + GROUPS_MAX;
         let is_later = |offset: &usize| record::read(&bytes, *offset, id, &later).is_some();
-        match (end..used(&bytes)).find(is_later) {
+        match (end..used_length(&bytes)).find(is_later) {
             // This segment is intact, but the end of the previous one is damaged.
             Some(0) => match &self.last {
                 Some(last) => Err(last.segment.damaged(last.end)),
@@ -196,16 +197,16 @@ impl Recovery {
     /// killed or a sync has failed.
     fn repair(&self) -> Result<(), LogError> {
         let Some(LastGroup { segment, bytes, start, end }) = &self.last else { return Ok(()) };
-        if sabotaged!(TailNotSynced) {
+        if bug_enabled!(TailNotSynced) {
             return Ok(());
         }
-        let used = used(bytes).max(*end);
+        let used = used_length(bytes).max(*end);
         if used > *end {
             let file = segment.path.display();
-            tracing::debug!("removed an incomplete group at byte {end} of {file}");
+            tracing::debug!("removing an incomplete write at byte {end} of the Raft log {file}");
         }
         let mut group = bytes.slice(*start..*end).to_vec();
-        if !sabotaged!(TailNotCleared) {
+        if !bug_enabled!(TailNotCleared) {
             group.resize(used - start, 0);
         }
         segment.write(*start, &group)
@@ -223,7 +224,7 @@ impl Recovery {
 }
 
 /// Returns the length of the data without the zeros at the end.
-fn used(bytes: &[u8]) -> usize {
+fn used_length(bytes: &[u8]) -> usize {
     const ZEROS: [u8; 4096] = [0; 4096];
     let zeros = bytes.rchunks(ZEROS.len()).take_while(|chunk| ZEROS.starts_with(chunk));
     let end = bytes.len() - zeros.map(<[u8]>::len).sum::<usize>();

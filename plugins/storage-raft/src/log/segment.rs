@@ -79,7 +79,7 @@ impl Segment {
                 file.write(offset as u64, &zeros)?;
             }
             file.sync()?;
-            if !sabotaged!(FolderNotSynced) {
+            if !bug_enabled!(FolderNotSynced) {
                 disk.sync()?;
             }
             Ok(file)
@@ -109,7 +109,7 @@ impl Segment {
     /// is lost.
     pub(super) fn write(&self, offset: usize, bytes: &[u8]) -> Result<(), LogError> {
         self.file.write(offset as u64, bytes).map_err(|error| self.failed("write", error))?;
-        if sabotaged!(EarlyAcknowledgement) {
+        if bug_enabled!(EarlyAcknowledgement) {
             return Ok(());
         }
         self.file.sync().map_err(|error| self.failed("sync", error))
@@ -120,8 +120,8 @@ impl Segment {
         LogError::Damaged { file: self.path.clone(), offset: offset as u64 }
     }
 
-    fn failed(&self, doing: &'static str, error: io::Error) -> LogError {
-        LogError::io(doing, self.path.clone(), error)
+    fn failed(&self, operation: &'static str, error: io::Error) -> LogError {
+        LogError::io(operation, self.path.clone(), error)
     }
 }
 

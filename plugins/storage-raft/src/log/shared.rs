@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// The Raft log and its disk, shared with the writer thread.
-pub(super) struct Shared {
+pub(super) struct SharedLog {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) sizes: Sizes,
     log: Mutex<Log>,
@@ -44,7 +44,7 @@ pub(super) enum Status {
     Failed(LogError),
 }
 
-impl Shared {
+impl SharedLog {
     pub(super) fn new(disk: Arc<dyn Disk>, sizes: Sizes, log: Log) -> Self {
         Self { disk, sizes, log: Mutex::new(log), changed: Condvar::new() }
     }
@@ -66,7 +66,7 @@ impl Shared {
     }
 
     pub(super) fn save_vote(&self, vote: Vote, callback: Callback) -> Result<(), LogError> {
-        let callback = if sabotaged!(VoteNotSynced) {
+        let callback = if bug_enabled!(VoteNotSynced) {
             callback(Ok(()));
             None
         } else {

@@ -1,4 +1,4 @@
-//! Writing to the log, as openraft does it.
+//! The log's implementation of openraft's interface for writing.
 
 use std::io;
 

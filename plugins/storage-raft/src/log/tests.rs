@@ -12,6 +12,7 @@ use crate::{
     codec::{self, LogId, Vote},
     disk::simulated::{Operation, SimulatedDisk},
     log::{LogError, LogStore, Sizes, queue::Callback, record::State, writer::Writer},
+    tests::seed,
 };
 
 mod damage;
@@ -28,7 +29,7 @@ struct TestLog {
 
 /// Everything that a Raft log contains.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Snapshot {
+struct LogContent {
     state: State,
     entries: Vec<codec::Entry>,
 }
@@ -68,11 +69,9 @@ impl TestLog {
     /// Writes the next group of log records. Returns `false` if there is none.
     fn write_group(&mut self) -> bool {
         let group = self.store.0.shared.with(|log| log.next_group());
-        let is_some = group.is_some();
-        if let Some(group) = group {
-            self.writer.process(group, &|job| job());
-        }
-        is_some
+        let Some(group) = group else { return false };
+        self.writer.process(group, &|job| job());
+        true
     }
 
     /// Changes the Raft log and writes it to disk. Returns the result that the callback got.
@@ -83,16 +82,16 @@ impl TestLog {
         result.try_recv().unwrap_or(Ok(()))
     }
 
-    fn snapshot(&self) -> Result<Snapshot, LogError> {
+    fn content(&self) -> Result<LogContent, LogError> {
         let entries = self.store.select(0..u64::MAX, usize::MAX).read()?;
-        Ok(Snapshot {
+        Ok(LogContent {
             state: self.store.0.shared.with(|log| log.contents.state.clone()),
             entries: entries.into_iter().map(Into::into).collect(),
         })
     }
 }
 
-impl Snapshot {
+impl LogContent {
     /// Applies a change to the expected Raft log. Returns the states that a crash can leave: an
     /// entry may be stored without those that are appended after it.
     fn apply(&self, change: &Change) -> Vec<Self> {
@@ -201,20 +200,19 @@ fn waiting_changes_need_one_sync() {
 fn a_truncation_is_durable_when_it_returns() {
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();
-    log.write(Snapshot::default().append(3, &mut Random::new(1))).unwrap();
+    log.write(LogContent::default().append(3, &mut Random::new(1))).unwrap();
     let mut store = log.store.clone();
     let mut truncation = Box::pin(store.truncate_after(None));
     while truncation.as_mut().now_or_never().is_none() {
         assert!(log.write_group());
     }
     let disk = SimulatedDisk::new(disk.image().after_power_failure(|| true));
-    assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap().entries.len(), 0);
+    assert_eq!(TestLog::open(&disk).unwrap().content().unwrap().entries.len(), 0);
 }
 
 #[test]
 fn the_tests_find_deliberate_bugs() {
-    let seed = conformance::seed();
-    println!("CONFORMANCE_SEED={seed}");
+    let seed = seed();
     for bug in [
         Bug::VoteNotSynced,
         Bug::EarlyAcknowledgement,

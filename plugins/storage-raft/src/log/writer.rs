@@ -10,7 +10,7 @@ use crate::log::{
     error::LogError,
     queue::Group,
     segment::{Segment, SegmentId},
-    shared::Shared,
+    shared::SharedLog,
 };
 
 /// Pause after each sync while the next Raft log segment is allocated. It leaves the disk free for
@@ -22,7 +22,7 @@ pub(super) type Job = Box<dyn FnOnce() + Send>;
 
 /// Writes the queued groups of log records to the files of the log.
 pub(super) struct Writer {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     /// Receiver for the next Raft log segment, which a background job allocates.
     next: Option<mpsc::Receiver<Result<Segment, LogError>>>,
     /// Slows down the allocation of the next Raft log segment. Dropping this sender lets the
@@ -31,7 +31,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(shared: Arc<Shared>) -> Self {
+    pub(super) fn new(shared: Arc<SharedLog>) -> Self {
         Self { shared, next: None, throttle: None }
     }
 
@@ -57,7 +57,7 @@ impl Writer {
 
     /// Writes a group of log records and calls its callbacks. `start` runs a job.
     pub(super) fn process(&mut self, group: Group, start: &dyn Fn(Job)) {
-        if sabotaged!(EarlyDeletion) {
+        if bug_enabled!(EarlyDeletion) {
             self.remove_before(group.first_needed, start);
         }
         if let Err(error) = self.write(&group, start) {

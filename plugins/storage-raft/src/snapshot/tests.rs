@@ -13,14 +13,15 @@ use crate::{
     command::Change,
     state::{
         State, StateError,
-        tests::{Model, entry, seed},
+        tests::{Model, entry},
     },
+    tests::seed,
 };
 
-struct Given(VecDeque<Bytes>);
+struct MessageQueue(VecDeque<Bytes>);
 
 #[async_trait]
-impl MessageReceiver for Given {
+impl MessageReceiver for MessageQueue {
     async fn receive(&mut self) -> plugin_api::Result<Option<Bytes>> {
         Ok(self.0.pop_front())
     }
@@ -51,7 +52,7 @@ async fn leader() -> (State, VecDeque<Bytes>) {
 }
 
 async fn install(follower: &State, messages: VecDeque<Bytes>) {
-    let received = follower.receive(&mut Given(messages)).await.unwrap();
+    let received = follower.receive(&mut MessageQueue(messages)).await.unwrap();
     follower.install(received).unwrap();
 }
 
@@ -103,7 +104,7 @@ async fn damaged_snapshots_are_refused() {
         }
     }
     for (what, messages) in damaged {
-        let result = follower.receive(&mut Given(messages)).await;
+        let result = follower.receive(&mut MessageQueue(messages)).await;
         assert!(matches!(result, Err(StateError::Snapshot(_))), "{what}");
     }
     assert!(follower.content().is_empty());
@@ -114,9 +115,9 @@ async fn damaged_snapshots_are_refused() {
 async fn only_one_snapshot_is_received_at_a_time() {
     let (_, messages) = leader().await;
     let follower = State::in_memory(None);
-    let received = follower.receive(&mut Given(messages.clone())).await.unwrap();
-    let mut given = Given(messages);
-    let mut next = Box::pin(follower.receive(&mut given));
+    let received = follower.receive(&mut MessageQueue(messages.clone())).await.unwrap();
+    let mut queue = MessageQueue(messages);
+    let mut next = Box::pin(follower.receive(&mut queue));
     assert!(futures_util::poll!(&mut next).is_pending());
     let snapshot = SnapshotData::Received(received).into_snapshot();
     assert!(snapshot.meta.last_log_id.is_some());

@@ -9,8 +9,10 @@ use tokio::{
 
 use super::StateError;
 
-/// Makes a call to the database. redb trusts its file, so it panics if a page is damaged.
-pub(super) fn catch<T>(call: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
+/// Calls the database and converts a panic to an error. redb panics if a page is damaged.
+pub(super) fn catch_panic<T>(
+    call: impl FnOnce() -> Result<T, StateError>,
+) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(call))
         .unwrap_or_else(|_| Err(StateError::Damaged("a page is invalid".to_owned())))
 }
@@ -20,18 +22,18 @@ pub(super) fn catch<T>(call: impl FnOnce() -> Result<T, StateError>) -> Result<T
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, StateError> + Send + 'static,
 ) -> Result<T, StateError> {
-    spawn_blocking(|| catch(call)).await.unwrap_or(Err(StateError::Interrupted))
+    spawn_blocking(|| catch_panic(call)).await.unwrap_or(Err(StateError::Interrupted))
 }
 
-/// Runs `work` on a thread for blocking calls. The channel returns everything that `work` sends, and
-/// its error. `work` stops when the channel is dropped.
-pub(crate) fn produce<T: Send + 'static>(
+/// Runs `work` on a thread for blocking calls. The channel returns everything that `work` sends,
+/// and its error. `work` stops when the channel is dropped.
+pub(crate) fn blocking_stream<T: Send + 'static>(
     work: impl FnOnce(&dyn Fn(T) -> Result<(), StateError>) -> Result<(), StateError> + Send + 'static,
 ) -> Receiver<Result<T, StateError>> {
     let (sender, receiver) = channel(2);
     drop(spawn_blocking(move || {
         let send = |item| sender.blocking_send(Ok(item)).map_err(|_| StateError::Interrupted);
-        if let Err(error) = catch(|| work(&send)) {
+        if let Err(error) = catch_panic(|| work(&send)) {
             sender.blocking_send(Err(error)).ok();
         }
     }));

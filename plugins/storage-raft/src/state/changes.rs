@@ -11,7 +11,7 @@ pub(super) type Changes = BTreeMap<String, Option<(u64, Bytes)>>;
 
 /// Changes that are not yet saved in the Raft state database, and the log position after them.
 #[derive(Default)]
-pub(super) struct Unsaved {
+pub(super) struct UnsavedChanges {
     pub(super) recent: Changes,
     /// State machine changes that a checkpoint is writing to the database, or that the last
     /// checkpoint could not write.
@@ -22,7 +22,7 @@ pub(super) struct Unsaved {
     pub(super) bytes: usize,
 }
 
-impl Unsaved {
+impl UnsavedChanges {
     pub(super) fn get(&self, key: &str) -> Option<&Option<(u64, Bytes)>> {
         self.recent.get(key).or_else(|| self.saving.get(key))
     }
@@ -38,7 +38,7 @@ impl Unsaved {
     /// Returns all unsaved changes of the Raft state, so that a checkpoint can write them to the
     /// database. The previous checkpoint must have ended. If it has failed, its changes are
     /// included.
-    pub(super) fn save(&mut self) -> (Arc<Changes>, Position) {
+    pub(super) fn begin_checkpoint(&mut self) -> (Arc<Changes>, Position) {
         let mut changes = Arc::unwrap_or_clone(mem::take(&mut self.saving));
         changes.append(&mut self.recent);
         self.saving = Arc::new(changes);

@@ -8,7 +8,7 @@ use std::{
 
 use redb::ReadableTable;
 
-use super::{StateError, blocking::catch, record};
+use super::{StateError, blocking::catch_panic, record};
 
 /// Error message of the first database read that failed because of the file or the disk. Clones
 /// share it.
@@ -22,7 +22,7 @@ impl ReadFailure {
         what: fmt::Arguments<'_>,
         read: impl FnOnce() -> Result<T, StateError>,
     ) -> Result<T, StateError> {
-        catch(read).inspect_err(|error| {
+        catch_panic(read).inspect_err(|error| {
             if matches!(error, StateError::Damaged(_) | StateError::Io(_)) {
                 self.0.get_or_init(|| format!("cannot read {what}: {error}"));
             }

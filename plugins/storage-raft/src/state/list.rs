@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use plugin_api::Page;
 use redb::ReadableTable;
 
-use super::{StateError, changes::Unsaved};
+use super::{StateError, changes::UnsavedChanges};
 
 /// Maximum number of names in one page of a storage listing. Reading so many takes about a
 /// millisecond.
@@ -29,7 +29,7 @@ impl<'a> Listing<'a> {
     }
 
     /// Adds to a folder listing the children that were written since the last checkpoint.
-    pub(super) fn add_unsaved(&mut self, unsaved: &Unsaved) -> Result<(), StateError> {
+    pub(super) fn add_unsaved(&mut self, unsaved: &UnsavedChanges) -> Result<(), StateError> {
         for changes in [&unsaved.recent, &*unsaved.saving] {
             // Only the newest change of a key counts.
             let written = |(key, change): &(&String, &Option<_>)| {

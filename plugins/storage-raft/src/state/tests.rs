@@ -20,23 +20,17 @@ use redb::{
 
 use super::{
     ENTRIES, Position, STAGED, State, StateError, View,
-    changes::{Changes, Unsaved},
+    changes::{Changes, UnsavedChanges},
 };
 use crate::{
     bugs::Bug,
     command::{Change, Command},
+    tests::seed,
     types::{self, LogId, Outcome, Payload},
 };
 
 mod power;
 mod speed;
-
-/// Returns the seed of a test, and prints it, so that a failed test can be repeated.
-pub(crate) fn seed() -> u64 {
-    let seed = conformance::seed();
-    println!("CONFORMANCE_SEED={seed}");
-    seed
-}
 
 /// All storage entries with their versions. The boolean marks entries that are staged for a
 /// snapshot import.
@@ -267,14 +261,14 @@ async fn random_commands() {
 #[test]
 fn a_checkpoint_includes_the_changes_of_a_failed_one() {
     let put = |key: &str, version| Changes::from([(key.into(), Some((version, Bytes::new())))]);
-    let mut unsaved = Unsaved::default();
+    let mut unsaved = UnsavedChanges::default();
     unsaved.add(put("a", 1), Position::default());
     unsaved.add(put("b", 2), Position::default());
-    assert_eq!(unsaved.save().0.len(), 2);
+    assert_eq!(unsaved.begin_checkpoint().0.len(), 2);
     unsaved.add(put("b", 3), Position::default());
     let mut expected = put("a", 1);
     expected.append(&mut put("b", 3));
-    assert_eq!(*unsaved.save().0, expected);
+    assert_eq!(*unsaved.begin_checkpoint().0, expected);
 }
 
 #[tokio::test]
@@ -325,10 +319,10 @@ impl Storage for SingleNode {
     }
 }
 
-struct Shared(Arc<SingleNode>);
+struct SingleNodeFactory(Arc<SingleNode>);
 
 #[async_trait]
-impl Factory for Shared {
+impl Factory for SingleNodeFactory {
     async fn open(&self) -> plugin_api::Result<Arc<dyn Storage>> {
         Ok(self.0.clone())
     }
@@ -341,8 +335,8 @@ async fn conforms() {
     let state = State::in_memory(None);
     let mut options = Options::of(Class::Quick);
     options.only = ["L", "V", "B07", "C03"].map(String::from).to_vec();
-    let shared = Shared(Arc::new(SingleNode { state, index: Default::default() }));
-    let report = conformance::storage::run(&shared, &options).await;
+    let factory = SingleNodeFactory(Arc::new(SingleNode { state, index: Default::default() }));
+    let report = conformance::storage::run(&factory, &options).await;
     println!("{report}");
     report.assert_ok();
 }
@@ -353,7 +347,7 @@ fn put(index: u64, key: &str, value: &[u8]) -> types::Entry {
 }
 
 #[tokio::test]
-async fn exports_contain_one_instant() {
+async fn an_export_does_not_contain_later_writes() {
     let state = State::in_memory(None);
     state.apply(vec![put(1, "a", b"1"), put(2, "b", b"2")]).await.unwrap();
     let mut export = state.export().await.unwrap();

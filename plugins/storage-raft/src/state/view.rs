@@ -9,8 +9,7 @@ use redb::{Database, ReadTransaction, ReadableTable};
 use tokio::sync::mpsc::Receiver;
 
 use super::{
-    ENTRIES, Position, ReadFailure, State, StateError, Table, blocking, produce, record,
-    record::Record,
+    ENTRIES, Position, ReadFailure, Record, State, StateError, Table, blocking_stream, record,
 };
 
 /// Size of the keys and values that [`View::batches`] returns at once.
@@ -65,9 +64,8 @@ struct Export(Receiver<Result<Vec<(String, Bytes)>, StateError>>);
 impl State {
     /// Returns a stream of all current storage entries, for an operator's snapshot.
     pub(crate) async fn export(&self) -> Result<impl EntryStream + use<>, StateError> {
-        let state = self.clone();
-        let view = blocking(move || state.checkpoint()).await?;
-        Ok(Export(produce(move |send| {
+        let view = self.checkpoint_async().await?;
+        Ok(Export(blocking_stream(move |send| {
             view.batches(ENTRIES, |records| {
                 send(records.into_iter().map(|record| (record.key, record.value)).collect())
             })?;

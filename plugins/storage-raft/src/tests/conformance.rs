@@ -9,18 +9,18 @@ use tempfile::TempDir;
 
 use super::{
     network::Network,
-    nodes::{Change, op, open},
+    nodes::{Configure, op, open},
 };
 use crate::{provider, settings::Timing};
 
 /// Opens a Raft node for the conformance suites. All cases share it, because only one process can
 /// use the folder.
-struct Single {
+struct SingleNodeFactory {
     folder: TempDir,
     opened: Mutex<Option<Opened>>,
 }
 
-impl Single {
+impl SingleNodeFactory {
     fn new() -> Self {
         Self { folder: tempfile::tempdir().unwrap(), opened: Mutex::default() }
     }
@@ -31,8 +31,8 @@ impl Single {
             return Ok(opened);
         }
         // The suite renews a lock every 500 ms, and the default lease lasts only 600 ms.
-        let change: Change = |settings| settings.timing = Timing::slower(3);
-        let node = open(&Network::default(), "node:8201", &self.folder, change).await?;
+        let configure: Configure = |settings| settings.timing = Timing::with_multiplier(3);
+        let node = open(&Network::default(), "node:8201", &self.folder, configure).await?;
         let opened = provider::opened(node);
         let cluster = opened.storage.as_ref().unwrap().clustered().unwrap();
         if cluster.membership() == Membership::None {
@@ -44,7 +44,7 @@ impl Single {
 }
 
 #[async_trait]
-impl conformance::storage::Factory for Single {
+impl conformance::storage::Factory for SingleNodeFactory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         Ok(self.opened().await?.storage.unwrap())
     }
@@ -58,7 +58,7 @@ impl conformance::storage::Factory for Single {
 }
 
 #[async_trait]
-impl conformance::ha_lock::Factory for Single {
+impl conformance::ha_lock::Factory for SingleNodeFactory {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
         Ok(self.opened().await?.ha_lock.unwrap())
     }
@@ -66,14 +66,14 @@ impl conformance::ha_lock::Factory for Single {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn storage_conforms() {
-    let report = conformance::storage::all(&Single::new()).await;
+    let report = conformance::storage::all(&SingleNodeFactory::new()).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lock_conforms() {
-    let report = conformance::ha_lock::all(&Single::new()).await;
+    let report = conformance::ha_lock::all(&SingleNodeFactory::new()).await;
     println!("{report}");
     report.assert_ok();
 }

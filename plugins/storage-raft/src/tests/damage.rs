@@ -6,7 +6,7 @@ use plugin_api::{Error, ErrorKind};
 
 use super::{
     nodes::{Nodes, op},
-    replication::{arrives, put},
+    replication::{put, wait_for_value},
 };
 
 /// Returns a single stopped Raft node with one entry.
@@ -43,12 +43,12 @@ async fn a_node_does_not_start_without_its_log() {
     let mut nodes = stopped_node().await;
     let [log, moved] = ["raft/log", "moved"].map(|name| nodes.folder(0).join(name));
     fs::rename(&log, &moved).unwrap();
-    check(&nodes, &nodes.refused(0).await, "log is missing");
+    check(&nodes, &nodes.start_error(0).await, "log is missing");
     fs::create_dir(&log).unwrap();
-    check(&nodes, &nodes.refused(0).await, "log is missing");
+    check(&nodes, &nodes.start_error(0).await, "log is missing");
     fs::rename(&moved, &log).unwrap();
     nodes.restart(0).await;
-    arrives(&nodes, 0, "the-key", "the-value").await;
+    wait_for_value(&nodes, 0, "the-key", "the-value").await;
     // A new node must be able to start again if it is killed before its first entry.
     let new = nodes.add_node().await;
     assert!(fs::read_dir(nodes.folder(new).join("raft/log")).unwrap().next().is_some());
@@ -58,7 +58,7 @@ async fn a_node_does_not_start_without_its_log() {
 async fn a_node_does_not_start_without_its_key() {
     let nodes = stopped_node().await;
     fs::remove_file(nodes.folder(0).join("raft/node.key")).unwrap();
-    check(&nodes, &nodes.refused(0).await, "node.key is missing");
+    check(&nodes, &nodes.start_error(0).await, "node.key is missing");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::{
     nodes::{Nodes, op},
-    replication::{arrives, put},
+    replication::{put, wait_for_value},
 };
 
 /// Time that the test waits, so that the Raft leader tries several times to send its data.
@@ -26,7 +26,7 @@ async fn catches_up_with_space(nodes: &Nodes, node: usize) {
     assert_eq!(nodes.node(node).log.last_log_id(), last);
     assert_eq!(nodes.storage(node).health(op()).await.unwrap_err().kind, ErrorKind::Full);
     set_full(nodes, node, false);
-    arrives(nodes, node, "b", "2").await;
+    wait_for_value(nodes, node, "b", "2").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,7 +35,7 @@ async fn a_follower_with_a_full_disk_accepts_no_entries() {
     let follower = nodes.add_node().await;
     nodes.join(follower).await;
     put(&nodes, 0, "a", "1").await;
-    arrives(&nodes, follower, "a", "1").await;
+    wait_for_value(&nodes, follower, "a", "1").await;
     set_full(&nodes, follower, true);
     catches_up_with_space(&nodes, follower).await;
 }
@@ -53,5 +53,5 @@ async fn a_follower_with_a_full_disk_accepts_no_snapshot() {
     set_full(&nodes, follower, true);
     nodes.join(follower).await;
     catches_up_with_space(&nodes, follower).await;
-    arrives(&nodes, follower, "a", "1").await;
+    wait_for_value(&nodes, follower, "a", "1").await;
 }

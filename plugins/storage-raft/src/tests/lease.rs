@@ -10,7 +10,10 @@ use parking_lot::Mutex;
 use plugin_api::{HaLock, Op};
 use tokio::time::sleep;
 
-use super::nodes::{Change, Nodes, op};
+use super::{
+    nodes::{Configure, Nodes, op},
+    seed,
+};
 use crate::{bugs::Bug, settings::Timing};
 
 const TTL: Duration = Duration::from_secs(10);
@@ -59,11 +62,9 @@ async fn hold(node: usize, lock: Arc<dyn HaLock>, periods: Arc<Mutex<Vec<Period>
 
 /// Isolates Raft nodes repeatedly, and returns how often the HA lock moved to another node. If two
 /// nodes held it at once, the error names the overlapping periods.
-async fn isolate_nodes(faults: usize, change: Change) -> Result<usize, String> {
-    let seed = conformance::seed();
-    println!("CONFORMANCE_SEED={seed}");
-    let mut random = Random::new(seed);
-    let nodes = Nodes::start_with(3, change).await;
+async fn isolate_nodes(faults: usize, configure: Configure) -> Result<usize, String> {
+    let mut random = Random::new(seed());
+    let nodes = Nodes::start_with(3, configure).await;
     let periods = Arc::new(Mutex::new(Vec::new()));
     let holders: Vec<_> =
         (0..3).map(|node| tokio::spawn(hold(node, nodes.lock(node), periods.clone()))).collect();
@@ -106,8 +107,8 @@ fn count_takeovers(mut periods: Vec<Period>) -> Result<usize, String> {
 /// Tries to elect a second Raft leader, and returns an error if that succeeds. A node confirms the
 /// leader's lease and is restarted. Then another node, which has not heard from the leader for a
 /// long time, asks for its vote.
-async fn elect_second_leader(attempts: usize, change: Change) -> Result<(), String> {
-    let mut nodes = Nodes::start_with(3, change).await;
+async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<(), String> {
+    let mut nodes = Nodes::start_with(3, configure).await;
     let mut made = 0;
     for round in 0..TRIES_MAX {
         let leader = nodes.leader().await;
@@ -144,7 +145,9 @@ async fn periods_of_different_nodes_never_overlap() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_node_does_not_elect_a_second_leader() {
-    elect_second_leader(ELECTIONS, |settings| settings.timing = Timing::slower(3)).await.unwrap();
+    elect_second_leader(ELECTIONS, |settings| settings.timing = Timing::with_multiplier(3))
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,7 +157,7 @@ async fn the_tests_find_deliberate_bugs() {
     let found = isolate_nodes(TRIES_MAX, |it| it.bug = Some(Bug::LockDuringTransfer)).await;
     println!("{}", found.unwrap_err());
     let found = elect_second_leader(TRIES_MAX, |settings| {
-        settings.timing = Timing::slower(3);
+        settings.timing = Timing::with_multiplier(3);
         settings.bug = Some(Bug::VoteAfterRestart);
     });
     println!("{}", found.await.unwrap_err());

@@ -2,7 +2,6 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
 use openraft::{
     RaftLogReader as _, async_runtime::WatchReceiver as _, raft::AppendEntriesRequest,
@@ -12,7 +11,7 @@ use plugin_api::{Candidate, ErrorKind, Membership, Op};
 
 use super::{
     nodes::{Nodes, op, until},
-    replication::{arrives, put},
+    replication::{put, wait_for_value},
 };
 use crate::settings::Timing;
 
@@ -24,7 +23,7 @@ async fn a_removed_node_knows_it() {
     let node = nodes.cluster(removed).this_node();
     nodes.cluster(leader).remove(op(), &node.id).await.unwrap();
     assert_eq!(nodes.cluster(leader).members(op()).await.unwrap().len(), 2);
-    knows_its_removal(&nodes, removed).await;
+    wait_for_removal(&nodes, removed).await;
     // The leader must step down first.
     let own = nodes.cluster(leader).this_node();
     let error = nodes.cluster(leader).remove(op(), &own.id).await.unwrap_err();
@@ -35,10 +34,10 @@ async fn a_removed_node_knows_it() {
 async fn a_node_that_has_received_its_removal_knows_it() {
     let mut nodes = Nodes::start(3).await;
     let removed = remove_and_replicate(&nodes).await;
-    knows_its_removal(&nodes, removed).await;
+    wait_for_removal(&nodes, removed).await;
     nodes.stop(removed).await;
     nodes.restart(removed).await;
-    knows_its_removal(&nodes, removed).await;
+    wait_for_removal(&nodes, removed).await;
 }
 
 /// Removes a follower, gives it the log entries of its removal, and returns its number. A leader
@@ -47,7 +46,7 @@ async fn remove_and_replicate(nodes: &Nodes) -> usize {
     let leader = nodes.leader().await;
     let removed = (leader + 1) % 3;
     put(nodes, leader, "a", "1").await;
-    arrives(nodes, removed, "a", "1").await;
+    wait_for_value(nodes, removed, "a", "1").await;
     nodes.network.isolate(nodes.address(removed));
     let (sender, receiver) = (nodes.node(leader), nodes.node(removed));
     nodes.cluster(leader).remove(op(), &receiver.name).await.unwrap();
@@ -63,7 +62,7 @@ async fn remove_and_replicate(nodes: &Nodes) -> usize {
     removed
 }
 
-async fn knows_its_removal(nodes: &Nodes, node: usize) {
+async fn wait_for_removal(nodes: &Nodes, node: usize) {
     until("the node knows that it was removed", async || {
         nodes.cluster(node).membership() == Membership::Removed
     })
@@ -106,11 +105,8 @@ async fn a_moved_node_is_found() {
         members.iter().any(|member| member.node.address == "elsewhere:8201")
     })
     .await;
-    nodes.storage(leader).put(op(), "a", Bytes::from_static(b"1")).await.unwrap();
-    until("the moved node has the data", async || {
-        nodes.storage(moved).get(op(), "a").await.unwrap().is_some()
-    })
-    .await;
+    put(&nodes, leader, "a", "1").await;
+    wait_for_value(&nodes, moved, "a", "1").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -125,7 +121,7 @@ async fn a_demoted_member_does_not_count() {
     for node in others {
         nodes.stop(node).await;
     }
-    nodes.storage(leader).put(op(), "a", Bytes::from_static(b"1")).await.unwrap();
+    put(&nodes, leader, "a", "1").await;
 }
 
 /// Checks that a Raft non-voter learns of its removal, although it starts no election that could be
@@ -138,9 +134,9 @@ async fn a_removed_non_voter_knows_it() {
     let id = nodes.cluster(removed).this_node().id;
     nodes.cluster(leader).demote(op(), &id).await.unwrap();
     put(&nodes, leader, "a", "1").await;
-    arrives(&nodes, removed, "a", "1").await;
+    wait_for_value(&nodes, removed, "a", "1").await;
     nodes.cluster(leader).remove(op(), &id).await.unwrap();
-    knows_its_removal(&nodes, removed).await;
+    wait_for_removal(&nodes, removed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,7 +158,7 @@ async fn a_node_accepts_a_leader_that_joined_while_it_was_down() {
     nodes.stop(old).await;
     put(&nodes, new, "a", "1").await;
     nodes.restart(absent).await;
-    arrives(&nodes, absent, "a", "1").await;
+    wait_for_value(&nodes, absent, "a", "1").await;
 }
 
 /// Checks that a Raft node finds the leader after both have changed their addresses. Node 0 keeps
@@ -172,7 +168,7 @@ async fn a_moved_node_finds_a_moved_leader() {
     let mut nodes = Nodes::start(3).await;
     put(&nodes, nodes.leader().await, "a", "1").await;
     for node in 0..3 {
-        arrives(&nodes, node, "a", "1").await;
+        wait_for_value(&nodes, node, "a", "1").await;
     }
     for node in [0, 2, 1] {
         nodes.stop(node).await;
@@ -183,7 +179,7 @@ async fn a_moved_node_finds_a_moved_leader() {
     nodes.restart(1).await;
     put(&nodes, nodes.leader().await, "a", "2").await;
     nodes.restart(2).await;
-    arrives(&nodes, 2, "a", "2").await;
+    wait_for_value(&nodes, 2, "a", "2").await;
 }
 
 /// Checks that a Raft member whose removal is interrupted stays a non-voter. The runtime has one
@@ -217,7 +213,8 @@ async fn an_interrupted_removal_leaves_no_candidate_for_a_vote() {
 /// operator would think that one of them may be stopped.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_incomplete_promotion_is_not_shown() {
-    let mut nodes = Nodes::start_with(2, |settings| settings.timing = Timing::slower(5)).await;
+    let mut nodes =
+        Nodes::start_with(2, |settings| settings.timing = Timing::with_multiplier(5)).await;
     let new = nodes.add_node().await;
     nodes.join(new).await;
     let (leader, name) = (nodes.leader().await, &nodes.node(new).name);
@@ -236,7 +233,8 @@ async fn an_incomplete_promotion_is_not_shown() {
 /// Checks that a follower which is waiting to replace its leader closes its files when it stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_node_does_not_wait_for_an_election() {
-    let mut nodes = Nodes::start_with(2, |settings| settings.timing = Timing::slower(50)).await;
+    let mut nodes =
+        Nodes::start_with(2, |settings| settings.timing = Timing::with_multiplier(50)).await;
     let follower = nodes.node(1);
     until("both nodes vote", async || follower.members().voter_ids().count() == 2).await;
     nodes.stop(0).await;

@@ -25,11 +25,11 @@ const PAUSE: Duration = Duration::from_millis(5);
 pub(crate) struct Nodes {
     pub(crate) network: Network,
     nodes: Vec<Node>,
-    change: Change,
+    configure: Configure,
 }
 
 /// Changes the settings of a Raft node.
-pub(crate) type Change = fn(&mut RaftSettings);
+pub(crate) type Configure = fn(&mut RaftSettings);
 
 /// A Raft node of a test cluster, either running or stopped.
 struct Node {
@@ -48,11 +48,11 @@ pub(crate) async fn open(
     network: &Network,
     address: &str,
     folder: &TempDir,
-    change: Change,
+    configure: Configure,
 ) -> Result<Arc<RaftNode>> {
     let path = folder.path().to_str().unwrap().to_owned();
     let mut settings = RaftSettings::read(Settings::new([("path".to_owned(), path)].into()))?;
-    change(&mut settings);
+    configure(&mut settings);
     loop {
         match RaftNode::start(settings.clone(), network.transport(address)).await {
             Err(error) if error.kind == ErrorKind::Conflict => sleep(PAUSE).await,
@@ -68,8 +68,8 @@ impl Nodes {
     }
 
     /// Starts a Raft cluster whose nodes have changed settings.
-    pub(crate) async fn start_with(count: usize, change: Change) -> Self {
-        let mut nodes = Self { network: Network::default(), nodes: Vec::new(), change };
+    pub(crate) async fn start_with(count: usize, configure: Configure) -> Self {
+        let mut nodes = Self { network: Network::default(), nodes: Vec::new(), configure };
         for _ in 0..count {
             nodes.add_node().await;
         }
@@ -114,7 +114,8 @@ impl Nodes {
 
     pub(crate) async fn restart(&mut self, number: usize) {
         let node = &mut self.nodes[number];
-        let started = open(&self.network, &node.address, &node.folder, self.change).await.unwrap();
+        let started =
+            open(&self.network, &node.address, &node.folder, self.configure).await.unwrap();
         node.running = Some((started.clone(), provider::opened(started)));
     }
 
@@ -131,9 +132,9 @@ impl Nodes {
     }
 
     /// Starts a stopped Raft node, which must fail. Returns the error.
-    pub(crate) async fn refused(&self, number: usize) -> Error {
+    pub(crate) async fn start_error(&self, number: usize) -> Error {
         let Node { address, folder, .. } = &self.nodes[number];
-        open(&self.network, address, folder, self.change).await.err().unwrap()
+        open(&self.network, address, folder, self.configure).await.err().unwrap()
     }
 
     /// Deletes the data of a stopped Raft node.

@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use plugin_api::{ErrorKind, Membership, NodeIdentity};
 
-use super::nodes::{Nodes, op, until};
+use super::{
+    nodes::{Nodes, op, until},
+    replication::{put, wait_for_value},
+};
 
 /// Returns the content of a `peers.json` file with these members.
 fn peers<'a>(members: impl IntoIterator<Item = &'a NodeIdentity>) -> String {
@@ -28,11 +31,8 @@ async fn the_remaining_nodes_continue_with_the_latest_data() {
     let leader = nodes.leader().await;
     let [behind, latest, lost, other] = [1, 2, 3, 4].map(|distance| (leader + distance) % 5);
     nodes.stop(behind).await;
-    nodes.storage(leader).put(op(), "a", Bytes::from_static(b"latest")).await.unwrap();
-    until("a node has the latest data", async || {
-        nodes.storage(latest).get(op(), "a").await.unwrap().is_some()
-    })
-    .await;
+    put(&nodes, leader, "a", "latest").await;
+    wait_for_value(&nodes, latest, "a", "latest").await;
     nodes.restart(behind).await;
     nodes.network.isolate(nodes.address(behind));
     let members = stop_all(&mut nodes, 5).await;
@@ -106,7 +106,7 @@ async fn an_unusable_file_is_refused_with_the_reason() {
         (peers([own]).replace("non_voter", "voter"), "unknown field `voter`"),
     ] {
         let file = nodes.write_peers(0, &text);
-        let error = nodes.refused(0).await;
+        let error = nodes.start_error(0).await;
         assert_eq!(error.kind, ErrorKind::ConfigInvalid, "{error}");
         let message = &error.message;
         assert!(message.contains("/raft/peers.json: ") && message.contains(problem), "{message}");
@@ -119,5 +119,5 @@ async fn an_unusable_file_is_refused_with_the_reason() {
     let new = nodes.add_node().await;
     nodes.stop(new).await;
     nodes.write_peers(new, &peers([own]));
-    assert!(nodes.refused(new).await.message.contains("this node has no data"));
+    assert!(nodes.start_error(new).await.message.contains("this node has no data"));
 }

@@ -23,7 +23,7 @@ pub(super) async fn put(nodes: &Nodes, node: usize, key: &str, value: &str) {
 }
 
 /// Waits until a Raft node has stored `value` under `key`. A follower may be a moment behind.
-pub(super) async fn arrives(nodes: &Nodes, node: usize, key: &str, value: &str) {
+pub(super) async fn wait_for_value(nodes: &Nodes, node: usize, key: &str, value: &str) {
     until(&format!("node {node} has {key}"), async || {
         let entry = nodes.storage(node).get(op(), key).await.unwrap();
         entry.is_some_and(|entry| entry.value == value.as_bytes())
@@ -45,7 +45,7 @@ async fn a_majority_continues_without_a_stopped_leader() {
         assert_eq!(entry.value, value.as_bytes());
         put(&nodes, next, "c", &value).await;
         nodes.restart(leader).await;
-        arrives(&nodes, leader, "c", &value).await;
+        wait_for_value(&nodes, leader, "c", &value).await;
     }
 }
 
@@ -68,7 +68,7 @@ async fn a_write_without_majority_takes_no_effect_later() {
     nodes.network.heal(nodes.address(old));
     assert!(late.await.unwrap().is_err());
     for node in 0..3 {
-        arrives(&nodes, node, "a", "2").await;
+        wait_for_value(&nodes, node, "a", "2").await;
     }
 }
 
@@ -88,7 +88,7 @@ async fn a_full_restart_keeps_all_data() {
     let leader = nodes.leader().await;
     put(&nodes, leader, "last", "value").await;
     for node in 0..3 {
-        arrives(&nodes, node, "last", "value").await;
+        wait_for_value(&nodes, node, "last", "value").await;
         let page = nodes.storage(node).list(op(), "key/", "", 1000).await.unwrap();
         assert_eq!(page.keys.len(), 200);
     }
@@ -102,6 +102,6 @@ async fn an_import_that_cannot_be_sent_does_not_block_later_writes() {
     assert_eq!(error.kind, ErrorKind::TooLarge, "{error}");
     put(&nodes, leader, "a", "1").await;
     for node in 0..3 {
-        arrives(&nodes, node, "a", "1").await;
+        wait_for_value(&nodes, node, "a", "1").await;
     }
 }

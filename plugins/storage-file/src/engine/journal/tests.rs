@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use bytes::Bytes;
 
-use super::{Journal, RECORD_HEADER, RECORDS, encode};
+use super::{Journal, RECORD_HEADER, RECORDS_OFFSET, encode};
 use crate::{FileError, engine::Changes};
 
 fn changes(number: usize) -> Changes {
@@ -13,7 +13,7 @@ fn changes(number: usize) -> Changes {
 }
 
 /// Creates a journal with this many records.
-fn written(path: &Path, records: usize) -> Journal {
+fn create_journal(path: &Path, records: usize) -> Journal {
     let (mut journal, found) = Journal::open(path).unwrap();
     assert!(found.is_empty());
     for number in 0..records {
@@ -26,7 +26,7 @@ fn written(path: &Path, records: usize) -> Journal {
 /// Returns the used part of the journal.
 fn start_of(path: &Path) -> Vec<u8> {
     let mut content = fs::read(path).unwrap();
-    content.truncate(RECORDS + 4_096);
+    content.truncate(RECORDS_OFFSET + 4_096);
     content
 }
 
@@ -40,10 +40,10 @@ fn check(path: &Path, records: usize, what: &str) {
 fn records_come_back_until_the_checkpoint() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("journal");
-    let mut journal = written(&path, 3);
+    let mut journal = create_journal(&path, 3);
     check(&path, 3, "before");
     for _ in 0..3 {
-        journal.restart().unwrap();
+        journal.clear().unwrap();
         check(&path, 0, "after the checkpoint");
     }
     journal.append(&encode(&changes(0))).unwrap();
@@ -54,10 +54,10 @@ fn records_come_back_until_the_checkpoint() {
 fn a_damaged_last_record_is_ignored() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("journal");
-    written(&path, 3);
+    create_journal(&path, 3);
     let whole = start_of(&path);
     let size = RECORD_HEADER + encode(&changes(0)).len();
-    let last = RECORDS + 2 * size;
+    let last = RECORDS_OFFSET + 2 * size;
     for at in last..last + size {
         let mut torn = whole.clone();
         torn[at..].fill(0);
@@ -79,10 +79,10 @@ fn a_damaged_last_record_is_ignored() {
 fn damage_before_an_intact_record_is_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("journal");
-    written(&path, 3);
+    create_journal(&path, 3);
     let whole = start_of(&path);
     let size = RECORD_HEADER + encode(&changes(0)).len();
-    for at in RECORDS..RECORDS + 2 * size {
+    for at in RECORDS_OFFSET..RECORDS_OFFSET + 2 * size {
         let mut flipped = whole.clone();
         flipped[at] ^= 0x10;
         fs::write(&path, &flipped).unwrap();
@@ -95,8 +95,8 @@ fn damage_before_an_intact_record_is_an_error() {
 fn only_two_damaged_headers_are_an_error() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("journal");
-    let mut journal = written(&path, 2);
-    journal.restart().unwrap();
+    let mut journal = create_journal(&path, 2);
+    journal.clear().unwrap();
     journal.append(&encode(&changes(0))).unwrap();
     let mut content = fs::read(&path).unwrap();
     // Damages the older header. The newer one, of generation 2, is in the first block.

@@ -5,7 +5,7 @@ use std::{io, path::Path};
 use bytes::Bytes;
 use conformance::Random;
 
-use super::{Change, Snapshot, TestLog, vote};
+use super::{Change, LogContent, TestLog, vote};
 use crate::{
     codec::{self, LogId},
     disk::{
@@ -13,6 +13,7 @@ use crate::{
         simulated::{Operation, SimulatedDisk},
     },
     log::{LogError, record},
+    tests::seed,
 };
 
 /// Inverts one bit of each byte in a Raft log, except in its last group of records. Returns the
@@ -21,11 +22,11 @@ pub(super) fn flip_bits(seed: u64) -> Result<usize, String> {
     let mut random = Random::new(seed);
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();
-    let mut snapshot = Snapshot::default();
+    let mut model = LogContent::default();
     for term in 0..14 {
         let change =
-            if term % 4 == 3 { Change::Vote(vote(term)) } else { snapshot.append(2, &mut random) };
-        snapshot.apply_part(&change);
+            if term % 4 == 3 { Change::Vote(vote(term)) } else { model.append(2, &mut random) };
+        model.apply_part(&change);
         log.write(change).unwrap();
     }
     let group = |operation| match operation {
@@ -56,9 +57,7 @@ pub(super) fn flip_bits(seed: u64) -> Result<usize, String> {
 
 #[test]
 fn an_inverted_bit_is_reported() {
-    let seed = conformance::seed();
-    println!("CONFORMANCE_SEED={seed}");
-    let flipped = flip_bits(seed).unwrap();
+    let flipped = flip_bits(seed()).unwrap();
     println!("{flipped} inverted bits");
     assert!(flipped > 1_000);
 }
@@ -77,7 +76,7 @@ pub(super) fn mix_groups() -> Result<(), String> {
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();
     log.write(Change::Vote(vote(1))).unwrap();
-    let expected = log.snapshot().unwrap();
+    let expected = log.content().unwrap();
 
     // The first entry ends at the border of a sector.
     let start = log.store.0.shared.with(|log| log.queue.end().offset) as usize;
@@ -92,7 +91,7 @@ pub(super) fn mix_groups() -> Result<(), String> {
     for (byte, first_sector_is_lost) in [(1, true), (2, false)] {
         let disk = SimulatedDisk::new(image.clone());
         let mut log = TestLog::open(&disk).map_err(|error| error.to_string())?;
-        if log.snapshot().unwrap() != expected {
+        if log.content().unwrap() != expected {
             break;
         }
         log.write(group(byte)).unwrap();
@@ -106,7 +105,7 @@ pub(super) fn mix_groups() -> Result<(), String> {
             is_lost
         });
     }
-    let found = TestLog::open(&SimulatedDisk::new(image)).unwrap().snapshot().unwrap();
+    let found = TestLog::open(&SimulatedDisk::new(image)).unwrap().content().unwrap();
     if found == expected { Ok(()) } else { Err(format!("found {found:?}")) }
 }
 
@@ -116,17 +115,17 @@ fn incomplete_groups_are_not_mixed() {
 }
 
 /// Returns a disk with a Raft log of several segments.
-fn long_log() -> (SimulatedDisk, Snapshot) {
+fn long_log() -> (SimulatedDisk, LogContent) {
     let disk = SimulatedDisk::default();
     let mut log = TestLog::open(&disk).unwrap();
-    let mut snapshot = Snapshot::default();
+    let mut model = LogContent::default();
     let mut random = Random::new(1);
     while disk.list().unwrap().len() < 5 {
-        let change = snapshot.append(1, &mut random);
-        snapshot.apply_part(&change);
+        let change = model.append(1, &mut random);
+        model.apply_part(&change);
         log.write(change).unwrap();
     }
-    (disk, snapshot)
+    (disk, model)
 }
 
 #[test]
@@ -147,24 +146,24 @@ fn missing_and_foreign_files_are_reported() {
 
 #[test]
 fn a_purge_deletes_segments() {
-    let (disk, mut snapshot) = long_log();
+    let (disk, mut model) = long_log();
     let mut log = TestLog::open(&disk).unwrap();
-    let last = snapshot.entries.last().unwrap();
+    let last = model.entries.last().unwrap();
     let size = log.store.bytes_since(0);
     assert!(size > 5_000 && size < 8_192, "{size}");
     assert_eq!(log.store.bytes_since(last.index), 0);
     let purge = Change::Purge(LogId { term: last.term, index: last.index - 1 });
-    snapshot.apply_part(&purge);
+    model.apply_part(&purge);
     log.write(purge).unwrap();
     // The current segment and the next one remain.
     assert!(disk.list().unwrap().len() <= 3);
-    assert_eq!(log.snapshot().unwrap(), snapshot);
-    assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap(), snapshot);
+    assert_eq!(log.content().unwrap(), model);
+    assert_eq!(TestLog::open(&disk).unwrap().content().unwrap(), model);
 }
 
 #[test]
 fn reads_are_limited() {
-    let (disk, snapshot) = long_log();
+    let (disk, model) = long_log();
     let log = TestLog::open(&disk).unwrap();
     let read = |start, end, limit| {
         let entries = log.store.select(start..end, limit).read().unwrap();
@@ -173,9 +172,9 @@ fn reads_are_limited() {
     assert_eq!(read(3, 6, usize::MAX), [3, 4, 5]);
     assert_eq!(read(3, 6, 1), [3]);
     assert_eq!(read(6, 3, usize::MAX), [0; 0]);
-    assert_eq!(read(0, u64::MAX, usize::MAX).len(), snapshot.entries.len());
+    assert_eq!(read(0, u64::MAX, usize::MAX).len(), model.entries.len());
     let some = read(0, u64::MAX, 1_000).len();
-    assert!(some > 1 && some < snapshot.entries.len());
+    assert!(some > 1 && some < model.entries.len());
 }
 
 #[test]
@@ -183,12 +182,12 @@ fn a_full_disk_refuses_entries_but_not_votes() {
     let disk = SimulatedDisk::default();
     disk.set_capacity(Some(5_000));
     let mut log = TestLog::open(&disk).unwrap();
-    let mut snapshot = Snapshot::default();
+    let mut model = LogContent::default();
     let mut random = Random::new(2);
     let error = loop {
-        let change = snapshot.append(1, &mut random);
+        let change = model.append(1, &mut random);
         match log.write(change.clone()) {
-            Ok(()) => snapshot.apply_part(&change),
+            Ok(()) => model.apply_part(&change),
             Err(error) => break error,
         }
     };
@@ -197,18 +196,18 @@ fn a_full_disk_refuses_entries_but_not_votes() {
     assert!(log.write(Change::Vote(vote(1))).is_err(), "the log has failed");
 
     let mut log = TestLog::open(&disk).unwrap();
-    assert_eq!(log.snapshot().unwrap(), snapshot);
+    assert_eq!(log.content().unwrap(), model);
     let change = Change::Vote(vote(2));
-    snapshot.apply_part(&change);
+    model.apply_part(&change);
     log.write(change).unwrap();
 
     disk.set_capacity(None);
     for _ in 0..20 {
-        let change = snapshot.append(1, &mut random);
-        snapshot.apply_part(&change);
+        let change = model.append(1, &mut random);
+        model.apply_part(&change);
         log.write(change).unwrap();
     }
-    assert_eq!(TestLog::open(&disk).unwrap().snapshot().unwrap(), snapshot);
+    assert_eq!(TestLog::open(&disk).unwrap().content().unwrap(), model);
 }
 
 /// Checks that reopening the Raft log rewrites the records whose sync failed. After a failed sync,
@@ -223,20 +222,20 @@ fn a_group_whose_sync_failed_is_written_again() {
     assert!(log.write(Change::Vote(vote(3))).is_err(), "the log has failed");
     assert!(log.store.failure().unwrap().to_string().contains("could not sync /simulated/"));
 
-    let found = TestLog::open(&disk).unwrap().snapshot().unwrap();
+    let found = TestLog::open(&disk).unwrap().content().unwrap();
     assert_eq!(found.state.vote, Some(vote(2)));
     let disk = disk.image().after_power_failure(|| true);
     let log = TestLog::open(&SimulatedDisk::new(disk)).unwrap();
-    assert_eq!(log.snapshot().unwrap(), found);
+    assert_eq!(log.content().unwrap(), found);
 }
 
 #[test]
 fn entries_must_be_consecutive() {
     let mut log = TestLog::open(&SimulatedDisk::default()).unwrap();
-    let mut snapshot = Snapshot::default();
+    let mut model = LogContent::default();
     let mut random = Random::new(3);
-    log.write(snapshot.append(2, &mut random)).unwrap();
-    snapshot.apply_part(&Change::Purge(LogId { term: 1, index: 7 }));
-    let error = log.write(snapshot.append(1, &mut random)).unwrap_err();
+    log.write(model.append(2, &mut random)).unwrap();
+    model.apply_part(&Change::Purge(LogId { term: 1, index: 7 }));
+    let error = log.write(model.append(1, &mut random)).unwrap_err();
     assert_eq!(error.to_string(), "cannot append to the Raft log: entry 8 cannot follow entry 1");
 }

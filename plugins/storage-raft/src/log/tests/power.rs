@@ -5,10 +5,14 @@ use std::sync::Arc;
 use conformance::Random;
 use parking_lot::Mutex;
 
-use super::{Snapshot, TestLog};
-use crate::disk::simulated::{Image, SimulatedDisk};
+use super::{LogContent, TestLog};
+use crate::{
+    disk::simulated::{Image, SimulatedDisk},
+    tests::{power_cuts, seed},
+};
 
-/// Chances in per cent that an unsynced change is lost. Each power failure is tried with all of them.
+/// Chances in per cent that an unsynced change is lost. Each power failure is tried with all of
+/// them.
 const LOSSES: [usize; 5] = [100, 0, 10, 50, 90];
 /// Number of restarts before the power failure test starts again with an empty disk.
 const RESTARTS: usize = 8;
@@ -17,7 +21,7 @@ const CHANGES: usize = 40;
 /// The simulated disk when a process starts, and all states that the Raft log may have then.
 struct Start {
     image: Image,
-    allowed: Vec<Snapshot>,
+    allowed: Vec<LogContent>,
 }
 
 /// Simulates at least `planned` power failures. Returns the number of failures and the number of
@@ -26,7 +30,7 @@ pub(super) fn fail_power(seed: u64, planned: usize) -> Result<(usize, usize), St
     let mut random = Random::new(seed);
     let (mut failures, mut changes) = (0, 0);
     while failures < planned {
-        let mut start = Start { image: Image::default(), allowed: vec![Snapshot::default()] };
+        let mut start = Start { image: Image::default(), allowed: vec![LogContent::default()] };
         for _ in 0..RESTARTS {
             start = run(start, &mut random, &mut failures)
                 .map_err(|error| format!("after {failures} power failures: {error}"))?;
@@ -42,7 +46,7 @@ pub(super) fn fail_power(seed: u64, planned: usize) -> Result<(usize, usize), St
 fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start, String> {
     let disk = SimulatedDisk::new(start.image.clone());
     let mut log = TestLog::open(&disk).map_err(|error| error.to_string())?;
-    let recovered = log.snapshot().map_err(|error| error.to_string())?;
+    let recovered = log.content().map_err(|error| error.to_string())?;
     // After the log is open, other nodes can learn its state. So that state must be durable.
     let mut history = start.allowed;
     let found = history.iter().rposition(|allowed| *allowed == recovered);
@@ -64,18 +68,13 @@ fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start,
     }
     while log.write_group() {}
 
-    let operations = disk.operations();
+    let (operations, acknowledged) = (disk.operations(), acknowledged.lock());
     let restart = random.below(operations.len() + 1);
     let mut next = None;
     let mut image = start.image;
     for count in 0..=operations.len() {
-        let acknowledged = acknowledged
-            .lock()
-            .iter()
-            .filter(|(at, _)| *at <= count)
-            .map(|(_, number)| *number)
-            .max();
-        let allowed = &history[acknowledged.unwrap_or(0)..];
+        let earlier = acknowledged.iter().filter(|(at, _)| *at <= count);
+        let allowed = &history[earlier.map(|(_, number)| *number).max().unwrap_or(0)..];
         check_losses(&image, allowed, random, failures).map_err(|error| {
             let done = &operations[count.saturating_sub(9)..count];
             format!("{error}, last operations: {done:#?}")
@@ -100,7 +99,7 @@ fn run(start: Start, random: &mut Random, failures: &mut usize) -> Result<Start,
 /// log after each failure.
 fn check_losses(
     image: &Image,
-    allowed: &[Snapshot],
+    allowed: &[LogContent],
     random: &mut Random,
     failures: &mut usize,
 ) -> Result<(), String> {
@@ -114,10 +113,10 @@ fn check_losses(
 }
 
 /// Opens the Raft log and compares it with the allowed states.
-fn check(image: &Image, allowed: &[Snapshot]) -> Result<(), String> {
+fn check(image: &Image, allowed: &[LogContent]) -> Result<(), String> {
     let log =
         TestLog::open(&SimulatedDisk::new(image.clone())).map_err(|error| error.to_string())?;
-    let found = log.snapshot().map_err(|error| error.to_string())?;
+    let found = log.content().map_err(|error| error.to_string())?;
     if allowed.contains(&found) {
         return Ok(());
     }
@@ -128,11 +127,8 @@ fn check(image: &Image, allowed: &[Snapshot]) -> Result<(), String> {
 /// `STRONGROOM_POWER_CUTS` sets the number of power failures.
 #[test]
 fn a_power_failure_loses_nothing_that_was_acknowledged() {
-    let planned = std::env::var("STRONGROOM_POWER_CUTS");
-    let planned = planned.map_or(5_000, |number| number.parse().unwrap());
-    let seed = conformance::seed();
-    println!("CONFORMANCE_SEED={seed}");
-    let (failures, changes) = fail_power(seed, planned).unwrap_or_else(|error| panic!("{error}"));
+    let result = fail_power(seed(), power_cuts(5_000));
+    let (failures, changes) = result.unwrap_or_else(|error| panic!("{error}"));
     println!("log: {failures} power failures during {changes} changes");
     assert!(failures >= changes, "too few changes have reached the disk");
 }

@@ -9,8 +9,11 @@ use conformance::Random;
 use parking_lot::Mutex;
 use redb::{BackendError, StorageBackend};
 
-use super::{Content, Model, State, seed};
-use crate::bugs::Bug;
+use super::{Content, Model, State};
+use crate::{
+    bugs::Bug,
+    tests::{power_cuts, seed},
+};
 
 /// Size of a disk sector in bytes, which is written completely or not at all.
 const SECTOR: usize = 512;
@@ -150,7 +153,7 @@ impl Run {
     }
 
     /// Records that all Raft log entries up to an index are durable now.
-    fn durable(&mut self, index: u64) {
+    fn mark_durable(&mut self, index: u64) {
         self.checkpoints.push((self.disk.operations(), index));
     }
 
@@ -189,19 +192,13 @@ async fn commands(seed: u64, bug: Option<Bug>) -> Run {
     for _ in 0..CHECKPOINTS {
         run.apply(&state, &mut model, 12).await;
         state.checkpoint().unwrap();
-        run.durable(model.index);
+        run.mark_durable(model.index);
     }
     run
 }
 
-/// Returns the number of power cuts that a test must make.
-fn wanted(default: usize) -> usize {
-    let wanted = std::env::var("STRONGROOM_POWER_CUTS");
-    wanted.map_or(default, |number| number.parse().unwrap())
-}
-
 /// Cuts the power after each disk operation of a run, from `first` on. Returns the number of cuts.
-fn cuts(seed: u64, run: &Run, first: usize) -> Result<usize, String> {
+fn cut_after_each_operation(seed: u64, run: &Run, first: usize) -> Result<usize, String> {
     let (mut random, last) = (Random::new(seed), run.disk.operations());
     for operations in first..=last {
         run.cut(operations, &mut random)?;
@@ -211,14 +208,14 @@ fn cuts(seed: u64, run: &Run, first: usize) -> Result<usize, String> {
 
 #[tokio::test]
 async fn commands_survive_power_cuts() {
-    let wanted = wanted(1_000);
+    let wanted = power_cuts(1_000);
     let (mut made, mut commands_made, mut seed) = (0, 0, seed());
     // Each run has its own commands.
     while made < wanted {
         let run = commands(seed, None).await;
         commands_made += run.history.len() - 1;
         assert!(run.disk.operations() >= CHECKPOINTS * OPERATIONS_MIN);
-        made += cuts(seed, &run, 0).unwrap();
+        made += cut_after_each_operation(seed, &run, 0).unwrap();
         seed = seed.wrapping_add(1);
     }
     println!("state machine: {made} power cuts during {commands_made} commands");
@@ -228,13 +225,13 @@ async fn commands_survive_power_cuts() {
 async fn the_deliberate_bug_in_checkpoints_is_found() {
     let seed = seed();
     let run = commands(seed, Some(Bug::CheckpointWithoutSync)).await;
-    assert!(cuts(seed, &run, 0).is_err());
+    assert!(cut_after_each_operation(seed, &run, 0).is_err());
 }
 
 #[tokio::test]
 async fn installing_a_snapshot_survives_power_cuts() {
     let (mut made, mut snapshots, seed) = (0, 0, seed());
-    let wanted = wanted(400);
+    let wanted = power_cuts(400);
     while made < wanted {
         made += install(seed.wrapping_add(snapshots)).await;
         snapshots += 1;
@@ -249,7 +246,7 @@ async fn install(seed: u64) -> usize {
     let (mut run, follower) = Run::new(None);
     run.apply(&follower, &mut model, 20).await;
     follower.checkpoint().unwrap();
-    run.durable(model.index);
+    run.mark_durable(model.index);
     let before = run.disk.operations();
 
     let mut model = Model::new(seed.wrapping_add(1));
@@ -260,9 +257,9 @@ async fn install(seed: u64) -> usize {
     let mut messages = leader.checkpoint().unwrap().messages();
     let received = follower.receive(&mut messages).await.unwrap();
     follower.install(received).unwrap();
-    run.durable(model.index);
+    run.mark_durable(model.index);
 
     let operations = run.disk.operations() - before;
     assert!(operations >= OPERATIONS_MIN, "the disk has seen only {operations} operations");
-    cuts(seed, &run, before).unwrap()
+    cut_after_each_operation(seed, &run, before).unwrap()
 }

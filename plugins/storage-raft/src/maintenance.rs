@@ -10,9 +10,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use crate::{
     link::Link,
-    message::{ListMembers, Moved, ReplyBody, RequestBody},
+    message::{AddressChange, Empty, ReplyBody, RequestBody},
     node::Node,
-    state::blocking,
     types::{LogId, NodeId, NodeInfo},
 };
 
@@ -37,8 +36,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         ticks.tick().await;
         let Some(node) = node.upgrade() else { return };
         node.update_free_space();
-        // An error means that openraft has stopped. `Storage::health` reports it.
-        node.make_checkpoint().await.ok();
+        node.make_checkpoint().await;
         node.request_members().await;
         node.announce_address().await;
         node.complete_member_change(Op::within(PERIOD)).await;
@@ -49,25 +47,23 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
 
 impl Node {
     /// Makes a checkpoint if the log has grown enough. openraft then deletes old log entries.
-    async fn make_checkpoint(
-        &self,
-    ) -> Result<(), openraft::errors::Fatal<crate::types::TypeConfig>> {
+    async fn make_checkpoint(&self) {
         let (last, purged) = {
             let metrics = self.metrics.borrow_watched();
             (metrics.snapshot.map_or(0, |id| id.index), metrics.purged.map_or(0, |id| id.index))
         };
         let checkpoint_bytes = self.settings.checkpoint_bytes;
+        // A trigger fails only if openraft has stopped. `Storage::health` reports that.
         if self.log.bytes_since(last) > checkpoint_bytes {
-            self.raft.trigger().snapshot().await?;
+            self.raft.trigger().snapshot().await.ok();
         }
         if last > purged && self.log.bytes_since(purged) > CHECKPOINTS_MAX * checkpoint_bytes {
-            self.raft.trigger().purge_log(last).await?;
+            self.raft.trigger().purge_log(last).await.ok();
         }
-        Ok(())
     }
 
     /// Completes a change of the voters if this node is the leader and the change has stopped half
-    /// way, for example because the last leader has failed. A recovery begins in this state, too.
+    /// way. This happens if the previous leader has failed. A recovery begins in this state, too.
     async fn complete_member_change(&self, op: Op) {
         let is_incomplete = self.members().get_joint_config().len() > 1;
         // Somebody may be changing the members now.
@@ -88,8 +84,7 @@ impl Node {
             return;
         }
         // Without the file, the node must find the new members after a crash.
-        let state = self.state.clone();
-        if blocking(move || state.checkpoint().map(drop)).await.is_err() {
+        if self.state.checkpoint_async().await.is_err() {
             return;
         }
         let Some(recovery) = self.recovery.lock().take() else { return };
@@ -134,23 +129,23 @@ impl Node {
     async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
-        // A joining node knows only old lists of members. This call also runs while a leader is in
-        // contact, because it remembers the log entry for a later removal.
-        let is_joining = self.directory.listed_at().is_none();
-        if has_leader || is_joining || self.directory.is_removed() {
+        // A joining node knows only old lists of members. `listed_at` must also run while a leader
+        // is in contact, because it records the log entry that reveals a later removal.
+        let is_joining = self.known_members.listed_at().is_none();
+        if has_leader || is_joining || self.known_members.is_removed() {
             return;
         }
-        let members = self.directory.newest();
+        let members = self.known_members.newest();
         let mut replies = Vec::new();
         for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
             let mut link = Link::new(self.transport.clone(), id.clone(), member.address.clone());
-            let request = RequestBody::ListMembers(ListMembers {});
+            let request = RequestBody::ListMembers(Empty {});
             replies.push(async move { link.call(request, PERIOD).await });
         }
         for reply in join_all(replies).await {
             match reply {
-                Ok(ReplyBody::Members(list)) => self.directory.record(list),
-                Ok(ReplyBody::Refused(refused)) => self.directory.check(&refused),
+                Ok(ReplyBody::Members(list)) => self.known_members.record(list),
+                Ok(ReplyBody::Refused(refused)) => self.known_members.detect_removal(&refused),
                 _ => {}
             }
         }
@@ -160,7 +155,7 @@ impl Node {
     /// this node.
     async fn announce_address(&self) {
         let address = self.transport.address();
-        let members = self.directory.newest();
+        let members = self.known_members.newest();
         if members.get_node(&self.id).is_none_or(|own| own.address == address) {
             return;
         }
@@ -170,7 +165,7 @@ impl Node {
         }
         // The leader may be unknown, because it cannot reach this node.
         for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {
-            let moved = RequestBody::Moved(Moved { address: address.to_owned() });
+            let moved = RequestBody::Moved(AddressChange { address: address.to_owned() });
             let answer = Link::new(self.transport.clone(), id.clone(), member.address.clone())
                 .call(moved, PERIOD)
                 .await;
