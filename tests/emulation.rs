@@ -24,7 +24,7 @@ impl Emulation {
         let mut process = Command::new(python())
             .arg(repository.join(program))
             .args(arguments)
-            // An emulation that no value owns ends together with this process, which closes the pipe.
+            // An emulation in a `static` is never dropped. It ends when this pipe is closed.
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -56,8 +56,8 @@ pub(crate) fn run(command: &mut Command) -> io::Result<String> {
     String::from_utf8(output.stdout).map_err(io::Error::other)
 }
 
-/// Returns a command that runs as the user `postgres`, because a server refuses to run as root. It
-/// ends with the thread that starts it.
+/// Returns a command that runs as the user `postgres`, because a server refuses to run as root. The
+/// process ends with the thread that starts it.
 fn command(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
     if is_root() {

@@ -12,7 +12,7 @@ pub(crate) struct Config {
     pub(crate) key_id: String,
     /// AWS region of the KMS key.
     pub(crate) region: Option<String>,
-    /// URL of KMS, if it is not the one of the region.
+    /// URL of AWS KMS. `None` means the default URL of the region.
     pub(crate) endpoint: Option<String>,
     pub(crate) credentials: Credentials,
     /// AWS IAM role that the seal assumes with its credentials.

@@ -6,7 +6,7 @@ use plugin_api::EnvironmentLookup;
 
 use crate::config::{Config, Credentials};
 
-/// Variables that affect the connection to KMS. The SDK sees no others.
+/// Environment variables that affect the connection to KMS. The AWS SDK sees no others.
 const VARIABLES: [&str; 23] = [
     "AWS_ACCESS_KEY_ID",
     "AWS_CONFIG_FILE",

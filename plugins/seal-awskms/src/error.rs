@@ -5,14 +5,14 @@ use std::{error::Error as StdError, iter::successors};
 use aws_sdk_kms::error::{ErrorMetadata, ProvideErrorMetadata, SdkError};
 use plugin_api::{Error, ErrorKind};
 
-/// Converts the error of an AWS KMS call. `task` is what KMS should do, for example `encrypt with
-/// the key "x"`.
-pub(crate) fn convert<E>(task: &str, error: &SdkError<E>) -> Error
+/// Converts the error of an AWS KMS call. `action` describes the call in the message, for example
+/// `encrypt with the key "x"`.
+pub(crate) fn convert<E>(action: &str, error: &SdkError<E>) -> Error
 where
     E: ProvideErrorMetadata + StdError + 'static,
 {
     let cause = root_cause(error);
-    let late = || Error::new(ErrorKind::Timeout, format!("AWS KMS did not {task} in time"));
+    let timed_out = || Error::new(ErrorKind::Timeout, format!("AWS KMS did not {action} in time"));
     match error {
         SdkError::ServiceError(refusal) => {
             let (reason, status) = (refusal.err().meta(), refusal.raw().status().as_u16());
@@ -21,26 +21,26 @@ where
                 _ => "",
             };
             let summary = summary(reason).unwrap_or_else(|| format!("HTTP status {status}"));
-            let message = format!("AWS KMS failed to {task}: {summary}{hint}");
+            let message = format!("AWS KMS failed to {action}: {summary}{hint}");
             Error::new(kind(reason, status), message)
         }
-        SdkError::TimeoutError(_) => late(),
-        SdkError::DispatchFailure(failure) if failure.is_timeout() => late(),
+        SdkError::TimeoutError(_) => timed_out(),
+        SdkError::DispatchFailure(failure) if failure.is_timeout() => timed_out(),
         SdkError::DispatchFailure(failure) if failure.is_io() || failure.as_other().is_some() => {
-            let message = format!("cannot connect to AWS KMS to {task}: {cause}");
+            let message = format!("cannot connect to AWS KMS to {action}: {cause}");
             Error::new(ErrorKind::Unavailable, message)
         }
         // The SDK gets the credentials before it connects to KMS.
         SdkError::DispatchFailure(_) => {
-            let message = format!("no credentials for AWS KMS to {task}: {cause}");
+            let message = format!("no credentials for AWS KMS to {action}: {cause}");
             // The source of the credentials may recover.
             Error { retryable: true, ..Error::new(ErrorKind::Unauthenticated, message) }
         }
         SdkError::ResponseError(_) => {
-            let message = format!("cannot read the response of AWS KMS to {task}: {cause}");
+            let message = format!("cannot read the response of AWS KMS to {action}: {cause}");
             Error::new(ErrorKind::Unavailable, message)
         }
-        _ => Error::new(ErrorKind::Internal, format!("cannot ask AWS KMS to {task}: {cause}")),
+        _ => Error::new(ErrorKind::Internal, format!("cannot ask AWS KMS to {action}: {cause}")),
     }
 }
 

@@ -39,7 +39,7 @@ impl KmsSeal {
         Ok(current.insert(client).clone())
     }
 
-    /// Runs an AWS KMS call until its deadline.
+    /// Runs an AWS KMS call until its deadline. Drops the client if AWS refuses the credentials.
     async fn run<T>(&self, op: Op, call: impl Future<Output = Result<T>>) -> Result<T> {
         let result = timeout(op.remaining(), call).await.unwrap_or_else(|_| {
             let key = &self.config.key_id;
@@ -82,9 +82,9 @@ impl Seal for KmsSeal {
         let key_id = &self.config.key_id;
         let call = async {
             let request = self.client().await?.describe_key().key_id(key_id);
-            let task = format!("describe the key \"{key_id}\"");
-            let output = request.send().await.map_err(|error| convert(&task, &error))?;
-            output.key_metadata.ok_or_else(incomplete)
+            let action = format!("describe the key \"{key_id}\"");
+            let output = request.send().await.map_err(|error| convert(&action, &error))?;
+            output.key_metadata.ok_or_else(incomplete_response)
         };
         let metadata = self.run(op, call).await?;
         let problem = self.problem(&metadata);
@@ -98,7 +98,7 @@ impl Seal for KmsSeal {
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
         let plaintext = plaintext.expose();
         if plaintext.is_empty() {
-            return Err(Error::new(ErrorKind::InvalidArgument, "AWS KMS encrypts no empty secret"));
+            return Err(Error::new(ErrorKind::InvalidArgument, "cannot wrap an empty secret"));
         }
         if plaintext.len() > PLAINTEXT_BYTES_MAX {
             let message = format!("AWS KMS encrypts at most {PLAINTEXT_BYTES_MAX} bytes");
@@ -108,21 +108,22 @@ impl Seal for KmsSeal {
         let call = async {
             let plaintext = primitives::Blob::new(plaintext.as_slice());
             let request = self.client().await?.encrypt().key_id(key_id).plaintext(plaintext);
-            let task = format!("encrypt with the key \"{key_id}\"");
-            request.send().await.map_err(|error| convert(&task, &error))
+            let action = format!("encrypt with the key \"{key_id}\"");
+            request.send().await.map_err(|error| convert(&action, &error))
         };
         let output = self.run(op, call).await?;
         Ok(Blob {
-            ciphertext: output.ciphertext_blob.ok_or_else(incomplete)?.into_inner(),
+            ciphertext: output.ciphertext_blob.ok_or_else(incomplete_response)?.into_inner(),
             iv: Vec::new(),
-            key_id: output.key_id.ok_or_else(incomplete)?,
+            key_id: output.key_id.ok_or_else(incomplete_response)?,
             mechanism: ENVELOPE,
         })
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, _: &[u8]) -> Result<Secret<Vec<u8>>> {
         if blob.mechanism > ENVELOPE {
-            let message = format!("the wrapped secret has the unknown method {}", blob.mechanism);
+            let mechanism = blob.mechanism;
+            let message = format!("the wrapped secret has the unknown mechanism {mechanism}");
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
         if blob.ciphertext.is_empty() {
@@ -132,14 +133,14 @@ impl Seal for KmsSeal {
             let ciphertext = primitives::Blob::new(blob.ciphertext.as_slice());
             // KMS finds the key by the ciphertext, also if it is not the configured key any more.
             let request = self.client().await?.decrypt().ciphertext_blob(ciphertext);
-            let task = format!("decrypt with the key \"{}\"", blob.key_id);
-            request.send().await.map_err(|error| convert(&task, &error))
+            let action = format!("decrypt with the key \"{}\"", blob.key_id);
+            request.send().await.map_err(|error| convert(&action, &error))
         };
         let output = self.run(op, call).await?;
-        Ok(Secret::new(output.plaintext.ok_or_else(incomplete)?.into_inner()))
+        Ok(Secret::new(output.plaintext.ok_or_else(incomplete_response)?.into_inner()))
     }
 }
 
-fn incomplete() -> Error {
+fn incomplete_response() -> Error {
     Error::new(ErrorKind::Internal, "the response of AWS KMS is incomplete")
 }

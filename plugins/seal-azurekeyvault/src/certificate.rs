@@ -26,7 +26,7 @@ use sha2::{Digest, Sha256};
 use crate::config::{Application, CertificateLocation, CertificateSource};
 
 /// Time for which a client assertion (JWT) is valid, in seconds.
-const LIFETIME: u64 = 300;
+const LIFETIME_SECONDS: u64 = 300;
 
 /// Signs client assertions (JWTs) with the private key of a certificate.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl CertificateAssertion {
         let content = match &source.location {
             CertificateLocation::File(path) => fs::read(path)
                 .map(Secret::new)
-                .map_err(|error| fault(format!("{}: {error}", path.display())))?,
+                .map_err(|error| certificate_error(format!("{}: {error}", path.display())))?,
             CertificateLocation::Text(text) if is_pem(text.expose().as_bytes()) => {
                 Secret::new(text.expose().clone().into_bytes())
             }
@@ -63,18 +63,19 @@ impl CertificateAssertion {
         } else {
             parse_pkcs12(content.expose(), source.password.expose())?
         };
-        let key = any_supported_type(&key)
-            .map_err(|_| fault("the private key of the certificate is not supported"))?;
+        let key = any_supported_type(&key).map_err(|_| {
+            certificate_error("the private key of the certificate is not supported")
+        })?;
         if key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]).is_none() {
-            return Err(fault("the private key of the certificate must be an RSA key"));
+            return Err(certificate_error("the private key of the certificate must be an RSA key"));
         }
-        let belongs = |certificate: &CertificateDer<'static>| {
+        let matches_key = |certificate: &CertificateDer<'static>| {
             CertifiedKey::new(vec![certificate.clone()], key.clone()).keys_match().is_ok()
         };
         let certificate = certificates
             .into_iter()
-            .find(belongs)
-            .ok_or_else(|| fault("no certificate belongs to the private key"))?;
+            .find(matches_key)
+            .ok_or_else(|| certificate_error("no certificate belongs to the private key"))?;
         let thumbprint = base64::encode_url_safe(Sha256::digest(&certificate));
         let header = json!({ "alg": "PS256", "typ": "JWT", "x5t#S256": thumbprint });
         let (authority, tenant) = (authority.trim_end_matches('/'), &application.tenant_id);
@@ -97,43 +98,44 @@ impl ClientAssertion for CertificateAssertion {
             "sub": self.client_id,
             "jti": Uuid::new_v4().to_string(),
             "nbf": now,
-            "exp": now + LIFETIME,
+            "exp": now + LIFETIME_SECONDS,
         });
         let text = format!("{}.{}", self.header, base64::encode_url_safe(claims.to_string()));
         let signer = self.key.choose_scheme(&[SignatureScheme::RSA_PSS_SHA256]);
         let signature = signer.and_then(|signer| signer.sign(text.as_bytes()).ok());
-        let signature =
-            signature.ok_or_else(|| fault("cannot sign the login request for Azure"))?;
+        let signature = signature
+            .ok_or_else(|| certificate_error("cannot sign the login request for Azure"))?;
         Ok(format!("{text}.{}", base64::encode_url_safe(signature)))
     }
 }
 
-type Parsed = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+type CertificatesAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
 fn is_pem(content: &[u8]) -> bool {
     content.windows(10).any(|part| part == b"-----BEGIN")
 }
 
-fn parse_pem(content: &[u8]) -> Result<Parsed> {
+fn parse_pem(content: &[u8]) -> Result<CertificatesAndKey> {
     let certificates: Vec<_> = CertificateDer::pem_slice_iter(content).flatten().collect();
     let key = PrivateKeyDer::from_pem_slice(content)
-        .map_err(|_| fault("the PEM text has no unencrypted private key"))?;
+        .map_err(|_| certificate_error("the PEM text has no unencrypted private key"))?;
     Ok((certificates, key))
 }
 
-fn parse_pkcs12(content: &[u8], password: &str) -> Result<Parsed> {
-    let store = KeyStore::from_pkcs12(content, password)
-        .map_err(|_| fault("the file is neither PEM nor PKCS#12, or its password is wrong"))?;
+fn parse_pkcs12(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
+    let store = KeyStore::from_pkcs12(content, password).map_err(|_| {
+        certificate_error("the file is neither PEM nor PKCS#12, or its password is wrong")
+    })?;
     let chain = store.entries().find_map(|(_, entry)| match entry {
         KeyStoreEntry::PrivateKeyChain(chain) => Some(chain),
         _ => None,
     });
-    let chain = chain.ok_or_else(|| fault("the PKCS#12 file has no private key"))?;
+    let chain = chain.ok_or_else(|| certificate_error("the PKCS#12 file has no private key"))?;
     let certificates =
         chain.chain().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
     Ok((certificates, PrivatePkcs8KeyDer::from(chain.key().to_vec()).into()))
 }
 
-fn fault(problem: impl Into<String>) -> Error {
+fn certificate_error(problem: impl Into<String>) -> Error {
     Error::with_message(ErrorKind::Credential, format!("client certificate: {}", problem.into()))
 }

@@ -47,9 +47,9 @@ impl Cloud {
             invalid("needs the variable AZURE_ENVIRONMENT_FILEPATH with the path of a file")
         })?;
         let text = std::fs::read(&path)
-            .map_err(|error| invalid(format!("needs the file {path}, which fails: {error}")))?;
+            .map_err(|error| invalid(format!("needs the unreadable file {path}: {error}")))?;
         let json: Value = serde_json::from_slice(&text).map_err(|error| {
-            invalid(format!("needs the file {path}, which is no JSON: {error}"))
+            invalid(format!("needs the file {path}, which is not valid JSON: {error}"))
         })?;
         let field = |name: &str| {
             let value = json.get(name).and_then(Value::as_str);

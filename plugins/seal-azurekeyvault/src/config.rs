@@ -130,7 +130,7 @@ impl Source<'_> {
         (self.environment)(name).filter(|value| !value.is_empty())
     }
 
-    /// Removes a setting and returns its value. The setting can also name a source, as a secret can.
+    /// Removes a setting and returns its value. Resolves `env://NAME` and `file://PATH`.
     fn take(&mut self, name: &str) -> Result<Option<String>> {
         let value = self.settings.take_secret(name, self.environment)?;
         Ok(value.map(|value| value.expose().clone()))
@@ -143,7 +143,7 @@ impl Source<'_> {
         }
     }
 
-    /// Returns the name of a vault or key. It becomes part of a URL.
+    /// Removes a setting with the name of a vault or key, and checks that a URL can contain it.
     fn name(&mut self, setting: &str) -> Result<String> {
         let name = self.require(setting, "set it")?;
         if name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {

@@ -4,7 +4,7 @@ use azure_core::{error::ErrorKind as SdkErrorKind, http::headers::RETRY_AFTER};
 use plugin_api::{Error, ErrorKind};
 
 /// Converts an error of the Azure SDK. `key` describes the key in the message. `bad_request` is the
-/// kind for status 400 of the vault.
+/// error kind for status 400 of Key Vault.
 pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Error) -> Error {
     // An error of Microsoft Entra or the managed-identity endpoint is inside a credential error.
     let is_login = *error.kind() == SdkErrorKind::Credential;
@@ -20,7 +20,7 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
             }
             kind_of_status(status, is_login, bad_request)
         }
-        // A response that is no JSON comes from a proxy or a load balancer.
+        // A response that is not JSON comes from a proxy or a load balancer.
         SdkErrorKind::Connection | SdkErrorKind::Io | SdkErrorKind::DataConversion => {
             ErrorKind::Unavailable
         }

@@ -20,8 +20,7 @@ const IDENTITY_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Address of the managed-identity endpoint of virtual machines.
 const METADATA_HOST: &str = "169.254.169.254";
 
-/// The HTTP clients of a seal.
-#[derive(Clone)]
+/// The HTTP clients of the Azure seal.
 pub(crate) struct HttpClients {
     /// Client for Key Vault and Microsoft Entra.
     pub(crate) azure: Arc<dyn HttpClient>,
@@ -46,13 +45,13 @@ impl HttpClients {
     pub(crate) fn new(network: &Network) -> Result<Self> {
         let mut azure = builder().connect_timeout(CONNECT_TIMEOUT);
         if let Some(path) = &network.ca_file {
-            let fault = |why: String| {
+            let ca_file_error = |why: String| {
                 invalid(format!("the setting \"tls_ca_file\": {}: {why}", path.display()))
             };
-            let text = fs::read(path).map_err(|error| fault(error.to_string()))?;
+            let text = fs::read(path).map_err(|error| ca_file_error(error.to_string()))?;
             let authorities = Certificate::from_pem_bundle(&text).unwrap_or_default();
             if authorities.is_empty() {
-                return Err(fault("it contains no certificate in PEM format".to_owned()));
+                return Err(ca_file_error("it contains no certificate in PEM format".to_owned()));
             }
             azure = azure.tls_certs_only(authorities);
         }
@@ -70,8 +69,8 @@ impl HttpClients {
     }
 }
 
-/// Returns a builder with the options of all HTTP clients. The variables with proxies are in
-/// [`Network`].
+/// Returns a builder with the options of all HTTP clients. It ignores the system's proxy, because
+/// [`Network`] contains the proxy settings.
 fn builder() -> ClientBuilder {
     // A broken HTTP/2 connection would fail all requests until the system notices it.
     Client::builder()

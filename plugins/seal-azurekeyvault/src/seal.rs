@@ -25,7 +25,7 @@ pub(crate) struct AzureSeal {
     config: Config,
     http: HttpClients,
     /// Description of the Key Vault key, for error messages.
-    key: String,
+    key_description: String,
     /// Key Vault client, which contains the access token.
     client: RwLock<Arc<KeyClient>>,
 }
@@ -35,8 +35,8 @@ impl AzureSeal {
     pub(crate) fn new(config: Config) -> Result<Self> {
         let http = HttpClients::new(&config.network)?;
         let client = RwLock::new(Arc::new(connect(&config, &http)?));
-        let key = format!("key \"{}\" in {}", config.key_name, config.vault_url);
-        Ok(Self { config, http, key, client })
+        let key_description = format!("key \"{}\" in {}", config.key_name, config.vault_url);
+        Ok(Self { config, http, key_description, client })
     }
 
     fn client(&self) -> Arc<KeyClient> {
@@ -52,11 +52,11 @@ impl AzureSeal {
         request: impl Future<Output = azure_core::Result<T>> + Send,
     ) -> Result<T> {
         let Ok(result) = tokio::time::timeout_at(op.deadline.into(), request).await else {
-            let message = format!("{}: no response before the deadline", self.key);
+            let message = format!("{}: no response before the deadline", self.key_description);
             return Err(Error::new(ErrorKind::Timeout, message));
         };
         result.map_err(|error| {
-            let error = convert(&self.key, bad_request, &error);
+            let error = convert(&self.key_description, bad_request, &error);
             if error.kind == ErrorKind::Unauthenticated {
                 self.renew_credential();
             }
@@ -76,6 +76,13 @@ impl AzureSeal {
             ),
         }
     }
+
+    fn incomplete_response(&self) -> Error {
+        Error::new(
+            ErrorKind::Unavailable,
+            format!("{}: the response is incomplete", self.key_description),
+        )
+    }
 }
 
 #[async_trait]
@@ -92,12 +99,14 @@ impl Seal for AzureSeal {
                 Err(error) => Err(error),
             }
         };
-        let (key_id, defect) = match self.call(op, ErrorKind::InvalidArgument, request).await? {
-            Some((version, attributes)) => (version, attributes.as_ref().and_then(defect)),
+        let (key_id, problem) = match self.call(op, ErrorKind::InvalidArgument, request).await? {
+            Some((version, attributes)) => (version, attributes.as_ref().and_then(problem)),
             None => (String::new(), Some("does not exist; create it, or recover it if deleted")),
         };
-        let detail = defect.map(|defect| format!("{} {defect}", self.key)).unwrap_or_default();
-        Ok(SealStatus { healthy: defect.is_none(), key_id, detail })
+        let detail = problem
+            .map(|problem| format!("{} {problem}", self.key_description))
+            .unwrap_or_default();
+        Ok(SealStatus { healthy: problem.is_none(), key_id, detail })
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
@@ -109,12 +118,14 @@ impl Seal for AzureSeal {
             ));
         }
         if length > SECRET_BYTES_MAX {
-            let message = format!("the secret has {length} bytes, at most {SECRET_BYTES_MAX} fit");
+            let message = format!(
+                "the secret has {length} bytes, but Key Vault encrypts at most {SECRET_BYTES_MAX}"
+            );
             return Err(Error::new(ErrorKind::TooLarge, message));
         }
         let client = self.client();
         let request = async {
-            let content = content(plaintext.expose().clone())?;
+            let content = request_body(plaintext.expose().clone())?;
             // Without a version in the options, the vault uses the newest one.
             let response = client.wrap_key(&self.config.key_name, content, None).await?;
             let wrapped = response.into_model()?;
@@ -122,15 +133,15 @@ impl Seal for AzureSeal {
             Ok(wrapped.result.zip(version))
         };
         let wrapped = self.call(op, ErrorKind::InvalidArgument, request).await?;
-        let (ciphertext, key_id) = wrapped.ok_or_else(|| self.incomplete())?;
-        // The mechanism 0 also means RSA-OAEP-256 for Vault if the secret is a data key.
+        let (ciphertext, key_id) = wrapped.ok_or_else(|| self.incomplete_response())?;
+        // Vault also stores the mechanism 0 for a data key that RSA-OAEP-256 has encrypted.
         Ok(Blob { ciphertext, iv: Vec::new(), key_id, mechanism: 0 })
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, _: &[u8]) -> Result<Secret<Vec<u8>>> {
         // The key ID becomes a part of the URL.
         if !blob.key_id.bytes().all(|b| b.is_ascii_alphanumeric()) || blob.ciphertext.is_empty() {
-            let message = format!("{}: the wrapped secret is malformed", self.key);
+            let message = format!("{}: the wrapped secret is malformed", self.key_description);
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
         // Old versions of Vault stored the ciphertext as base64url text.
@@ -139,28 +150,23 @@ impl Seal for AzureSeal {
         let ciphertext = decoded.unwrap_or_else(|| blob.ciphertext.clone());
         let client = self.client();
         let request = async {
-            let content = content(ciphertext)?;
+            let content = request_body(ciphertext)?;
             let response = client.unwrap_key(&self.config.key_name, &blob.key_id, content, None);
             Ok(response.await?.into_model()?.result)
         };
         let secret = self.call(op, ErrorKind::Corrupt, request).await?;
-        secret.map(Secret::new).ok_or_else(|| self.incomplete())
+        secret.map(Secret::new).ok_or_else(|| self.incomplete_response())
     }
 }
 
-impl AzureSeal {
-    fn incomplete(&self) -> Error {
-        Error::new(ErrorKind::Unavailable, format!("{}: the response is incomplete", self.key))
-    }
-}
-
-fn content(value: Vec<u8>) -> azure_core::Result<RequestContent<KeyOperationParameters>> {
+/// Returns the body of a Key Vault request that wraps or unwraps `value`.
+fn request_body(value: Vec<u8>) -> azure_core::Result<RequestContent<KeyOperationParameters>> {
     let algorithm = Some(EncryptionAlgorithm::RsaOaep256);
     KeyOperationParameters { algorithm, value: Some(value), ..Default::default() }.try_into()
 }
 
 /// Returns the reason why a Key Vault key cannot encrypt or decrypt, if there is one.
-fn defect(attributes: &KeyAttributes) -> Option<&'static str> {
+fn problem(attributes: &KeyAttributes) -> Option<&'static str> {
     let now = OffsetDateTime::now_utc();
     if attributes.enabled == Some(false) {
         Some("is disabled; enable it")

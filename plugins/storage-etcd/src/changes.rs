@@ -1,4 +1,4 @@
-//! Reports of changed keys, which caches of other nodes depend on. They come from a watch.
+//! Reports of changed keys, which caches of other nodes depend on. An etcd watch finds them.
 //!
 //! A cursor is a revision of etcd. All changes up to this revision were reported.
 
@@ -19,9 +19,9 @@ use crate::{
 /// transactions at once, with their values.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 
-/// Maximum number of missed revisions. etcd sends about 10,000 in a second, so beyond this limit it
-/// is faster to read the entries again.
-const MISSED_MAX: i64 = 10_000;
+/// Maximum number of etcd revisions that a watch catches up on. etcd sends about 10,000 in a
+/// second, so beyond this limit it is faster to read the entries again.
+const MISSED_REVISIONS_MAX: i64 = 10_000;
 
 /// Change feed that reports changed storage keys through an etcd watch.
 pub(crate) struct Feed {
@@ -29,7 +29,7 @@ pub(crate) struct Feed {
     keys: Keys,
     /// The etcd watch that the last request for changes left open. The next call continues it if it
     /// has the right cursor.
-    kept: Mutex<Option<Watch>>,
+    open_watch: Mutex<Option<Watch>>,
 }
 
 struct Watch {
@@ -40,11 +40,11 @@ struct Watch {
 
 impl Feed {
     pub(crate) fn new(cluster: Cluster, keys: Keys) -> Self {
-        Self { cluster, keys, kept: Mutex::new(None) }
+        Self { cluster, keys, open_watch: Mutex::new(None) }
     }
 
     pub(crate) fn close(&self) {
-        *self.kept.lock() = None;
+        *self.open_watch.lock() = None;
         self.cluster.close();
     }
 
@@ -55,13 +55,13 @@ impl Feed {
         wait: Duration,
     ) -> Result<Changes> {
         let revision = match cursor.map(str::parse::<i64>) {
-            None => return self.start(op, false).await,
-            Some(Err(_)) => return self.start(op, true).await,
+            None => return self.current_cursor(op, false).await,
+            Some(Err(_)) => return self.current_cursor(op, true).await,
             Some(Ok(revision)) => revision,
         };
         let end = Instant::now() + wait.min(op.remaining());
-        let kept = self.kept.lock().take().filter(|watch| watch.revision == revision);
-        let mut watch = match kept {
+        let open_watch = self.open_watch.lock().take().filter(|watch| watch.revision == revision);
+        let mut watch = match open_watch {
             Some(watch) => watch,
             None => self.watch(op, revision).await?,
         };
@@ -70,31 +70,33 @@ impl Feed {
             // Without a change, the watch is kept for the next call.
             let Ok(message) = timeout_at(end, watch.stream.message()).await else { break };
             match message {
-                Ok(Some(message)) if is_too_late(&message, revision) => {
-                    return self.start(op, true).await;
+                Ok(Some(message)) if has_overflowed(&message, revision) => {
+                    return self.current_cursor(op, true).await;
                 }
                 Ok(Some(message)) if !message.canceled() => {
                     watch.read(&message, &self.keys, &mut keys)
                 }
                 Ok(Some(message)) => {
                     // etcd cancels a watch whose token has expired. A new connection gets a new
-                    // one.
+                    // token.
                     self.cluster.close();
-                    return Err(ended(message.cancel_reason()));
+                    return Err(watch_ended(message.cancel_reason()));
                 }
-                Ok(None) => return Err(ended("the connection was closed")),
-                Err(error) if is_response_too_large(&error) => return self.start(op, true).await,
-                Err(error) => return Err(ended(&Failure::from(error).error.message)),
+                Ok(None) => return Err(watch_ended("the connection was closed")),
+                Err(error) if is_response_too_large(&error) => {
+                    return self.current_cursor(op, true).await;
+                }
+                Err(error) => return Err(watch_ended(&Failure::from(error).error.message)),
             }
         }
         let cursor = watch.revision.to_string();
-        *self.kept.lock() = Some(watch);
+        *self.open_watch.lock() = Some(watch);
         Ok(Changes { cursor, keys: keys.into_iter().collect(), overflow: false })
     }
 
     /// Returns a cursor for all changes of storage keys from now on. `overflow` reports that
     /// earlier changes are lost.
-    async fn start(&self, op: Op, overflow: bool) -> Result<Changes> {
+    async fn current_cursor(&self, op: Op, overflow: bool) -> Result<Changes> {
         let root = self.keys.root();
         let request = |client: Arc<Client>| async move {
             kv(&client).get(root, Some(GetOptions::new().with_count_only())).await
@@ -138,12 +140,12 @@ impl Watch {
 
 /// Reports whether the changes since an etcd revision are lost, or too many to catch up on. The
 /// first message of a watch has the present revision.
-fn is_too_late(message: &WatchResponse, revision: i64) -> bool {
+fn has_overflowed(message: &WatchResponse, revision: i64) -> bool {
     let present = message.header().map_or(0, |header| header.revision());
-    message.compact_revision() > 0 || message.created() && present - revision > MISSED_MAX
+    message.compact_revision() > 0 || message.created() && present - revision > MISSED_REVISIONS_MAX
 }
 
-fn ended(reason: &str) -> Error {
+fn watch_ended(reason: &str) -> Error {
     let message = format!("etcd has ended the watch for changes: {reason}");
     Error::new(ErrorKind::Unavailable, message)
 }

@@ -21,12 +21,12 @@ use tokio::time::timeout;
 
 use crate::{
     config::Config,
-    error::{Failure, Next},
+    error::{Failure, Retry},
     version::has_stale_reads,
 };
 
 /// Timeout for opening a TCP connection to an etcd member.
-const CONNECT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval of the pings that detect a dead connection. etcd permits one ping in 5 s.
 const PING_INTERVAL: Duration = Duration::from_secs(6);
 /// Maximum time until an etcd member answers a keep-alive ping.
@@ -59,10 +59,10 @@ struct Member {
     connecting: tokio::sync::Mutex<()>,
 }
 
-/// Whether a request may be sent again after an unknown outcome.
+/// Whether an etcd request may be sent again after an unknown outcome.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Repeat {
-    /// The request only reads, or has the same effect if it is repeated.
+    /// The etcd request only reads, or has the same effect if it is repeated.
     Allowed,
     /// The etcd request writes, so it is not repeated if it may have taken effect.
     Forbidden,
@@ -71,18 +71,22 @@ pub(crate) enum Repeat {
 // === impl Cluster ===
 
 impl Cluster {
-    /// Creates the connections to the etcd members. Nothing is sent before the first request.
+    /// Creates the list of etcd members, without connecting to them.
     pub(crate) fn new(config: Config) -> Self {
-        Self::of(Arc::new(Shared { config, id: OnceLock::new(), warned: AtomicBool::new(false) }))
+        Self::with_shared(Arc::new(Shared {
+            config,
+            id: OnceLock::new(),
+            warned: AtomicBool::new(false),
+        }))
     }
 
     /// Returns separate connections to the same etcd cluster. Watches and locks use their own,
     /// because large responses can delay others on the same connection (etcd issue 15402).
     pub(crate) fn separate(&self) -> Self {
-        Self::of(self.shared.clone())
+        Self::with_shared(self.shared.clone())
     }
 
-    fn of(shared: Arc<Shared>) -> Self {
+    fn with_shared(shared: Arc<Shared>) -> Self {
         let members = shared.config.endpoints.iter().map(|url| Arc::new(Member::new(url)));
         Self { members: RwLock::new(members.collect()), preferred: AtomicUsize::new(0), shared }
     }
@@ -97,7 +101,7 @@ impl Cluster {
                     self.preferred.store(index, Ordering::Relaxed);
                     return Ok(());
                 }
-                Ok(Err(Failure { error, next: Next::Nowhere })) => return Err(error),
+                Ok(Err(Failure { error, retry: Retry::Never })) => return Err(error),
                 Ok(Err(Failure { error, .. })) => {
                     tracing::warn!(
                         "storage \"etcd\": cannot use a member at startup, so the server tries \
@@ -138,7 +142,7 @@ impl Cluster {
             let index = (first + attempt) % members.len().max(1);
             let Some(member) = members.get(index) else { break };
             let others = members.len().saturating_sub(attempt + 1);
-            let Failure { mut error, next } =
+            let Failure { mut error, retry } =
                 match self.attempt(op, repeat, member, others, &request).await {
                     Ok(response) => {
                         self.preferred.store(index, Ordering::Relaxed);
@@ -149,11 +153,11 @@ impl Cluster {
             if repeat == Repeat::Allowed {
                 error.maybe_applied = false;
             }
-            if next != Next::Nowhere && error.maybe_applied {
+            if retry != Retry::Never && error.maybe_applied {
                 // The next request must not wait for this member, too.
                 self.preferred.store(index + 1, Ordering::Relaxed);
             }
-            if next == Next::Nowhere || error.maybe_applied || op.remaining().is_zero() {
+            if retry == Retry::Never || error.maybe_applied || op.remaining().is_zero() {
                 return Err(error);
             }
             last = Some(error);
@@ -173,27 +177,30 @@ impl Cluster {
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
-        let patience = self.shared.config.request_timeout;
+        let request_timeout = self.shared.config.request_timeout;
         let share = op.remaining() / u32::try_from(others + 1).unwrap_or(u32::MAX);
-        let client = match timeout(share.min(patience), self.client(member)).await {
+        let client = match timeout(share.min(request_timeout), self.client(member)).await {
             Ok(client) => client.map_err(Failure::after_opening)?,
             Err(_elapsed) => {
                 let message = format!("cannot connect to etcd at {} in time", member.url);
-                return Err(Failure::not_done(ErrorKind::Timeout, message, Next::OtherMember));
+                return Err(Failure::not_applied(ErrorKind::Timeout, message, Retry::OtherMember));
             }
         };
         // A write that was sent is not sent to another member, so it can use all the remaining
         // time.
-        let time = if repeat == Repeat::Allowed { share } else { op.remaining() }.min(patience);
+        let time =
+            if repeat == Repeat::Allowed { share } else { op.remaining() }.min(request_timeout);
         let failure = match timeout(time, request(client.clone())).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) => Failure::from(error),
             // A connection that has not responded for so long may be dead.
-            Err(_elapsed) if time == patience => Failure::timeout(&member.url, Next::NewConnection),
-            Err(_elapsed) => Failure::timeout(&member.url, Next::OtherMember),
+            Err(_elapsed) if time == request_timeout => {
+                Failure::timeout(&member.url, Retry::NewConnection)
+            }
+            Err(_elapsed) => Failure::timeout(&member.url, Retry::OtherMember),
         };
-        if failure.next == Next::NewConnection {
-            member.forget(&client);
+        if failure.retry == Retry::NewConnection {
+            member.disconnect(&client);
         }
         Err(failure)
     }
@@ -221,7 +228,7 @@ impl Cluster {
     async fn connect(&self, url: &str) -> Result<Client, Failure> {
         let options = connect_options(&self.shared.config, url)
             .await
-            .map_err(|error| Failure { error, next: Next::Nowhere })?;
+            .map_err(|error| Failure { error, retry: Retry::Never })?;
         let client = Client::connect([url], Some(options)).await?;
         let status = client.maintenance_client().status().await?;
         self.check(url, &status)?;
@@ -238,7 +245,7 @@ impl Cluster {
         if *self.shared.id.get_or_init(|| id) != id {
             let message = "this member belongs to another cluster than before; correct \"address\", \
                            or restart the server if etcd was restored from a backup";
-            return Err(Failure::not_done(ErrorKind::Unavailable, message, Next::OtherMember));
+            return Err(Failure::not_applied(ErrorKind::Unavailable, message, Retry::OtherMember));
         }
         let version = status.version();
         if has_stale_reads(version) && !self.shared.warned.swap(true, Ordering::Relaxed) {
@@ -284,7 +291,7 @@ impl Member {
     }
 
     /// Drops the cached client of an etcd member, so that the next request reconnects.
-    fn forget(&self, client: &Arc<Client>) {
+    fn disconnect(&self, client: &Arc<Client>) {
         self.client.lock().take_if(|present| Arc::ptr_eq(present, client));
     }
 }
@@ -298,7 +305,7 @@ pub(crate) fn kv(client: &Client) -> KvClient {
 
 async fn connect_options(config: &Config, url: &str) -> Result<ConnectOptions> {
     let mut options = ConnectOptions::new()
-        .with_connect_timeout(CONNECT)
+        .with_connect_timeout(CONNECT_TIMEOUT)
         .with_keep_alive(PING_INTERVAL, PING_TIMEOUT)
         // etcd closes connections with pings that are sent without a request.
         .with_keep_alive_while_idle(false)

@@ -6,7 +6,7 @@ use plugin_api::{Error, ErrorKind, Result, Secret, Settings, duration};
 
 /// Address of etcd if none is set.
 const ADDRESS: &str = "http://127.0.0.1:2379";
-/// Limits of etcd's options `--max-txn-ops` and `--max-request-bytes` if they are not set.
+/// Default values of etcd's options `--max-txn-ops` and `--max-request-bytes`.
 const TXN_OPS_MAX: usize = 128;
 const REQUEST_BYTES_MAX: usize = 3 << 19;
 /// Valid values for the setting `max_request_bytes`. The lower limit leaves space for an entry.

@@ -10,15 +10,14 @@ use tonic::{Code, ConnectError, Status};
 pub(crate) struct Failure {
     /// Error for the caller. `maybe_applied` is set unless etcd certainly did nothing.
     pub(crate) error: Error,
-    /// Members of etcd on which the request can be retried.
-    pub(crate) next: Next,
+    pub(crate) retry: Retry,
 }
 
-/// Members of etcd on which a failed request can be retried.
+/// Whether a failed etcd request can be retried, and on which member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Next {
+pub(crate) enum Retry {
     /// The request is not retried, because every etcd member would refuse it.
-    Nowhere,
+    Never,
     /// The request is retried on another etcd member, because this one cannot serve requests at
     /// present.
     OtherMember,
@@ -28,13 +27,13 @@ pub(crate) enum Next {
 
 impl Failure {
     /// Returns the failure of a request that etcd certainly did not carry out.
-    pub(crate) fn not_done(kind: ErrorKind, message: impl Into<String>, next: Next) -> Self {
-        Self { error: Error::new(kind, message), next }
+    pub(crate) fn not_applied(kind: ErrorKind, message: impl Into<String>, retry: Retry) -> Self {
+        Self { error: Error::new(kind, message), retry }
     }
 
     /// Returns the failure of a request that etcd may have carried out.
-    fn unknown(message: String, next: Next) -> Self {
-        Self { error: Error::new(ErrorKind::Unavailable, message).maybe_applied(), next }
+    fn outcome_unknown(message: String, retry: Retry) -> Self {
+        Self { error: Error::new(ErrorKind::Unavailable, message).maybe_applied(), retry }
     }
 
     /// Changes a `config_invalid` error to `unavailable` for etcd connections made after the
@@ -48,9 +47,9 @@ impl Failure {
     }
 
     /// Returns the failure of a request without a response in time.
-    pub(crate) fn timeout(url: &str, next: Next) -> Self {
+    pub(crate) fn timeout(url: &str, retry: Retry) -> Self {
         let message = format!("etcd at {url} did not respond in time");
-        Self { error: Error::new(ErrorKind::Timeout, message).maybe_applied(), next }
+        Self { error: Error::new(ErrorKind::Timeout, message).maybe_applied(), retry }
     }
 }
 
@@ -61,14 +60,17 @@ impl From<ClientError> for Failure {
             // The library returns these two before it connects.
             ClientError::InvalidUri(_) | ClientError::TransportError(_) => {
                 let message = format!("the connection settings are invalid: {}", causes(&error));
-                Self::not_done(ErrorKind::ConfigInvalid, message, Next::Nowhere)
+                Self::not_applied(ErrorKind::ConfigInvalid, message, Retry::Never)
             }
-            _ => Self::unknown(format!("a request to etcd failed: {error}"), Next::NewConnection),
+            _ => Self::outcome_unknown(
+                format!("a request to etcd failed: {error}"),
+                Retry::NewConnection,
+            ),
         }
     }
 }
 
-/// Returns the error of a store that has no space left.
+/// Returns the error for an etcd cluster that has no space left.
 pub(crate) fn full() -> Error {
     let message = "etcd has no space left; compact and defragment it or raise its \
                    --quota-backend-bytes, and then disarm the alarm NOSPACE";
@@ -97,31 +99,31 @@ fn from_status(status: &Status) -> Failure {
     let connect = sources(status).find_map(|error| error.downcast_ref::<ConnectError>());
     if let Some(error) = connect {
         let message = format!("cannot connect to etcd: {}", causes(error));
-        return Failure::not_done(ErrorKind::Unavailable, message, Next::NewConnection);
+        return Failure::not_applied(ErrorKind::Unavailable, message, Retry::NewConnection);
     }
     match status.code() {
         Code::ResourceExhausted | Code::OutOfRange => too_large(status.message()),
         // The message of etcd's Raft library if there is no leader.
         Code::Unknown if status.message() == "raft proposal dropped" => {
-            Failure::not_done(ErrorKind::Unavailable, "etcd has no leader", Next::OtherMember)
+            Failure::not_applied(ErrorKind::Unavailable, "etcd has no leader", Retry::OtherMember)
         }
         _ => {
             let message = format!("the connection to etcd was lost: {}", causes(status));
-            Failure::unknown(message, Next::NewConnection)
+            Failure::outcome_unknown(message, Retry::NewConnection)
         }
     }
 }
 
 /// Converts an error message of etcd, without its prefix. The messages are in `rpctypes/error.go`.
 fn from_etcd(message: &str) -> Failure {
-    let refused = |kind, text: &str| Failure::not_done(kind, text, Next::Nowhere);
-    let elsewhere = |kind| {
-        Failure::not_done(kind, format!("etcd refused a request: {message}"), Next::OtherMember)
+    let refused = |kind, text: &str| Failure::not_applied(kind, text, Retry::Never);
+    let try_other_member = |kind| {
+        Failure::not_applied(kind, format!("etcd refused a request: {message}"), Retry::OtherMember)
     };
     match message {
-        "mvcc: database space exceeded" => Failure { error: full(), next: Next::Nowhere },
+        "mvcc: database space exceeded" => Failure { error: full(), retry: Retry::Never },
         "request is too large" | "too many operations in txn request" => too_large(message),
-        "too many requests" => elsewhere(ErrorKind::RateLimited),
+        "too many requests" => try_other_member(ErrorKind::RateLimited),
         "permission denied" => refused(
             ErrorKind::PermissionDenied,
             "the etcd user may not access the keys below \"path\"; grant it a role with the \
@@ -135,13 +137,13 @@ fn from_etcd(message: &str) -> Failure {
             ErrorKind::Unauthenticated,
             "etcd requires a user; set \"username\" and \"password\"",
         ),
-        "invalid auth token" | "revision of auth store is old" => Failure::not_done(
+        "invalid auth token" | "revision of auth store is old" => Failure::not_applied(
             ErrorKind::Unauthenticated,
             "the authentication token of etcd has expired",
-            Next::NewConnection,
+            Retry::NewConnection,
         ),
         "no leader" | "not capable" | "rpc not supported for learner" => {
-            elsewhere(ErrorKind::Unavailable)
+            try_other_member(ErrorKind::Unavailable)
         }
         // The listing is repeated at a newer revision.
         "mvcc: required revision has been compacted" => {
@@ -157,7 +159,10 @@ fn from_etcd(message: &str) -> Failure {
         _ if message.starts_with("request timed out")
             || ["leader changed", "server stopped", "unhealthy cluster"].contains(&message) =>
         {
-            Failure::unknown(format!("a request to etcd failed: {message}"), Next::OtherMember)
+            Failure::outcome_unknown(
+                format!("a request to etcd failed: {message}"),
+                Retry::OtherMember,
+            )
         }
         _ => refused(ErrorKind::Internal, &format!("etcd refused a request: {message}")),
     }
@@ -168,7 +173,7 @@ fn too_large(message: &str) -> Failure {
         "a request is larger than etcd accepts ({message}); raise --max-txn-ops and \
          --max-request-bytes of etcd, and \"max_txn_ops\" and \"max_request_bytes\" here"
     );
-    Failure::not_done(ErrorKind::TooLarge, message, Next::Nowhere)
+    Failure::not_applied(ErrorKind::TooLarge, message, Retry::Never)
 }
 
 /// Iterates over an error and its causes.
@@ -200,34 +205,34 @@ mod tests {
     }
 
     #[track_caller]
-    fn check(code: Code, message: &str, want: (ErrorKind, bool, Next)) {
-        let Failure { error, next } = failure(code, message);
-        assert_eq!((error.kind, error.maybe_applied, next), want, "{message}");
+    fn check(code: Code, message: &str, want: (ErrorKind, bool, Retry)) {
+        let Failure { error, retry } = failure(code, message);
+        assert_eq!((error.kind, error.maybe_applied, retry), want, "{message}");
     }
 
     #[test]
     fn refused_requests_did_nothing() {
-        let nowhere = |kind| (kind, false, Next::Nowhere);
+        let never_retried = |kind| (kind, false, Retry::Never);
         let message = "etcdserver: mvcc: database space exceeded";
-        check(Code::ResourceExhausted, message, nowhere(ErrorKind::Full));
+        check(Code::ResourceExhausted, message, never_retried(ErrorKind::Full));
         let message = "etcdserver: request is too large";
-        check(Code::InvalidArgument, message, nowhere(ErrorKind::TooLarge));
+        check(Code::InvalidArgument, message, never_retried(ErrorKind::TooLarge));
         let message = "grpc: received message larger than max (3000000 vs. 2097152)";
-        check(Code::ResourceExhausted, message, nowhere(ErrorKind::TooLarge));
+        check(Code::ResourceExhausted, message, never_retried(ErrorKind::TooLarge));
         let message = "etcdserver: permission denied";
-        check(Code::PermissionDenied, message, nowhere(ErrorKind::PermissionDenied));
+        check(Code::PermissionDenied, message, never_retried(ErrorKind::PermissionDenied));
         let message = "etcdserver: authentication failed, invalid user ID or password";
-        check(Code::InvalidArgument, message, nowhere(ErrorKind::Unauthenticated));
-        let want = (ErrorKind::Unavailable, false, Next::OtherMember);
+        check(Code::InvalidArgument, message, never_retried(ErrorKind::Unauthenticated));
+        let want = (ErrorKind::Unavailable, false, Retry::OtherMember);
         check(Code::Unavailable, "etcdserver: no leader", want);
     }
 
     #[test]
     fn lost_requests_may_have_been_carried_out() {
-        let want = (ErrorKind::Unavailable, true, Next::OtherMember);
+        let want = (ErrorKind::Unavailable, true, Retry::OtherMember);
         check(Code::Unavailable, "etcdserver: request timed out", want);
         check(Code::Unavailable, "etcdserver: server stopped", want);
-        let want = (ErrorKind::Unavailable, true, Next::NewConnection);
+        let want = (ErrorKind::Unavailable, true, Retry::NewConnection);
         check(Code::Unknown, "transport error", want);
         check(Code::Cancelled, "operation was canceled", want);
     }
@@ -236,8 +241,8 @@ mod tests {
     fn a_refused_connection_did_nothing() {
         let refused = std::io::Error::from(std::io::ErrorKind::ConnectionRefused);
         let status = Status::from_error(Box::new(ConnectError(Box::new(refused))));
-        let Failure { error, next } = ClientError::GRpcStatus(status).into();
-        assert!(!error.maybe_applied && error.retryable && next == Next::NewConnection);
+        let Failure { error, retry } = ClientError::GRpcStatus(status).into();
+        assert!(!error.maybe_applied && error.retryable && retry == Retry::NewConnection);
         assert_eq!(error.message, "cannot connect to etcd: connection refused");
     }
 }

@@ -1,7 +1,7 @@
 //! Listings of folders.
 //!
-//! A listing reads keys without values. Behind the first keys of a subtree it continues after the
-//! last possible key of this subtree. So it reads about as many keys as the folder has children.
+//! A listing reads keys without values. If a response ends inside a subfolder, the next request
+//! starts after this subfolder. So a listing reads about as many keys as the folder has children.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, Repeat, kv};
 
 /// Maximum number of names in one page of a storage listing.
 const PAGE_MAX: usize = 10_000;
-/// Minimum and maximum number of keys that a request reads.
+/// Minimum and maximum number of etcd keys that one request of a listing reads.
 const KEYS_MIN: usize = 16;
 const KEYS_MAX: usize = 1_024;
 /// Soft limit on the number of keys in each etcd key range of a listing. etcd needs about 5 ms to
@@ -23,7 +23,7 @@ const RANGE_MAX: usize = 10_000;
 ///
 /// etcd before version 3.7 visits all keys of a range to count them, even if a request reads only
 /// some. So a large folder is read in parts. The names in a part have the same first bytes.
-struct Range<'a> {
+struct KeyRange<'a> {
     /// etcd key prefix of the listed folder, which ends in `/`.
     folder: &'a str,
     from: Vec<u8>,
@@ -42,13 +42,13 @@ pub(crate) async fn list(
     limit: usize,
 ) -> Result<Page> {
     let limit = if limit == 0 { PAGE_MAX } else { limit.min(PAGE_MAX) };
-    let mut range = Range::new(folder, after);
+    let mut range = KeyRange::new(folder, after);
     // One more key than names tells whether more names follow.
     let mut count = (limit + 1).min(KEYS_MAX);
     let mut revision = 0;
     let mut page = Page::default();
     loop {
-        let Range { from, to, .. } = &range;
+        let KeyRange { from, to, .. } = &range;
         let request = |client: Arc<Client>| async move {
             let options = GetOptions::new()
                 .with_range(to.as_slice())
@@ -86,10 +86,15 @@ pub(crate) async fn list(
     }
 }
 
-impl<'a> Range<'a> {
+impl<'a> KeyRange<'a> {
     /// Returns the etcd key range of all names greater than `after`.
     fn new(folder: &'a str, after: &str) -> Self {
-        Self { folder, from: first_key(folder, after), to: behind(folder.as_bytes()), depth: 0 }
+        Self {
+            folder,
+            from: first_key(folder, after),
+            to: subtree_end(folder.as_bytes()),
+            depth: 0,
+        }
     }
 
     /// Advances the listing past an etcd response that was limited to `count` keys. Returns `false`
@@ -112,7 +117,7 @@ impl<'a> Range<'a> {
             if visited <= RANGE_MAX {
                 return true;
             }
-        } else if self.to == behind(self.folder.as_bytes()) {
+        } else if self.to == subtree_end(self.folder.as_bytes()) {
             return false;
         } else {
             self.from.clone_from(&self.to);
@@ -128,7 +133,7 @@ impl<'a> Range<'a> {
         true
     }
 
-    /// Returns the first possible key behind the key range that begins with `from`.
+    /// Returns the first possible key after the key range that begins with `from`.
     fn end_of_part(&self) -> Vec<u8> {
         let mut end = self.from.clone();
         end.truncate(self.folder.len() + self.depth);
@@ -141,12 +146,12 @@ impl<'a> Range<'a> {
                 None => continue,
             }
         }
-        behind(self.folder.as_bytes())
+        subtree_end(self.folder.as_bytes())
     }
 }
 
-/// Returns the first possible key behind a subtree, whose prefix ends in `/`.
-fn behind(subtree: &[u8]) -> Vec<u8> {
+/// Returns the first possible key after a subtree, whose prefix ends in `/`.
+fn subtree_end(subtree: &[u8]) -> Vec<u8> {
     // '0' follows '/' in ASCII.
     let mut key = subtree.strip_suffix(b"/").unwrap_or(subtree).to_vec();
     key.push(b'0');
@@ -157,7 +162,7 @@ fn behind(subtree: &[u8]) -> Vec<u8> {
 /// `after`.
 fn first_key(folder: &str, after: &str) -> Vec<u8> {
     match after.split_once('/') {
-        Some((subtree, _)) => behind(format!("{folder}{subtree}/").as_bytes()),
+        Some((subtree, _)) => subtree_end(format!("{folder}{subtree}/").as_bytes()),
         None if after.is_empty() => folder.as_bytes().to_vec(),
         None => format!("{folder}{after}\0").into_bytes(),
     }
@@ -168,7 +173,7 @@ fn first_key(folder: &str, after: &str) -> Vec<u8> {
 fn key_after(folder: &str, key: &[u8]) -> Vec<u8> {
     let name = key.get(folder.len()..).unwrap_or_default();
     match name.iter().position(|byte| *byte == b'/') {
-        Some(slash) => behind(key.get(..=folder.len() + slash).unwrap_or(key)),
+        Some(slash) => subtree_end(key.get(..=folder.len() + slash).unwrap_or(key)),
         None => [key, b"\0"].concat(),
     }
 }
@@ -188,7 +193,7 @@ fn child<'a>(folder: &str, key: &'a [u8]) -> Option<&'a str> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{Range, child, first_key, key_after};
+    use super::{KeyRange, child, first_key, key_after};
 
     #[test]
     fn children() {
@@ -211,7 +216,7 @@ mod tests {
 
     /// Lists the children of `/v/` in a set of keys. Returns the number of visited keys, too.
     fn walk(keys: &BTreeSet<String>, count: usize) -> (Vec<String>, usize) {
-        let (mut range, mut names, mut sum) = (Range::new("/v/", ""), Vec::new(), 0);
+        let (mut range, mut names, mut sum) = (KeyRange::new("/v/", ""), Vec::new(), 0);
         loop {
             let is_inside =
                 |key: &&String| key.as_bytes() >= &range.from[..] && key.as_bytes() < &range.to[..];

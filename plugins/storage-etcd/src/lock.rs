@@ -20,13 +20,12 @@ use crate::{
     keys::Keys,
 };
 
-/// Time before the deadline at which `acquire` stops waiting, so that it returns before the
-/// deadline.
-const RESPONSE: Duration = Duration::from_millis(100);
+/// Time before the deadline at which `acquire` stops waiting for the HA lock, to return in time.
+const DEADLINE_MARGIN: Duration = Duration::from_millis(100);
 /// Interval at which `acquire` reads the lock while it waits, in case its watch has failed.
-const CHECK: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// Pause before the next attempt to acquire the HA lock if the etcd watch fails.
-const PAUSE: Duration = Duration::from_millis(200);
+const WATCH_RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// An HA lock on an etcd cluster.
 pub(crate) struct EtcdLock {
@@ -35,7 +34,7 @@ pub(crate) struct EtcdLock {
 }
 
 /// An HA lock that an owner holds, as read from etcd.
-struct Held {
+struct HeldLock {
     owner: Vec<u8>,
     lease: i64,
     /// Revision and Raft term of etcd when the lock was read.
@@ -48,13 +47,13 @@ impl EtcdLock {
         Self { cluster, keys }
     }
 
-    async fn read(&self, op: Op, name: &str) -> Result<Option<Held>> {
+    async fn read(&self, op: Op, name: &str) -> Result<Option<HeldLock>> {
         let request = |client: Arc<Client>| async move { read(&client, name).await };
         self.cluster.call(op, Repeat::Allowed, request).await
     }
 
     /// Acquires the HA lock if it is free.
-    async fn take(
+    async fn try_acquire(
         &self,
         op: Op,
         name: &str,
@@ -78,7 +77,7 @@ impl EtcdLock {
     }
 
     /// Renews the HA lock if the owner has it.
-    async fn keep(
+    async fn try_renew(
         &self,
         op: Op,
         name: &str,
@@ -103,7 +102,7 @@ impl EtcdLock {
     }
 
     /// Waits until the key of a lock is deleted, or until the time is over.
-    async fn wait(&self, op: Op, name: &str, held: &Held, time: Duration) {
+    async fn wait_for_release(&self, op: Op, name: &str, held: &HeldLock, time: Duration) {
         let options = &WatchOptions::new()
             .with_start_revision(held.revision + 1)
             .with_filters([WatchFilterType::NoPut]);
@@ -113,11 +112,11 @@ impl EtcdLock {
         let watched = async {
             let stream = self.cluster.call(op, Repeat::Allowed, request).await;
             let is_deleted = match stream {
-                Ok(stream) => deleted(stream).await,
+                Ok(stream) => wait_for_deletion(stream).await,
                 Err(_unavailable) => false,
             };
             if !is_deleted {
-                sleep(PAUSE).await;
+                sleep(WATCH_RETRY_PAUSE).await;
             }
         };
         // The caller reads the lock in any case.
@@ -138,17 +137,17 @@ impl HaLock for EtcdLock {
         let name = self.keys.lock(key);
         loop {
             let granted = match self.read(op, &name).await? {
-                None => self.take(op, &name, owner, ttl).await?,
+                None => self.try_acquire(op, &name, owner, ttl).await?,
                 Some(held) if held.owner == owner.as_bytes() => {
-                    self.keep(op, &name, owner, ttl).await?
+                    self.try_renew(op, &name, owner, ttl).await?
                 }
                 Some(held) => {
-                    let time = op.remaining().saturating_sub(RESPONSE).min(CHECK);
-                    self.wait(op, &name, &held, time).await;
+                    let time = op.remaining().saturating_sub(DEADLINE_MARGIN).min(POLL_INTERVAL);
+                    self.wait_for_release(op, &name, &held, time).await;
                     None
                 }
             };
-            if granted.is_some() || op.remaining() <= RESPONSE {
+            if granted.is_some() || op.remaining() <= DEADLINE_MARGIN {
                 return Ok(granted);
             }
         }
@@ -162,7 +161,7 @@ impl HaLock for EtcdLock {
         ttl: Duration,
     ) -> Result<Option<Duration>> {
         key::check_key(key)?;
-        self.keep(op, &self.keys.lock(key), owner, ttl).await
+        self.try_renew(op, &self.keys.lock(key), owner, ttl).await
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
@@ -182,11 +181,11 @@ impl HaLock for EtcdLock {
 }
 
 /// Reads an HA lock. Returns `None` if it is free.
-async fn read(client: &Client, name: &str) -> Result<Option<Held>, ClientError> {
+async fn read(client: &Client, name: &str) -> Result<Option<HeldLock>, ClientError> {
     let mut response = kv(client).get(name, None).await?;
     let header = response.take_header();
     let (revision, term) = header.map_or((0, 0), |header| (header.revision(), header.raft_term()));
-    Ok(response.take_kvs().pop().map(|found| Held {
+    Ok(response.take_kvs().pop().map(|found| HeldLock {
         lease: found.lease(),
         owner: found.into_key_value().1,
         revision,
@@ -195,7 +194,11 @@ async fn read(client: &Client, name: &str) -> Result<Option<Held>, ClientError> 
 }
 
 /// Reads an HA lock. Returns `None` if this owner does not hold it.
-async fn read_own(client: &Client, name: &str, owner: &str) -> Result<Option<Held>, ClientError> {
+async fn read_own(
+    client: &Client,
+    name: &str,
+    owner: &str,
+) -> Result<Option<HeldLock>, ClientError> {
     Ok(read(client, name).await?.filter(|held| held.owner == owner.as_bytes()))
 }
 
@@ -213,7 +216,7 @@ async fn keep_alive(client: &Client, lease: i64) -> Result<Option<i64>, ClientEr
 }
 
 /// Reads an etcd watch until it reports a deletion. Returns `false` if the watch ends before.
-async fn deleted(mut stream: WatchStream) -> bool {
+async fn wait_for_deletion(mut stream: WatchStream) -> bool {
     while let Ok(Some(message)) = stream.message().await {
         if !message.events().is_empty() || message.canceled() {
             return !message.canceled();

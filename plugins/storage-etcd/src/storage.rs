@@ -106,10 +106,10 @@ impl Storage for EtcdStorage {
         };
         match self.cluster.call(op, Repeat::Forbidden, request).await {
             Ok(response) => outcome(checks, writes, &response),
-            Err(full) if full.kind == ErrorKind::Full => {
+            Err(error) if error.kind == ErrorKind::Full => {
                 match self.written_when_full(op, checks, writes).await {
-                    Ok(written) => written.ok_or(full),
-                    Err(_unknown) => Err(full.maybe_applied()),
+                    Ok(written) => written.ok_or(error),
+                    Err(_unknown) => Err(error.maybe_applied()),
                 }
             }
             Err(error) => Err(error),

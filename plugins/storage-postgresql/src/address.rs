@@ -12,7 +12,7 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{
     error::invalid,
-    tls::{self, Files, Trust},
+    tls::{self, TlsFiles, Verification},
 };
 
 /// Settings of all PostgreSQL sessions.
@@ -25,7 +25,7 @@ const SESSION: &str = "-c default_transaction_isolation=serializable \
      -c enable_seqscan=off -c enable_bitmapscan=off -c jit=off \
      -c plan_cache_mode=force_generic_plan \
      -c tcp_keepalives_idle=5 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3";
-/// Time for connecting to one host, unless the URL sets it. It leaves time to try the next host.
+/// Default timeout for connecting to one database host. It leaves time to try the next host.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
 /// Idle time after which TCP checks a connection, unless the URL sets it.
 const KEEPALIVE: Duration = Duration::from_secs(30);
@@ -44,7 +44,7 @@ impl Address {
         let mut url = url.to_owned();
         let sslmode = take_parameter(&mut url, "sslmode");
         let search_path = take_parameter(&mut url, "search_path");
-        let files = Files {
+        let files = TlsFiles {
             authorities: take_parameter(&mut url, "sslrootcert"),
             certificate: take_parameter(&mut url, "sslcert"),
             key: take_parameter(&mut url, "sslkey"),
@@ -52,15 +52,15 @@ impl Address {
         let has_timeout = url.contains("connect_timeout=");
         let has_keepalive = url.contains("keepalives_idle=");
         let mut config: tokio_postgres::Config = url.parse().map_err(|error| malformed(&error))?;
-        let (mode, trust) = match (sslmode.as_deref(), &files.authorities) {
-            (Some("disable"), _) => (SslMode::Disable, Trust::Everyone),
-            (None | Some("allow" | "prefer"), _) => (SslMode::Prefer, Trust::Everyone),
-            (Some("require"), None) => (SslMode::Require, Trust::Everyone),
-            // As in PostgreSQL's own clients.
+        let (mode, verification) = match (sslmode.as_deref(), &files.authorities) {
+            (Some("disable"), _) => (SslMode::Disable, Verification::Off),
+            (None | Some("allow" | "prefer"), _) => (SslMode::Prefer, Verification::Off),
+            (Some("require"), None) => (SslMode::Require, Verification::Off),
+            // With sslrootcert, `require` means `verify-ca`, as in PostgreSQL's own clients.
             (Some("require"), Some(_)) | (Some("verify-ca"), _) => {
-                (SslMode::Require, Trust::AnyName)
+                (SslMode::Require, Verification::Authority)
             }
-            (Some("verify-full"), _) => (SslMode::Require, Trust::SameName),
+            (Some("verify-full"), _) => (SslMode::Require, Verification::Full),
             (Some(other), _) => {
                 return Err(invalid(format!(
                     "the parameter sslmode of \"connection_url\" must be disable, prefer, require, \
@@ -83,7 +83,7 @@ impl Address {
         if !has_keepalive {
             config.keepalives_idle(KEEPALIVE);
         }
-        Ok(Self { config, tls: tls::connector(trust, &files)? })
+        Ok(Self { config, tls: tls::connector(verification, &files)? })
     }
 }
 

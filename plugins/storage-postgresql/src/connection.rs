@@ -5,7 +5,7 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::{task::AbortHandle, time::timeout};
-use tokio_postgres::{Client, Row, SimpleQueryMessage, Statement, error::SqlState, types::ToSql};
+use tokio_postgres::{Client, SimpleQueryMessage, Statement, error::SqlState};
 
 use crate::{
     address::Address,
@@ -18,7 +18,7 @@ use crate::{
 const FINISH_TIME: Duration = Duration::from_millis(500);
 /// Maximum time for cancelling an SQL statement.
 const CANCEL_TIME: Duration = Duration::from_secs(1);
-/// Returns the reason why a session cannot be used, or null. A standby refuses the statement
+/// SQL query for the reason why a session cannot be used, or null. A standby refuses the query
 /// itself, because the session's transactions are serializable.
 ///
 /// A connection pooler may ignore the session's settings, so the isolation level is checked.
@@ -104,7 +104,7 @@ impl Connection {
         }
     }
 
-    /// Returns the PostgreSQL client, for statements that are not prepared.
+    /// Returns the PostgreSQL client. It runs each statement as a transaction of its own.
     pub(crate) fn client(&self) -> &Client {
         &self.client
     }
@@ -123,15 +123,6 @@ impl Connection {
         let statement = self.client.prepare(&query.sql(&self.server.tables)).await?;
         self.prepared.lock().insert(query, statement.clone());
         Ok(statement)
-    }
-
-    /// Runs an SQL statement as a transaction of its own. Returns after the commit.
-    pub(crate) async fn run(
-        &self,
-        statement: &Statement,
-        arguments: &[&(dyn ToSql + Sync)],
-    ) -> Result<Vec<Row>, tokio_postgres::Error> {
-        self.client.query(statement, arguments).await
     }
 
     /// Waits for an SQL statement whose caller has gone. Cancels it if it does not end soon.

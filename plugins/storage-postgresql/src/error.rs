@@ -1,4 +1,4 @@
-//! Conversion of database errors to the errors of the contract.
+//! Conversion of database errors to plugin errors.
 
 use std::error::Error as _;
 

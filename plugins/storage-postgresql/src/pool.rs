@@ -65,8 +65,8 @@ impl Pool {
         query: Query,
         arguments: &[&(dyn ToSql + Sync)],
     ) -> Result<Vec<Row>> {
-        let mut is_unknown = false;
-        let attempts = self.attempt(query, arguments, &mut is_unknown);
+        let mut may_have_applied = false;
+        let attempts = self.run_with_retries(query, arguments, &mut may_have_applied);
         let error = match timeout_at(Instant::from_std(op.deadline), attempts).await {
             Ok(Ok(rows)) => return Ok(rows),
             Ok(Err(error)) => error,
@@ -78,16 +78,16 @@ impl Pool {
             // The unused connections are probably lost too. Otherwise each would cost a call.
             self.idle.lock().clear();
         }
-        Err(if is_unknown && query.is_write() { error.maybe_applied() } else { error })
+        Err(if may_have_applied && query.is_write() { error.maybe_applied() } else { error })
     }
 
-    /// Runs a statement until concurrent transactions do not prevent it. `is_unknown` is set while
-    /// the statement may take effect without a response.
-    async fn attempt(
+    /// Runs a statement, and repeats it after each serialization failure. `may_have_applied` is set
+    /// while the statement may take effect without a response.
+    async fn run_with_retries(
         self: &Arc<Self>,
         query: Query,
         arguments: &[&(dyn ToSql + Sync)],
-        is_unknown: &mut bool,
+        may_have_applied: &mut bool,
     ) -> Result<Vec<Row>> {
         loop {
             let mut pooled = self.connection().await?;
@@ -95,9 +95,9 @@ impl Pool {
             pooled.state = State::Running;
             let result = match connection.prepare(query).await {
                 Ok(statement) => {
-                    *is_unknown = true;
-                    let result = connection.run(&statement, arguments).await;
-                    *is_unknown = result.as_ref().is_err_and(outcome_is_unknown);
+                    *may_have_applied = true;
+                    let result = connection.client().query(&statement, arguments).await;
+                    *may_have_applied = result.as_ref().is_err_and(outcome_is_unknown);
                     result
                 }
                 Err(error) => Err(error),
@@ -130,7 +130,8 @@ impl Pool {
         let connecting = tokio::spawn(async move {
             let connected = timeout(CONNECT_TIME, pool.server.connect()).await;
             let connected = connected.unwrap_or_else(|_elapsed| {
-                Err(Error::new(ErrorKind::Unavailable, "the database accepts no connection"))
+                let message = format!("cannot connect to PostgreSQL within {CONNECT_TIME:?}");
+                Err(Error::new(ErrorKind::Unavailable, message))
             });
             match connected {
                 Ok(connection) => Ok(PooledConnection {
@@ -149,8 +150,7 @@ impl Pool {
         })
     }
 
-    /// Takes the most recently used idle connection from the pool, so that the others can be
-    /// closed.
+    /// Takes the most recently used idle connection from the pool. Drops lost connections.
     fn take_idle(&self) -> Option<Arc<Connection>> {
         let mut idle = self.idle.lock();
         std::iter::from_fn(|| idle.pop()).find(|connection| !connection.is_closed())

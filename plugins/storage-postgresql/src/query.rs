@@ -30,7 +30,7 @@ impl Tables {
 pub(crate) enum Query {
     /// SQL query that reads the storage entry `$2` in the folder `$1`.
     Get,
-    /// SQL query that lists a storage folder. `batch.rs` and `storage.rs` explain the arguments.
+    /// SQL query that lists a storage folder. The function `list` explains the arguments.
     List,
     /// SQL statement that applies a batch without deletions, the most frequent kind of batch.
     Put,

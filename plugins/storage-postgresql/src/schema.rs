@@ -18,14 +18,16 @@ const OPEN_TIME: Duration = Duration::from_secs(10);
 /// Connects to PostgreSQL and checks that the tables exist. Creates them if the settings allow it.
 /// Returns the connection and a random ID.
 pub(crate) async fn open(server: &Arc<Server>, config: &Config) -> Result<(Connection, Vec<u8>)> {
-    let look = async {
+    let connect = async {
         let connection = server.connect().await?;
-        let (is_complete, id) = look(&connection, config).await?;
+        let (is_complete, id) = check_tables(&connection, config).await?;
         Ok((connection, is_complete, id))
     };
     let (connection, is_complete, id) =
-        timeout(OPEN_TIME, look).await.unwrap_or_else(|_elapsed| {
-            Err(Error::new(ErrorKind::Timeout, format!("no database answers within {OPEN_TIME:?}")))
+        timeout(OPEN_TIME, connect).await.unwrap_or_else(|_elapsed| {
+            let message =
+                format!("PostgreSQL did not answer within {OPEN_TIME:?}; check \"connection_url\"");
+            Err(Error::new(ErrorKind::Timeout, message))
         })?;
     if is_complete {
         return Ok((connection, id));
@@ -60,7 +62,7 @@ pub(crate) async fn open(server: &Arc<Server>, config: &Config) -> Result<(Conne
 
 /// Reports whether all required PostgreSQL tables and columns exist. Also returns a random UUID
 /// that the database generates.
-async fn look(connection: &Connection, config: &Config) -> Result<(bool, Vec<u8>)> {
+async fn check_tables(connection: &Connection, config: &Config) -> Result<(bool, Vec<u8>)> {
     let Tables { entries, changes, locks } = &config.tables;
     let lock_column = match config.ha_enabled {
         true => format!(", (to_regclass('{locks}'), 'valid_until')"),

@@ -99,7 +99,10 @@ impl PostgresqlStorage {
             tokio::spawn(async move {
                 let op = Op::within(TRIM_TIME);
                 if let Err(error) = pool.query(op, Query::TrimChanges, &[]).await {
-                    tracing::debug!(%error, "cannot delete old records of changed keys; the server tries again later");
+                    tracing::debug!(
+                        %error,
+                        "cannot delete old records of changed keys; the server tries again later"
+                    );
                 }
             });
         }

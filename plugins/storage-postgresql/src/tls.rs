@@ -18,20 +18,20 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::error::invalid;
 
-/// The server certificates that the PostgreSQL client accepts.
+/// How strictly the PostgreSQL client verifies the certificate of the server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Trust {
+pub(crate) enum Verification {
     /// Accepts all certificates. The connection is encrypted, but anybody can pretend to be the
     /// server.
-    Everyone,
+    Off,
     /// Accepts server certificates of a trusted authority, for any host name.
-    AnyName,
+    Authority,
     /// Accepts only server certificates that a trusted authority has issued for the host name.
-    SameName,
+    Full,
 }
 
 /// Paths of the PEM files for TLS connections to PostgreSQL.
-pub(crate) struct Files {
+pub(crate) struct TlsFiles {
     /// File with the trusted CA certificates. Those of the system are used if this is `None`.
     pub(crate) authorities: Option<String>,
     /// Path of the TLS client certificate for PostgreSQL, with its chain.
@@ -41,12 +41,12 @@ pub(crate) struct Files {
 }
 
 /// Returns a TLS connector for PostgreSQL with these certificate settings.
-pub(crate) fn connector(trust: Trust, files: &Files) -> Result<MakeRustlsConnect> {
+pub(crate) fn connector(verification: Verification, files: &TlsFiles) -> Result<MakeRustlsConnect> {
     let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier = Verifier {
-        authorities: match trust {
-            Trust::Everyone => None,
-            Trust::AnyName | Trust::SameName => {
+        authorities: match verification {
+            Verification::Off => None,
+            Verification::Authority | Verification::Full => {
                 let roots = Arc::new(authorities(files.authorities.as_deref())?);
                 let builder = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
                 Some(builder.build().map_err(|error| {
@@ -54,7 +54,7 @@ pub(crate) fn connector(trust: Trust, files: &Files) -> Result<MakeRustlsConnect
                 })?)
             }
         },
-        checks_name: trust == Trust::SameName,
+        checks_name: verification == Verification::Full,
         algorithms: provider.signature_verification_algorithms,
     };
     let builder = ClientConfig::builder_with_provider(provider)

@@ -40,13 +40,15 @@ pub(crate) fn ensure(holds: bool, why: impl FnOnce() -> String) -> Verdict {
 
 /// Fails the conformance case if two values differ.
 pub(crate) fn equal<T: Debug + PartialEq>(what: &str, got: T, want: T) -> Verdict {
-    ensure(got == want, || format!("{what}: got {}, want {}", shown(&got), shown(&want)))
+    ensure(got == want, || {
+        format!("{what}: got {}, want {}", abbreviated(&got), abbreviated(&want))
+    })
 }
 
 /// Fails the conformance case if a call did not return an error of this kind.
 pub(crate) fn refused<T: Debug>(what: &str, result: Result<T>, kind: ErrorKind) -> Verdict {
     match result {
-        Ok(value) => fail(format!("{what}: got {}, want the error {kind:?}", shown(&value))),
+        Ok(value) => fail(format!("{what}: got {}, want the error {kind:?}", abbreviated(&value))),
         Err(error) if error.kind != kind => {
             fail(format!("{what}: got the error {:?} ({error}), want {kind:?}", error.kind))
         }
@@ -68,21 +70,34 @@ pub(crate) fn refused_check<T: Debug>(what: &str, result: Result<T>, holds: &[bo
     })
 }
 
+/// Name of a setting that no provider knows.
+pub(crate) const UNKNOWN_SETTING: &str = "no_such_setting";
+
+/// Fails the conformance case unless opening a provider with [`UNKNOWN_SETTING`] failed with an
+/// error that names the setting.
+pub(crate) fn refused_setting<T>(opened: Result<T>) -> Verdict {
+    let Err(error) = opened else { return fail("an unknown setting was accepted") };
+    let kind = error.kind;
+    ensure(kind == ErrorKind::ConfigInvalid && error.message.contains(UNKNOWN_SETTING), || {
+        format!("got {kind:?} ({error}), want config_invalid with the name {UNKNOWN_SETTING}")
+    })
+}
+
 /// Waits for all tasks. Fails the conformance case if a task fails.
-pub(crate) async fn joined(mut tasks: JoinSet<Verdict>) -> Verdict {
+pub(crate) async fn join_all(mut tasks: JoinSet<Verdict>) -> Verdict {
     while let Some(ended) = tasks.join_next().await {
-        finished(ended)?;
+        task_result(ended)?;
     }
     Ok(())
 }
 
 /// Returns the result of a finished task. A panic in the task fails the conformance case.
-pub(crate) fn finished<T>(ended: Result<Verdict<T>, JoinError>) -> Verdict<T> {
+pub(crate) fn task_result<T>(ended: Result<Verdict<T>, JoinError>) -> Verdict<T> {
     ended.unwrap_or_else(|error| fail(format!("a client panicked: {error}")))
 }
 
 /// Formats a value for a failure message. Truncates long values.
-pub(crate) fn shown(value: &impl Debug) -> String {
+pub(crate) fn abbreviated(value: &impl Debug) -> String {
     const SHOWN_MAX: usize = 300;
     let text = format!("{value:?}");
     match text.char_indices().nth(SHOWN_MAX) {

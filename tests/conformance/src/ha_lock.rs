@@ -18,7 +18,7 @@ mod faults;
 mod holding;
 
 /// Timeout of one call to the HA lock under test.
-const CALL: Duration = Duration::from_secs(10);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum time until an expired HA lock is free.
 const EXPIRY_LATE_MAX: Duration = Duration::from_secs(5);
 /// Pause before the next lock attempt, because a provider may return before the deadline.
@@ -70,7 +70,7 @@ struct Grant {
     /// Time until which the HA lock excludes all other owners.
     until: Instant,
     /// Whether the HA lock was granted for a guaranteed, non-zero time.
-    is_promise: bool,
+    is_guaranteed: bool,
 }
 
 // === impl Suite ===
@@ -111,12 +111,12 @@ impl Context<'_> {
 
     /// Acquires the HA lock. Waits until its holder has released it or it has expired.
     async fn acquire(&self, lock: &Arc<dyn HaLock>, owner: &str, ttl: Duration) -> Verdict<Grant> {
-        let patience = self.ttl + EXPIRY_LATE_MAX;
-        let end = Instant::now() + patience;
+        let wait_max = self.ttl + EXPIRY_LATE_MAX;
+        let end = Instant::now() + wait_max;
         loop {
             let left = end.saturating_duration_since(Instant::now());
             ensure(!left.is_zero(), || {
-                format!("{owner:?} has not got the lock after {patience:?}")
+                format!("{owner:?} has not got the lock after {wait_max:?}")
             })?;
             if let Some(grant) = self.try_acquire(lock, owner, ttl, left).await? {
                 return Ok(grant);
@@ -195,10 +195,10 @@ fn grant(
     let answered = Instant::now();
     let Some(granted) = result? else { return Ok(None) };
     ensure(granted <= ttl, || format!("{granted:?} were granted for a time to live of {ttl:?}"))?;
-    Ok(Some(Grant { answered, until: requested + granted, is_promise: !granted.is_zero() }))
+    Ok(Some(Grant { answered, until: requested + granted, is_guaranteed: !granted.is_zero() }))
 }
 
 /// Returns the context, with a deadline, for one call to the HA lock.
 fn op() -> Op {
-    Op::within(CALL)
+    Op::within(CALL_TIMEOUT)
 }

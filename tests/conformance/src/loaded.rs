@@ -62,14 +62,14 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     runner.case("A04", "a second copy of the file can be loaded beside the first", copy).await;
     let versions = copies(factory, &prefix, &[SimulatedHost::Older, SimulatedHost::Newer]);
     runner.case("A05", "older and newer servers can load the file", versions).await;
-    let caller = async {
+    let nonblocking = async {
         match factory.symbols() {
             None => skip("the server interrupts components"),
-            Some(_) => calls::return_soon(&factory.open().await?, &prefix).await,
+            Some(_) => calls::ensure_nonblocking(&factory.open().await?, &prefix).await,
         }
     };
     runner
-        .case("A07", "functions do not block if the plugin declares SR_NONBLOCKING", caller)
+        .case("A07", "functions do not block if the plugin declares SR_NONBLOCKING", nonblocking)
         .await;
     // This case is the last one, because the other cases may have had side effects.
     let unchanged = process_is_unchanged(factory);
@@ -98,19 +98,21 @@ async fn copies(factory: &dyn Factory, prefix: &str, hosts: &[SimulatedHost]) ->
             Some(Err(error)) if error.kind == ErrorKind::Conflict => continue,
             Some(copy) => copy?,
         };
-        calls::answers(&copy, prefix, 1).await?;
-        calls::answers(&first, prefix, 2).await?;
+        calls::round_trip(&copy, prefix, 1).await?;
+        calls::round_trip(&first, prefix, 2).await?;
         if let Some(storage) = &copy.storage {
             storage.close().await?;
         }
         drop(copy);
-        calls::answers(&first, prefix, 3).await?;
+        calls::round_trip(&first, prefix, 3).await?;
     }
     Ok(())
 }
 
 async fn process_is_unchanged(factory: &dyn Factory) -> Verdict {
-    let Some(before) = factory.before() else { return skip("a component cannot change them") };
+    let Some(before) = factory.before() else {
+        return skip("a component cannot change the process");
+    };
     match ProcessState::now().difference(&before) {
         None => Ok(()),
         Some(what) => fail(format!("the plugin has changed {what}")),

@@ -125,7 +125,7 @@ impl Proxy {
 
     /// Makes the proxy forward all data, including held data.
     pub fn pass(&self) {
-        self.shared.unlimited(|state| {
+        self.shared.clear_limit_and(|state| {
             state.mode = Mode::Pass;
             state.cut_off.clear();
         });
@@ -133,7 +133,7 @@ impl Proxy {
 
     /// Closes all proxy connections. Discards held data, and forwards the data of new connections.
     pub fn reset(&self) {
-        self.shared.unlimited(|state| {
+        self.shared.clear_limit_and(|state| {
             state.mode = Mode::Pass;
             state.cut_off.clear();
             state.generation += 1;
@@ -214,7 +214,7 @@ impl Shared {
     }
 
     /// Removes the limit on forwarded bytes, and changes the state of the proxy.
-    fn unlimited(&self, change: impl FnOnce(&mut State)) {
+    fn clear_limit_and(&self, change: impl FnOnce(&mut State)) {
         let mut limit = self.limit.lock();
         *limit = None;
         self.state.send_modify(change);
@@ -234,7 +234,7 @@ impl Shared {
 
     /// Returns how many of these bytes the proxy forwards before its byte limit, and what it does
     /// then. Returns `None` if it forwards all of them.
-    fn reached(&self, direction: Direction, bytes: usize) -> Option<(usize, AfterLimit)> {
+    fn consume_limit(&self, direction: Direction, bytes: usize) -> Option<(usize, AfterLimit)> {
         let mut limit = self.limit.lock();
         let current = limit.as_mut().filter(|limit| limit.direction == direction)?;
         if bytes <= current.bytes_left {
@@ -277,8 +277,8 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
     service.set_nodelay(true)?;
     let (from_provider, to_provider) = provider.into_split();
     let (from_service, to_service) = service.into_split();
-    let up = Pump { shared, generation, client, direction: Direction::Up };
-    let down = Pump { shared, generation, client, direction: Direction::Down };
+    let up = Forwarder { shared, generation, client, direction: Direction::Up };
+    let down = Forwarder { shared, generation, client, direction: Direction::Down };
     tokio::select! {
         ended = up.run(from_provider, to_service) => ended,
         ended = down.run(from_service, to_provider) => ended,
@@ -286,7 +286,7 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
 }
 
 /// Forwards the data of a proxy connection in one direction.
-struct Pump<'a> {
+struct Forwarder<'a> {
     shared: &'a Shared,
     generation: u64,
     /// IP address of the client, a provider or a cluster node, that has connected to the proxy.
@@ -294,7 +294,7 @@ struct Pump<'a> {
     direction: Direction,
 }
 
-impl Pump<'_> {
+impl Forwarder<'_> {
     async fn run(self, mut from: OwnedReadHalf, mut to: OwnedWriteHalf) -> io::Result<()> {
         let mut ended = self.shared.state.subscribe();
         let mut buffer = vec![0; CHUNK_BYTES];
@@ -309,7 +309,7 @@ impl Pump<'_> {
                 return Ok(());
             }
             self.shared.received(self.direction).fetch_add(read, Ordering::SeqCst);
-            self.carry(buffer.get(..read).unwrap_or_default(), &mut to).await?;
+            self.forward(buffer.get(..read).unwrap_or_default(), &mut to).await?;
         }
     }
 
@@ -322,7 +322,7 @@ impl Pump<'_> {
         state.wait_for(is_over).await.map(drop).map_err(io::Error::other)
     }
 
-    async fn carry(&self, mut bytes: &[u8], to: &mut OwnedWriteHalf) -> io::Result<()> {
+    async fn forward(&self, mut bytes: &[u8], to: &mut OwnedWriteHalf) -> io::Result<()> {
         while !bytes.is_empty() {
             bytes = match self.mode().await? {
                 Mode::Discard => &[],
@@ -354,7 +354,7 @@ impl Pump<'_> {
 
     /// Forwards data up to the proxy's byte limit. Returns the rest, which must be held.
     async fn pass<'b>(&self, bytes: &'b [u8], to: &mut OwnedWriteHalf) -> io::Result<&'b [u8]> {
-        let Some((allowed, then)) = self.shared.reached(self.direction, bytes.len()) else {
+        let Some((allowed, then)) = self.shared.consume_limit(self.direction, bytes.len()) else {
             to.write_all(bytes).await?;
             return Ok(&[]);
         };

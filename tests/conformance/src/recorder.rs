@@ -7,7 +7,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use plugin_api::{HaLock, Result, Seal, Storage};
+use plugin_api::{Error, HaLock, Result, Seal, Storage};
 
 use crate::{Latency, canary::Canaries};
 
@@ -28,7 +28,7 @@ pub(crate) struct Recorder {
 }
 
 /// A provider whose calls are recorded.
-pub(crate) struct Recorded<T: ?Sized> {
+pub(crate) struct RecordedProvider<T: ?Sized> {
     inner: Arc<T>,
     recorder: Arc<Recorder>,
 }
@@ -41,17 +41,17 @@ impl Recorder {
 
     /// Returns a storage whose calls are recorded.
     pub(crate) fn storage(self: &Arc<Self>, inner: Arc<dyn Storage>) -> Arc<dyn Storage> {
-        Arc::new(Recorded { inner, recorder: self.clone() })
+        Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
     /// Returns an HA lock whose calls are recorded.
     pub(crate) fn lock(self: &Arc<Self>, inner: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
-        Arc::new(Recorded { inner, recorder: self.clone() })
+        Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
     /// Returns a seal whose calls are recorded.
     pub(crate) fn seal(self: &Arc<Self>, inner: Arc<dyn Seal>) -> Arc<dyn Seal> {
-        Arc::new(Recorded { inner, recorder: self.clone() })
+        Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
     /// Returns the secret texts that must not leak in this conformance run.
@@ -75,23 +75,24 @@ impl Recorder {
     where
         F: Future<Output = Result<T>>,
     {
-        let begun = Instant::now();
+        let started = Instant::now();
         let result = start().await;
-        self.note(call, begun, &result);
+        self.record_latency(call, started.elapsed());
+        if let Err(error) = &result {
+            self.record_leak(call, error);
+        }
         result
     }
 
-    /// Records the latency of a finished provider call, and any secret in its error.
-    fn note<T>(&self, call: &'static str, begun: Instant, result: &Result<T>) {
-        let time = begun.elapsed();
-        {
-            let mut samples = self.samples.lock();
-            let times = samples.entry(call).or_default();
-            if times.len() < SAMPLES_MAX {
-                times.push(time);
-            }
+    fn record_latency(&self, call: &'static str, time: Duration) {
+        let mut samples = self.samples.lock();
+        let times = samples.entry(call).or_default();
+        if times.len() < SAMPLES_MAX {
+            times.push(time);
         }
-        let Err(error) = result else { return };
+    }
+
+    fn record_leak(&self, call: &str, error: &Error) {
         if let Some(secret) = self.canaries.found_in(&error.message) {
             let mut leaks = self.leaks.lock();
             if leaks.len() < LEAKS_MAX {
@@ -102,7 +103,7 @@ impl Recorder {
 }
 
 /// Returns the number of calls and the percentiles of their times.
-pub(crate) fn latency(call: &'static str, times: &mut [Duration]) -> Latency {
+fn latency(call: &'static str, times: &mut [Duration]) -> Latency {
     times.sort_unstable();
     let at = |percent: usize| {
         let index = (times.len() * percent).div_ceil(100).saturating_sub(1);

@@ -42,11 +42,11 @@ impl<'a> Runner<'a> {
 
     /// Returns the key prefix of a conformance case, which ends in `/`.
     pub(crate) fn prefix(&self, id: &str) -> String {
-        format!("{}{id}/", self.all())
+        format!("{}{id}/", self.run_prefix())
     }
 
     /// Returns the key prefix of the conformance run, which ends in `/`.
-    pub(crate) fn all(&self) -> String {
+    pub(crate) fn run_prefix(&self) -> String {
         format!("conformance/{:08x}/", self.options.seed as u32)
     }
 

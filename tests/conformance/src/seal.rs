@@ -18,7 +18,7 @@ mod service;
 mod wrapping;
 
 /// Timeout of one call to the seal under test.
-const CALL: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs all seal conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
@@ -79,7 +79,13 @@ impl Context<'_> {
 }
 
 /// Fails the conformance case if the seal does not decrypt a blob to the expected plaintext.
-async fn opens(seal: &Arc<dyn Seal>, blob: &Blob, aad: &[u8], want: &[u8], what: &str) -> Verdict {
+async fn ensure_decrypts(
+    seal: &Arc<dyn Seal>,
+    blob: &Blob,
+    aad: &[u8],
+    want: &[u8],
+    what: &str,
+) -> Verdict {
     let plaintext = seal.unwrap(op(), blob, aad).await?;
     // The message must not contain the plaintexts, because some may be real secrets.
     ensure(plaintext.expose().as_slice() == want, || format!("{what} decrypts to a wrong value"))
@@ -87,5 +93,5 @@ async fn opens(seal: &Arc<dyn Seal>, blob: &Blob, aad: &[u8], want: &[u8], what:
 
 /// Returns the context, with a deadline, for one call to the seal.
 fn op() -> Op {
-    Op::within(CALL)
+    Op::within(CALL_TIMEOUT)
 }

@@ -13,7 +13,7 @@ use plugin_api::{Capabilities, Check, Entry, Op, Result, Storage, Version, Write
 pub use crate::storage::factory::Factory;
 use crate::{
     Class, Options, Random, Report,
-    case::{Verdict, fail, skip},
+    case::{Verdict, ensure, fail, skip},
     runner::Runner,
 };
 
@@ -33,7 +33,7 @@ mod undeclared;
 mod versions;
 
 /// Timeout of one call to the storage under test.
-const CALL: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs all storage conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
@@ -117,7 +117,7 @@ impl Suite<'_> {
     ) {
         let (factory, recorder) = (self.factory, self.runner.recorder.clone());
         let (class, seed) = (self.runner.options.class, self.runner.seed(id));
-        let (prefix, all) = (self.runner.prefix(id), self.runner.all());
+        let (prefix, run_prefix) = (self.runner.prefix(id), self.runner.run_prefix());
         let mut declared = None;
         let attempt = async {
             let storage = factory.open().await?;
@@ -126,7 +126,7 @@ impl Suite<'_> {
             let setup = Setup { factory, class, caps, prefix, seed };
             let verdict = body(setup, recorder.storage(storage)).await;
             let storage = factory.open().await?;
-            let cleaned = clean(&*storage, &all).await;
+            let cleaned = clean(&*storage, &run_prefix).await;
             verdict.and(cleaned)
         };
         self.runner.case(id, title, attempt).await;
@@ -147,16 +147,12 @@ async fn clean(storage: &dyn Storage, prefix: &str) -> Verdict {
         }
     }
     let left = walk(storage, prefix, 0).await?;
-    if left.is_empty() {
-        Ok(())
-    } else {
-        fail(format!("{left:?} are listed after all keys were deleted"))
-    }
+    ensure(left.is_empty(), || format!("{left:?} are listed after all keys were deleted"))
 }
 
 /// Returns the context, with a deadline, for one call to the storage.
 fn op() -> Op {
-    Op::within(CALL)
+    Op::within(CALL_TIMEOUT)
 }
 
 /// Returns the value of a storage key without its version.
@@ -215,6 +211,15 @@ impl Setup<'_> {
     /// Returns the count `quick` or `full`, depending on the size of the conformance run.
     fn sized(&self, quick: usize, full: usize) -> usize {
         self.class.sized(quick, full)
+    }
+
+    /// Drops the last reference to a storage instance, as in a crash, and opens the storage again.
+    /// Skips the conformance case if the factory cannot do this.
+    async fn reopen(&self, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
+        match self.factory.reopen(storage).await? {
+            Some(storage) => Ok(storage),
+            None => skip("the factory cannot reopen the storage"),
+        }
     }
 
     /// Skips the conformance case unless batches can have this many writes.

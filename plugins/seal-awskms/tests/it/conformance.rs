@@ -25,13 +25,13 @@ const GOLDEN: &str = concat!(
 );
 
 /// Factory that opens the seal for the conformance suite.
-struct Kms {
+struct KmsFactory {
     /// ARN of the current KMS key.
     key: Mutex<String>,
 }
 
 #[async_trait]
-impl Factory for Kms {
+impl Factory for KmsFactory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
         self.open_at(&AWS.host()).await
     }
@@ -91,7 +91,7 @@ impl Factory for Kms {
 }
 
 #[async_trait]
-impl Network<dyn Seal> for Kms {
+impl Network<dyn Seal> for KmsFactory {
     fn upstream(&self) -> String {
         AWS.host()
     }
@@ -102,7 +102,7 @@ impl Network<dyn Seal> for Kms {
     }
 }
 
-impl Environment for Kms {
+impl Environment for KmsFactory {
     fn secrets(&self) -> Vec<String> {
         vec![KEY[1].1.to_owned()]
     }
@@ -117,7 +117,7 @@ async fn the_seal_conforms() {
     let key = AWS.create_key().await;
     let alias = AWS.client().create_alias().alias_name(ALIAS).target_key_id(&key);
     alias.send().await.unwrap();
-    let report = all(&Kms { key: Mutex::new(key) }).await;
+    let report = all(&KmsFactory { key: Mutex::new(key) }).await;
     println!("{report}");
     report.assert_ok();
 }

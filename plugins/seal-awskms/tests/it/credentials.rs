@@ -38,7 +38,7 @@ fn instance(head: &str) -> (u16, String) {
 }
 
 /// Opens the AWS KMS seal, and returns the access key and the region that it uses in a request.
-async fn used(settings: &[(&str, &str)], variables: &[(&str, &str)]) -> String {
+async fn key_and_region(settings: &[(&str, &str)], variables: &[(&str, &str)]) -> String {
     let url = stub::serve(instance).await;
     let settings = [&[("kms_key_id", "k"), ("endpoint", url.as_str())][..], settings].concat();
     let metadata = [("AWS_EC2_METADATA_SERVICE_ENDPOINT", url.as_str())];
@@ -55,14 +55,14 @@ const VARIABLES: [(&str, &str); 4] = [
 
 #[tokio::test]
 async fn settings_replace_variables() {
-    assert_eq!(used(&[], &VARIABLES).await, "VARIABLE with a token in eu-west-1");
+    assert_eq!(key_and_region(&[], &VARIABLES).await, "VARIABLE with a token in eu-west-1");
     let key = [("access_key", "SETTING"), ("secret_key", "s"), ("region", "eu-west-2")];
-    assert_eq!(used(&key, &VARIABLES).await, "SETTING in eu-west-2");
+    assert_eq!(key_and_region(&key, &VARIABLES).await, "SETTING in eu-west-2");
 }
 
 #[tokio::test]
 async fn an_instance_has_credentials_and_a_region() {
-    assert_eq!(used(&[], &[]).await, "INSTANCE with a token in eu-north-1");
+    assert_eq!(key_and_region(&[], &[]).await, "INSTANCE with a token in eu-north-1");
 }
 
 #[tokio::test]
@@ -73,7 +73,7 @@ async fn a_profile_replaces_variables() {
     fs::write(&file, profile).unwrap();
     let file = file.to_str().unwrap();
     let settings = [("shared_creds_filename", file), ("shared_creds_profile", "backup")];
-    assert_eq!(used(&settings, &VARIABLES).await, "PROFILE in eu-west-1");
+    assert_eq!(key_and_region(&settings, &VARIABLES).await, "PROFILE in eu-west-1");
 }
 
 #[tokio::test]
@@ -81,13 +81,13 @@ async fn a_role_is_assumed() {
     let sts = AWS.url();
     let variables = [&VARIABLES[..], &[("AWS_ENDPOINT_URL_STS", sts.as_str())]].concat();
     let role = [("role_arn", "arn:aws:iam::123456789012:role/r"), ("role_session_name", "seal")];
-    let key = used(&role, &variables).await;
+    let key = key_and_region(&role, &variables).await;
     assert!(key.starts_with("ASIA") && key.ends_with(" with a token in eu-west-1"), "{key}");
     // The role of a Kubernetes pod needs no access key.
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(file.path(), "token").unwrap();
     let file = [("web_identity_token_file", file.path().to_str().unwrap())];
-    let key = used(&[&role[..], &file].concat(), &variables[3..]).await;
+    let key = key_and_region(&[&role[..], &file].concat(), &variables[3..]).await;
     assert!(key.starts_with("ASIA") && key.ends_with(" with a token in eu-west-1"), "{key}");
 }
 

@@ -6,7 +6,7 @@ use seal::{BlobInfo, open_envelope, seal_envelope};
 use crate::aws::{AWS, GOLDEN_KEY, op};
 
 /// Stored root keys that the KMS library of Vault (`go-kms-wrapping` of HashiCorp, 2.0.11) and the
-/// one of OpenBao (commit a8ac4b0) have wrapped with the golden key. Each root key is 32 times 7.
+/// one of OpenBao (commit a8ac4b0) have wrapped with `GOLDEN_KEY`. All their 32 bytes are 7.
 const VAULT: &str = concat!(
     "0a40e4916eeec423a4fd6e248e12dbf2bdd8a3d60b143e60814bcf927405f961b1eb72b9bca640cc449984616e09",
     "9714c7b94850ce7eb448a5809c435cc84a72310a120c40eeb186a855dc4f781e0a192ab10108011a4b61726e3a61",

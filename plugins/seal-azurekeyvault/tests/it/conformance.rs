@@ -19,10 +19,10 @@ use crate::{
 };
 
 /// Factory that opens the seal for the conformance suite.
-struct Vault(Azure);
+struct AzureFactory(Azure);
 
 #[async_trait]
-impl Factory for Vault {
+impl Factory for AzureFactory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
         Ok(self.0.open().await)
     }
@@ -64,7 +64,7 @@ impl Factory for Vault {
 }
 
 #[async_trait]
-impl Network<dyn Seal> for Vault {
+impl Network<dyn Seal> for AzureFactory {
     fn upstream(&self) -> String {
         self.0.address()
     }
@@ -74,7 +74,7 @@ impl Network<dyn Seal> for Vault {
     }
 }
 
-impl Environment for Vault {
+impl Environment for AzureFactory {
     fn secrets(&self) -> Vec<String> {
         vec![CLIENT_SECRET.to_owned()]
     }
@@ -86,7 +86,7 @@ impl Environment for Vault {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_seal_conforms() {
-    let report = all(&Vault(Azure::start().await)).await;
+    let report = all(&AzureFactory(Azure::start().await)).await;
     println!("{report}");
     report.assert_ok();
 }

@@ -18,7 +18,7 @@ use tracing_subscriber::filter::LevelFilter;
 use crate::log;
 
 /// Maximum time until an etcd cluster works after its start.
-const START: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An etcd cluster on this machine. Dropping it ends its processes and deletes its data.
 pub(crate) struct Cluster {
@@ -174,7 +174,11 @@ impl Cluster {
                     break;
                 }
                 let log = self.folder.path().join(format!("m{n}.log"));
-                assert!(start.elapsed() < START, "{}", std::fs::read_to_string(log).unwrap());
+                assert!(
+                    start.elapsed() < START_TIMEOUT,
+                    "{}",
+                    std::fs::read_to_string(log).unwrap()
+                );
                 sleep(Duration::from_millis(50)).await;
             }
         }

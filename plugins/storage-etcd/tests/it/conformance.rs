@@ -11,12 +11,12 @@ use plugin_api::{HaLock, Opened, Result, Storage};
 use crate::cluster::{Cluster, open};
 
 /// Factory that opens the storage and the HA lock for the conformance suites.
-struct Member(Cluster);
+struct EtcdFactory(Cluster);
 
-impl Member {
+impl EtcdFactory {
     async fn opened_at(&self, host: &str) -> Result<Opened> {
         let address = format!("http://{host}");
-        // Without `sync = false`, the provider would find the way around the proxy of the suite.
+        // Without `sync = false`, the provider would bypass the proxy of the suite.
         open(&[("address", &address), ("sync", "false"), ("ha_enabled", "true")]).await
     }
 
@@ -30,7 +30,7 @@ impl Member {
 }
 
 #[async_trait]
-impl storage::Factory for Member {
+impl storage::Factory for EtcdFactory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         self.storage().await
     }
@@ -59,7 +59,7 @@ impl storage::Factory for Member {
 }
 
 #[async_trait]
-impl ha_lock::Factory for Member {
+impl ha_lock::Factory for EtcdFactory {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
         self.lock().await
     }
@@ -83,7 +83,7 @@ impl ha_lock::Factory for Member {
 }
 
 #[async_trait]
-impl Network<dyn Storage> for Member {
+impl Network<dyn Storage> for EtcdFactory {
     fn upstream(&self) -> String {
         self.0.host(0)
     }
@@ -99,7 +99,7 @@ impl Network<dyn Storage> for Member {
 }
 
 #[async_trait]
-impl Network<dyn HaLock> for Member {
+impl Network<dyn HaLock> for EtcdFactory {
     fn upstream(&self) -> String {
         self.0.host(0)
     }
@@ -110,7 +110,7 @@ impl Network<dyn HaLock> for Member {
 }
 
 #[async_trait]
-impl Environment for Member {
+impl Environment for EtcdFactory {
     async fn restart(&self) -> Result<bool> {
         self.0.kill(0);
         self.0.run(0);
@@ -121,14 +121,14 @@ impl Environment for Member {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_storage_conforms() {
-    let report = storage::all(&Member(Cluster::start(1, &[]).await)).await;
+    let report = storage::all(&EtcdFactory(Cluster::start(1, &[]).await)).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_lock_conforms() {
-    let report = ha_lock::all(&Member(Cluster::start(1, &[]).await)).await;
+    let report = ha_lock::all(&EtcdFactory(Cluster::start(1, &[]).await)).await;
     println!("{report}");
     report.assert_ok();
 }
@@ -137,8 +137,8 @@ async fn the_lock_conforms() {
 /// election timeout.
 #[tokio::test]
 async fn a_short_time_to_live_is_granted() {
-    let member = Member(Cluster::start(1, &[]).await);
-    let (lock, ttl) = (member.lock().await.unwrap(), Duration::from_millis(300));
+    let factory = EtcdFactory(Cluster::start(1, &[]).await);
+    let (lock, ttl) = (factory.lock().await.unwrap(), Duration::from_millis(300));
     let granted = lock.acquire(crate::cluster::op(), "core/lock", "one", ttl).await.unwrap();
     assert_eq!(granted, Some(ttl));
 }

@@ -19,7 +19,7 @@ use crate::{
 const PASSWORD: &str = "canary-password-5d1c";
 
 /// An etcd member that requires a client certificate, a user and a password.
-struct Secured {
+struct SecuredCluster {
     cluster: Cluster,
     ca: String,
     cert: String,
@@ -53,7 +53,7 @@ async fn enable_users(cluster: &Cluster, options: ConnectOptions) {
     client.auth_enable().await.unwrap();
 }
 
-impl Secured {
+impl SecuredCluster {
     async fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         write_certificates(folder.path());
@@ -89,7 +89,7 @@ impl Secured {
 }
 
 #[async_trait]
-impl storage::Factory for Secured {
+impl storage::Factory for SecuredCluster {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         self.open_at(&self.cluster.host(0)).await
     }
@@ -108,7 +108,7 @@ impl storage::Factory for Secured {
 }
 
 #[async_trait]
-impl Network<dyn Storage> for Secured {
+impl Network<dyn Storage> for SecuredCluster {
     fn upstream(&self) -> String {
         self.cluster.host(0)
     }
@@ -126,7 +126,7 @@ impl Network<dyn Storage> for Secured {
     }
 }
 
-impl Environment for Secured {
+impl Environment for SecuredCluster {
     fn secrets(&self) -> Vec<String> {
         vec![PASSWORD.to_owned(), fs::read_to_string(&self.key).unwrap()]
     }
@@ -141,14 +141,14 @@ async fn a_secured_cluster_conforms() {
     let mut options = Options::of(Class::Quick);
     // Single keys, listings, versions, reports of changes, errors of the network and their texts.
     options.only = ["S", "L01", "V", "B03", "G01", "F", "Y05"].map(str::to_owned).into();
-    let report = storage::run(&Secured::start().await, &options).await;
+    let report = storage::run(&SecuredCluster::start().await, &options).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_are_renewed() {
-    let secured = Secured::start().await;
+    let secured = SecuredCluster::start().await;
     let storage = storage::Factory::open(&secured).await.unwrap();
     let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
     storage.put(op(), "k", Bytes::from("1")).await.unwrap();
@@ -170,7 +170,7 @@ async fn tokens_are_renewed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_rights_are_explained() {
-    let secured = Secured::start().await;
+    let secured = SecuredCluster::start().await;
     let address = secured.cluster.address(0);
     let user = [("username", "vault"), ("password", PASSWORD)];
     let elsewhere = [&user[..], &[("path", "/elsewhere")]].concat();

@@ -7,13 +7,13 @@ use conformance::{Environment, Network};
 use plugin_api::{HaLock, Opened, Provider, Result, Settings, Storage};
 use storage_postgresql::PostgresqlProvider;
 
-use crate::server::{PASSWORD, Postgres, Stop};
+use crate::server::{PASSWORD, Postgres, ShutdownMode};
 
 /// Maximum number of database connections of one storage.
 const CONNECTIONS_MAX: usize = 20;
 
 /// Factory that opens the storage and the HA lock for the conformance suites.
-struct Instances {
+struct PostgresFactory {
     server: Postgres,
 }
 
@@ -35,19 +35,19 @@ fn lock(opened: Opened) -> Arc<dyn HaLock> {
 }
 
 #[async_trait]
-impl Environment for Instances {
+impl Environment for PostgresFactory {
     fn secrets(&self) -> Vec<String> {
         vec![PASSWORD.to_owned()]
     }
 
     async fn restart(&self) -> Result<bool> {
-        self.server.restart(Stop::Fast);
+        self.server.restart(ShutdownMode::Fast);
         Ok(true)
     }
 }
 
 #[async_trait]
-impl conformance::storage::Factory for Instances {
+impl conformance::storage::Factory for PostgresFactory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         open_at(&self.server.address()).await.map(storage)
     }
@@ -75,7 +75,7 @@ impl conformance::storage::Factory for Instances {
 }
 
 #[async_trait]
-impl Network<dyn Storage> for Instances {
+impl Network<dyn Storage> for PostgresFactory {
     fn upstream(&self) -> String {
         self.server.address()
     }
@@ -106,7 +106,7 @@ impl Network<dyn Storage> for Instances {
 }
 
 #[async_trait]
-impl conformance::ha_lock::Factory for Instances {
+impl conformance::ha_lock::Factory for PostgresFactory {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
         open_at(&self.server.address()).await.map(lock)
     }
@@ -130,7 +130,7 @@ impl conformance::ha_lock::Factory for Instances {
 }
 
 #[async_trait]
-impl Network<dyn HaLock> for Instances {
+impl Network<dyn HaLock> for PostgresFactory {
     fn upstream(&self) -> String {
         self.server.address()
     }
@@ -142,16 +142,16 @@ impl Network<dyn HaLock> for Instances {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn storage_conforms() {
-    let instances = Instances { server: Postgres::start() };
-    let report = conformance::storage::all(&instances).await;
+    let factory = PostgresFactory { server: Postgres::start() };
+    let report = conformance::storage::all(&factory).await;
     println!("{report}");
     report.assert_ok();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lock_conforms() {
-    let instances = Instances { server: Postgres::start() };
-    let report = conformance::ha_lock::all(&instances).await;
+    let factory = PostgresFactory { server: Postgres::start() };
+    let report = conformance::ha_lock::all(&factory).await;
     println!("{report}");
     report.assert_ok();
 }

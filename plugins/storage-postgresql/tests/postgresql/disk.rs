@@ -8,9 +8,9 @@ use plugin_api::{ErrorKind, Write};
 use crate::server::{Postgres, op};
 
 /// A mounted file system in memory. Dropping it unmounts it.
-struct Mounted(String);
+struct Tmpfs(String);
 
-impl Mounted {
+impl Tmpfs {
     fn new(path: String) -> Option<Self> {
         std::fs::create_dir(&path).unwrap();
         let mut mount = Command::new("mount");
@@ -20,7 +20,7 @@ impl Mounted {
     }
 }
 
-impl Drop for Mounted {
+impl Drop for Tmpfs {
     fn drop(&mut self) {
         let _ = Command::new("umount").args(["--lazy", &self.0]).status();
     }
@@ -30,7 +30,7 @@ impl Drop for Mounted {
 async fn a_full_disk_is_reported_and_reads_go_on() {
     let server = Postgres::start();
     let path = server.path("small").display().to_string();
-    let Some(_small) = Mounted::new(path.clone()) else {
+    let Some(_small) = Tmpfs::new(path.clone()) else {
         println!("skipped: only root can mount a small file system");
         return;
     };
@@ -38,9 +38,7 @@ async fn a_full_disk_is_reported_and_reads_go_on() {
     server.sql("ALTER ROLE strongroom SET default_tablespace = small");
     let storage = server.storage().await;
     // Random numbers, because PostgreSQL compresses values.
-    let mut random = conformance::Random::new(1);
-    let value: Vec<u8> = (0..100_000).map(|_| random.next_u64() as u8).collect();
-    let value = Bytes::from(value);
+    let value = Bytes::from(conformance::Random::new(1).bytes(100_000));
     let mut written = 0;
     let error = loop {
         let put = |name: &str| Write::Put(format!("{written}/{name}"), value.clone());

@@ -13,7 +13,7 @@ use plugin_api::{Check, ErrorKind, Provider, Settings, Storage, Version, Write};
 use storage_postgresql::PostgresqlProvider;
 use tokio::{task::JoinSet, time::sleep};
 
-use crate::server::{Postgres, Stop, op};
+use crate::server::{Postgres, ShutdownMode, op};
 
 /// Number of concurrent writers. Each has its own counter.
 const WRITERS: usize = 8;
@@ -71,8 +71,8 @@ async fn a_lost_server_loses_no_write() {
     for round in 0..9 {
         sleep(Duration::from_millis(300)).await;
         match round % 3 {
-            0 => server.restart(Stop::Fast),
-            1 => server.restart(Stop::Immediate),
+            0 => server.restart(ShutdownMode::Fast),
+            1 => server.restart(ShutdownMode::Immediate),
             _ => {
                 _ = server.sql(
                     "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity
@@ -129,7 +129,7 @@ async fn a_standby_is_refused() {
     let server = Postgres::start();
     server.storage().await;
     std::fs::write(server.path("data/standby.signal"), "").unwrap();
-    server.restart(Stop::Fast);
+    server.restart(ShutdownMode::Fast);
     let error = server.open(&[]).await.err().unwrap();
     assert!(error.kind == ErrorKind::Unavailable && error.retryable, "{error:?}");
     assert!(error.message.contains("is a standby"), "{error:?}");

@@ -30,7 +30,7 @@ pub(crate) struct Postgres {
 
 /// Shutdown mode of a PostgreSQL server.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Stop {
+pub(crate) enum ShutdownMode {
     /// PostgreSQL shutdown that ends all connections and writes a checkpoint.
     Fast,
     /// PostgreSQL shutdown that ends all processes at once, like a crash.
@@ -82,7 +82,7 @@ impl Postgres {
     }
 
     /// Stops the PostgreSQL server and starts it again.
-    pub(crate) fn restart(&self, stop: Stop) {
+    pub(crate) fn restart(&self, stop: ShutdownMode) {
         let mut process = self.process.lock();
         end(&mut process, stop);
         *process = launch(self.folder.path(), self.port);
@@ -136,7 +136,7 @@ impl Postgres {
 
 impl Drop for Postgres {
     fn drop(&mut self) {
-        end(&mut self.process.lock(), Stop::Immediate);
+        end(&mut self.process.lock(), ShutdownMode::Immediate);
     }
 }
 
@@ -156,10 +156,10 @@ fn launch(folder: &Path, port: u16) -> Child {
     command.spawn().unwrap()
 }
 
-fn end(process: &mut Child, stop: Stop) {
+fn end(process: &mut Child, stop: ShutdownMode) {
     let signal = match stop {
-        Stop::Fast => "-INT",
-        Stop::Immediate => "-QUIT",
+        ShutdownMode::Fast => "-INT",
+        ShutdownMode::Immediate => "-QUIT",
     };
     let process_id = process.id().to_string();
     // The process may have ended already.

@@ -12,7 +12,7 @@ use tokio::{
 use super::{Context, Grant, PAUSE, Suite, op, renew, try_acquire};
 use crate::{
     Random,
-    case::{Stop, Verdict, ensure, joined},
+    case::{Stop, Verdict, ensure, join_all},
 };
 
 #[cfg(test)]
@@ -24,7 +24,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 /// A period in which a node may assume that it holds the HA lock.
 #[derive(Clone, Copy, Debug)]
-struct Tenure {
+struct HoldingPeriod {
     node: usize,
     from: Instant,
     until: Instant,
@@ -35,7 +35,7 @@ struct Shared {
     key: String,
     ttl: Duration,
     end: Instant,
-    tenures: Mutex<Vec<Tenure>>,
+    periods: Mutex<Vec<HoldingPeriod>>,
 }
 
 async fn contenders(cx: &Context<'_>) -> Verdict {
@@ -44,7 +44,7 @@ async fn contenders(cx: &Context<'_>) -> Verdict {
         key: cx.key.clone(),
         ttl: cx.ttl,
         end: Instant::now() + Duration::from_secs(time as u64).max(cx.ttl * 3),
-        tenures: Mutex::default(),
+        periods: Mutex::default(),
     });
     let mut random = Random::new(cx.seed);
     let mut nodes = JoinSet::new();
@@ -52,10 +52,10 @@ async fn contenders(cx: &Context<'_>) -> Verdict {
         let lock = if node % 2 == 0 { cx.lock.clone() } else { cx.other.clone() };
         nodes.spawn(contend(shared.clone(), lock, node, Random::new(random.next_u64())));
     }
-    joined(nodes).await?;
-    let tenures = std::mem::take(&mut *shared.tenures.lock());
-    ensure(tenures.len() > 1, || "the lock never changed its holder".into())?;
-    check_tenures(tenures).map_err(|why| Stop::Fail(format!("{why}, seed {}", cx.seed)))
+    join_all(nodes).await?;
+    let periods = std::mem::take(&mut *shared.periods.lock());
+    ensure(periods.len() > 1, || "the lock never changed its holder".into())?;
+    check_no_overlap(periods).map_err(|why| Stop::Fail(format!("{why}, seed {}", cx.seed)))
 }
 
 /// Repeatedly acquires the HA lock. Sometimes stalls past the expiry, or does not release the lock.
@@ -65,7 +65,7 @@ async fn contend(
     node: usize,
     mut random: Random,
 ) -> Verdict {
-    let Shared { key, ttl, end, tenures } = &*shared;
+    let Shared { key, ttl, end, periods } = &*shared;
     for acquisition in 0.. {
         let left = end.saturating_duration_since(Instant::now());
         if left.is_zero() {
@@ -92,23 +92,23 @@ async fn contend(
             until = until.min(Instant::now());
             lock.release(op(), key, &owner).await?;
         }
-        tenures.lock().push(Tenure { node, from: acquired.answered, until });
+        periods.lock().push(HoldingPeriod { node, from: acquired.answered, until });
     }
     Ok(())
 }
 
 /// Returns the end of the time in which a node may assume that it holds the lock. A lock that
-/// promises no time still excludes others while its connection works.
+/// guarantees no time still excludes others while its connection works.
 fn held_until(grant: &Grant, ttl: Duration) -> Instant {
-    if grant.is_promise { grant.until } else { grant.until + ttl * 3 / 4 }
+    if grant.is_guaranteed { grant.until } else { grant.until + ttl * 3 / 4 }
 }
 
 /// Checks that no two nodes held the HA lock at the same time.
-fn check_tenures(mut tenures: Vec<Tenure>) -> Result<(), String> {
+fn check_no_overlap(mut periods: Vec<HoldingPeriod>) -> Result<(), String> {
     // A period is empty if the response was slow.
-    tenures.retain(|tenure| tenure.from < tenure.until);
-    tenures.sort_by_key(|tenure| tenure.from);
-    for pair in tenures.windows(2) {
+    periods.retain(|period| period.from < period.until);
+    periods.sort_by_key(|period| period.from);
+    for pair in periods.windows(2) {
         if let [first, second] = pair
             && first.until > second.from
         {

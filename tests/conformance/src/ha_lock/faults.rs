@@ -14,7 +14,7 @@ use crate::{
 /// Tolerated delay of an HA lock renewal after its deadline.
 const LATE_MAX: Duration = Duration::from_millis(250);
 /// Maximum time until the HA lock works again after a restart of its service.
-const RECOVERY: Duration = Duration::from_secs(10);
+const RECOVERY_TIME_MAX: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
@@ -25,7 +25,11 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         )
         .await;
     suite
-        .case("H10", "the granted time excludes others although the connection broke", broken)
+        .case(
+            "H10",
+            "the granted time excludes others although the connection broke",
+            broken_connection,
+        )
         .await;
     suite
         .case(
@@ -69,8 +73,8 @@ async fn unreachable(cx: &Context<'_>) -> Verdict {
 }
 
 /// Breaks the connection of the HA lock's holder, once visibly and once silently.
-async fn broken(cx: &Context<'_>) -> Verdict {
-    let mut is_promise = false;
+async fn broken_connection(cx: &Context<'_>) -> Verdict {
+    let mut is_guaranteed = false;
     for break_connection in [Proxy::down, Proxy::black_hole] {
         let (proxy, lock) = proxied(cx).await?;
         let acquired = cx.acquire(&lock, "one", cx.ttl).await?;
@@ -79,9 +83,9 @@ async fn broken(cx: &Context<'_>) -> Verdict {
         let new = cx.acquire(&cx.other, "two", cx.ttl).await?;
         old.excludes(&new)?;
         cx.release(&cx.other, "two").await?;
-        is_promise |= old.is_promise;
+        is_guaranteed |= old.is_guaranteed;
     }
-    if is_promise { Ok(()) } else { skip("the lock grants no time") }
+    if is_guaranteed { Ok(()) } else { skip("the lock grants no time") }
 }
 
 async fn restarted(cx: &Context<'_>) -> Verdict {
@@ -113,8 +117,8 @@ async fn crashed(cx: &Context<'_>) -> Verdict {
 async fn reconnect(cx: &Context<'_>, lock: &Arc<dyn HaLock>) -> Verdict {
     let start = Instant::now();
     while let Err(error) = lock.release(op(), &cx.key, "nobody").await {
-        ensure(start.elapsed() < RECOVERY, || {
-            format!("not usable {RECOVERY:?} after a restart of the service: {error}")
+        ensure(start.elapsed() < RECOVERY_TIME_MAX, || {
+            format!("not usable {RECOVERY_TIME_MAX:?} after a restart of the service: {error}")
         })?;
         sleep(PAUSE).await;
     }
@@ -122,10 +126,10 @@ async fn reconnect(cx: &Context<'_>, lock: &Arc<dyn HaLock>) -> Verdict {
 }
 
 async fn clocks(cx: &Context<'_>) -> Verdict {
-    let around = cx.factory.environment();
+    let environment = cx.factory.environment();
     for seconds in [30, -60, 30] {
         let old = cx.acquire(&cx.lock, "one", cx.ttl).await?;
-        if !around.shift_clock(seconds).await? {
+        if !environment.shift_clock(seconds).await? {
             cx.release(&cx.lock, "one").await?;
             return skip("the clock cannot be changed");
         }

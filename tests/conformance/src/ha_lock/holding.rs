@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::{CALL, Context, Suite, op};
+use super::{CALL_TIMEOUT, Context, Suite, op};
 use crate::case::{Verdict, ensure, fail};
 
 /// Tolerated delay of an attempt to acquire the HA lock after its deadline.
 const LATE_MAX: Duration = Duration::from_secs(1);
 /// Maximum time until a waiting owner gets a released HA lock.
-const SOON: Duration = Duration::from_secs(1);
+const HANDOVER_TIME_MAX: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("H01", "a free lock can be acquired, and locks are independent", free).await;
@@ -19,11 +19,11 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("H04", "only the holder can renew a lock", renewal).await;
     suite.case("H05", "only the holder can release a lock", release).await;
     suite.case("H06", "a lock expires without renewal, but not in the granted time", expiry).await;
-    suite.case("H08", "the holder can acquire the lock again", again).await;
+    suite.case("H08", "the holder can acquire the lock again", reacquire).await;
 }
 
 async fn free(cx: &Context<'_>) -> Verdict {
-    let grant = cx.try_acquire(&cx.lock, "one", cx.long_ttl, CALL).await?;
+    let grant = cx.try_acquire(&cx.lock, "one", cx.long_ttl, CALL_TIMEOUT).await?;
     ensure(grant.is_some(), || "a free lock could not be acquired".into())?;
     let key = format!("{}-other", cx.key);
     let granted = cx.other.acquire(op(), &key, "two", cx.long_ttl).await?;
@@ -38,7 +38,7 @@ async fn held(cx: &Context<'_>) -> Verdict {
         let grant = cx.acquire(&cx.lock, "one", cx.long_ttl).await?;
         let start = Instant::now();
         // The lock may grant less time than requested.
-        let wait = match grant.is_promise {
+        let wait = match grant.is_guaranteed {
             true => (grant.until.saturating_duration_since(start) / 2).min(cx.ttl / 4),
             false => cx.ttl / 4,
         };
@@ -72,7 +72,7 @@ async fn handover(cx: &Context<'_>) -> Verdict {
         shortest = shortest.min(grant?.answered.saturating_duration_since(released?));
         cx.release(&cx.other, "waiter").await?;
     }
-    ensure(shortest < SOON, || {
+    ensure(shortest < HANDOVER_TIME_MAX, || {
         format!("a waiting owner got the lock only {shortest:?} after its release")
     })
 }
@@ -103,7 +103,7 @@ async fn release(cx: &Context<'_>) -> Verdict {
     cx.ensure_held(&cx.other, "two", "after it had released the lock of \"one\"").await?;
     cx.release(&cx.lock, "one").await?;
     cx.release(&cx.lock, "one").await?;
-    let grant = cx.try_acquire(&cx.other, "two", cx.long_ttl, CALL).await?;
+    let grant = cx.try_acquire(&cx.other, "two", cx.long_ttl, CALL_TIMEOUT).await?;
     ensure(grant.is_some(), || "a released lock could not be acquired".into())?;
     cx.release(&cx.lock, "one").await?;
     cx.ensure_held(&cx.lock, "three", "after the previous holder had released it again").await?;
@@ -122,15 +122,15 @@ async fn expiry(cx: &Context<'_>) -> Verdict {
 }
 
 /// Checks that the holder can acquire its HA lock again, as a server does after a lost answer.
-async fn again(cx: &Context<'_>) -> Verdict {
+async fn reacquire(cx: &Context<'_>) -> Verdict {
     cx.acquire(&cx.lock, "one", cx.long_ttl).await?;
     for lock in [&cx.lock, &cx.other] {
-        let grant = cx.try_acquire(lock, "one", cx.long_ttl, CALL).await?;
+        let grant = cx.try_acquire(lock, "one", cx.long_ttl, CALL_TIMEOUT).await?;
         ensure(grant.is_some(), || "the holder could not acquire its lock again".into())?;
     }
     cx.ensure_held(&cx.other, "two", "that \"one\" had acquired three times").await?;
     cx.release(&cx.lock, "one").await?;
-    let grant = cx.try_acquire(&cx.other, "two", cx.long_ttl, SOON).await?;
+    let grant = cx.try_acquire(&cx.other, "two", cx.long_ttl, HANDOVER_TIME_MAX).await?;
     ensure(grant.is_some(), || {
         "a lock that was acquired three times is not free after one release".into()
     })?;

@@ -13,14 +13,14 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 use crate::{
     Class,
-    case::{Verdict, ensure, equal, suite_error},
+    case::{Verdict, ensure, equal, join_all},
 };
 
 const THREADS: usize = 64;
 /// Number of plugin calls that the cancellation test starts and cancels.
-const CANCELLED: usize = 200;
+const CANCELLED_CALLS: usize = 200;
 /// Timeout of a plugin call, including the wait for other calls.
-const CALL: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time to live of an HA lock.
 const TTL: Duration = Duration::from_secs(5);
 
@@ -31,27 +31,24 @@ pub(super) async fn many(opened: &Opened, prefix: &str, class: Class) -> Verdict
         Class::Full => 1_000,
         Class::Soak => 1_000_000 / THREADS,
     };
-    let mut crowd: JoinSet<Verdict> = JoinSet::new();
+    let mut callers: JoinSet<Verdict> = JoinSet::new();
     for thread in 0..THREADS {
         let (opened, prefix, runtime) = (opened.clone(), prefix.to_owned(), Handle::current());
-        crowd.spawn_blocking(move || {
+        callers.spawn_blocking(move || {
             runtime.block_on(async move {
                 for round in 0..rounds {
-                    answers(&opened, &prefix, thread * rounds + round).await?;
+                    round_trip(&opened, &prefix, thread * rounds + round).await?;
                 }
                 Ok(())
             })
         });
     }
-    while let Some(done) = crowd.join_next().await {
-        done.map_err(suite_error)??;
-    }
-    Ok(())
+    join_all(callers).await
 }
 
 /// Calls a plugin's storage, HA lock and seal, if it has them. Checks that the results belong to
 /// this caller.
-pub(super) async fn answers(opened: &Opened, prefix: &str, number: usize) -> Verdict {
+pub(super) async fn round_trip(opened: &Opened, prefix: &str, number: usize) -> Verdict {
     let text = format!("caller {number}");
     if let Some(storage) = &opened.storage {
         let (key, value) = (format!("{prefix}{number}"), Bytes::from(text.clone()));
@@ -80,7 +77,7 @@ pub(super) async fn answers(opened: &Opened, prefix: &str, number: usize) -> Ver
 
 /// Checks that the plugin's functions do not block the calling thread. Uses the shortest of several
 /// measurements, because the machine may be busy.
-pub(super) async fn return_soon(opened: &Opened, prefix: &str) -> Verdict {
+pub(super) async fn ensure_nonblocking(opened: &Opened, prefix: &str) -> Verdict {
     const TRIES: usize = 10;
     const LIMIT: Duration = Duration::from_millis(10);
     let mut shortest = [Duration::MAX; 3];
@@ -88,15 +85,15 @@ pub(super) async fn return_soon(opened: &Opened, prefix: &str) -> Verdict {
         let key = format!("{prefix}{number}");
         let start = Instant::now();
         if let Some(storage) = &opened.storage {
-            begun(storage.get(op(), &key)).await;
+            start_and_cancel(storage.get(op(), &key)).await;
         }
         let storage = start.elapsed();
         if let Some(lock) = &opened.ha_lock {
-            begun(lock.renew(op(), &key, "nobody", TTL)).await;
+            start_and_cancel(lock.renew(op(), &key, "nobody", TTL)).await;
         }
         let lock = start.elapsed();
         if let Some(seal) = &opened.seal {
-            begun(seal.status(op())).await;
+            start_and_cancel(seal.status(op())).await;
         }
         let seal = start.elapsed();
         for (shortest, time) in shortest.iter_mut().zip([storage, lock - storage, seal - lock]) {
@@ -113,28 +110,28 @@ pub(super) async fn return_soon(opened: &Opened, prefix: &str) -> Verdict {
 
 /// Cancels many plugin calls and checks that other calls still work.
 pub(super) async fn cancelled(opened: &Opened, prefix: &str) -> Verdict {
-    for number in 0..CANCELLED {
+    for number in 0..CANCELLED_CALLS {
         let key = format!("{prefix}cancelled/{number}");
         let secret = Secret::new(key.clone().into_bytes());
         if let Some(storage) = &opened.storage {
-            begun(storage.get(op(), &key)).await;
-            begun(storage.list(op(), prefix, "", 0)).await;
+            start_and_cancel(storage.get(op(), &key)).await;
+            start_and_cancel(storage.list(op(), prefix, "", 0)).await;
         }
         if let Some(lock) = &opened.ha_lock {
-            begun(lock.renew(op(), &key, "nobody", TTL)).await;
+            start_and_cancel(lock.renew(op(), &key, "nobody", TTL)).await;
         }
         if let Some(seal) = &opened.seal {
-            begun(seal.wrap(op(), &secret, b"aad")).await;
+            start_and_cancel(seal.wrap(op(), &secret, b"aad")).await;
         }
         if number % 20 == 0 {
-            answers(opened, prefix, number).await?;
+            round_trip(opened, prefix, number).await?;
         }
     }
-    answers(opened, prefix, CANCELLED).await
+    round_trip(opened, prefix, CANCELLED_CALLS).await
 }
 
 /// Starts a plugin call and cancels it.
-async fn begun<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) {
+async fn start_and_cancel<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) {
     poll_fn(|context| {
         let _ = call.as_mut().poll(context);
         Poll::Ready(())
@@ -143,5 +140,5 @@ async fn begun<T>(mut call: Pin<Box<dyn Future<Output = T> + Send + '_>>) {
 }
 
 fn op() -> Op {
-    Op::within(CALL)
+    Op::within(CALL_TIMEOUT)
 }

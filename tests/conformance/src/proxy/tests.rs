@@ -25,7 +25,7 @@ async fn echo() -> String {
 }
 
 /// Sends bytes. Returns the response within 150 ms, and whether the connection is still open.
-async fn sent(stream: &mut TcpStream, bytes: &[u8]) -> (Vec<u8>, bool) {
+async fn exchange(stream: &mut TcpStream, bytes: &[u8]) -> (Vec<u8>, bool) {
     stream.write_all(bytes).await.ok();
     let mut back = Vec::new();
     loop {
@@ -41,9 +41,9 @@ async fn sent(stream: &mut TcpStream, bytes: &[u8]) -> (Vec<u8>, bool) {
 async fn check(set: impl FnOnce(&Proxy), want: (&[u8], bool)) {
     let proxy = Proxy::start(&echo().await).await.unwrap();
     let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
-    assert_eq!(sent(&mut stream, b"warm").await, (b"warm".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"warm").await, (b"warm".to_vec(), true));
     set(&proxy);
-    let got = sent(&mut stream, b"hello").await;
+    let got = exchange(&mut stream, b"hello").await;
     assert_eq!((got.0.as_slice(), got.1), want);
 }
 
@@ -71,22 +71,22 @@ async fn held_data_is_forwarded_and_connections_work_again() {
     let proxy = Proxy::start(&echo().await).await.unwrap();
     let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
     proxy.hold();
-    assert_eq!(sent(&mut stream, b"late").await, (Vec::new(), true));
+    assert_eq!(exchange(&mut stream, b"late").await, (Vec::new(), true));
     proxy.pass();
-    assert_eq!(sent(&mut stream, b"r").await, (b"later".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"r").await, (b"later".to_vec(), true));
     assert_eq!((proxy.connections(), proxy.peak()), (1, 1));
     proxy.hold_after(Direction::Down, 1);
-    assert_eq!(sent(&mut stream, b"end").await, (b"e".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"end").await, (b"e".to_vec(), true));
     proxy.pass();
-    assert_eq!(sent(&mut stream, b"s").await, (b"nds".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"s").await, (b"nds".to_vec(), true));
     assert_eq!((proxy.received(Direction::Up), proxy.received(Direction::Down)), (9, 9));
     proxy.cut_off(vec![[127, 0, 0, 1].into()]);
-    assert_eq!(sent(&mut stream, b"l").await, (Vec::new(), true));
+    assert_eq!(exchange(&mut stream, b"l").await, (Vec::new(), true));
     proxy.pass();
-    assert_eq!(sent(&mut stream, b"ast").await, (b"last".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"ast").await, (b"last".to_vec(), true));
     proxy.down();
-    assert_eq!(sent(&mut stream, b"x").await, (Vec::new(), false));
+    assert_eq!(exchange(&mut stream, b"x").await, (Vec::new(), false));
     proxy.pass();
     let mut stream = TcpStream::connect(proxy.address()).await.unwrap();
-    assert_eq!(sent(&mut stream, b"again").await, (b"again".to_vec(), true));
+    assert_eq!(exchange(&mut stream, b"again").await, (b"again".to_vec(), true));
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use plugin_api::{HaLock, Op, Result};
 
-use super::Recorded;
+use super::RecordedProvider;
 
 #[async_trait]
-impl HaLock for Recorded<dyn HaLock> {
+impl HaLock for RecordedProvider<dyn HaLock> {
     async fn acquire(
         &self,
         op: Op,

@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
-use super::Recorded;
+use super::RecordedProvider;
 
 #[async_trait]
-impl Seal for Recorded<dyn Seal> {
+impl Seal for RecordedProvider<dyn Seal> {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         self.recorder.record("status", || self.inner.status(op)).await
     }

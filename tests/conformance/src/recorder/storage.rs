@@ -8,10 +8,10 @@ use plugin_api::{
     Write,
 };
 
-use super::Recorded;
+use super::RecordedProvider;
 
 #[async_trait]
-impl Storage for Recorded<dyn Storage> {
+impl Storage for RecordedProvider<dyn Storage> {
     fn capabilities(&self) -> Capabilities {
         self.inner.capabilities()
     }

@@ -7,7 +7,7 @@ use plugin_api::{Blob, ErrorKind, Secret};
 use super::{Context, Suite, op};
 use crate::{
     canary::CANARY,
-    case::{Verdict, ensure, equal, fail, skip},
+    case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, refused_setting, skip},
 };
 
 /// Number of random bytes that one call requests from the seal.
@@ -17,7 +17,7 @@ const PAIR_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("K12", "wrap and unwrap together take less than two seconds", latency).await;
-    suite.case("K13", "the error for an unknown setting names the setting", unknown).await;
+    suite.case("K13", "the error for an unknown setting names the setting", unknown_setting).await;
     suite.case("K14", "random returns different bytes each time, or is unsupported", random).await;
     suite.case("K11", "files and variables without a grant are not read", ungranted).await;
     suite.case("K10", "errors and log lines contain no secrets", secrets).await;
@@ -46,17 +46,10 @@ async fn random(cx: &Context<'_>) -> Verdict {
     ensure(first != second, || "two calls return the same bytes".into())
 }
 
-async fn unknown(cx: &Context<'_>) -> Verdict {
-    const NAME: &str = "no_such_setting";
-    match cx.factory.open_with(NAME, "x").await {
+async fn unknown_setting(cx: &Context<'_>) -> Verdict {
+    match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
         None => skip("the factory cannot open the seal with settings"),
-        Some(Ok(_)) => fail("an unknown setting was accepted"),
-        Some(Err(error)) => {
-            let named = error.message.contains(NAME);
-            ensure(error.kind == ErrorKind::ConfigInvalid && named, || {
-                format!("got {:?} ({error}), want config_invalid with the name {NAME}", error.kind)
-            })
-        }
+        Some(opened) => refused_setting(opened),
     }
 }
 

@@ -5,20 +5,22 @@ use std::time::Duration;
 use plugin_api::{ErrorKind, Op, Secret};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Context, Suite, op, opens};
+use super::{Context, Suite, ensure_decrypts, op};
 use crate::{
     Proxy,
     case::{Verdict, ensure, equal, fail, skip, suite_error},
 };
 
 /// Time within which a seal's calls must fail if its service, such as a KMS, cannot be reached.
-const HANG: Duration = Duration::from_secs(30);
+const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum time until the seal works again after its service does.
-const RECOVERY: Duration = Duration::from_secs(5);
+const RECOVERY_TIME_MAX: Duration = Duration::from_secs(5);
 const SECRET: &[u8] = b"a secret before the failure";
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
-    suite.case("K07", "calls fail without the service, and work again when it is back", away).await;
+    suite
+        .case("K07", "calls fail without the service, and work again when it is back", outage)
+        .await;
     suite
         .case(
             "K08",
@@ -28,7 +30,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
 }
 
-async fn away(cx: &Context<'_>) -> Verdict {
+async fn outage(cx: &Context<'_>) -> Verdict {
     let Some(network) = cx.factory.network() else {
         return skip("the seal has no network service");
     };
@@ -37,7 +39,7 @@ async fn away(cx: &Context<'_>) -> Verdict {
     let blob = seal.wrap(op(), &Secret::new(SECRET.to_vec()), b"").await?;
     proxy.down();
     let short_op = || Op::within(Duration::from_secs(3));
-    let Ok(result) = timeout(HANG, seal.unwrap(short_op(), &blob, b"")).await else {
+    let Ok(result) = timeout(HANG_TIMEOUT, seal.unwrap(short_op(), &blob, b"")).await else {
         return fail("unwrap hangs if the service cannot be reached");
     };
     match result {
@@ -47,14 +49,14 @@ async fn away(cx: &Context<'_>) -> Verdict {
             || format!("got {:?} (retryable: {})", error.kind, error.retryable),
         )?,
     }
-    let healthy = timeout(HANG, seal.status(short_op())).await;
+    let healthy = timeout(HANG_TIMEOUT, seal.status(short_op())).await;
     if let Ok(Ok(status)) = healthy {
         ensure(!status.healthy, || "the status is healthy without the service".into())?;
     }
     proxy.pass();
     let back = Instant::now();
-    while let Err(error) = opens(&seal, &blob, b"", SECRET, "the blob").await {
-        ensure(back.elapsed() < RECOVERY, || {
+    while let Err(error) = ensure_decrypts(&seal, &blob, b"", SECRET, "the blob").await {
+        ensure(back.elapsed() < RECOVERY_TIME_MAX, || {
             format!("not usable after its service is back: {error:?}")
         })?;
         sleep(Duration::from_millis(50)).await;
@@ -78,5 +80,5 @@ async fn disabled(cx: &Context<'_>) -> Verdict {
     ensure(!status.is_ok_and(|status| status.healthy), || {
         "the status is healthy with a disabled key".into()
     })?;
-    opens(&cx.seal, &blob, b"", SECRET, "a blob after the key was enabled again").await
+    ensure_decrypts(&cx.seal, &blob, b"", SECRET, "a blob after the key was enabled again").await
 }

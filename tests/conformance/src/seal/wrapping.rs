@@ -3,8 +3,8 @@
 use plugin_api::{Blob, ErrorKind, Result, Secret};
 use tokio::task::JoinSet;
 
-use super::{Context, Suite, op, opens};
-use crate::case::{Verdict, ensure, equal, fail, skip, suite_error};
+use super::{Context, Suite, ensure_decrypts, op};
+use crate::case::{Verdict, ensure, equal, fail, join_all, skip};
 
 /// Plaintext lengths that every seal must support, in bytes.
 const SIZES: [usize; 4] = [1, 16, 32, 64];
@@ -32,7 +32,8 @@ async fn sizes(cx: &Context<'_>) -> Verdict {
     for size in SIZES {
         let plaintext = random.bytes(size);
         let blob = cx.wrap(&plaintext, b"aad").await?;
-        opens(&cx.seal, &blob, b"aad", &plaintext, &format!("a secret of {size} bytes")).await?;
+        ensure_decrypts(&cx.seal, &blob, b"aad", &plaintext, &format!("a secret of {size} bytes"))
+            .await?;
         let whole = blob.ciphertext.windows(size).any(|part| part == plaintext);
         ensure(size < 16 || !whole, || "the blob contains the plaintext".into())?;
     }
@@ -41,7 +42,7 @@ async fn sizes(cx: &Context<'_>) -> Verdict {
         let plaintext = random.bytes(size);
         match cx.wrap(&plaintext, b"").await {
             Ok(blob) => {
-                opens(&cx.seal, &blob, b"", &plaintext, &format!("{size} bytes")).await?;
+                ensure_decrypts(&cx.seal, &blob, b"", &plaintext, &format!("{size} bytes")).await?;
             }
             Err(error) => equal(&format!("{size} bytes"), error.kind, kind)?,
         }
@@ -96,7 +97,7 @@ async fn changed(cx: &Context<'_>) -> Verdict {
     let other = Blob { mechanism: blob.mechanism.wrapping_add(1), ..blob.clone() };
     is_refused(cx.seal.unwrap(op(), &other, b"aad").await, SECRET)?;
     is_refused(cx.seal.unwrap(op(), &Blob::default(), b"aad").await, SECRET)?;
-    opens(&cx.seal, &blob, b"aad", SECRET, "the unchanged blob").await
+    ensure_decrypts(&cx.seal, &blob, b"aad", SECRET, "the unchanged blob").await
 }
 
 /// Flips a bit of the ciphertext or the nonce.
@@ -118,7 +119,7 @@ async fn aad(cx: &Context<'_>) -> Verdict {
     let mut binds = None;
     for right in [&b"core/seal"[..], b"", &[0, 255, 1], &[b'x'; 2048]] {
         let blob = cx.wrap(SECRET, right).await?;
-        opens(&cx.seal, &blob, right, SECRET, "a blob with the right aad").await?;
+        ensure_decrypts(&cx.seal, &blob, right, SECRET, "a blob with the right aad").await?;
         for wrong in [&b"core/seaL"[..], b"", b"\0", &[b'x'; 2047]] {
             if wrong == right {
                 continue;
@@ -146,8 +147,8 @@ async fn rotation(cx: &Context<'_>) -> Verdict {
     ensure(after.key_id != status.key_id, || "the key ID is the same after the rotation".into())?;
     let new = rotated.wrap(op(), &Secret::new(SECRET.to_vec()), b"").await?;
     equal("the key id of a new blob", new.key_id.as_str(), after.key_id.as_str())?;
-    opens(&rotated, &new, b"", SECRET, "a new blob").await?;
-    opens(&rotated, &old, b"", SECRET, "a blob that is older than the rotation").await
+    ensure_decrypts(&rotated, &new, b"", SECRET, "a new blob").await?;
+    ensure_decrypts(&rotated, &old, b"", SECRET, "a blob that is older than the rotation").await
 }
 
 async fn golden(cx: &Context<'_>) -> Verdict {
@@ -157,7 +158,7 @@ async fn golden(cx: &Context<'_>) -> Verdict {
     }
     for golden in all {
         let what = format!("a blob of {}", golden.release);
-        opens(&cx.seal, &golden.blob, &golden.aad, &golden.plaintext, &what).await?;
+        ensure_decrypts(&cx.seal, &golden.blob, &golden.aad, &golden.plaintext, &what).await?;
     }
     Ok(())
 }
@@ -170,11 +171,9 @@ async fn parallel(cx: &Context<'_>) -> Verdict {
             let (secret, aad) = (format!("secret number {n}"), format!("aad {n}"));
             let wrapped = Secret::new(secret.clone().into_bytes());
             let blob = seal.wrap(op(), &wrapped, aad.as_bytes()).await?;
-            opens(&seal, &blob, aad.as_bytes(), secret.as_bytes(), &format!("blob {n}")).await
+            ensure_decrypts(&seal, &blob, aad.as_bytes(), secret.as_bytes(), &format!("blob {n}"))
+                .await
         });
     }
-    while let Some(ended) = tasks.join_next().await {
-        ended.map_err(|error| suite_error(format!("a wrap panicked: {error}")))??;
-    }
-    Ok(())
+    join_all(tasks).await
 }

@@ -5,7 +5,7 @@ use plugin_api::{Check, ErrorKind, Write};
 use tokio::task::JoinSet;
 
 use crate::{
-    case::{Verdict, ensure, equal, finished, refused},
+    case::{Verdict, ensure, equal, refused, task_result},
     storage::{Context, Suite, op},
 };
 
@@ -15,7 +15,7 @@ const KEYS: usize = 25;
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("B01", "a refused batch writes nothing", all_or_nothing).await;
     suite.case("B02", "the last write of a key wins", order).await;
-    suite.case("B07", "readers see all writes of a batch or none", whole).await;
+    suite.case("B07", "readers see all writes of a batch or none", atomic_visibility).await;
     suite.case("B08", "batches that exceed the limits are refused", limits).await;
     suite.case("B09", "a batch may be empty or contain only checks", empty).await;
 }
@@ -55,7 +55,7 @@ async fn order(cx: &Context<'_>) -> Verdict {
     equal("kept", cx.get("kept").await?, Some(Bytes::from("4")))
 }
 
-async fn whole(cx: &Context<'_>) -> Verdict {
+async fn atomic_visibility(cx: &Context<'_>) -> Verdict {
     cx.needs_batches_of(KEYS)?;
     let mut writers: JoinSet<Verdict> = JoinSet::new();
     let rounds = cx.sized(20, 100);
@@ -81,7 +81,7 @@ async fn whole(cx: &Context<'_>) -> Verdict {
     });
     while !writers.is_empty() {
         while let Some(writer) = writers.try_join_next() {
-            finished(writer)?;
+            task_result(writer)?;
         }
         let page = cx.storage.list(op(), &cx.key("set/"), "", 0).await?;
         let seen = page.keys.len();

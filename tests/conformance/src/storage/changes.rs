@@ -7,12 +7,12 @@ use plugin_api::{Op, Storage};
 use tokio::time::Instant;
 
 use crate::{
-    case::{Verdict, ensure, fail, skip},
+    case::{Verdict, ensure, skip},
     storage::{Context, Setup, Suite, op},
 };
 
 /// Maximum time until the storage's change feed reports a write.
-const SOON: Duration = Duration::from_secs(2);
+const REPORT_TIME_MAX: Duration = Duration::from_secs(2);
 /// Tolerated delay of a change feed call after its wait time has passed.
 const LATE_MAX: Duration = Duration::from_secs(1);
 
@@ -20,39 +20,33 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("G01", "writes of another node are reported within two seconds", reported).await;
     suite.case_with_instances("G02", "a cursor remains valid after a restart", resumed).await;
     suite.case("G03", "if changes are lost, overflow is set", overflow).await;
-    suite.case("G04", "without changes, a call ends after its wait", patient).await;
+    suite.case("G04", "without changes, a call ends after its wait", without_changes).await;
 }
 
-/// Reads the storage's change reports until they have named all `wanted` keys. Fails if a key is
-/// still missing at the time limit.
-async fn collect(
+/// Reads the storage's change reports until they have named all `wanted` keys or an overflow. Fails
+/// if a key is still missing at the time limit.
+async fn await_changes(
     setup: &Setup<'_>,
     storage: &Arc<dyn Storage>,
     cursor: &mut String,
     wanted: &BTreeSet<String>,
-) -> Verdict<Collected> {
+) -> Verdict {
     let start = Instant::now();
     let mut reported = BTreeSet::new();
-    while start.elapsed() < SOON && !wanted.is_subset(&reported) {
+    while start.elapsed() < REPORT_TIME_MAX && !wanted.is_subset(&reported) {
         let changes = storage.changes(op(), Some(cursor), Duration::from_millis(500)).await?;
         *cursor = changes.cursor;
         if changes.overflow {
-            return Ok(Collected::Overflow);
+            return Ok(());
         }
         reported.extend(changes.keys.into_iter().filter(|key| key.starts_with(&setup.prefix)));
     }
     let missing: Vec<&String> = wanted.difference(&reported).collect();
-    if missing.is_empty() { Ok(Collected::All) } else { fail(format!("not reported: {missing:?}")) }
-}
-
-#[derive(Debug, Eq, PartialEq)]
-enum Collected {
-    All,
-    Overflow,
+    ensure(missing.is_empty(), || format!("not reported: {missing:?}"))
 }
 
 /// Opens the storage as another node.
-async fn others(setup: &Setup<'_>) -> Verdict<Arc<dyn Storage>> {
+async fn open_other_node(setup: &Setup<'_>) -> Verdict<Arc<dyn Storage>> {
     if !setup.caps.changes {
         return skip("changes is not declared");
     }
@@ -62,57 +56,55 @@ async fn others(setup: &Setup<'_>) -> Verdict<Arc<dyn Storage>> {
     }
 }
 
-async fn begin(storage: &Arc<dyn Storage>) -> Verdict<String> {
+async fn current_cursor(storage: &Arc<dyn Storage>) -> Verdict<String> {
     Ok(storage.changes(op(), None, Duration::ZERO).await?.cursor)
 }
 
 async fn reported(cx: &Context<'_>) -> Verdict {
-    let other = others(cx).await?;
-    let mut cursor = begin(&cx.storage).await?;
+    let other = open_other_node(cx).await?;
+    let mut cursor = current_cursor(&cx.storage).await?;
     for round in 0..cx.sized(5, 50) {
         let key = cx.key(&format!("d/{}", round % 3));
         let wanted = BTreeSet::from([key.clone()]);
         other.put(op(), &key, Bytes::from(round.to_string())).await?;
-        collect(cx, &cx.storage, &mut cursor, &wanted).await?;
+        await_changes(cx, &cx.storage, &mut cursor, &wanted).await?;
         other.delete(op(), &key).await?;
-        collect(cx, &cx.storage, &mut cursor, &wanted).await?;
+        await_changes(cx, &cx.storage, &mut cursor, &wanted).await?;
     }
     Ok(())
 }
 
 async fn resumed(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let other = others(setup).await?;
-    let mut cursor = begin(&storage).await?;
+    let other = open_other_node(setup).await?;
+    let mut cursor = current_cursor(&storage).await?;
     let keys: BTreeSet<String> = (0..20).map(|n| setup.key(&format!("k{n}"))).collect();
     for key in &keys {
         other.put(op(), key, Bytes::from("v")).await?;
     }
-    let Some(storage) = setup.factory.reopen(storage).await? else {
-        return skip("the factory cannot reopen");
-    };
-    collect(setup, &storage, &mut cursor, &keys).await.map(|_| ())
+    let storage = setup.reopen(storage).await?;
+    await_changes(setup, &storage, &mut cursor, &keys).await
 }
 
 async fn overflow(cx: &Context<'_>) -> Verdict {
-    let other = others(cx).await?;
-    let mut cursor = begin(&cx.storage).await?;
+    let other = open_other_node(cx).await?;
+    let mut cursor = current_cursor(&cx.storage).await?;
     let keys: BTreeSet<String> =
         (0..cx.sized(2_000, 50_000)).map(|n| cx.key(&format!("k{n}"))).collect();
     for key in &keys {
         other.put(op(), key, Bytes::from("v")).await?;
     }
     // After an overflow, later changes must be reported again.
-    collect(cx, &cx.storage, &mut cursor, &keys).await?;
+    await_changes(cx, &cx.storage, &mut cursor, &keys).await?;
     let key = cx.key("after");
     other.put(op(), &key, Bytes::from("v")).await?;
-    collect(cx, &cx.storage, &mut cursor, &BTreeSet::from([key])).await.map(|_| ())
+    await_changes(cx, &cx.storage, &mut cursor, &BTreeSet::from([key])).await
 }
 
-async fn patient(cx: &Context<'_>) -> Verdict {
+async fn without_changes(cx: &Context<'_>) -> Verdict {
     if !cx.caps.changes {
         return skip("changes is not declared");
     }
-    let cursor = begin(&cx.storage).await?;
+    let cursor = current_cursor(&cx.storage).await?;
     for wait in [Duration::ZERO, Duration::from_millis(300), Duration::from_secs(1)] {
         let start = Instant::now();
         cx.storage.changes(Op::within(wait + LATE_MAX * 2), Some(&cursor), wait).await?;

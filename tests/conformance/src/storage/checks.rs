@@ -11,7 +11,7 @@ use tokio::{
 };
 
 use crate::{
-    case::{Verdict, ensure, equal, fail, joined, refused_check},
+    case::{Verdict, ensure, equal, fail, join_all, refused_check},
     storage::{Context, Suite, op, read},
 };
 
@@ -19,7 +19,7 @@ use crate::{
 const CLIENTS: usize = 8;
 /// Time within which the storage must refuse writes whose checked key was replaced, in conformance
 /// case `B11`.
-const PATIENCE: Duration = Duration::from_secs(20);
+const REFUSAL_TIME_MAX: Duration = Duration::from_secs(20);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
@@ -86,7 +86,7 @@ async fn counter(cx: &Context<'_>) -> Verdict {
     for _ in 0..count {
         clients.spawn(increment(cx.storage.clone(), cx.key("counter"), each));
     }
-    joined(clients).await?;
+    join_all(clients).await?;
     equal("the counter", cx.get("counter").await?, Some(Bytes::from((count * each).to_string())))
 }
 
@@ -150,7 +150,7 @@ async fn pair(cx: &Context<'_>) -> Verdict {
         let keys = [cx.key("left"), cx.key("right")];
         clients.spawn(increment_both(cx.storage.clone(), keys, rounds));
     }
-    joined(clients).await?;
+    join_all(clients).await?;
     let want = Some(Bytes::from((CLIENTS * rounds).to_string()));
     equal("both numbers", (cx.get("left").await?, cx.get("right").await?), (want.clone(), want))
 }
@@ -206,7 +206,7 @@ async fn replaced(cx: &Context<'_>) -> Verdict {
         sleep(Duration::from_micros(random.below(3_000) as u64)).await;
         cx.apply(&[check], &[Write::Put(claim, Bytes::from("new"))]).await?;
         let seen = read(&cx.storage, &data).await?;
-        joined(writers).await?;
+        join_all(writers).await?;
         let last = read(&cx.storage, &data).await?;
         equal("the data, some time after the checked key was replaced", last, seen)?;
     }
@@ -229,7 +229,7 @@ async fn write_until_refused(
             Err(error) if error.retryable => (),
             refused => return refused_check("a write with a replaced key", refused, &[false]),
         }
-        if start.elapsed() > PATIENCE {
+        if start.elapsed() > REFUSAL_TIME_MAX {
             break;
         }
         tokio::task::yield_now().await;

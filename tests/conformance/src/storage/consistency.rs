@@ -30,7 +30,7 @@ const CALLS: usize = 10;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("C01", "concurrent calls are linearizable", linearizable).await;
-    suite.case("C03", "random calls return the same results as a model", agrees).await;
+    suite.case("C03", "random calls return the same results as a model", matches_model).await;
 }
 
 async fn linearizable(cx: &Context<'_>) -> Verdict {
@@ -90,7 +90,7 @@ impl Client {
                 _ => self.batch(key, fresh),
             };
             let begin = self.clock.fetch_add(1, Ordering::SeqCst);
-            let (call, applied) = self.make(planned).await?;
+            let (call, applied) = self.perform(planned).await?;
             let end = self.clock.fetch_add(1, Ordering::SeqCst);
             events.push(Event { call, begin, end: applied.then_some(end) });
         }
@@ -105,7 +105,7 @@ impl Client {
     }
 
     /// Makes a storage call. Returns it with its result, and whether its outcome is known.
-    async fn make(&mut self, planned: Call) -> Result<(Call, bool)> {
+    async fn perform(&mut self, planned: Call) -> Result<(Call, bool)> {
         let (checks, writes) = match &planned {
             Call::Get(key, _) => {
                 let entry = self.storage.get(op(), &self.name(*key)).await?;
@@ -169,7 +169,7 @@ fn number(value: &[u8]) -> u32 {
     std::str::from_utf8(value).ok().and_then(|text| text.parse().ok()).unwrap_or(u32::MAX)
 }
 
-async fn agrees(cx: &Context<'_>) -> Verdict {
+async fn matches_model(cx: &Context<'_>) -> Verdict {
     let mut random = cx.random();
     for _ in 0..cx.sized(4, 40) {
         let steps = model::steps(&mut random, cx.sized(150, 500), &cx.caps);

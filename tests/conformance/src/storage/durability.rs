@@ -6,7 +6,7 @@ use bytes::Bytes;
 use plugin_api::{Storage, Write};
 
 use crate::{
-    case::{Verdict, ensure, equal, skip},
+    case::{Verdict, ensure, equal},
     storage::{Setup, Suite, op, read, walk},
 };
 
@@ -23,17 +23,8 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
 }
 
-/// Simulates a crash and opens the storage again. `storage` must be the last reference to the
-/// instance.
-async fn crash(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
-    match setup.factory.reopen(storage).await? {
-        Some(storage) => Ok(storage),
-        None => skip("the factory cannot reopen the storage"),
-    }
-}
-
 async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let mut storage = crash(setup, storage).await?;
+    let mut storage = setup.reopen(storage).await?;
     for round in 0..10 {
         let value = Bytes::from(format!("round {round}"));
         storage.put(op(), &setup.key("k"), value.clone()).await?;
@@ -41,7 +32,7 @@ async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
         if round > 0 {
             storage.delete(op(), &setup.key(&format!("old/{}", round - 1))).await?;
         }
-        storage = crash(setup, storage).await?;
+        storage = setup.reopen(storage).await?;
         equal("k", read(&storage, &setup.key("k")).await?, Some(value))?;
         let names = walk(&*storage, &setup.key("old/"), 0).await?;
         equal("old/", names, vec![round.to_string()])?;
@@ -51,13 +42,13 @@ async fn dropped(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
 
 async fn batches(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     setup.needs_batches_of(BATCH)?;
-    let mut storage = crash(setup, storage).await?;
+    let mut storage = setup.reopen(storage).await?;
     for round in 0..10 {
         let value = Bytes::from(vec![b'x'; 100 * round]);
         let name = |n: usize| setup.key(&format!("{}/{n}", n % 3));
         let writes: Vec<Write> = (0..BATCH).map(|n| Write::Put(name(n), value.clone())).collect();
         storage.apply(op(), &[], &writes).await?;
-        storage = crash(setup, storage).await?;
+        storage = setup.reopen(storage).await?;
         for n in 0..BATCH {
             let whole = read(&storage, &name(n)).await?.as_ref() == Some(&value);
             ensure(whole, || format!("key {n} of batch {round} does not have the written value"))?;
@@ -67,9 +58,9 @@ async fn batches(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
 }
 
 async fn closed(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let storage = crash(setup, storage).await?;
+    let storage = setup.reopen(storage).await?;
     storage.put(op(), &setup.key("k"), Bytes::from("v")).await?;
     storage.close().await?;
-    let storage = crash(setup, storage).await?;
+    let storage = setup.reopen(storage).await?;
     equal("k", read(&storage, &setup.key("k")).await?, Some(Bytes::from("v")))
 }

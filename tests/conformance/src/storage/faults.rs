@@ -10,20 +10,20 @@ use tokio::{
 };
 
 use crate::{
-    Direction, Network, Proxy, Random,
+    Class, Direction, Network, Proxy,
     canary::Canaries,
-    case::{Verdict, ensure, equal, fail, skip, suite_error},
+    case::{Stop, Verdict, ensure, equal, fail, join_all, skip, suite_error},
     storage::{Context, Suite, op, read},
 };
 
 /// Timeout of one storage call in the network fault cases.
-const BUDGET: Duration = Duration::from_secs(3);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Tolerated delay of a storage call after its deadline.
 const LATE_MAX: Duration = Duration::from_millis(250);
 /// Maximum time for a storage to recover once its backend service is available again.
-const RECOVERY: Duration = Duration::from_secs(5);
+const RECOVERY_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time after which a storage call is considered to hang.
-const HANG: Duration = Duration::from_secs(30);
+const HANG_TIMEOUT: Duration = Duration::from_secs(30);
 /// A wrong password, which must not appear in an error.
 const WRONG_PASSWORD: &str = "canary-wrong-password-81f2";
 
@@ -35,7 +35,11 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .case("F02", "calls fail without the service, and work again when it is back", down_later)
         .await;
     suite
-        .case("F03", "if the service does not respond, calls time out at their deadline", silence)
+        .case(
+            "F03",
+            "if the service does not respond, calls time out at their deadline",
+            no_response,
+        )
         .await;
     suite.case("F04", "calls succeed on a slow network", slow).await;
     suite
@@ -47,13 +51,15 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .await;
     suite.case("F06", "a wrong password gives an error that does not contain it", denied).await;
     suite.case("F07", "a certificate with another name is refused", misnamed).await;
-    suite.case("F08", "the number of connections does not exceed its limit", budget).await;
+    suite
+        .case("F08", "the number of connections does not exceed its limit", connection_limit)
+        .await;
     suite.case("F09", "the storage works after many cancelled calls", cancelled).await;
     delays::run(suite).await;
 }
 
 /// A storage that reaches its service through a proxy.
-struct Proxied<'a> {
+struct ProxiedStorage<'a> {
     network: &'a dyn Network<dyn Storage>,
     proxy: Proxy,
     storage: Arc<dyn Storage>,
@@ -66,16 +72,16 @@ fn network<'a>(cx: &'a Context<'_>) -> Verdict<&'a dyn Network<dyn Storage>> {
     }
 }
 
-async fn proxied<'a>(cx: &'a Context<'_>) -> Verdict<Proxied<'a>> {
+async fn proxied<'a>(cx: &'a Context<'_>) -> Verdict<ProxiedStorage<'a>> {
     let network = network(cx)?;
     let proxy = Proxy::start(&network.upstream()).await.map_err(suite_error)?;
     let storage = network.open_at(&proxy.address()).await?;
     storage.put(op(), &cx.key("warm"), Bytes::from("v")).await?;
-    Ok(Proxied { network, proxy, storage })
+    Ok(ProxiedStorage { network, proxy, storage })
 }
 
 fn short_op() -> Op {
-    Op::within(BUDGET)
+    Op::within(SHORT_TIMEOUT)
 }
 
 /// Fails the case if a call did not return an error because of the unreachable service.
@@ -95,15 +101,15 @@ fn unreachable<T>(what: &str, result: Result<T>) -> Verdict {
 async fn down_at_open(cx: &Context<'_>) -> Verdict {
     let network = network(cx)?;
     let address = format!("127.0.0.1:{}", crate::free_port().map_err(suite_error)?);
-    let opened = timeout(HANG, network.open_at(&address)).await;
-    let Ok(opened) = opened else { return fail(format!("opening hangs for {HANG:?}")) };
+    let opened = timeout(HANG_TIMEOUT, network.open_at(&address)).await;
+    let Ok(opened) = opened else { return fail(format!("opening hangs for {HANG_TIMEOUT:?}")) };
     match opened {
         Err(error) if error.kind == ErrorKind::ConfigInvalid => {
             fail("got ConfigInvalid for a service that is down, want Unavailable")
         }
         Err(_) => Ok(()),
         // The storage may connect only at the first call.
-        Ok(storage) => match timeout(HANG, storage.get(short_op(), &cx.key("k"))).await {
+        Ok(storage) => match timeout(HANG_TIMEOUT, storage.get(short_op(), &cx.key("k"))).await {
             Ok(result) => unreachable("the first call", result),
             Err(_elapsed) => fail("the first call hangs"),
         },
@@ -111,7 +117,7 @@ async fn down_at_open(cx: &Context<'_>) -> Verdict {
 }
 
 async fn down_later(cx: &Context<'_>) -> Verdict {
-    let Proxied { proxy, storage, .. } = proxied(cx).await?;
+    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
     for round in 0..cx.sized(3, 30) {
         let value = Bytes::from(round.to_string());
         storage.put(op(), &cx.key("k"), value.clone()).await?;
@@ -128,7 +134,7 @@ async fn down_later(cx: &Context<'_>) -> Verdict {
         };
         while !reads_value(storage.get(short_op(), &cx.key("k")).await) {
             let waited = back.elapsed();
-            ensure(waited < RECOVERY, || {
+            ensure(waited < RECOVERY_TIME_MAX, || {
                 format!("not usable {waited:?} after its service is back")
             })?;
             sleep(Duration::from_millis(50)).await;
@@ -137,16 +143,16 @@ async fn down_later(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-async fn silence(cx: &Context<'_>) -> Verdict {
+async fn no_response(cx: &Context<'_>) -> Verdict {
     const DEADLINE: Duration = Duration::from_secs(1);
-    let Proxied { proxy, storage, .. } = proxied(cx).await?;
+    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
     let (mut verdict, key) = (Ok(()), cx.key("k"));
     // Tries several times, because a busy machine can delay a call.
     for _ in 0..3 {
         proxy.black_hole();
         let start = Instant::now();
         let call = storage.get(Op::within(DEADLINE), &key);
-        let result = timeout(HANG / 3, call).await;
+        let result = timeout(HANG_TIMEOUT / 3, call).await;
         let took = start.elapsed();
         verdict = match result {
             Err(_elapsed) => fail("the call hangs"),
@@ -170,7 +176,7 @@ async fn silence(cx: &Context<'_>) -> Verdict {
 }
 
 async fn slow(cx: &Context<'_>) -> Verdict {
-    let Proxied { proxy, storage, .. } = proxied(cx).await?;
+    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
     proxy.slow(Duration::from_millis(1));
     let value = Bytes::from(vec![b'x'; 200]);
     storage.put(op(), &cx.key("k"), value.clone()).await?;
@@ -180,14 +186,14 @@ async fn slow(cx: &Context<'_>) -> Verdict {
 async fn cuts(cx: &Context<'_>) -> Verdict {
     let proxied = proxied(cx).await?;
     let mut random = cx.random();
-    let all: Vec<usize> = match cx.sized(0, 1) {
-        0 => (0..40).map(|_| random.below(400)).chain([0, 1]).collect(),
-        _ => (0..800).collect(),
+    let positions: Vec<usize> = match cx.class {
+        Class::Quick => (0..40).map(|_| random.below(400)).chain([0, 1]).collect(),
+        Class::Full | Class::Soak => (0..800).collect(),
     };
-    for (round, bytes) in all.into_iter().enumerate() {
-        let way = if round % 4 == 3 { Direction::Down } else { Direction::Up };
-        let bytes = if way == Direction::Down { bytes % 32 } else { bytes };
-        cut(cx, &proxied, (round, way, bytes)).await?;
+    for (round, bytes) in positions.into_iter().enumerate() {
+        let direction = if round % 4 == 3 { Direction::Down } else { Direction::Up };
+        let bytes = if direction == Direction::Down { bytes % 32 } else { bytes };
+        cut(cx, &proxied, (round, direction, bytes)).await?;
     }
     Ok(())
 }
@@ -196,32 +202,32 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
 /// consistent with the stored data.
 async fn cut(
     cx: &Context<'_>,
-    proxied: &Proxied<'_>,
-    (round, way, bytes): (usize, Direction, usize),
+    proxied: &ProxiedStorage<'_>,
+    (round, direction, bytes): (usize, Direction, usize),
 ) -> Verdict {
-    let Proxied { proxy, storage, .. } = proxied;
+    let ProxiedStorage { proxy, storage, .. } = proxied;
     let keys = [cx.key(&format!("{round}/a")), cx.key(&format!("{round}/b"))];
     let value = Bytes::from(format!("round {round}"));
-    usable(cx, storage).await?;
-    proxy.cut_after(way, bytes);
+    wait_until_usable(cx, storage).await?;
+    proxy.cut_after(direction, bytes);
     let wanted = keys.len().min(cx.caps.max_batch_ops);
     let put = |key: &String| Write::Put(key.clone(), value.clone());
     let writes: Vec<Write> = keys.iter().take(wanted).map(put).collect();
     let result = storage.apply(short_op(), &[], &writes).await;
     proxy.pass();
-    usable(cx, storage).await?;
-    let mut there = count_stored(cx, &keys, &value).await?;
-    if there != 0 && result.as_ref().is_err_and(|error| error.maybe_applied) {
+    wait_until_usable(cx, storage).await?;
+    let mut stored = count_stored(cx, &keys, &value).await?;
+    if stored != 0 && result.as_ref().is_err_and(|error| error.maybe_applied) {
         // The batch may have taken effect between two reads. An incomplete batch stays incomplete.
-        there = count_stored(cx, &keys, &value).await?;
+        stored = count_stored(cx, &keys, &value).await?;
     }
-    let position = format!("cut after {bytes} bytes {way:?}, seed {}", cx.seed);
+    let position = format!("cut after {bytes} bytes {direction:?}, seed {}", cx.seed);
     match result {
-        _ if there != 0 && there != wanted => {
-            fail(format!("{there} of {wanted} writes are stored ({position})"))
+        _ if stored != 0 && stored != wanted => {
+            fail(format!("{stored} of {wanted} writes are stored ({position})"))
         }
-        Ok(_) if there == 0 => fail(format!("an acknowledged write is not stored ({position})")),
-        Err(error) if there > 0 && !error.maybe_applied => fail(format!(
+        Ok(_) if stored == 0 => fail(format!("an acknowledged write is not stored ({position})")),
+        Err(error) if stored > 0 && !error.maybe_applied => fail(format!(
             "the write is stored, but its error {:?} is not marked maybe_applied ({position})",
             error.kind
         )),
@@ -240,10 +246,10 @@ async fn count_stored(cx: &Context<'_>, keys: &[String], value: &Bytes) -> Verdi
 }
 
 /// Waits until the storage works again.
-async fn usable(cx: &Context<'_>, storage: &Arc<dyn Storage>) -> Verdict {
+async fn wait_until_usable(cx: &Context<'_>, storage: &Arc<dyn Storage>) -> Verdict {
     let start = Instant::now();
     while let Err(error) = storage.get(short_op(), &cx.key("warm")).await {
-        ensure(start.elapsed() < RECOVERY, || format!("not usable after a cut: {error}"))?;
+        ensure(start.elapsed() < RECOVERY_TIME_MAX, || format!("not usable after a cut: {error}"))?;
         sleep(Duration::from_millis(20)).await;
     }
     Ok(())
@@ -283,34 +289,32 @@ async fn misnamed(cx: &Context<'_>) -> Verdict {
     }
 }
 
-async fn budget(cx: &Context<'_>) -> Verdict {
-    let Proxied { network, proxy, storage } = proxied(cx).await?;
-    let Some(most) = network.connections_max() else {
+async fn connection_limit(cx: &Context<'_>) -> Verdict {
+    let ProxiedStorage { network, proxy, storage } = proxied(cx).await?;
+    let Some(limit) = network.connections_max() else {
         return skip("the storage has no limit for connections");
     };
     let mut readers = JoinSet::new();
     for n in 0..200 {
         let (storage, key) = (storage.clone(), cx.key(&format!("k{n}")));
-        readers.spawn(async move { storage.get(op(), &key).await.map(|_| ()) });
+        readers.spawn(async move { storage.get(op(), &key).await.map(drop).map_err(Stop::from) });
     }
-    while let Some(ended) = readers.join_next().await {
-        ended.map_err(|error| suite_error(format!("a reader panicked: {error}")))??;
-    }
+    join_all(readers).await?;
     let peak = proxy.peak();
-    ensure(peak <= most, || format!("{peak} connections were open at once, the limit is {most}"))
+    ensure(peak <= limit, || format!("{peak} connections were open at once, the limit is {limit}"))
 }
 
 async fn cancelled(cx: &Context<'_>) -> Verdict {
-    let Proxied { proxy, storage, .. } = proxied(cx).await?;
-    let mut random = Random::new(cx.seed);
+    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
+    let mut random = cx.random();
     for n in 0..cx.sized(200, 5_000) {
-        let moment = Duration::from_micros(random.below(800) as u64);
+        let cancel_after = Duration::from_micros(random.below(800) as u64);
         let key = cx.key(&format!("k{}", n % 7));
         let put = storage.put(op(), &key, Bytes::from(n.to_string()));
         // The timeout cancels the call. Its result does not matter.
-        let _ = timeout(moment, put).await;
+        let _ = timeout(cancel_after, put).await;
     }
-    usable(cx, &storage).await?;
+    wait_until_usable(cx, &storage).await?;
     storage.put(op(), &cx.key("k"), Bytes::from("last")).await?;
     equal("the last value", read(&storage, &cx.key("k")).await?, Some(Bytes::from("last")))?;
     let (open, peak) = (proxy.connections(), proxy.peak());

@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use plugin_api::{Capabilities, Check, ErrorKind, Op, Storage, Write};
+use plugin_api::{Capabilities, Check, Op, Storage, Write};
 use tokio::task::JoinSet;
 
 use crate::{
     canary::CANARY,
-    case::{Verdict, ensure, equal, fail, skip},
+    case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, refused_setting, skip},
     storage::{Context, Setup, Suite, op, read, walk},
 };
 
@@ -21,19 +21,19 @@ const ROUNDS: usize = 100;
 /// Maximum number of series of open-close rounds in the resource leak test.
 const SERIES: usize = 4;
 /// Number of warm-up rounds before the leak test first measures resources.
-const WARM: usize = 10;
+const WARM_UP_ROUNDS: usize = 10;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
-    suite.case("Y01", "the error for an unknown setting names the setting", unknown).await;
+    suite.case("Y01", "the error for an unknown setting names the setting", unknown_setting).await;
     suite
         .case_with_instances("Y02", "repeated opening and closing leaks no resources", leaks)
         .await;
-    suite.case_with_instances("Y03", "close waits for running calls", busy).await;
+    suite.case_with_instances("Y03", "close waits for running calls", close_during_calls).await;
     suite
         .case_with_instances(
             "Y04",
             "a second close, and calls after it, do not hang or panic",
-            twice,
+            close_twice,
         )
         .await;
     let recorder = suite.runner.recorder.clone();
@@ -42,25 +42,10 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("Y06", "changes of the clock have no effect", clocks).await;
 }
 
-async fn unknown(cx: &Context<'_>) -> Verdict {
-    const NAME: &str = "no_such_setting";
-    match cx.factory.open_with(NAME, "x").await {
+async fn unknown_setting(cx: &Context<'_>) -> Verdict {
+    match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
         None => skip("the factory cannot open the storage with settings"),
-        Some(Ok(_)) => fail("an unknown setting was accepted"),
-        Some(Err(error)) => {
-            let named = error.message.contains(NAME);
-            ensure(error.kind == ErrorKind::ConfigInvalid && named, || {
-                format!("got {:?} ({error}), want config_invalid with the name {NAME}", error.kind)
-            })
-        }
-    }
-}
-
-/// Drops the storage instance and opens the storage again. Skips the case if this is not possible.
-async fn again(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn Storage>> {
-    match setup.factory.reopen(storage).await? {
-        Some(storage) => Ok(storage),
-        None => skip("the factory cannot reopen"),
+        Some(opened) => refused_setting(opened),
     }
 }
 
@@ -68,20 +53,20 @@ async fn again(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict<Arc<dyn 
 /// every series of rounds. A single increase can have another cause, such as memory that the
 /// allocator keeps.
 async fn leaks(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let mut storage = again(setup, storage).await?;
+    let mut storage = setup.reopen(storage).await?;
     let mut verdict = Ok(());
     for _ in 0..SERIES {
         let mut before = None;
         for round in 0..ROUNDS {
             storage.put(op(), &setup.key("k"), Bytes::from(round.to_string())).await?;
             storage.close().await?;
-            storage = again(setup, storage).await?;
-            if round == WARM {
+            storage = setup.reopen(storage).await?;
+            if round == WARM_UP_ROUNDS {
                 before = Usage::now();
             }
         }
         verdict = match (before, Usage::now()) {
-            (Some(before), Some(after)) => after.against(&before),
+            (Some(before), Some(after)) => after.ensure_no_growth(&before),
             _ => return skip("the resources of a process cannot be measured on this system"),
         };
         if verdict.is_ok() {
@@ -91,8 +76,8 @@ async fn leaks(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     verdict
 }
 
-async fn busy(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let mut storage = again(setup, storage).await?;
+async fn close_during_calls(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
+    let mut storage = setup.reopen(storage).await?;
     for round in 0..10 {
         let mut writers = JoinSet::new();
         for n in 0..20 {
@@ -112,10 +97,10 @@ async fn busy(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
                 Err(error) => return fail(format!("a call panicked during close: {error}")),
             }
         }
-        storage = again(setup, storage).await?;
+        storage = setup.reopen(storage).await?;
         for key in acknowledged {
-            let there = storage.get(op(), &key).await?.is_some();
-            ensure(there, || {
+            let is_stored = storage.get(op(), &key).await?.is_some();
+            ensure(is_stored, || {
                 format!("the write of {key} was acknowledged during close and is lost")
             })?;
         }
@@ -123,8 +108,8 @@ async fn busy(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     Ok(())
 }
 
-async fn twice(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let storage = again(setup, storage).await?;
+async fn close_twice(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
+    let storage = setup.reopen(storage).await?;
     let key = setup.key("k");
     storage.put(op(), &key, Bytes::from("v")).await?;
     storage.close().await?;
@@ -139,7 +124,7 @@ async fn twice(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
     if tokio::time::timeout(Duration::from_secs(20), all).await.is_err() {
         return fail("a call on a closed storage never ends");
     }
-    let storage = again(setup, storage).await?;
+    let storage = setup.reopen(storage).await?;
     equal("the existing value", read(&storage, &key).await?, Some(Bytes::from("v")))
 }
 
@@ -173,9 +158,9 @@ async fn secrets(cx: &Context<'_>, recorder: &crate::recorder::Recorder) -> Verd
 
 async fn clocks(cx: &Context<'_>) -> Verdict {
     cx.put("k", "before").await?;
-    let around = cx.factory.environment();
+    let environment = cx.factory.environment();
     for seconds in [3_600, -7_200, 3_600] {
-        if !around.shift_clock(seconds).await? {
+        if !environment.shift_clock(seconds).await? {
             return skip("the clock cannot be changed");
         }
         cx.put("k", seconds.to_string()).await?;

@@ -1,8 +1,8 @@
 //! Checks whether a recorded history of calls is linearizable, with the algorithm of Wing and Gong
 //! and the cache of visited states by Lowe.
 //!
-//! A history is linearizable if there is an order of its calls that explains all results, and in
-//! which each call takes effect between its begin and its end.
+//! A history is linearizable if there is an order of its calls that explains all results. In this
+//! order, each call must take effect between its begin and its end.
 
 use std::collections::HashSet;
 

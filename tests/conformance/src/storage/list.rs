@@ -2,21 +2,26 @@
 
 use bytes::Bytes;
 use plugin_api::{ErrorKind, Write};
+use tokio::task::JoinHandle;
 
 use crate::{
-    case::{Verdict, ensure, equal, refused},
+    case::{Verdict, ensure, equal, refused, task_result},
     storage::{Context, Suite, children, op, walk},
 };
 
 /// Keys whose order depends on the position of `/` in the character set.
-const KEYS: [&str; 14] =
-    ["a", "a-b", "a.b", "a/b", "a/c/d", "a0", "b/x", "b/y/z", "c", "c!", "c/", "d/1", "e", "é/f"];
+const KEYS: [&str; 13] =
+    ["a", "a-b", "a.b", "a/b", "a/c/d", "a0", "b/x", "b/y/z", "c", "c!", "d/1", "e", "é/f"];
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
-        .case("L01", "a listing contains the keys of a folder, and each subfolder once", immediate)
+        .case(
+            "L01",
+            "a listing contains the keys of a folder, and each subfolder once",
+            direct_children,
+        )
         .await;
-    suite.case("L02", "the key a and the folder a/ are both listed", both).await;
+    suite.case("L02", "the key a and the folder a/ are both listed", key_and_folder).await;
     suite
         .case("L03", "only names greater than after are listed, which need not exist", after)
         .await;
@@ -28,33 +33,32 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("L09", "unchanged keys are listed once during concurrent writes", concurrent).await;
 }
 
-/// Writes the valid test keys of [`KEYS`] to the storage and returns them.
-async fn stored(cx: &Context<'_>) -> Verdict<Vec<&'static str>> {
-    let keys: Vec<_> = KEYS.into_iter().filter(|key| !key.ends_with('/')).collect();
-    for key in &keys {
+/// Writes [`KEYS`] to the storage.
+async fn put_keys(cx: &Context<'_>) -> Verdict {
+    for key in KEYS {
         cx.put(key, "v").await?;
     }
-    Ok(keys)
+    Ok(())
 }
 
-async fn immediate(cx: &Context<'_>) -> Verdict {
-    let keys = stored(cx).await?;
+async fn direct_children(cx: &Context<'_>) -> Verdict {
+    put_keys(cx).await?;
     for folder in ["", "a/", "a/c/", "b/", "b/y/", "é/"] {
-        let want = children(keys.iter().copied(), folder);
+        let want = children(KEYS.into_iter(), folder);
         equal(folder, cx.list(folder).await?, want)?;
     }
     Ok(())
 }
 
-async fn both(cx: &Context<'_>) -> Verdict {
+async fn key_and_folder(cx: &Context<'_>) -> Verdict {
     cx.put("a", "leaf").await?;
     cx.put("a/b", "child").await?;
     equal("the listing", cx.list("").await?, vec!["a".to_owned(), "a/".to_owned()])
 }
 
 async fn after(cx: &Context<'_>) -> Verdict {
-    let keys = stored(cx).await?;
-    let all = children(keys.iter().copied(), "");
+    put_keys(cx).await?;
+    let all = children(KEYS.into_iter(), "");
     let absent =
         ["!", ".", "a-", "a/0", "a/b", "a/zzz", "b", "b/x", "c/", "zzz", "~", "\u{10ffff}"];
     for after in all.iter().map(String::as_str).chain(absent) {
@@ -66,8 +70,8 @@ async fn after(cx: &Context<'_>) -> Verdict {
 }
 
 async fn pages(cx: &Context<'_>) -> Verdict {
-    let keys = stored(cx).await?;
-    let all = children(keys.iter().copied(), "");
+    put_keys(cx).await?;
+    let all = children(KEYS.into_iter(), "");
     for limit in 1..=all.len() + 1 {
         let names = walk(&*cx.storage, &cx.prefix, limit).await?;
         equal(&format!("pages of {limit}"), names, all.clone())?;
@@ -124,26 +128,23 @@ async fn literal(cx: &Context<'_>) -> Verdict {
 }
 
 async fn concurrent(cx: &Context<'_>) -> Verdict {
-    let stays: Vec<String> = (0..60).map(|n| format!("stay-{n:03}")).collect();
-    for name in &stays {
+    let unchanged: Vec<String> = (0..60).map(|n| format!("stay-{n:03}")).collect();
+    for name in &unchanged {
         cx.put(name, "v").await?;
     }
     let (storage, prefix) = (cx.storage.clone(), cx.prefix.clone());
-    let writer = tokio::spawn(async move {
+    let writer: JoinHandle<Verdict> = tokio::spawn(async move {
         for n in 0..120 {
             let key = format!("{prefix}stay-{:03}x", n % 60);
             storage.put(op(), &key, Bytes::from_static(b"v")).await?;
             storage.delete(op(), &key).await?;
         }
-        Ok::<(), plugin_api::Error>(())
+        Ok(())
     });
     for limit in [0, 1, 7, 25, 60] {
         let names = walk(&*cx.storage, &cx.prefix, limit).await?;
-        let kept: Vec<String> = names.into_iter().filter(|name| !name.ends_with('x')).collect();
-        equal(&format!("the unchanged keys with a limit of {limit}"), kept, stays.clone())?;
+        let listed: Vec<String> = names.into_iter().filter(|name| !name.ends_with('x')).collect();
+        equal(&format!("the unchanged keys with a limit of {limit}"), listed, unchanged.clone())?;
     }
-    match writer.await {
-        Ok(result) => Ok(result?),
-        Err(error) => crate::case::fail(format!("the writer panicked: {error}")),
-    }
+    task_result(writer.await)
 }

@@ -87,7 +87,7 @@ pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
     let prefix = cx.key(&format!("run-{}/", RUNS.fetch_add(1, Ordering::Relaxed)));
     let mut model = Model::default();
     for (n, step) in steps.iter().enumerate() {
-        if let Err(Stop::Fail(why)) = make(cx, &prefix, &mut model, step).await {
+        if let Err(Stop::Fail(why)) = run_step(cx, &prefix, &mut model, step).await {
             return fail(format!("step {n}, {step:?}: {why}"));
         }
     }
@@ -102,7 +102,7 @@ struct Model {
     earlier: BTreeMap<&'static str, Version>,
 }
 
-async fn make(cx: &Context<'_>, prefix: &str, model: &mut Model, step: &Step) -> Verdict {
+async fn run_step(cx: &Context<'_>, prefix: &str, model: &mut Model, step: &Step) -> Verdict {
     let key = |name: &str| format!("{prefix}{name}");
     match step {
         Step::Get(name) => {

@@ -45,7 +45,7 @@ pub(crate) struct Client {
     password: String,
     fault: Option<ClientFault>,
     idle: Mutex<VecDeque<BufReader<TcpStream>>>,
-    turns: Semaphore,
+    permits: Semaphore,
     /// Whether a provider with [`ClientFault::NeverReconnects`] has connected.
     has_connected: Mutex<bool>,
 }
@@ -57,7 +57,7 @@ impl Client {
             password: password.to_owned(),
             fault,
             idle: Mutex::default(),
-            turns: Semaphore::new(CONNECTIONS_MAX),
+            permits: Semaphore::new(CONNECTIONS_MAX),
             has_connected: Mutex::new(false),
         }
     }
@@ -101,7 +101,7 @@ impl Client {
             _ => Instant::from_std(op.deadline),
         };
         let late = || Error::new(ErrorKind::Timeout, "the service did not answer in time");
-        let _turn = timeout_at(deadline, self.turns.acquire()).await.map_err(|_| late())?;
+        let _permit = timeout_at(deadline, self.permits.acquire()).await.map_err(|_| late())?;
         let stream = timeout_at(deadline, self.connection()).await.map_err(|_| late())?;
         // The connection returns to the pool after the response. A cancelled call closes it.
         let mut stream = stream?;

@@ -50,13 +50,13 @@ pub(crate) enum LockFault {
 /// HA locks in memory. Clones share the locks.
 #[derive(Clone, Default)]
 pub(crate) struct Locks {
-    held: Arc<Mutex<BTreeMap<String, Held>>>,
+    held: Arc<Mutex<BTreeMap<String, HeldLock>>>,
     fault: Option<LockFault>,
     /// Whether the HA locks are session locks, which guarantee no holding time.
     is_session: bool,
 }
 
-struct Held {
+struct HeldLock {
     owner: String,
     until: Instant,
     acquisitions: usize,
@@ -106,7 +106,7 @@ impl Locks {
             _ => 0,
         };
         let (owner, until) = (owner.to_owned(), self.until(ttl));
-        let new = Held { owner, until, acquisitions: acquisitions + 1, leaver: None };
+        let new = HeldLock { owner, until, acquisitions: acquisitions + 1, leaver: None };
         held.insert(key.to_owned(), new);
         Ok(())
     }

@@ -1,10 +1,6 @@
 //! Tests of the suite itself: correct providers pass, and each fault is found by its case.
 
-#![expect(
-    clippy::unwrap_used,
-    clippy::indexing_slicing,
-    reason = "a test ends at the first thing that is not as it must be"
-)]
+#![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a panic fails the test")]
 
 mod client;
 mod locks;
@@ -19,7 +15,7 @@ use plugin_api::Capabilities;
 use crate::{
     client::ClientFault,
     locks::{LockFault, Locks},
-    remote::Remote,
+    remote::RemoteFactory,
     service::ServiceFault,
     store::{CAPABILITIES, Store, StoreFault},
 };
@@ -89,7 +85,7 @@ async fn check_remote(
     words: &str,
 ) {
     let run = async || {
-        let remote = Remote::start(client, service).await;
+        let remote = RemoteFactory::start(client, service).await;
         if id.starts_with('H') {
             ha_lock::run(&remote, &options(&[id])).await
         } else {
@@ -113,10 +109,10 @@ async fn correct_storages_pass() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correct_provider_with_a_network_passes() {
-    let report = storage::run(&Remote::start(None, None).await, &options(&[])).await;
+    let report = storage::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
     // These cases need TLS, settings, a clock, or undeclared capabilities.
     assert_conforms(&report, &["F07", "U01", "U02", "U04", "Y01", "Y06"]);
-    let report = ha_lock::run(&Remote::start(None, None).await, &options(&[])).await;
+    let report = ha_lock::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
     assert_conforms(&report, &["H11", "H12"]);
 }
 

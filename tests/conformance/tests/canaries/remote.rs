@@ -13,12 +13,12 @@ use crate::{
 };
 
 /// A running test storage service, and the deliberate bug of its clients.
-pub(crate) struct Remote {
+pub(crate) struct RemoteFactory {
     service: Service,
     fault: Option<ClientFault>,
 }
 
-impl Remote {
+impl RemoteFactory {
     pub(crate) async fn start(client: Option<ClientFault>, service: Option<ServiceFault>) -> Self {
         Self { service: Service::start(service).await, fault: client }
     }
@@ -33,7 +33,7 @@ impl Remote {
 }
 
 #[async_trait]
-impl storage::Factory for Remote {
+impl storage::Factory for RemoteFactory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         Ok(self.direct())
     }
@@ -53,7 +53,7 @@ impl storage::Factory for Remote {
 }
 
 #[async_trait]
-impl Network<dyn Storage> for Remote {
+impl Network<dyn Storage> for RemoteFactory {
     fn upstream(&self) -> String {
         self.service.address.clone()
     }
@@ -72,7 +72,7 @@ impl Network<dyn Storage> for Remote {
 }
 
 #[async_trait]
-impl ha_lock::Factory for Remote {
+impl ha_lock::Factory for RemoteFactory {
     async fn open(&self) -> Result<Arc<dyn HaLock>> {
         Ok(self.direct())
     }
@@ -96,7 +96,7 @@ impl ha_lock::Factory for Remote {
 }
 
 #[async_trait]
-impl Network<dyn HaLock> for Remote {
+impl Network<dyn HaLock> for RemoteFactory {
     fn upstream(&self) -> String {
         self.service.address.clone()
     }

@@ -1,4 +1,5 @@
-//! The service of the client: a storage and locks in memory, a log of changed keys, and a password.
+//! The TCP service that `client.rs` calls: a storage and locks in memory, with a change log and a
+//! password.
 
 use std::{sync::Arc, time::Duration};
 
@@ -70,7 +71,7 @@ impl Service {
 async fn serve(stream: TcpStream, state: &State, acquired: &mut Vec<(String, String)>) {
     stream.set_nodelay(true).ok();
     let mut stream = BufReader::new(stream);
-    let mut is_known = false;
+    let mut is_logged_in = false;
     loop {
         let mut line = String::new();
         if stream.read_line(&mut line).await.unwrap_or_default() == 0 || !line.ends_with('\n') {
@@ -81,10 +82,10 @@ async fn serve(stream: TcpStream, state: &State, acquired: &mut Vec<(String, Str
         let result = match request.get("login") {
             Some(password) if password == PASSWORD => Ok(Value::Null),
             Some(_) => refused("the password is wrong"),
-            None if !is_known => refused("log in first"),
+            None if !is_logged_in => refused("log in first"),
             None => state.answer(&request).await,
         };
-        is_known |= result.is_ok();
+        is_logged_in |= result.is_ok();
         if let (Some(lock), Ok(Value::Number(_))) = (request["acquire"].as_array(), &result) {
             acquired.push((text(&lock[0]), text(&lock[1])));
         }

@@ -1,6 +1,6 @@
 //! The JSON messages between the client and the service.
 //!
-//! Values are sent as text with one character for each byte, so that the suite finds secrets in the
+//! Values are sent as text with one character for each byte. So the suite finds secrets in the
 //! errors of a client that prints its requests.
 
 use bytes::Bytes;

@@ -4,23 +4,26 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Tenure, check_tenures};
+use super::{HoldingPeriod, check_no_overlap};
 
-fn check(periods: &[(u64, u64)], want: Result<(), &str>) {
+fn check(times: &[(u64, u64)], want: Result<(), &str>) {
     let start = Instant::now();
     let at = |milliseconds: u64| start + Duration::from_millis(milliseconds);
-    let tenures = periods.iter().enumerate();
-    let tenures =
-        tenures.map(|(node, &(from, until))| Tenure { node, from: at(from), until: at(until) });
-    let got = check_tenures(tenures.collect());
+    let periods = times.iter().enumerate();
+    let periods = periods.map(|(node, &(from, until))| HoldingPeriod {
+        node,
+        from: at(from),
+        until: at(until),
+    });
+    let got = check_no_overlap(periods.collect());
     match want {
-        Ok(()) => assert_eq!(got, Ok(()), "{periods:?}"),
+        Ok(()) => assert_eq!(got, Ok(()), "{times:?}"),
         Err(words) => assert!(got.as_ref().is_err_and(|why| why.contains(words)), "{got:?}"),
     }
 }
 
 #[test]
-fn tenures() {
+fn overlaps_are_found() {
     check(&[], Ok(()));
     check(&[(0, 10), (10, 20), (25, 30)], Ok(()));
     check(&[(25, 30), (0, 10)], Ok(()));

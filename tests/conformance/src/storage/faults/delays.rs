@@ -6,22 +6,22 @@ use bytes::Bytes;
 use plugin_api::{Check, Op, Write};
 use tokio::time::{Instant, sleep};
 
-use super::{Proxied, proxied, short_op, usable};
+use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction, Proxy, Random,
-    case::{Verdict, equal, fail, finished, refused_check, skip},
+    case::{Verdict, equal, fail, refused_check, skip, task_result},
     storage::{Context, Suite, op, read},
 };
 
 /// Number of bytes at the end of a message that the proxy may hold back.
-const REST_MAX: usize = 16;
+const HELD_BYTES_MAX: usize = 16;
 /// Maximum time until a storage write becomes visible while the test holds back its response.
 const VISIBLE_MAX: Duration = Duration::from_secs(1);
 /// Deadline of a write whose answer never arrives.
 const DEADLINE: Duration = Duration::from_millis(500);
 /// Time that a test waits for a sent message to reach the proxy, or for a repeated write to take
 /// effect.
-const MOMENT: Duration = Duration::from_millis(30);
+const SETTLE_TIME: Duration = Duration::from_millis(30);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
@@ -40,7 +40,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 /// of bytes that the proxy had received before the last message, which must have the same length.
 fn hold_end(proxy: &Proxy, direction: Direction, previous: usize, random: &mut Random) {
     let length = proxy.received(direction) - previous;
-    proxy.hold_after(direction, length.saturating_sub(1 + random.below(REST_MAX)));
+    proxy.hold_after(direction, length.saturating_sub(1 + random.below(HELD_BYTES_MAX)));
 }
 
 async fn lost_answers(cx: &Context<'_>) -> Verdict {
@@ -57,7 +57,7 @@ async fn lost_answers(cx: &Context<'_>) -> Verdict {
 /// if the write did not happen while its answer was held back.
 async fn lose_answer(
     cx: &Context<'_>,
-    Proxied { proxy, storage, .. }: &Proxied<'_>,
+    ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,
     round: usize,
     random: &mut Random,
 ) -> Verdict<bool> {
@@ -83,19 +83,19 @@ async fn lose_answer(
     }
     if call.is_finished() || read(&cx.storage, &key).await? != lost {
         proxy.pass();
-        finished(call.await)?.ok();
+        task_result(call.await)?.ok();
         return Ok(false);
     }
     let next = cx.storage.put(op(), &key, Bytes::from("next")).await?;
     if !is_silent {
         proxy.reset();
     }
-    let result = finished(call.await)?;
+    let result = task_result(call.await)?;
     // After a timeout, the answer arrives late. It must not be taken for the answer of another
     // call.
     proxy.pass();
-    usable(cx, storage).await?;
-    sleep(MOMENT).await;
+    wait_until_usable(cx, storage).await?;
+    sleep(SETTLE_TIME).await;
     if let Err(error) = result
         && !error.maybe_applied
     {
@@ -109,10 +109,10 @@ async fn lose_answer(
     Ok(true)
 }
 
-/// Delays a write in the network until a key that it checks was replaced and the data was read, as
-/// if a node had lost its lock meanwhile.
+/// Delays a write in the network until a key that it checks was replaced and the data was read.
+/// This simulates a node that has lost its lock.
 async fn late_writes(cx: &Context<'_>) -> Verdict {
-    let Proxied { proxy, storage, .. } = proxied(cx).await?;
+    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
     cx.needs_checks()?;
     let mut random = cx.random();
     for round in 0..cx.sized(10, 200) {
@@ -126,12 +126,12 @@ async fn late_writes(cx: &Context<'_>) -> Verdict {
         hold_end(&proxy, Direction::Up, received, &mut random);
         let (writer, writes) = (storage.clone(), put("2"));
         let call = tokio::spawn(async move { Ok(writer.apply(op(), &checks, &writes).await) });
-        sleep(MOMENT).await;
+        sleep(SETTLE_TIME).await;
 
         cx.apply(&[check], &[Write::Put(claim, Bytes::from("new"))]).await?;
         let seen = read(&cx.storage, &data).await?;
         proxy.pass();
-        let result = finished(call.await)?;
+        let result = task_result(call.await)?;
         equal("the data after the late write", read(&cx.storage, &data).await?, seen.clone())?;
         match result {
             // The write arrived before the key was replaced.

@@ -35,7 +35,7 @@ impl Usage {
 
     /// Fails the conformance case if the process's open files, threads or memory have increased by
     /// more than the tolerated amount.
-    pub(super) fn against(&self, before: &Self) -> Verdict {
+    pub(super) fn ensure_no_growth(&self, before: &Self) -> Verdict {
         let pairs = [
             ("open files", self.files, before.files, FILES_SLACK),
             ("threads", self.threads, before.threads, THREADS_SLACK),
