@@ -13,7 +13,7 @@ SR_MANIFEST("{\"name\":\"mem-c\",\"version\":\"0.1.0\",\"kinds\":[\"storage\"],\
 
 enum { PAGE_NAMES_MAX = 10000, PAGE_BYTES_MAX = 4 << 20, BATCH_OPS_MAX = 1000 };
 
-/* The version of a value is the revision of the store that the batch with this value has created. */
+/* Each batch increments the store's revision. A value's version is the revision of its batch. */
 typedef struct { sr_bytes key, value; uint64_t revision; } entry;
 typedef struct { pthread_mutex_t lock; entry *entries; size_t n; uint64_t revision; } store;
 

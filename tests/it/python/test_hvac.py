@@ -252,5 +252,5 @@ class Hvac(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    # hvac warns of its own future defaults, at the calls it makes itself.
+    # Hides hvac's warnings about future changes of its defaults. Its own calls cause them.
     unittest.main(verbosity=2, warnings="ignore")
