@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use logical::{Backend, Result, View};
 
-use crate::{Blobs, Leases, MountLookup, Policies, TokenBackend, Tokens, Wrapping};
+use crate::{BatchCipher, Leases, MountLookup, Policies, TokenBackend, Tokens, Wrapping};
 
 /// Policies, tokens, leases and response wrapping of one store.
 #[derive(Clone)]
@@ -27,11 +27,11 @@ impl Access {
     pub async fn open(
         view: &dyn View,
         mounts: Arc<dyn MountLookup>,
-        blobs: Arc<dyn Blobs>,
+        cipher: Arc<dyn BatchCipher>,
         now: Timestamp,
     ) -> Result<Self> {
         let policies = Arc::new(Policies::load(view, now).await?);
-        let tokens = Arc::new(Tokens::load(view, Arc::clone(&mounts), blobs).await?);
+        let tokens = Arc::new(Tokens::load(view, Arc::clone(&mounts), cipher).await?);
         let wrapping = Wrapping::load(view, Arc::clone(&tokens), Arc::clone(&mounts)).await?;
         let leases = Arc::new(Leases::new(Arc::clone(&tokens), mounts));
         Ok(Self { policies, tokens, leases, wrapping: Arc::new(wrapping) })

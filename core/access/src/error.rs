@@ -116,13 +116,13 @@ pub enum Error {
     WrappingInvalid,
     /// The policy is built in and cannot be changed.
     #[error("cannot update \"{0}\" policy")]
-    PolicyFixed(String),
+    PolicyReadOnly(String),
     /// The policy is built in and cannot be deleted.
     #[error("cannot delete \"{0}\" policy")]
-    PolicyKept(String),
+    PolicyUndeletable(String),
     /// The default policy cannot be deleted.
     #[error("cannot delete default policy")]
-    DefaultPolicyKept,
+    DefaultPolicyUndeletable,
     /// The text of the policy is empty.
     #[error("'policy' parameter not supplied or empty")]
     PolicyEmpty,
@@ -153,8 +153,8 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns an error for batch tokens, which do not support this operation.
-    pub(crate) fn unless_service(kind: TokenType, operation: &'static str) -> Result<()> {
+    /// Checks that a token is a service token. Batch tokens do not support `operation`.
+    pub(crate) fn require_service_token(kind: TokenType, operation: &'static str) -> Result<()> {
         match kind {
             TokenType::Service => Ok(()),
             TokenType::Batch => Err(Self::Batch(operation)),

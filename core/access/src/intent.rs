@@ -74,8 +74,8 @@ impl Intent {
         json::put(view, &self.key(), self)
     }
 
-    /// Reports whether the children of a token that has ended live on as orphans, and some of their
-    /// records still name the token as their parent.
+    /// Reports whether a token was revoked with `revoke-orphan`, and the records of some children
+    /// still name it as their parent.
     pub(crate) async fn orphans_children_of(view: &dyn View, id: &str) -> Result<bool> {
         let intent = json::get(view, &format!("{REVOKE_INTENTS}{id}")).await?;
         Ok(matches!(

@@ -5,9 +5,12 @@ use std::time::Duration;
 use jiff::Timestamp;
 use logical::Data;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::time::{after, seconds, until};
+use crate::{
+    json::object,
+    time::{after, seconds, until},
+};
 
 mod expire;
 pub(crate) mod leases;
@@ -90,7 +93,7 @@ pub enum LeaseState {
 impl Lease {
     /// Returns the response data of a lease lookup.
     pub fn data(&self, id: &str, now: Timestamp) -> Data {
-        let shown = json!({
+        let mut data = object(json!({
             "expire_time": self.expires.to_string(),
             "id": id,
             "issue_time": self.issued.to_string(),
@@ -98,11 +101,7 @@ impl Lease {
             "path": self.path,
             "renewable": self.renewable,
             "ttl": until(now, self.expires).as_secs(),
-        });
-        let mut data = match shown {
-            Value::Object(data) => data,
-            _ => Data::new(),
-        };
+        }));
         if let LeaseState::Failing { error, .. } | LeaseState::Irrevocable { error } = &self.state {
             data.insert("revoke_error".to_owned(), error.as_str().into());
         }
@@ -114,7 +113,7 @@ impl Lease {
         Self { expires: now, ..self.clone() }
     }
 
-    /// Returns this lease with a new lifetime from `now` on.
+    /// Returns this lease after a renewal at `now` by `ttl`.
     pub(crate) fn prolonged(&self, ttl: Duration, now: Timestamp) -> Self {
         Self { expires: after(now, ttl), renewed: Some(now), ..self.clone() }
     }

@@ -8,7 +8,7 @@
 //! deleted later, see `token/ancestry.rs` and `intent.rs`.
 
 mod access;
-mod blobs;
+mod batch_cipher;
 mod error;
 mod intent;
 mod json;
@@ -24,12 +24,12 @@ mod wrapping;
 
 pub use crate::{
     access::Access,
-    blobs::Blobs,
+    batch_cipher::BatchCipher,
     error::{Error, Result},
     intent::REVOKE_INTENTS,
     lease::{
         Lease, LeaseState, LeaseSubject,
-        leases::{Leases, Registered, Registration, Renewed, RevokeMode},
+        leases::{Leases, RegisteredLease, Registration, RenewedLease, RevokeMode},
         timers::LeaseId,
     },
     mounts::MountLookup,
@@ -41,7 +41,7 @@ pub use crate::{
         Tokens,
         entry::TokenEntry,
         identity::Identity,
-        issue::{Issued, LoginContext, SERVICE_TOKEN_LENGTH},
+        issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
         paths::TokenBackend,
         uses::Use,
     },

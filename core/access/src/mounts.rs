@@ -7,11 +7,11 @@ use logical::{Data, LeaseTerms, Result, View};
 
 use crate::{Lease, TtlLimits};
 
-/// Looks up mounts and calls their backends. The node implements this. Views are always those of
-/// the whole barrier.
+/// Looks up mounts and calls their backends. The node implements this trait. Each `view` covers the
+/// whole barrier.
 #[async_trait]
 pub trait MountLookup: Send + Sync {
-    /// Returns the lifetimes of the mount that handles a path, or `None` if there is no mount.
+    /// Returns the TTL limits of the mount that handles a path, or `None` if there is no mount.
     fn limits(&self, path: &str) -> Option<TtlLimits>;
 
     /// Returns the folder of all cubbyholes, `logical/<uuid>/`.

@@ -9,7 +9,7 @@ use policy::{Acl, Policy};
 
 use crate::{
     Error, Identity, PolicyRecord, PolicyWrite, json,
-    policies::compiled::{Compiled, Parsed, PolicyCache},
+    policies::compiled::{CompiledAcl, ParsedPolicy, PolicyCache},
     time::earlier,
 };
 
@@ -66,7 +66,7 @@ impl Policies {
     ) -> Result<Arc<Acl>> {
         let generation = self.cache.generation();
         if let Some(compiled) = identity.compiled.load().as_deref()
-            && compiled.is_good(generation, now)
+            && compiled.is_current(generation, now)
         {
             return Ok(Arc::clone(&compiled.acl));
         }
@@ -117,9 +117,9 @@ impl Policies {
     ) -> Result<()> {
         let name = name.to_lowercase();
         if name == ROOT || name == RESPONSE_WRAPPING {
-            return Err(Error::PolicyFixed(name).into());
+            return Err(Error::PolicyReadOnly(name).into());
         }
-        let text = decoded(write.text);
+        let text = decode_text(write.text);
         if text.is_empty() {
             return Err(Error::PolicyEmpty.into());
         }
@@ -147,8 +147,8 @@ impl Policies {
     pub async fn delete(&self, view: &dyn View, name: &str) -> Result<()> {
         let name = name.to_lowercase();
         match name.as_str() {
-            DEFAULT => return Err(Error::DefaultPolicyKept.into()),
-            ROOT | RESPONSE_WRAPPING => return Err(Error::PolicyKept(name).into()),
+            DEFAULT => return Err(Error::DefaultPolicyUndeletable.into()),
+            ROOT | RESPONSE_WRAPPING => return Err(Error::PolicyUndeletable(name).into()),
             _ => {}
         }
         let Ok(key) = checked_key(&name) else { return Ok(()) };
@@ -177,7 +177,7 @@ impl Policies {
         names: &[String],
         now: Timestamp,
         cacheable: Cacheable,
-    ) -> Result<Compiled> {
+    ) -> Result<CompiledAcl> {
         let generation = self.cache.generation();
         if let Some(compiled) = self.cache.compiled(names, now) {
             return Ok(compiled);
@@ -190,7 +190,7 @@ impl Policies {
                 None => {
                     let parsed = self.parse(view, name, now).await?;
                     if cacheable == Cacheable::Yes {
-                        self.cache.keep_parsed(name, &parsed, generation);
+                        self.cache.insert_policy(name, &parsed, generation);
                     }
                     parsed
                 }
@@ -202,18 +202,23 @@ impl Policies {
         }
         let acl = Acl::at(&policies, now);
         let expires = earlier(expires, acl.expires());
-        let compiled = Compiled { generation, expires, acl: Arc::new(acl) };
+        let compiled = CompiledAcl { generation, expires, acl: Arc::new(acl) };
         if cacheable == Cacheable::Yes {
-            self.cache.keep_compiled(names, &compiled);
+            self.cache.insert_acl(names, &compiled);
         }
         Ok(compiled)
     }
 
-    async fn parse(&self, view: &dyn View, name: &str, now: Timestamp) -> Result<Option<Parsed>> {
+    async fn parse(
+        &self,
+        view: &dyn View,
+        name: &str,
+        now: Timestamp,
+    ) -> Result<Option<ParsedPolicy>> {
         // The commit does not check this read, as it does not check cached policies.
         let Some(record) = self.get(&PeekView(view), name, now).await? else { return Ok(None) };
         let policy = Policy::parse(name, &record.text).map_err(logical::Error::internal)?;
-        Ok(Some(Parsed { policy: Arc::new(policy), expiration: record.expiration }))
+        Ok(Some(ParsedPolicy { policy: Arc::new(policy), expiration: record.expiration }))
     }
 
     /// Removes a policy from the cache after the commit.
@@ -239,7 +244,7 @@ fn check_version(
 }
 
 /// Decodes the text of a policy if it is in base64.
-fn decoded(text: &str) -> String {
+fn decode_text(text: &str) -> String {
     let bytes = STANDARD.decode(text).ok();
     bytes.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_else(|| text.to_owned())
 }

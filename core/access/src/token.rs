@@ -9,7 +9,7 @@ use logical::{PeekView, Result, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Blobs, Error, Identity, MountLookup, TokenEntry, intent::PrefixIntent, json,
+    BatchCipher, Error, Identity, MountLookup, TokenEntry, intent::PrefixIntent, json,
     lease::records::LeaseRecords, token::cache::TokenCache,
 };
 
@@ -52,7 +52,7 @@ pub struct Tokens {
     cache: Arc<TokenCache>,
     leases: LeaseRecords,
     mounts: Arc<dyn MountLookup>,
-    blobs: Arc<dyn Blobs>,
+    cipher: Arc<dyn BatchCipher>,
 }
 
 /// Stored index entry that maps an accessor to its token.
@@ -69,7 +69,7 @@ impl Tokens {
     pub async fn load(
         view: &dyn View,
         mounts: Arc<dyn MountLookup>,
-        blobs: Arc<dyn Blobs>,
+        cipher: Arc<dyn BatchCipher>,
     ) -> Result<Self> {
         let salt = match view.get(SALT).await? {
             Some(salt) => String::from_utf8_lossy(&salt).into_owned(),
@@ -80,7 +80,7 @@ impl Tokens {
             }
         };
         let (cache, leases) = (Arc::default(), LeaseRecords::open(view).await?);
-        Ok(Self { hmac: Hmac::new(salt.as_bytes()), salt, cache, leases, mounts, blobs })
+        Ok(Self { hmac: Hmac::new(salt.as_bytes()), salt, cache, leases, mounts, cipher })
     }
 
     /// Returns the ID of a token: `h` and 64 hexadecimal digits.
@@ -189,6 +189,7 @@ impl Tokens {
         &self.leases
     }
 
+    /// Reads the entry of a service token without checking whether the token is valid.
     async fn stored(&self, view: &dyn View, id: &str) -> Result<Option<TokenEntry>> {
         match id.is_empty() {
             true => Ok(None),
@@ -234,7 +235,12 @@ impl Tokens {
 
     /// Returns the entry of a valid token for a change. The commit checks that the entry has not
     /// changed since.
-    async fn must(&self, view: &dyn View, id: &str, now: Timestamp) -> Result<TokenEntry> {
+    async fn entry_for_update(
+        &self,
+        view: &dyn View,
+        id: &str,
+        now: Timestamp,
+    ) -> Result<TokenEntry> {
         // `entry` reads without a check, so the key must be read here first.
         self.exists(view, id).await?;
         Ok(self.entry(view, id, now).await?.ok_or(Error::TokenNotFound)?)

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::{
     Error, Result,
-    time::{after, until, whole},
+    time::{after, until, whole_seconds},
 };
 
 #[cfg(test)]
@@ -60,26 +60,26 @@ impl TtlLimits {
         };
         let mut warnings = Vec::new();
         if !request.period.is_zero() && request.period > max {
-            warnings.push(capped(word, request.period, max));
+            warnings.push(capped_warning(word, request.period, max));
         }
         if bound.is_zero() {
             return Ok(Lifetime { ttl, warnings });
         }
         // Maxima are counted in whole seconds, so that a renewal right after the creation is not
         // shortened.
-        let left = until(whole(now), after(whole(issued), bound));
+        let left = until(whole_seconds(now), after(whole_seconds(issued), bound));
         if left.is_zero() {
             return Err(Error::PastMaxTtl);
         }
         if ttl > left {
-            warnings.push(capped("TTL", ttl, left));
+            warnings.push(capped_warning("TTL", ttl, left));
         }
         Ok(Lifetime { ttl: ttl.min(left), warnings })
     }
 }
 
-fn capped(word: &str, requested: Duration, max: Duration) -> String {
-    let (requested, max) = (short(requested), short(max));
+fn capped_warning(word: &str, requested: Duration, max: Duration) -> String {
+    let (requested, max) = (short_text(requested), short_text(max));
     format!(
         "{word} of \"{requested}\" exceeded the effective max_ttl of \"{max}\"; {word} value is \
          capped accordingly"
@@ -87,7 +87,7 @@ fn capped(word: &str, requested: Duration, max: Duration) -> String {
 }
 
 /// Formats a duration without zeros at its end, such as `3h` or `1h30m`.
-fn short(duration: Duration) -> String {
+fn short_text(duration: Duration) -> String {
     let mut text = logical::duration::text(duration);
     for (zeros, unit) in [("m0s", 'm'), ("h0m", 'h')] {
         if let Some(rest) = text.strip_suffix(zeros) {

@@ -66,14 +66,14 @@ impl Wrapping {
         let info = self.store_response(view, request.body, details, request.now).await?;
         let token = match request.wrap.format {
             WrapFormat::Token => info.token.clone(),
-            WrapFormat::Jwt => self.jwts.around(&info, request.address)?,
+            WrapFormat::Jwt => self.jwts.sign(&info, request.address)?,
         };
         Ok(WrapInfo { token, ..info })
     }
 
     /// Returns the wrapping token in a JWT, or `None` if this server has not signed the JWT.
-    pub fn inside(&self, jwt: &str) -> Option<Secret<String>> {
-        self.jwts.inside(jwt)
+    pub fn token_in_jwt(&self, jwt: &str) -> Option<Secret<String>> {
+        self.jwts.token_in_jwt(jwt)
     }
 
     /// Returns the public key that verifies wrapping tokens in JWT format.
@@ -136,7 +136,7 @@ impl Wrapping {
         entry.explicit_max_ttl = details.creation_ttl;
         entry.num_uses = 1;
         // A lifetime below one second would be stored as zero, which means no expiry.
-        entry.lives(details.creation_ttl.max(Duration::from_secs(1)));
+        entry.set_ttl(details.creation_ttl.max(Duration::from_secs(1)));
         let issued = self.tokens.issue(view, entry, None).await?;
         let key = |name| self.key(&issued.entry, name);
         json::put(view, &key("response"), &StoredResponse { response: body.to_owned() })?;
@@ -151,15 +151,15 @@ impl Wrapping {
         })
     }
 
-    /// Returns the ID and the entry of a wrapping token, which may be a JWT. The present request
-    /// may be the only use of the token.
+    /// Returns the ID and the entry of a wrapping token, which may be a JWT. Also finds a token
+    /// whose only use the present request has counted already.
     async fn find(
         &self,
         view: &dyn View,
         token: &str,
         now: Timestamp,
     ) -> Result<(String, TokenEntry)> {
-        let inside = self.inside(token);
+        let inside = self.token_in_jwt(token);
         let token = inside.as_ref().map_or(token, |token| token.expose());
         let found = self.tokens.lookup(view, token, now).await?;
         let found = found.filter(|(_, entry)| entry.policies.as_slice() == [POLICY]);

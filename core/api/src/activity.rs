@@ -38,7 +38,7 @@ pub(crate) struct Activity {
     /// Number of HTTP/2 responses that the client has not received yet, for two alternating
     /// periods.
     unread_responses: [AtomicU32; 2],
-    /// Index of the current period in `unread_responses`, the counters of unread HTTP/2 responses.
+    /// Selects the counter in `unread_responses` that belongs to the current period.
     period: AtomicBool,
     /// The client has sent bytes since the last response, so the headers of a request have begun.
     headers_begun: AtomicBool,
@@ -59,7 +59,7 @@ impl Activity {
             running: AtomicU32::new(0),
             processing: AtomicU32::new(0),
             closing: AtomicBool::new(false),
-            unread_responses: [AtomicU32::new(0), AtomicU32::new(0)],
+            unread_responses: Default::default(),
             period: AtomicBool::new(false),
             headers_begun: AtomicBool::new(true),
             stalled: AtomicBool::new(false),
@@ -76,14 +76,14 @@ impl Activity {
 
     /// Counts an HTTP/2 response as unread until the returned guard is dropped.
     pub(crate) fn begin_response(self: &Arc<Self>) -> UnreadResponse {
-        let period = usize::from(self.period.load(Ordering::Relaxed));
-        self.count(period).fetch_add(1, Ordering::Relaxed);
+        let period = self.period.load(Ordering::Relaxed);
+        self.unread_count(period).fetch_add(1, Ordering::Relaxed);
         UnreadResponse { activity: Arc::clone(self), period }
     }
 
-    fn count(&self, period: usize) -> &AtomicU32 {
+    fn unread_count(&self, period: bool) -> &AtomicU32 {
         let [first, second] = &self.unread_responses;
-        if period == 0 { first } else { second }
+        if period { second } else { first }
     }
 
     /// Stores the handle of the task that serves the connection.
@@ -157,12 +157,12 @@ impl Drop for RequestGuard {
 /// Guard for an HTTP/2 response that the client has not received yet.
 pub(crate) struct UnreadResponse {
     activity: Arc<Activity>,
-    period: usize,
+    period: bool,
 }
 
 impl Drop for UnreadResponse {
     fn drop(&mut self) {
-        self.activity.count(self.period).fetch_sub(1, Ordering::Relaxed);
+        self.activity.unread_count(self.period).fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -184,15 +184,24 @@ pub(crate) struct TimeoutMonitor {
     timeouts: HttpTimeouts,
     /// The connection uses HTTP/2. Received bytes then do not mean that new headers have begun.
     is_http2: bool,
-    seen: u64,
-    since: Instant,
+    /// Value of `Activity::changes` at the last check.
+    seen_changes: u64,
+    /// Time of the last check that found a change of the activity.
+    unchanged_since: Instant,
     period_began: Instant,
 }
 
 impl TimeoutMonitor {
     pub(crate) fn new(activity: Arc<Activity>, timeouts: HttpTimeouts, is_http2: bool) -> Self {
         let now = Instant::now();
-        Self { activity, timeouts, is_http2, seen: 0, since: now, period_began: now }
+        Self {
+            activity,
+            timeouts,
+            is_http2,
+            seen_changes: 0,
+            unchanged_since: now,
+            period_began: now,
+        }
     }
 
     /// Returns the time between two checks of a connection's timeouts.
@@ -220,12 +229,12 @@ impl TimeoutMonitor {
             return Verdict::Finish;
         }
         let changes = self.activity.changes.load(Ordering::Relaxed);
-        if changes != self.seen {
-            (self.seen, self.since) = (changes, now);
+        if changes != self.seen_changes {
+            (self.seen_changes, self.unchanged_since) = (changes, now);
             return Verdict::Keep;
         }
         let past = |limit: Option<Duration>| {
-            limit.is_some_and(|limit| now.duration_since(self.since) >= limit)
+            limit.is_some_and(|limit| now.duration_since(self.unchanged_since) >= limit)
         };
         if self.activity.stalled.load(Ordering::Relaxed) {
             return if past(self.timeouts.write) { Verdict::Drop } else { Verdict::Keep };
@@ -249,9 +258,9 @@ impl TimeoutMonitor {
             return false;
         }
         self.period_began = now;
-        let last = !self.activity.period.load(Ordering::Relaxed);
-        let old = self.activity.count(usize::from(last)).load(Ordering::Relaxed) > 0;
-        self.activity.period.store(last, Ordering::Relaxed);
+        let previous = !self.activity.period.load(Ordering::Relaxed);
+        let old = self.activity.unread_count(previous).load(Ordering::Relaxed) > 0;
+        self.activity.period.store(previous, Ordering::Relaxed);
         old
     }
 }
@@ -308,9 +317,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for TrackedStream<S> {
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
+        let written = Pin::new(&mut self.stream).poll_write_vectored(context, buffers);
         self.mark_written(written)
     }
 

@@ -55,13 +55,13 @@ pub(crate) fn response(archive: &File) -> HttpResponse {
 /// HTTP body that streams the content of a file.
 struct FileBody {
     file: tokio::fs::File,
-    left: u64,
+    remaining_bytes: u64,
 }
 
 impl FileBody {
     fn new(file: &File) -> io::Result<Self> {
-        let left = file.metadata()?.len();
-        Ok(Self { file: tokio::fs::File::from_std(file.try_clone()?), left })
+        let remaining_bytes = file.metadata()?.len();
+        Ok(Self { file: tokio::fs::File::from_std(file.try_clone()?), remaining_bytes })
     }
 }
 
@@ -74,7 +74,7 @@ impl Body for FileBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         let this = self.get_mut();
-        if this.left == 0 {
+        if this.remaining_bytes == 0 {
             return Poll::Ready(None);
         }
         let mut part = vec![0; PART_BYTES];
@@ -85,12 +85,12 @@ impl Body for FileBody {
             return Poll::Ready(Some(Err(io::ErrorKind::UnexpectedEof.into())));
         }
         part.truncate(length);
-        this.left = this.left.saturating_sub(length as u64);
+        this.remaining_bytes = this.remaining_bytes.saturating_sub(length as u64);
         Poll::Ready(Some(Ok(Frame::data(part.into()))))
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left)
+        SizeHint::with_exact(self.remaining_bytes)
     }
 }
 

@@ -14,7 +14,7 @@ use hyper::body::Body;
 use logical::{Code, Error};
 use tokio::time::sleep;
 
-use crate::{memory::Share, response::HttpResponse};
+use crate::{memory::Reservation, response::HttpResponse};
 
 #[cfg(test)]
 mod tests;
@@ -25,13 +25,13 @@ const RATE_PERIOD: Duration = Duration::from_secs(10);
 /// second.
 const RATE_BYTES_MIN: usize = 10 << 10;
 
-/// Reads a body and adds its size to the memory share of the request. If the client is too slow or
-/// disconnects, the error response closes the connection.
+/// Reads a body and adds its size to the memory reservation of the request. If the client is too
+/// slow or disconnects, the error response closes the connection.
 pub(crate) async fn read<B>(
     mut body: B,
     limits: &RequestLimits,
     timeouts: &HttpTimeouts,
-    share: &mut Share,
+    reservation: &mut Reservation,
 ) -> Result<Bytes, HttpResponse>
 where
     B: Body<Data = Bytes> + Unpin,
@@ -56,8 +56,8 @@ where
                 Some(Err(_)) => {
                     return Err(HttpResponse::empty_error(StatusCode::BAD_REQUEST).closing());
                 }
-                Some(Ok(frame)) => if let Ok(piece) = frame.into_data() {
-                    buffer.push(piece, share)?;
+                Some(Ok(frame)) => if let Ok(chunk) = frame.into_data() {
+                    buffer.push(chunk, reservation)?;
                 },
             },
             () = timer.as_mut() => {
@@ -76,7 +76,8 @@ where
 struct BodyBuffer {
     /// First chunk of the request body. Most bodies have only one, which is then not copied.
     first: Bytes,
-    rest: Vec<u8>,
+    /// All received chunks, once there is more than one. `first` is then empty.
+    joined: Vec<u8>,
     /// Number of bytes that the request has reserved in the memory budget for this body.
     reserved: usize,
     bytes_max: u64,
@@ -84,34 +85,34 @@ struct BodyBuffer {
 
 impl BodyBuffer {
     fn len(&self) -> usize {
-        self.first.len() + self.rest.len()
+        self.first.len() + self.joined.len()
     }
 
-    fn push(&mut self, piece: Bytes, share: &mut Share) -> Result<(), HttpResponse> {
-        let bytes = self.len() + piece.len();
+    fn push(&mut self, chunk: Bytes, reservation: &mut Reservation) -> Result<(), HttpResponse> {
+        let bytes = self.len() + chunk.len();
         if bytes as u64 > self.bytes_max {
             return Err(too_large());
         }
         if bytes > self.reserved {
-            // The capacity doubles, so that a long body is not copied for each piece. It never
+            // The capacity doubles, so that a long body is not copied for each chunk. It never
             // exceeds the maximum size of this body.
-            let most = usize::try_from(self.bytes_max).unwrap_or(usize::MAX);
-            let capacity = if self.reserved == 0 { bytes } else { (2 * bytes).min(most) };
-            share.grow((capacity - self.reserved) as u64).map_err(refused)?;
+            let size_max = usize::try_from(self.bytes_max).unwrap_or(usize::MAX);
+            let capacity = if self.reserved == 0 { bytes } else { (2 * bytes).min(size_max) };
+            reservation.grow((capacity - self.reserved) as u64).map_err(refused)?;
             self.reserved = capacity;
         }
         if self.len() == 0 {
-            self.first = piece;
+            self.first = chunk;
             return Ok(());
         }
-        self.rest.reserve_exact(self.reserved - self.rest.len());
-        self.rest.extend_from_slice(&std::mem::take(&mut self.first));
-        self.rest.extend_from_slice(&piece);
+        self.joined.reserve_exact(self.reserved - self.joined.len());
+        self.joined.extend_from_slice(&std::mem::take(&mut self.first));
+        self.joined.extend_from_slice(&chunk);
         Ok(())
     }
 
     fn into_bytes(self) -> Bytes {
-        if self.rest.is_empty() { self.first } else { self.rest.into() }
+        if self.joined.is_empty() { self.first } else { self.joined.into() }
     }
 }
 

@@ -28,19 +28,20 @@ use crate::{
 };
 
 /// Interval at which the cluster port checks whether this node was unsealed or sealed.
-const SEAL_PERIOD: Duration = Duration::from_millis(200);
+const SEAL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const HEARTBEAT_BYTES_MAX: usize = 64 << 10;
 
 /// An open cluster port. It closes when this value is dropped.
 ///
 /// The port serves a clustered storage from the start. [`serve`](Self::serve) starts to serve the
-/// nodes that forward requests: those that prove that they hold the keyring of this cluster, and
-/// only while this node is unsealed.
+/// nodes that forward requests. They must prove that they hold the keyring of this cluster, and
+/// this node must be unsealed.
 pub struct ClusterPort {
     address: SocketAddr,
     settings: ListenerSettings,
     shared: SharedState,
-    /// Receiver for the connections of nodes that forward requests, while there is one.
+    /// Receiver for the connections of nodes that forward requests. `None` while this node accepts
+    /// no such connections.
     members: watch::Sender<Option<Members>>,
     accepting: JoinHandle<()>,
 }
@@ -117,10 +118,10 @@ async fn accept(
     connections: &mut JoinSet<()>,
 ) {
     loop {
-        let (period, secret) = unsealed(&router.node).await;
+        let (period, secret) = wait_until_unsealed(&router.node).await;
         let (streams, mut accepted) = mpsc::unbounded_channel();
         members.send_replace(Some(Members { secret, streams }));
-        let mut sealed = pin!(sealed(&router.node, &period));
+        let mut sealed = pin!(wait_until_sealed(&router.node, &period));
         loop {
             tokio::select! {
                 Some(stream) = accepted.recv() => {
@@ -136,7 +137,7 @@ async fn accept(
 }
 
 /// Waits until this node is unsealed, and returns the secret of the cluster.
-async fn unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
+async fn wait_until_unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
     loop {
         if let Some(period) = node.unsealed_period() {
             match node.cluster_secret().await {
@@ -148,22 +149,22 @@ async fn unsealed(node: &Node) -> (UnsealedPeriod, ClusterSecret) {
                 ),
             }
         }
-        sleep(SEAL_PERIOD).await;
+        sleep(SEAL_CHECK_INTERVAL).await;
     }
 }
 
 /// Waits until this node is sealed. When this function returns, the node may already be unsealed
 /// again, with another secret.
-async fn sealed(node: &Node, period: &UnsealedPeriod) {
+async fn wait_until_sealed(node: &Node, period: &UnsealedPeriod) {
     while node.unsealed_period().as_ref() == Some(period) {
-        sleep(SEAL_PERIOD).await;
+        sleep(SEAL_CHECK_INTERVAL).await;
     }
 }
 
 fn log(error: &AcceptError, failures: &LogLimiter) {
     match error {
         // Port scans and simple health checks cause these errors.
-        AcceptError::Closed { .. } | AcceptError::Silent { .. } => tracing::debug!("{error}"),
+        AcceptError::Closed { .. } | AcceptError::Timeout { .. } => tracing::debug!("{error}"),
         _ => {
             if let Some(events) = failures.count_event() {
                 tracing::warn!(events, "{error}");

@@ -38,7 +38,8 @@ const STREAMS_MAX: u32 = 256;
 /// HTTP/2 flow-control window in bytes, for a stream and for the whole connection.
 const WINDOW: u32 = 256 << 10;
 
-const CLEAR_TEXT: &[u8] =
+/// Response to an unencrypted request on a TLS listener.
+const NOT_TLS_RESPONSE: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /// Serves a connection until the client, a timeout or the shutdown of the server ends it.
@@ -55,7 +56,7 @@ pub(crate) async fn serve(
         return http1(stream, peer, activity, router, stop).await;
     };
     let handshake = tokio::select! {
-        ended = timeout(HANDSHAKE_MAX, secure(stream, config)) => ended,
+        ended = timeout(HANDSHAKE_MAX, tls_handshake(stream, config)) => ended,
         _ = stop.wait_for(|stop| *stop) => return,
     };
     match handshake {
@@ -79,12 +80,12 @@ pub(crate) async fn serve(
 
 /// Performs the TLS handshake. Returns `None` if the client sent an unencrypted HTTP request; the
 /// client then gets an error response.
-async fn secure(
+async fn tls_handshake(
     mut stream: Stream,
     config: Arc<ServerConfig>,
 ) -> io::Result<Option<TlsStream<Stream>>> {
     if stream.begins_with_a_letter().await? {
-        stream.write_all(CLEAR_TEXT).await?;
+        stream.write_all(NOT_TLS_RESPONSE).await?;
         stream.shutdown().await?;
         return Ok(None);
     }

@@ -42,13 +42,13 @@ const SLOT_WAIT: Duration = Duration::from_millis(100);
 pub struct Connections {
     max: usize,
     slots: Arc<Semaphore>,
-    open: Mutex<Open>,
+    open: Mutex<OpenConnections>,
     full_log: LogLimiter,
 }
 
 #[derive(Debug, Default)]
-struct Open {
-    next: u64,
+struct OpenConnections {
+    last_id: u64,
     connections: HashMap<u64, Connection>,
 }
 
@@ -102,10 +102,10 @@ impl Connections {
         slot: OwnedSemaphorePermit,
         serving: impl Future<Output = ()> + Send + 'static,
     ) {
-        let connection = Connection { network: network(address.ip()), activity };
-        let activity = Arc::clone(&connection.activity);
+        let connection =
+            Connection { network: network(address.ip()), activity: Arc::clone(&activity) };
         let id = self.open.lock().insert(connection);
-        let entry = ConnectionGuard { connections: self, id, slot };
+        let entry = ConnectionGuard { connections: self, id, _slot: slot };
         let task = tokio::spawn(async move {
             let _entry = entry;
             serving.await;
@@ -135,11 +135,11 @@ impl Default for Connections {
     }
 }
 
-impl Open {
+impl OpenConnections {
     fn insert(&mut self, connection: Connection) -> u64 {
-        self.next += 1;
-        self.connections.insert(self.next, connection);
-        self.next
+        self.last_id += 1;
+        self.connections.insert(self.last_id, connection);
+        self.last_id
     }
 
     fn idlest(&self, count: usize) -> Vec<Arc<Activity>> {
@@ -167,8 +167,7 @@ impl Open {
 struct ConnectionGuard {
     connections: Arc<Connections>,
     id: u64,
-    #[expect(dead_code, reason = "dropping the permit frees the slot")]
-    slot: OwnedSemaphorePermit,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl Drop for ConnectionGuard {

@@ -12,11 +12,13 @@ use http::{
 };
 use logical::{Code, Data, Error, Namespace, Operation, Peer, Request, Wrap, WrapFormat, duration};
 
-use crate::{client_header::CLIENT, json, memory::Share, query::Query, response::HttpResponse};
+use crate::{
+    client_header::CLIENT, json, memory::Reservation, query::Query, response::HttpResponse,
+};
 
 // Constants avoid parsing the header names for each request.
 const TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
-const NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
+pub(crate) const NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
 const WRAP_TTL: HeaderName = HeaderName::from_static("x-vault-wrap-ttl");
 const WRAP_FORMAT: HeaderName = HeaderName::from_static("x-vault-wrap-format");
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -105,12 +107,12 @@ impl RequestHead<'_> {
     }
 
     /// Decodes the query and body and returns the complete request. Adds the size of the decoded
-    /// values to the memory share of the request.
+    /// values to the memory reservation of the request.
     pub(crate) fn request(
         &self,
         body: &Bytes,
         limits: &RequestLimits,
-        share: &mut Share,
+        reservation: &mut Reservation,
     ) -> Result<Request, HttpResponse> {
         let headers = &self.parts.headers;
         let mut query = self.query()?;
@@ -123,8 +125,11 @@ impl RequestHead<'_> {
             return Err(Error::invalid("cannot write to a path ending in '/'").into());
         }
         let has_body = operation.writes() || (operation == Operation::Delete && !body.is_empty());
-        let data =
-            if has_body { body_data(headers, body, limits, share)? } else { query.into_data() };
+        let data = if has_body {
+            body_data(headers, body, limits, reservation)?
+        } else {
+            query.into_data()
+        };
         Ok(Request {
             id: crypto::random::request_id(),
             operation,
@@ -181,13 +186,13 @@ fn body_data(
     headers: &HeaderMap,
     body: &Bytes,
     limits: &RequestLimits,
-    share: &mut Share,
+    reservation: &mut Reservation,
 ) -> Result<Data, Error> {
     let looks_like_json = matches!(body.trim_ascii_start().first(), Some(b'{' | b'['));
     if looks_like_json || !media_type(headers).eq_ignore_ascii_case(FORM) {
-        return json::shared_object(body, limits, OBJECT, share);
+        return json::object_within_budget(body, limits, OBJECT, reservation);
     }
-    share.grow(body.len() as u64)?;
+    reservation.grow(body.len() as u64)?;
     match std::str::from_utf8(body) {
         Ok(form) => Ok(Query::parse(Some(form))?.into_fields()),
         Err(_) => Err(Error::invalid("the form is not UTF-8")),
@@ -196,8 +201,7 @@ fn body_data(
 
 /// Returns the media type in `Content-Type` without its parameters.
 fn media_type(headers: &HeaderMap) -> &str {
-    let value = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    value.and_then(|value| value.split(';').next()).unwrap_or_default().trim()
+    text(headers, &CONTENT_TYPE).split(';').next().unwrap_or_default().trim()
 }
 
 fn token(headers: &HeaderMap) -> Option<Secret<String>> {

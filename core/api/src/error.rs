@@ -27,7 +27,7 @@ pub enum Error {
         "cannot listen on {address}: another process uses this address; stop it, or set another \
          `{setting}` in the listener stanza"
     )]
-    Occupied {
+    AddressInUse {
         /// Configuration key of the address that cannot be bound.
         setting: &'static str,
         /// Configured listen address that another process uses.
@@ -38,7 +38,7 @@ pub enum Error {
         "cannot listen on {address}: this user may not open the port; use a port above 1023, \
          or grant the capability CAP_NET_BIND_SERVICE"
     )]
-    Forbidden {
+    PrivilegedPort {
         /// Configured listen address that the server has no permission to bind.
         address: String,
     },
@@ -65,7 +65,7 @@ pub enum Error {
     },
     /// A file contains no PEM section of the expected type.
     #[error("{setting} {path:?} contains no {wanted} in PEM format; name a file that contains one")]
-    Empty {
+    MissingPem {
         /// Configuration key that names the file that lacks the expected certificate or key.
         setting: &'static str,
         /// Path of the file that lacks the expected certificate or key.
@@ -75,7 +75,7 @@ pub enum Error {
     },
     /// A file contains an invalid certificate or key.
     #[error("{setting} {path:?} is invalid: {why}; replace the file")]
-    Broken {
+    InvalidFile {
         /// Configuration key that names the file with the invalid certificate or key.
         setting: &'static str,
         /// Path of the file with the invalid certificate or key.
@@ -88,7 +88,7 @@ pub enum Error {
         "tls_key_file {key:?} does not belong to the first certificate in tls_cert_file {cert:?}; \
          the server's own certificate must come first, then those of its issuers"
     )]
-    Mismatch {
+    KeyMismatch {
         /// Path of the TLS private key that does not match the certificate.
         key: PathBuf,
         /// Path of the TLS certificate that does not match the private key.

@@ -21,12 +21,12 @@ pub(crate) fn client(
     }
     if chain.is_empty() {
         let why = "missing x-forwarded-for header and configured to reject when not present";
-        return unless(rules.reject_not_present, connection, why);
+        return reject_or_use(rules.reject_not_present, connection, why);
     }
     if !config::network::any_contains(&rules.authorized, connection.ip()) {
         let why = "client address not authorized for x-forwarded-for and configured to reject \
                    connection";
-        return unless(rules.reject_not_authorized, connection, why);
+        return reject_or_use(rules.reject_not_authorized, connection, why);
     }
     let skips = usize::try_from(rules.hop_skips).unwrap_or(usize::MAX);
     let index = chain.len().checked_sub(skips.saturating_add(1));
@@ -44,8 +44,13 @@ pub(crate) fn client(
     })
 }
 
-fn unless(refuse: bool, connection: SocketAddr, why: &'static str) -> Result<SocketAddr, Error> {
-    if refuse { Err(Error::invalid(why)) } else { Ok(connection) }
+/// Returns the error `why` if `reject` is set, and otherwise the address of the connection.
+fn reject_or_use(
+    reject: bool,
+    connection: SocketAddr,
+    why: &'static str,
+) -> Result<SocketAddr, Error> {
+    if reject { Err(Error::invalid(why)) } else { Ok(connection) }
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use tokio::{
 mod finder;
 mod link;
 
-pub(crate) use link::{BoxError, Link, RequestBody, SendOutcome, complete};
+pub(crate) use link::{BoxError, Link, RequestBody, SendOutcome, full_body};
 
 /// Forwards requests from this node to the active one. All listeners share it.
 pub struct Forwarder {
@@ -41,7 +41,7 @@ pub(crate) enum Target {
     /// Requests are forwarded to the active node over this link.
     Node(Arc<Link>),
     /// The active node takes no forwarded requests (`disable_clustering`). Clients are redirected.
-    Closed(ActiveNode),
+    ForwardingDisabled(ActiveNode),
     /// This standby has been unable to connect to the active node for the duration `takeover_max`.
     /// Clients are redirected.
     Unreachable {
@@ -109,11 +109,11 @@ impl Forwarder {
         let is_current =
             |target: &Target| matches!(target, Target::Node(current) if Arc::ptr_eq(current, link));
         let changed = self.target.send_if_modified(|target| {
-            let changes = is_current(target);
-            if changes {
+            let is_outdated = is_current(target);
+            if is_outdated {
                 *target = Target::Unknown;
             }
-            changes
+            is_outdated
         });
         if changed {
             self.wake.notify_one();

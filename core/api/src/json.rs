@@ -7,7 +7,7 @@ use config::RequestLimits;
 use logical::{Data, Error};
 use serde_json::Value;
 
-use crate::memory::Share;
+use crate::memory::Reservation;
 
 mod scan;
 
@@ -19,21 +19,21 @@ pub(crate) const JSON_DEPTH_MAX: usize = 100;
 ///
 /// `target` is the name of the expected type in the error for another JSON value.
 pub(crate) fn object(body: &[u8], limits: &RequestLimits, target: &str) -> Result<Data, Error> {
-    shared_object(body, limits, target, &mut Share::default())
+    object_within_budget(body, limits, target, &mut Reservation::default())
 }
 
 /// Parses a JSON body like [`object`], and adds the estimated size of its values to the request's
-/// share of the memory budget.
-pub(crate) fn shared_object(
+/// memory reservation.
+pub(crate) fn object_within_budget(
     body: &[u8],
     limits: &RequestLimits,
     target: &str,
-    share: &mut Share,
+    reservation: &mut Reservation,
 ) -> Result<Data, Error> {
     if body.iter().all(u8::is_ascii_whitespace) {
         return Ok(Data::new());
     }
-    share.grow(scan::check(body, limits)?)?;
+    reservation.grow(scan::check(body, limits)?)?;
     let value: Value = serde_json::from_slice(body).map_err(|error| {
         if error.is_eof() {
             return undecodable("unexpected EOF");

@@ -53,7 +53,7 @@ pub use crate::{
     listener::Listener,
     memory::MemoryBudget,
     server::Server,
-    settings::{BuildInfo, ListenerSettings, MetricsSettings, SharedState},
+    settings::{BuildInfo, ListenerSettings, SharedState},
 };
 
 #[cfg(test)]

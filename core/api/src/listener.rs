@@ -40,10 +40,9 @@ impl Listener {
             Bind::Tcp(address) => Socket::Tcp(tcp("address", address).await?),
             Bind::Unix(socket) => Socket::Unix(unix(socket)?),
         };
-        let shown = || shown(&settings.bind);
         let address = socket.address().map_err(|source| Error::Address {
             setting: "address",
-            address: shown(),
+            address: bind_text(&settings.bind),
             source,
         })?;
         Ok(Self { socket, address, tls, settings, shared, default_headers })
@@ -65,7 +64,7 @@ impl Listener {
     }
 }
 
-fn shown(bind: &Bind) -> String {
+fn bind_text(bind: &Bind) -> String {
     match bind {
         Bind::Tcp(address) => address.to_string(),
         Bind::Unix(socket) => socket.path.display().to_string(),
@@ -87,8 +86,8 @@ pub(crate) async fn tcp(setting: &'static str, address: &Address) -> Result<TcpL
         }
     }
     Err(match last.kind() {
-        io::ErrorKind::AddrInUse => Error::Occupied { setting, address: address.to_string() },
-        io::ErrorKind::PermissionDenied => Error::Forbidden { address: address.to_string() },
+        io::ErrorKind::AddrInUse => Error::AddressInUse { setting, address: address.to_string() },
+        io::ErrorKind::PermissionDenied => Error::PrivilegedPort { address: address.to_string() },
         _ => broken(last),
     })
 }

@@ -27,12 +27,12 @@ const UNIT_BYTES: u64 = 8 << 10;
 #[derive(Debug)]
 pub struct MemoryBudget {
     max: u64,
-    reserved: Mutex<Reserved>,
+    usage: Mutex<Usage>,
     full_log: LogLimiter,
 }
 
 #[derive(Debug, Default)]
-struct Reserved {
+struct Usage {
     total: u64,
     by_client: HashMap<IpAddr, u64>,
 }
@@ -45,12 +45,12 @@ impl MemoryBudget {
         };
         let largest = limits.into_iter().map(largest).max().unwrap_or_default();
         let max = largest.saturating_mul(LARGEST_REQUESTS);
-        Self { max, reserved: Mutex::default(), full_log: LogLimiter::default() }
+        Self { max, usage: Mutex::default(), full_log: LogLimiter::default() }
     }
 
     /// Returns an empty memory reservation for a request of this client.
-    pub(crate) fn share(self: &Arc<Self>, client: IpAddr) -> Share {
-        Share { budget: Some((Arc::clone(self), network(client))), used: 0, reserved: 0 }
+    pub(crate) fn reservation(self: &Arc<Self>, client: IpAddr) -> Reservation {
+        Reservation { budget: Some((Arc::clone(self), network(client))), used: 0, reserved: 0 }
     }
 
     /// Reserves bytes for a request that already holds `held` bytes. Reports whether the budget
@@ -58,7 +58,7 @@ impl MemoryBudget {
     fn reserve(&self, client: IpAddr, held: u64, bytes: u64) -> bool {
         let after = held.saturating_add(bytes);
         let max = if after <= SMALL_REQUEST_BYTES { self.max } else { self.max - self.max / 8 };
-        let mut budget = self.reserved.lock();
+        let mut budget = self.usage.lock();
         let total_after = budget.total.saturating_add(bytes);
         let client_after =
             budget.by_client.get(&client).copied().unwrap_or(0).saturating_add(bytes);
@@ -71,7 +71,7 @@ impl MemoryBudget {
     }
 
     fn release(&self, client: IpAddr, bytes: u64) {
-        let mut budget = self.reserved.lock();
+        let mut budget = self.usage.lock();
         budget.total = budget.total.saturating_sub(bytes);
         if let Some(held) = budget.by_client.get_mut(&client) {
             *held = held.saturating_sub(bytes);
@@ -88,10 +88,10 @@ impl Default for MemoryBudget {
     }
 }
 
-/// Memory that one request has reserved in the budget. Dropping the share releases it. A default
-/// share belongs to no budget and has no limit.
+/// Memory that one request has reserved in the budget. Dropping the reservation releases it. A
+/// default reservation belongs to no budget and has no limit.
 #[derive(Debug, Default)]
-pub(crate) struct Share {
+pub(crate) struct Reservation {
     budget: Option<(Arc<MemoryBudget>, IpAddr)>,
     /// Number of bytes of the memory budget that the request uses.
     used: u64,
@@ -100,7 +100,7 @@ pub(crate) struct Share {
     reserved: u64,
 }
 
-impl Share {
+impl Reservation {
     /// Reserves more memory for a request body, or returns an error if the memory budget is
     /// exhausted.
     pub(crate) fn grow(&mut self, bytes: u64) -> Result<()> {
@@ -130,7 +130,7 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for Reservation {
     fn drop(&mut self) {
         if let Some((memory, client)) = &self.budget
             && self.reserved > 0

@@ -32,7 +32,7 @@ pub(crate) fn to_active_node(
     Ok(HttpResponse::redirect(&format!("{address}{path}"), false))
 }
 
-/// Returns the host and port that the client has asked.
+/// Returns the host and port to which the client has sent its request.
 fn requested_authority(parts: &Parts) -> Option<&str> {
     match parts.uri.authority() {
         Some(authority) => Some(authority.as_str()),

@@ -65,11 +65,11 @@ impl HttpResponse {
         Self::json(StatusCode::NO_CONTENT, Bytes::new())
     }
 
-    pub(crate) fn text(status: StatusCode, text: &'static str) -> Self {
-        Self { content_type: Some(TEXT), ..Self::json(status, Bytes::from_static(text.as_bytes())) }
+    pub(crate) fn text(status: StatusCode, text: impl Into<Bytes>) -> Self {
+        Self { content_type: Some(TEXT), ..Self::json(status, text) }
     }
 
-    /// Returns a redirect to another path of this server, with an HTML page if `with_page` is set.
+    /// Returns a redirect (307) to a path or URL, with an HTML page if `with_page` is set.
     pub(crate) fn redirect(location: &str, with_page: bool) -> Self {
         let page = format!("<a href=\"{location}\">Temporary Redirect</a>.\n\n");
         let mut response = Self::json(

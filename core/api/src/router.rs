@@ -41,9 +41,7 @@ impl Router {
             Ok(format) => Ok(encode::raw((self.node.settings().metrics)(format))),
             Err(other) => {
                 let text = format!("metric response format {other:?} unknown");
-                let mut response = HttpResponse::text(StatusCode::BAD_REQUEST, "");
-                response.body = text.into();
-                Err(response)
+                Err(HttpResponse::text(StatusCode::BAD_REQUEST, text))
             }
         }
     }

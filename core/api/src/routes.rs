@@ -6,6 +6,7 @@
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use config::MetricsSettings;
 use http::{
     HeaderMap, HeaderName, HeaderValue, Request, StatusCode, Version,
     header::{HOST, X_CONTENT_TYPE_OPTIONS},
@@ -17,14 +18,14 @@ use logical::{Code, Error, Peer};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    ListenerSettings, MetricsSettings, activity,
+    ListenerSettings, activity,
     archive::{self, ArchiveUpload},
     body,
-    decode::{Method, RequestHead, in_unknown_namespace},
+    decode::{Method, NAMESPACE, RequestHead, in_unknown_namespace},
     encode::{self, RequestInfo},
     error_log, forwarded,
     forwarder::BoxError,
-    memory::Share,
+    memory::Reservation,
     path::{PathKind, classify},
     public::{self, PublicCall},
     response::{EncodedResponse, HttpResponse},
@@ -33,7 +34,6 @@ use crate::{
     standby::{ClientBody, no_active_node},
 };
 
-const NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
 const REQUEST: HeaderName = HeaderName::from_static("x-vault-request");
 /// Minimum size in bytes of a body that a standby forwards while it receives it. A standby receives
 /// smaller bodies completely, so that it can send them again during a failover.
@@ -84,9 +84,9 @@ impl Router {
         if in_unknown_namespace(&parts.headers) && !in_all_namespaces {
             return Err(unknown_namespace(&path).into());
         }
-        self.check_switches(&path)?;
+        self.check_disabled_endpoints(&path)?;
         head.check_content_type()?;
-        if path == METRICS && self.settings.unauthenticated_metrics && method == Method::Get {
+        if path == METRICS && self.settings.metrics.unauthenticated && method == Method::Get {
             return self.metrics(&head);
         }
         if method == Method::Write && archive::is_endpoint(&path) {
@@ -102,11 +102,11 @@ impl Router {
                 return Err(body::too_large());
             }
             guard.set_complete();
-            return Box::pin(self.stream(&head, body)).await;
+            return Box::pin(self.forward_streamed(&head, body)).await;
         }
-        let (body, share) = self.body(&head, body, guard).await?;
+        let (body, reservation) = self.body(&head, body, guard).await?;
         guard.set_complete();
-        let Some(endpoint) = endpoint else { return self.serve(&head, &body, share).await };
+        let Some(endpoint) = endpoint else { return self.serve(&head, &body, reservation).await };
         let call = PublicCall {
             node: &self.node,
             limits: &self.settings.limits,
@@ -143,25 +143,25 @@ impl Router {
         Ok(RequestHead { parts, path, method, peer })
     }
 
-    /// Reads the body of a write or patch. Other methods have an empty body, except requests of
-    /// Vault's clients that cancel an operation of the key holders: its nonce is in the body.
+    /// Reads the body of a write or patch. Other methods have an empty body. The exception is a
+    /// DELETE that cancels a rekey or the like: Vault's clients send its nonce in the body.
     async fn body(
         &self,
         head: &RequestHead<'_>,
         body: Incoming,
         guard: &activity::RequestGuard,
-    ) -> Result<(Bytes, Share), HttpResponse> {
+    ) -> Result<(Bytes, Reservation), HttpResponse> {
         let has_keys = carries_keys(head.path);
         if !(head.method.has_body() || has_keys && head.method == Method::Delete) {
-            return Ok((Bytes::new(), Share::default()));
+            return Ok((Bytes::new(), Reservation::default()));
         }
         if has_keys {
             guard.set_last();
         }
         let ListenerSettings { limits, timeouts, .. } = &self.settings;
-        let mut share = self.shared.memory.share(head.peer.address.ip());
-        share.grow(head.bytes())?;
-        Ok((body::read(body, limits, timeouts, &mut share).await?, share))
+        let mut reservation = self.shared.memory.reservation(head.peer.address.ip());
+        reservation.grow(head.bytes())?;
+        Ok((body::read(body, limits, timeouts, &mut reservation).await?, reservation))
     }
 
     /// Returns the decoded path below `/v1/`, or an error response if this listener does not serve
@@ -171,12 +171,12 @@ impl Router {
         parts: &'a Parts,
         method: Option<Method>,
     ) -> Result<Cow<'a, str>, HttpResponse> {
-        let MetricsSettings { only, disallowed, path: alias } = &self.settings.metrics;
+        let MetricsSettings { only, disallowed, path: alias, .. } = &self.settings.metrics;
         let raw = parts.uri.path();
         let path = match classify(raw) {
             _ if alias.as_deref() == Some(raw) => Cow::Borrowed(METRICS),
             PathKind::Api(path) => path,
-            other => return Err(self.non_api_response(other, parts, method)),
+            other => return Err(non_api_response(other, parts, method)),
         };
         if (*only && path != METRICS) || (*disallowed && path == METRICS) {
             return Err(HttpResponse::empty_error(StatusCode::NOT_FOUND));
@@ -184,56 +184,22 @@ impl Router {
         Ok(path)
     }
 
-    /// Returns the response for a path outside the API: a redirect or an error.
-    fn non_api_response(
-        &self,
-        kind: PathKind<'_>,
-        parts: &Parts,
-        method: Option<Method>,
-    ) -> HttpResponse {
-        let with_page = method == Some(Method::Get);
-        match kind {
-            PathKind::Redirect(clean) => match parts.uri.query() {
-                Some(query) => HttpResponse::redirect(&format!("{clean}?{query}"), with_page),
-                None => HttpResponse::redirect(&clean, with_page),
-            },
-            PathKind::Page if self.shared.ui && !parts.uri.path().starts_with("/ui/") => {
-                HttpResponse::redirect("/ui/", with_page)
-            }
-            PathKind::Page => {
-                let mut response =
-                    HttpResponse::text(StatusCode::NOT_FOUND, "404 page not found\n");
-                response
-                    .headers
-                    .push((X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")));
-                response
-            }
-            PathKind::NotFound | PathKind::Api(_) => {
-                HttpResponse::empty_error(StatusCode::NOT_FOUND)
-            }
-            PathKind::Unprintable => {
-                HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, "")
-            }
-            PathKind::Relative => Error::invalid("relative paths not supported").into(),
-        }
-    }
-
     /// Rejects the paths that the settings of the listener disable.
-    fn check_switches(&self, path: &str) -> Result<(), Error> {
-        let ListenerSettings { rekey_is_off, generate_root_is_off, .. } = self.settings;
+    fn check_disabled_endpoints(&self, path: &str) -> Result<(), Error> {
+        let ListenerSettings { disable_rekey, disable_generate_root, .. } = self.settings;
         let unsupported = |code, what: &'static str| Err(Error::new(code, what));
         let mut segments = path.split('/').skip(1);
         match (segments.next(), segments.next()) {
             _ if !path.starts_with("sys/") => Ok(()),
-            // These two endpoints require a token, so the switches do not apply.
+            // These two endpoints require a token, so the settings do not apply.
             (Some("rekey"), Some("backup" | "recovery-key-backup")) => Ok(()),
-            (Some("generate-root"), Some(_)) if generate_root_is_off => {
+            (Some("generate-root"), Some(_)) if disable_generate_root => {
                 unsupported(Code::UnsupportedOperation, "unsupported operation")
             }
-            (Some("rekey"), Some(_)) if rekey_is_off => {
+            (Some("rekey"), Some(_)) if disable_rekey => {
                 unsupported(Code::UnsupportedOperation, "unsupported operation")
             }
-            (Some("rekey-recovery-key"), Some(_)) if rekey_is_off => {
+            (Some("rekey-recovery-key"), Some(_)) if disable_rekey => {
                 unsupported(Code::UnsupportedPath, "unsupported path")
             }
             _ => Ok(()),
@@ -241,7 +207,7 @@ impl Router {
     }
 
     /// Forwards a request with a long body while the client sends it.
-    async fn stream(
+    async fn forward_streamed(
         &self,
         head: &RequestHead<'_>,
         body: Incoming,
@@ -259,12 +225,12 @@ impl Router {
         body: Incoming,
     ) -> Result<HttpResponse, HttpResponse> {
         if self.must_forward() {
-            return self.stream(head, body).await;
+            return self.forward_streamed(head, body).await;
         }
-        let mut share = Share::default();
-        let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut share)?;
+        let mut reservation = Reservation::default();
+        let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
-        self.handle(request, share).await?.ok_or_else(|| no_active_node().into())
+        self.handle(request, reservation).await?.ok_or_else(|| no_active_node().into())
     }
 
     /// Handles a request that needs the request pipeline, on this node or on the active one. Tries
@@ -273,7 +239,7 @@ impl Router {
         &self,
         head: &RequestHead<'_>,
         body: &Bytes,
-        mut share: Share,
+        mut reservation: Reservation,
     ) -> Result<HttpResponse, HttpResponse> {
         let mut deadline = None;
         loop {
@@ -281,9 +247,9 @@ impl Router {
                 Box::pin(self.forward(head, ClientBody::Complete(body.clone()))).await
             } else {
                 // A second attempt is rare, and its memory is not counted.
-                let mut share = std::mem::take(&mut share);
-                let request = head.request(body, &self.settings.limits, &mut share)?;
-                self.handle(request, share).await?
+                let mut reservation = std::mem::take(&mut reservation);
+                let request = head.request(body, &self.settings.limits, &mut reservation)?;
+                self.handle(request, reservation).await?
             };
             match response {
                 Some(response) => return Ok(response),
@@ -306,7 +272,7 @@ impl Router {
     async fn handle(
         &self,
         request: logical::Request,
-        share: Share,
+        reservation: Reservation,
     ) -> Result<Option<HttpResponse>, HttpResponse> {
         let info = RequestInfo::of(&request);
         let duration_max = match archive::is_endpoint(&request.path) {
@@ -318,8 +284,8 @@ impl Router {
         #[cfg(test)]
         let node = crate::tests::Echo { node, blocker: Arc::clone(&self.shared.blocker) };
         let work = Box::pin(async move {
-            // The request keeps its memory share until it has ended.
-            let _share = share;
+            // The request keeps its memory reservation until it has ended.
+            let _reservation = reservation;
             node.handle(request).await
         });
         match run::with_time_limit(work, duration_max).await {
@@ -330,6 +296,25 @@ impl Router {
                 Err(error.into())
             }
         }
+    }
+}
+
+/// Returns the response for a path outside the API: a redirect or an error.
+fn non_api_response(kind: PathKind<'_>, parts: &Parts, method: Option<Method>) -> HttpResponse {
+    let with_page = method == Some(Method::Get);
+    match kind {
+        PathKind::Redirect(clean) => match parts.uri.query() {
+            Some(query) => HttpResponse::redirect(&format!("{clean}?{query}"), with_page),
+            None => HttpResponse::redirect(&clean, with_page),
+        },
+        PathKind::Page => {
+            let mut response = HttpResponse::text(StatusCode::NOT_FOUND, "404 page not found\n");
+            response.headers.push((X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")));
+            response
+        }
+        PathKind::NotFound | PathKind::Api(_) => HttpResponse::empty_error(StatusCode::NOT_FOUND),
+        PathKind::Unprintable => HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, ""),
+        PathKind::Relative => Error::invalid("relative paths not supported").into(),
     }
 }
 

@@ -40,7 +40,7 @@ impl Server {
         let connections = Arc::clone(&router.shared.connections);
         let failures = LogLimiter::default();
         Self::spawn(address, tls.clone(), |stopped| {
-            Accept { socket, tls, router, stopped, connections, failures }.run()
+            Acceptor { socket, tls, router, stopped, connections, failures }.run()
         })
     }
 
@@ -92,7 +92,8 @@ async fn reload_on_change(tls: Option<Arc<Tls>>) {
     }
 }
 
-struct Accept {
+/// The task that accepts the connections of a listener.
+struct Acceptor {
     socket: Socket,
     tls: Option<Arc<Tls>>,
     router: Arc<Router>,
@@ -101,7 +102,7 @@ struct Accept {
     failures: LogLimiter,
 }
 
-impl Accept {
+impl Acceptor {
     async fn run(mut self) {
         let mut stopped = self.stopped.clone();
         tokio::select! {

@@ -3,7 +3,8 @@
 use std::{borrow::Cow, sync::Arc};
 
 use config::{
-    Address, Bind, ForwardedFor, HttpTimeouts, RequestLimits, ResponseHeaders, TlsSettings,
+    Address, Bind, ForwardedFor, HttpTimeouts, MetricsSettings, RequestLimits, ResponseHeaders,
+    TlsSettings,
 };
 
 use crate::{Connections, Forwarder, MemoryBudget};
@@ -23,27 +24,14 @@ pub struct ListenerSettings {
     pub forwarded_for: Option<ForwardedFor>,
     /// Headers that the operator adds to responses.
     pub headers: Vec<ResponseHeaders>,
-    /// Whether the listener serves metrics without a token.
-    pub unauthenticated_metrics: bool,
     /// Availability and path of the listener's metrics endpoint.
     pub metrics: MetricsSettings,
     /// Reject requests without the header `X-Vault-Request: true`.
     pub require_request_header: bool,
     /// Disable `sys/rekey/*`, which is authorized by unseal keys instead of a token.
-    pub rekey_is_off: bool,
+    pub disable_rekey: bool,
     /// Disable `sys/generate-root/*`, which is authorized by unseal keys instead of a token.
-    pub generate_root_is_off: bool,
-}
-
-/// Availability and path of the listener's metrics endpoint.
-#[derive(Clone, Debug, Default)]
-pub struct MetricsSettings {
-    /// The listener serves only metrics.
-    pub only: bool,
-    /// The listener serves no metrics.
-    pub disallowed: bool,
-    /// Additional path of the metrics, besides `/v1/sys/metrics`.
-    pub path: Option<String>,
+    pub disable_generate_root: bool,
 }
 
 impl Default for ListenerSettings {
@@ -53,14 +41,13 @@ impl Default for ListenerSettings {
             bind: Bind::Tcp(Address { host: "127.0.0.1".to_owned(), port: 8200 }),
             tls: None,
             limits: RequestLimits::DEFAULT,
-            timeouts: HttpTimeouts { read_header: None, read: None, write: None, idle: None },
+            timeouts: HttpTimeouts::NONE,
             forwarded_for: None,
             headers: Vec::new(),
-            unauthenticated_metrics: false,
             metrics: MetricsSettings::default(),
             require_request_header: false,
-            rekey_is_off: false,
-            generate_root_is_off: false,
+            disable_rekey: false,
+            disable_generate_root: false,
         }
     }
 }
@@ -74,15 +61,10 @@ impl From<&config::ListenerStanza> for ListenerSettings {
             timeouts: listener.timeouts,
             forwarded_for: listener.forwarded_for.clone(),
             headers: listener.response_headers.clone(),
-            unauthenticated_metrics: listener.unauthenticated_metrics,
-            metrics: MetricsSettings {
-                only: listener.metrics_only,
-                disallowed: listener.disallow_metrics,
-                path: listener.metrics_path.clone(),
-            },
+            metrics: listener.metrics.clone(),
             require_request_header: listener.require_request_header,
-            rekey_is_off: listener.disable_unauthed_rekey_endpoints,
-            generate_root_is_off: listener.disable_unauthed_generate_root_endpoints,
+            disable_rekey: listener.disable_unauthed_rekey_endpoints,
+            disable_generate_root: listener.disable_unauthed_generate_root_endpoints,
         }
     }
 }
@@ -92,8 +74,6 @@ impl From<&config::ListenerStanza> for ListenerSettings {
 pub struct SharedState {
     /// Version of this build.
     pub build: BuildInfo,
-    /// A web UI is served below `/ui/`, and `/` redirects there.
-    pub ui: bool,
     /// Value of the response header `X-Vault-Hostname`. `None` omits the header.
     pub hostname: Option<String>,
     /// Open connections of all listeners.

@@ -1,5 +1,5 @@
 //! Handles requests on a standby: forwards them to the active node, or redirects the client there.
-//! The endpoints in `public` are excepted, because each node answers them itself.
+//! Each node answers the endpoints in `public` itself.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use crate::{
     client_header,
     decode::RequestHead,
-    forwarder::{Link, RequestBody, SendOutcome, Target, complete},
+    forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
     redirect,
     response::HttpResponse,
     router::{METRICS, Router},
@@ -54,7 +54,7 @@ pub(crate) enum ClientBody {
 impl ClientBody {
     fn take(&mut self) -> Option<RequestBody> {
         match self {
-            Self::Complete(bytes) => Some(complete(bytes.clone())),
+            Self::Complete(bytes) => Some(full_body(bytes.clone())),
             Self::Streamed(body) => body.take(),
         }
     }
@@ -118,7 +118,7 @@ impl Router {
                 Err(self.redirect(head, &link.active))
             }
             Target::Node(link) => Ok(Some(link)),
-            Target::Closed(active) => Err(self.redirect(head, &active)),
+            Target::ForwardingDisabled(active) => Err(self.redirect(head, &active)),
             // The client wants to know the reason, and a redirect would hide it.
             Target::Unreachable { error, .. } if head.path == CONNECTIVITY => {
                 Err(Error::new(Code::Unavailable, error).into())

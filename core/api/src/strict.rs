@@ -51,8 +51,10 @@ pub(crate) fn join(body: &[u8], limits: &RequestLimits) -> Result<JoinRequest, E
     Ok(JoinRequest { cluster: body.data, retry, non_voter })
 }
 
+/// Members of a JSON body, with typed access.
 struct Members {
     data: Data,
+    /// Name of the request type in the error texts, as in OpenBao.
     struct_name: &'static str,
 }
 
@@ -74,10 +76,9 @@ impl Members {
     fn int(&self, name: &str) -> Result<Option<i64>, Error> {
         match self.get(name) {
             None => Ok(None),
-            Some(value) => match value.as_i64() {
-                Some(int) => Ok(Some(int)),
-                None => Err(self.mistyped(name, value, "int")),
-            },
+            Some(value) => {
+                value.as_i64().map(Some).ok_or_else(|| self.mistyped(name, value, "int"))
+            }
         }
     }
 

@@ -45,9 +45,9 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         r#type: &'a str,
         initialized: bool,
         sealed: bool,
-        t: u32,
-        n: u32,
-        progress: u32,
+        t: usize,
+        n: usize,
+        progress: usize,
         nonce: &'a str,
         recovery_seal: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -123,7 +123,7 @@ pub(crate) fn leader(leader: &Leader, progress: Option<Progress>) -> Bytes {
     #[derive(Default, Serialize)]
     struct Body<'a> {
         ha_enabled: bool,
-        #[serde(skip_serializing_if = "is_false")]
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
         is_self: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
         active_time: Option<Timestamp>,
@@ -158,9 +158,4 @@ pub(crate) fn leader(leader: &Leader, progress: Option<Progress>) -> Bytes {
         raft_applied_index: progress.map(|progress| progress.applied),
         ..body
     })
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_false(truth: &bool) -> bool {
-    !truth
 }

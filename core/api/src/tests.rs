@@ -18,8 +18,8 @@ use tokio::{
 };
 
 use crate::{
-    BuildInfo, ClusterPort, Connections, Listener, ListenerSettings, MemoryBudget, MetricsSettings,
-    Server, SharedState,
+    BuildInfo, ClusterPort, Connections, Listener, ListenerSettings, MemoryBudget, Server,
+    SharedState,
 };
 
 mod exchanges;
@@ -48,6 +48,7 @@ pub(crate) struct Blocker {
     begun: Semaphore,
     may_end: Semaphore,
     ended: Semaphore,
+    /// Names of the operations that have ended.
     done: Mutex<Vec<String>>,
 }
 
@@ -143,6 +144,11 @@ struct Fixture {
 
 async fn fixture(state: HealthState, settings: ListenerSettings) -> Fixture {
     fixture_with(state, settings, |_| ()).await
+}
+
+/// Starts an active node with the default listener settings.
+async fn active() -> Fixture {
+    fixture(HealthState::Active, ListenerSettings::default()).await
 }
 
 async fn fixture_with(

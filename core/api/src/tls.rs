@@ -4,7 +4,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::Arc,
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
 
 use arc_swap::ArcSwap;
@@ -52,10 +52,6 @@ impl Tls {
         let Some(pause) = self.settings.auto_reload else {
             return std::future::pending().await;
         };
-        self.watch(pause).await;
-    }
-
-    async fn watch(&self, pause: Duration) {
         let mut seen = self.modification_times();
         loop {
             tokio::time::sleep(pause).await;
@@ -113,10 +109,10 @@ fn build(settings: &config::TlsSettings) -> Result<Arc<ServerConfig>> {
 }
 
 fn versions(settings: &config::TlsSettings) -> Vec<&'static SupportedProtocolVersion> {
-    let spoken = settings.min_version..=settings.max_version;
+    let enabled = settings.min_version..=settings.max_version;
     let all = [(TlsVersion::Tls13, &TLS13), (TlsVersion::Tls12, &TLS12)];
     all.into_iter()
-        .filter(|(version, _)| spoken.contains(version))
+        .filter(|(version, _)| enabled.contains(version))
         .map(|(_, version)| version)
         .collect()
 }
@@ -137,15 +133,15 @@ fn provider(names: &[String]) -> Result<CryptoProvider> {
     if names.is_empty() {
         return Ok(provider);
     }
-    let is_old = |suite: &SupportedCipherSuite| matches!(suite, SupportedCipherSuite::Tls12(_));
+    let is_tls12 = |suite: &SupportedCipherSuite| matches!(suite, SupportedCipherSuite::Tls12(_));
     let name = |suite: &SupportedCipherSuite| format!("{:?}", suite.suite());
     let known = &provider.cipher_suites;
     if let Some(unknown) = names.iter().find(|n| !known.iter().any(|s| name(s) == **n)) {
-        let all: Vec<_> = known.iter().filter(|suite| is_old(suite)).map(name).collect();
+        let all: Vec<_> = known.iter().filter(|suite| is_tls12(suite)).map(name).collect();
         let all = all.join(", ");
         return Err(Error::Tls(format!("tls_cipher_suites: {unknown} is not one of {all}")));
     }
-    provider.cipher_suites.retain(|suite| !is_old(suite) || names.contains(&name(suite)));
+    provider.cipher_suites.retain(|suite| !is_tls12(suite) || names.contains(&name(suite)));
     Ok(provider)
 }
 
@@ -156,12 +152,12 @@ fn certified_key(
 ) -> Result<CertifiedKey> {
     let chain = certificates("tls_cert_file", cert_file)?;
     let pem = read("tls_key_file", key_file)?;
-    let key = PrivateKeyDer::from_pem_slice(&pem).map_err(|_| Error::Empty {
+    let key = PrivateKeyDer::from_pem_slice(&pem).map_err(|_| Error::MissingPem {
         setting: "tls_key_file",
         path: key_file.to_owned(),
         wanted: "private key (one with a passphrase must be decrypted first)",
     })?;
-    let key = provider.key_provider.load_private_key(key).map_err(|error| Error::Broken {
+    let key = provider.key_provider.load_private_key(key).map_err(|error| Error::InvalidFile {
         setting: "tls_key_file",
         path: key_file.to_owned(),
         why: error.to_string(),
@@ -170,9 +166,9 @@ fn certified_key(
     match certified.keys_match() {
         Ok(()) => Ok(certified),
         Err(rustls::Error::InconsistentKeys(_)) => {
-            Err(Error::Mismatch { key: key_file.to_owned(), cert: cert_file.to_owned() })
+            Err(Error::KeyMismatch { key: key_file.to_owned(), cert: cert_file.to_owned() })
         }
-        Err(error) => Err(Error::Broken {
+        Err(error) => Err(Error::InvalidFile {
             setting: "tls_cert_file",
             path: cert_file.to_owned(),
             why: error.to_string(),
@@ -199,7 +195,7 @@ fn client_verifier(
             return Err(Error::Tls(why.to_owned()));
         }
     };
-    let broken = |why: String| Error::Broken { setting: SETTING, path: path.clone(), why };
+    let broken = |why: String| Error::InvalidFile { setting: SETTING, path: path.clone(), why };
     let mut roots = RootCertStore::empty();
     for certificate in certificates(SETTING, path)? {
         roots.add(certificate).map_err(|error| broken(error.to_string()))?;
@@ -216,7 +212,7 @@ fn certificates(setting: &'static str, path: &Path) -> Result<Vec<CertificateDer
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
     match certificates {
         Ok(some) if !some.is_empty() => Ok(some),
-        _ => Err(Error::Empty { setting, path: path.to_owned(), wanted: "certificate" }),
+        _ => Err(Error::MissingPem { setting, path: path.to_owned(), wanted: "certificate" }),
     }
 }
 

@@ -28,17 +28,26 @@ pub(crate) type Headers = BTreeMap<String, bool>;
 /// Fields that the audit entries of a request and its response have in common, so that values are
 /// hashed once.
 pub(crate) struct SharedFields {
+    /// Value of the field `auth`, as JSON.
     auth: Vec<u8>,
+    /// Text of the object `request` before the mount accessor, which not all entries have.
     head: Vec<u8>,
+    /// Text of the field `mount_accessor` of the object `request`.
     accessor: Vec<u8>,
+    /// Text of the object `request` after the mount accessor.
     tail: Vec<u8>,
 }
 
+/// Typical length of the audit entry of a request, in bytes.
 const CAPACITY: usize = 1024;
 
 impl EntryFormat {
     /// Formats the fields that the audit entries of a request and its response have in common.
-    pub(crate) fn parts(&self, info: &AuditedRequest<'_>, headers: &Headers) -> SharedFields {
+    pub(crate) fn shared_fields(
+        &self,
+        info: &AuditedRequest<'_>,
+        headers: &Headers,
+    ) -> SharedFields {
         let token = info.request.token.as_ref().map_or("", |token| token.expose().as_str());
         let token = self.secret(token);
         let accessor = self.accessor(info.caller.map_or("", |caller| &caller.accessor));
@@ -85,12 +94,12 @@ impl EntryFormat {
             (None, Some(auth)) => self.issued(entry.key("auth"), auth, outcome.issued_to),
             (None, None) => entry.json("auth", NO_TOKEN),
         }
-        let reached = info.permission.granted();
-        parts.request(&mut entry, reached || info.operation.writes());
-        let answer = entry.key("response");
+        let reached_mount = info.permission.granted();
+        parts.request(&mut entry, reached_mount || info.operation.writes());
+        let object = entry.key("response");
         match outcome.result {
-            Ok(response) => self.answer(answer, info, response, outcome.issued_to),
-            Err(error) => self.failure(answer, info, error),
+            Ok(response) => self.response_object(object, info, response, outcome.issued_to),
+            Err(error) => self.failure(object, info, error),
         }
         let error = outcome.result.err();
         entry.text("error", &error.map_or_else(Cow::default, |error| self.error(info, error)));
@@ -100,7 +109,7 @@ impl EntryFormat {
     }
 
     /// Formats an entry that tests a new audit device.
-    pub(crate) fn test(now: Timestamp) -> Vec<u8> {
+    pub(crate) fn test_entry(now: Timestamp) -> Vec<u8> {
         let mut out = Vec::with_capacity(CAPACITY);
         let mut entry = begin(&mut out, "request", now);
         entry.json("auth", NO_TOKEN);
@@ -151,13 +160,13 @@ impl EntryFormat {
     }
 
     fn headers(&self, tail: &mut ObjectWriter<'_>, request: &Request, shown: &Headers) {
-        let sent = |name: &str| -> Vec<&str> {
+        let values_of = |name: &str| -> Vec<&str> {
             let same = request.headers.iter().filter(|(n, _)| n.eq_ignore_ascii_case(name));
             same.map(|(_, value)| value.as_str()).collect()
         };
         let all: Vec<_> = shown
             .iter()
-            .map(|(name, hmac)| (name, *hmac, sent(name)))
+            .map(|(name, hmac)| (name, *hmac, values_of(name)))
             .filter(|(_, _, values)| !values.is_empty())
             .collect();
         if all.is_empty() {
@@ -176,37 +185,37 @@ impl EntryFormat {
         members.end();
     }
 
-    fn answer(
+    fn response_object(
         &self,
         out: &mut Vec<u8>,
         info: &AuditedRequest<'_>,
         response: &Response,
         issued_to: &str,
     ) {
-        let mut answer = ObjectWriter::begin(out);
+        let mut object = ObjectWriter::begin(out);
         if let Some(auth) = response.auth.as_ref().filter(|_| response.wrap_info.is_none()) {
-            self.issued(answer.key("auth"), auth, issued_to);
+            self.issued(object.key("auth"), auth, issued_to);
         }
-        answering_mount(&mut answer, info);
+        mount_fields(&mut object, info);
         if let Some(wrap) = &response.wrap_info {
             // The entry of the unwrap request contains the wrapped response.
-            self.wrap_info(answer.key("wrap_info"), wrap);
-            answer.end();
+            self.wrap_info(object.key("wrap_info"), wrap);
+            object.end();
             return;
         }
         if response.lease.is_some() || !response.lease_id.is_empty() {
-            let mut secret = ObjectWriter::begin(answer.key("secret"));
+            let mut secret = ObjectWriter::begin(object.key("secret"));
             secret.text("lease_id", &response.lease_id);
             secret.end();
         }
         if let Some(data) = response.data.as_ref().filter(|data| !data.is_empty()) {
-            self.answer_data(answer.key("data"), info, response, data);
+            self.response_data(object.key("data"), info, response, data);
         }
-        answer.texts("warnings", &response.warnings);
-        answer.end();
+        object.texts("warnings", &response.warnings);
+        object.end();
     }
 
-    fn answer_data(
+    fn response_data(
         &self,
         out: &mut Vec<u8>,
         info: &AuditedRequest<'_>,
@@ -214,8 +223,8 @@ impl EntryFormat {
         data: &Data,
     ) {
         let keys = info.mount.as_ref().map_or(&[][..], |mount| mount.non_hmac_response_keys);
-        let Response { audit_plain: plain, audit_hashed: written, .. } = response;
-        let clear = PlainText { keys, plain, written, numbers: are_settings(info) };
+        let Response { audit_plain: plain, audit_hashed: hashed, .. } = response;
+        let clear = PlainText { keys, plain, hashed, numbers: are_settings(info) };
         if self.elide_lists && info.operation.lists() {
             // The numbers of an elided list are counts, not secrets.
             self.data(out, &elided(data), PlainText { numbers: true, ..clear });
@@ -225,14 +234,14 @@ impl EntryFormat {
     }
 
     fn failure(&self, out: &mut Vec<u8>, info: &AuditedRequest<'_>, error: &Error) {
-        let mut answer = ObjectWriter::begin(out);
-        answering_mount(&mut answer, info);
+        let mut object = ObjectWriter::begin(out);
+        mount_fields(&mut object, info);
         if !error.public.is_empty() && has_body(info, error) {
-            let mut data = ObjectWriter::begin(answer.key("data"));
+            let mut data = ObjectWriter::begin(object.key("data"));
             self.text(data.key("error"), &error.public);
             data.end();
         }
-        answer.end();
+        object.end();
     }
 
     fn wrap_info(&self, out: &mut Vec<u8>, info: &WrapInfo) {
@@ -301,15 +310,15 @@ fn are_settings(info: &AuditedRequest<'_>) -> bool {
     info.mount.is_some_and(|mount| mount.has_settings) && !path::is_wrapping(&info.request.path)
 }
 
-fn answering_mount(answer: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>) {
+fn mount_fields(object: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>) {
     let Some(mount) = &info.mount else { return };
-    answer.text("mount_point", mount.path);
-    answer.text("mount_type", mount.kind);
+    object.text("mount_point", mount.path);
+    object.text("mount_type", mount.kind);
     if info.permission.granted() || info.operation.writes() {
-        answer.text("mount_accessor", mount.accessor);
+        object.text("mount_accessor", mount.accessor);
     }
-    answer.text("mount_running_plugin_version", mount.running_version);
-    answer.text("mount_class", mount.class);
+    object.text("mount_running_plugin_version", mount.running_version);
+    object.text("mount_class", mount.class);
 }
 
 /// Reports whether the error text belongs to `response.data`. Errors that no engine returned have

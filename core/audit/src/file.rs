@@ -29,13 +29,13 @@ const SPARE_BYTES_MAX: usize = 1 << 20;
 
 /// Audit device that appends entries to a file or a standard stream.
 pub struct FileDevice {
-    waiting: Mutex<Waiting>,
+    waiting: Mutex<PendingEntries>,
     sink: tokio::sync::Mutex<Sink>,
 }
 
 /// Audit entries that are not written yet.
 #[derive(Default)]
-struct Waiting {
+struct PendingEntries {
     entries: Vec<u8>,
     /// Number of the last audit entry in the buffer.
     last: u64,
@@ -126,7 +126,7 @@ impl FileDevice {
 #[async_trait]
 impl Device for FileDevice {
     async fn write(&self, entry: &[u8]) -> io::Result<()> {
-        let mine = {
+        let number = {
             let mut waiting = self.waiting.lock();
             waiting.entries.extend_from_slice(entry);
             waiting.last += 1;
@@ -136,7 +136,7 @@ impl Device for FileDevice {
         // contains 17 entries. A write for each entry costs as much as formatting the entry.
         tokio::task::yield_now().await;
         let mut sink = self.sink.lock().await;
-        if sink.done < mine {
+        if sink.done < number {
             let spare = std::mem::take(&mut sink.spare);
             let (entries, last) = {
                 let mut waiting = self.waiting.lock();
@@ -145,14 +145,14 @@ impl Device for FileDevice {
             let first = sink.done + 1;
             sink.done = last;
             let written = sink.append(&entries);
-            sink.keep(entries);
+            sink.recycle(entries);
             if let Err(error) = written {
-                sink.failed.extend((first..=last).filter(|&entry| entry != mine));
+                sink.failed.extend((first..=last).filter(|&entry| entry != number));
                 return Err(error);
             }
             return Ok(());
         }
-        match sink.failed.remove(&mine) {
+        match sink.failed.remove(&number) {
             true => Err(io::Error::other("cannot write the batch that contains this audit entry")),
             false => Ok(()),
         }
@@ -167,15 +167,7 @@ impl Sink {
     /// Writes the audit entries with one call. After a failed write, the entries start on a new
     /// line.
     fn append(&mut self, entries: &[u8]) -> io::Result<()> {
-        let mut with_break;
-        let entries = if self.torn {
-            with_break = Vec::with_capacity(entries.len() + 1);
-            with_break.push(b'\n');
-            with_break.extend_from_slice(entries);
-            &with_break
-        } else {
-            entries
-        };
+        let entries: &[u8] = if self.torn { &[b"\n", entries].concat() } else { entries };
         let written = match &mut self.target {
             Target::File { file, is_regular: true, .. } => file.write_all(entries),
             Target::File { file, .. } => write_to_stream(file, entries),
@@ -188,7 +180,7 @@ impl Sink {
     }
 
     /// Keeps the buffer of written audit entries for reuse, unless it is very large.
-    fn keep(&mut self, mut entries: Vec<u8>) {
+    fn recycle(&mut self, mut entries: Vec<u8>) {
         if entries.capacity() <= SPARE_BYTES_MAX {
             entries.clear();
             self.spare = entries;

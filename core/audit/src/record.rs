@@ -56,10 +56,8 @@ impl DeclaredDevice {
     /// are the same after a restart and on every node.
     pub(crate) fn record(&self) -> DeviceRecord {
         let digest = crypto::sha256(format!("audit device {}", self.name).as_bytes());
-        let [a, b, c, d, ..] = digest;
-        let (head, rest) = (u32::from_be_bytes([a, b, c, d]), digest.get(4..16).unwrap_or(&[]));
-        let tail = rest.iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"));
-        DeviceRecord::new(format!("declared-{head:08x}{tail}"), &self.name, self.device.clone())
+        let id = digest.first_chunk::<16>().map_or(0, |head| u128::from_be_bytes(*head));
+        DeviceRecord::new(format!("declared-{id:032x}"), &self.name, self.device.clone())
     }
 }
 
@@ -75,8 +73,8 @@ impl DeviceRecord {
         }
     }
 
-    /// Checks the options and opens the audit device. `limits` are the restrictions for devices
-    /// that clients enable.
+    /// Checks the options and opens the audit device. `limits` is `None` for a device that the
+    /// configuration declares.
     pub(crate) fn open(&self, limits: Option<&DeviceRestrictions>) -> Result<Arc<dyn Device>> {
         if self.kind != "file" {
             return Err(Error::invalid(format!("unknown backend type: \"{}\"", self.kind)));
@@ -94,8 +92,9 @@ impl DeviceRecord {
             None => Location::parse(path),
             Some(limits) if !limits.raw && self.flag("log_raw", false)? => {
                 return Err(Error::invalid(
-                    "log_raw is not allowed to devices that are enabled through the API: set \
-                     unsafe_allow_api_audit_log_raw in the configuration, or declare the device there",
+                    "log_raw is not allowed for devices that are enabled through the API: set \
+                     unsafe_allow_api_audit_log_raw in the configuration, or declare the device \
+                     there",
                 ));
             }
             Some(limits) => limits.location(path)?,

@@ -70,7 +70,9 @@ impl Broker {
         let record = DeviceRecord::new(crypto::random::uuid(), path, requested);
         let name = format!("{NAMES}{}", record.path.trim_end_matches('/'));
         if record.path.len() > DEVICE_PATH_MAX || record.path == "/" {
-            return Err(Error::invalid("an audit device needs a name of at most 512 bytes"));
+            return Err(Error::invalid(format!(
+                "an audit device needs a name of at most {DEVICE_PATH_MAX} bytes"
+            )));
         }
         let state = self.state.load_full();
         let nested = |opened: &Arc<OpenDevice>| {
@@ -88,7 +90,7 @@ impl Broker {
         let device = record.open(Some(&self.restrictions))?;
         let salt = salt(view, &record.uuid).await?;
         let format = record.format(&salt)?;
-        if let Err(error) = device.write(&EntryFormat::test(self.clock.now())).await {
+        if let Err(error) = device.write(&EntryFormat::test_entry(self.clock.now())).await {
             return Err(Error::invalid(format!("audit backend failed test message: {error}")));
         }
         let value = serde_json::to_vec(&record).map_err(Error::internal)?;
@@ -132,9 +134,7 @@ impl Broker {
     pub fn hash(&self, path: &str, input: &str) -> Result<String> {
         let state = self.state.load();
         match find(&state, path) {
-            Some(opened) => {
-                Ok(format!("hmac-sha256:{}", opened.format.hmac.sign_hex(input.as_bytes())))
-            }
+            Some(opened) => Ok(opened.format.hash(input)),
             None => {
                 let path = path.trim_matches('/');
                 Err(Error::invalid(format!("unknown audit backend \"{path}/\"")))

@@ -76,34 +76,35 @@ impl Broker {
             return Ok(Trail { open: None });
         }
         let (began, now) = (Instant::now(), self.clock.now());
-        let mut any = false;
-        let mut open = Vec::with_capacity(state.devices.len());
+        let mut accepted = false;
+        let mut entries = Vec::with_capacity(state.devices.len());
         for opened in &state.devices {
-            let parts = opened.format.parts(info, &state.headers);
+            let parts = opened.format.shared_fields(info, &state.headers);
             let entry = opened.format.request(info, &parts, error, now);
-            any |= opened.write(&entry, &info.request.id).await;
-            open.push((Arc::clone(opened), parts));
+            accepted |= opened.write(&entry, &info.request.id).await;
+            entries.push((Arc::clone(opened), parts));
         }
-        if !self.meters.request.record(began, any) {
+        self.meters.request.record(began, accepted);
+        if !accepted {
             return Err(Error::internal("no audit device accepted the request entry"));
         }
         let (clock, meters) = (self.clock.clone(), Arc::clone(&self.meters));
         let (id, headers) = (info.request.id.clone(), Arc::clone(&state.headers));
-        Ok(Trail { open: Some(Open { id, entries: open, headers, retried: false, clock, meters }) })
+        let open = OpenTrail { id, entries, headers, retried: false, clock, meters };
+        Ok(Trail { open: Some(open) })
     }
 
     /// Reopens the audit files after log rotation.
     pub async fn reopen(&self) {
         for opened in &self.state.load_full().devices {
             if let Err(error) = opened.device.reopen().await {
-                tracing::error!(device = opened.record.path, %error, "cannot reopen an audit device; it keeps writing to the old file");
+                tracing::error!(
+                    device = opened.record.path,
+                    %error,
+                    "cannot reopen an audit device; it keeps writing to the old file"
+                );
             }
         }
-    }
-
-    /// Closes all audit devices.
-    pub fn clear(&self) {
-        self.state.store(Arc::default());
     }
 }
 
@@ -112,10 +113,10 @@ impl Broker {
 pub struct Trail {
     /// State that the response's audit entry needs. `None` if the trail is closed, or if there are
     /// no devices.
-    open: Option<Open>,
+    open: Option<OpenTrail>,
 }
 
-struct Open {
+struct OpenTrail {
     id: String,
     entries: Vec<(Arc<OpenDevice>, SharedFields)>,
     headers: Arc<Headers>,
@@ -146,16 +147,16 @@ impl Trail {
     ) -> Result<()> {
         let Some(open) = &self.open else { return Ok(()) };
         let (began, now) = (Instant::now(), open.clock.now());
-        let mut any = false;
+        let mut accepted = false;
         for (opened, parts) in &open.entries {
-            let again = open.retried.then(|| opened.format.parts(info, &open.headers));
+            let again = open.retried.then(|| opened.format.shared_fields(info, &open.headers));
             let parts = again.as_ref().unwrap_or(parts);
             let entry = opened.format.response(info, parts, outcome, now);
-            any |= opened.write(&entry, &open.id).await;
+            accepted |= opened.write(&entry, &open.id).await;
         }
-        let taken = open.meters.response.record(began, any);
+        open.meters.response.record(began, accepted);
         self.open = None;
-        match taken {
+        match accepted {
             true => Ok(()),
             false => Err(Error::internal("no audit device accepted the response entry")),
         }
@@ -175,11 +176,10 @@ impl Drop for Trail {
 }
 
 impl Meter {
-    /// Records the duration of an audit write, and whether the entry was lost. Returns `any`.
-    fn record(&self, began: Instant, any: bool) -> bool {
+    /// Records the duration of an audit write, and whether the entry was lost.
+    fn record(&self, began: Instant, accepted: bool) {
         self.milliseconds.record(began.elapsed().as_secs_f64() * 1000.0);
-        self.failures.increment(u64::from(!any));
-        any
+        self.failures.increment(u64::from(!accepted));
     }
 }
 

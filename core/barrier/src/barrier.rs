@@ -55,8 +55,8 @@ impl Barrier {
         let state = self.inner.change.try_lock().ok();
         let keyring = self.inner.keyring.swap(None);
         self.inner.next.store(None);
-        let (state, keyring) = (state?, keyring.filter(|keyring| keyring.has_uncounted())?);
-        let entry = keyring.sealed(SavedCount::Exact).ok()?;
+        let (state, keyring) = (state?, keyring.filter(|keyring| keyring.has_unsaved_count())?);
+        let entry = keyring.encrypted(SavedCount::Exact).ok()?;
         Some((unchanged(KEYRING.to_owned(), Some(&state.stored)), put(KEYRING, entry)))
     }
 
@@ -115,15 +115,15 @@ impl Barrier {
 
     /// Returns the version of a key and its decrypted value.
     pub(crate) async fn load(&self, key: &str) -> Result<Option<(Version, Bytes)>> {
-        check(key)?;
+        check_entry_key(key)?;
         let Some(stored) = self.inner.store.get(key).await? else { return Ok(None) };
         let plaintext = self.with_keyring(|keyring| keyring.decrypt(key, &stored.value))?;
         Ok(Some((stored.version, plaintext)))
     }
 
     /// Encrypts a write for the storage. `None` deletes the key.
-    pub(crate) fn seal_write(&self, key: String, value: Option<Bytes>) -> Result<Write> {
-        check(&key)?;
+    pub(crate) fn encrypt_write(&self, key: String, value: Option<Bytes>) -> Result<Write> {
+        check_entry_key(&key)?;
         self.with_keyring(|keyring| {
             let Some(value) = value else { return Ok(Write::Delete(key)) };
             let sealed = keyring.encrypt(key.as_bytes(), &value)?;
@@ -146,7 +146,7 @@ impl Barrier {
     }
 
     async fn write(&self, key: &str, value: Option<Bytes>) -> Result<()> {
-        let write = self.seal_write(key.to_owned(), value)?;
+        let write = self.encrypt_write(key.to_owned(), value)?;
         let batch = Batch { writes: vec![write], ..Batch::default() };
         let barrier = self.clone();
         detached(async move { barrier.commit(batch).await }).await.map(drop)
@@ -154,7 +154,7 @@ impl Barrier {
 }
 
 /// Refuses malformed keys, and the keys that the barrier keeps for itself.
-pub(crate) fn check(key: &str) -> Result<()> {
+pub(crate) fn check_entry_key(key: &str) -> Result<()> {
     key::check_key(key)?;
     let reserved = key == KEYRING || key == NEXT_KEYRING || key.starts_with(FOLDER);
     if reserved { Err(Error::Reserved(key.to_owned())) } else { Ok(()) }

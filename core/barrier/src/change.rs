@@ -3,11 +3,11 @@
 //! Each change first reads the stored keyring again, and its commit checks that the keyring is
 //! unchanged. So a change of another node is never overwritten, nor one whose response was lost.
 
-use std::{mem, sync::Arc};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use crypto::RootKey;
-use plugin_api::{Entry, Version, Write};
+use plugin_api::{Entry, ErrorKind, Version, Write};
 use tokio::sync::MutexGuard;
 
 use crate::{
@@ -18,8 +18,8 @@ use crate::{
     keyring::{KEYRING, Keyring, ROOT_KEY, UPGRADES},
 };
 
-/// A keyring change that is under way. It excludes all other changes.
-pub(crate) struct Change<'a> {
+/// Lock guard for one change of the keyring. While it exists, this node makes no other change.
+pub(crate) struct KeyringGuard<'a> {
     pub(crate) barrier: &'a Barrier,
     state: MutexGuard<'a, KeyState>,
 }
@@ -37,32 +37,30 @@ impl Barrier {
 
     /// Begins a change of the keyring. If an earlier change of the root key has failed, it is
     /// undone first.
-    pub(crate) async fn change(&self) -> Result<Change<'_>> {
+    pub(crate) async fn lock_keyring(&self) -> Result<KeyringGuard<'_>> {
         let mut state = self.inner.change.lock().await;
         self.keyring()?;
-        for step in mem::take(&mut state.undo) {
-            if state.undo.is_empty()
-                && let Ok(_) = self.step(&step).await
-            {
-                continue;
+        while let Some(step) = state.undo.first() {
+            if self.commit_step(step).await.is_err() {
+                let message = "a failed change of the root key could not be undone yet";
+                let error = plugin_api::Error::new(ErrorKind::Unavailable, message);
+                return Err(Error::Storage(error));
             }
-            state.undo.push(step);
-        }
-        if !state.undo.is_empty() {
-            return Err(Error::Storage(unfinished()));
+            state.undo.remove(0);
         }
         self.reread(&mut state).await?;
-        Ok(Change { barrier: self, state })
+        Ok(KeyringGuard { barrier: self, state })
     }
 
     /// Commits one write of a change that takes several commits. After the barrier was sealed this
     /// fails, and the next [`Barrier::open`] completes the change.
-    pub(crate) async fn step(&self, step: &Write) -> Result<Version> {
+    pub(crate) async fn commit_step(&self, step: &Write) -> Result<Version> {
         self.keyring()?;
         let batch = Batch { writes: vec![step.clone()], ..Batch::default() };
         Ok(self.commit(batch).await?.first().copied().unwrap_or(Version::NONE))
     }
 
+    /// Reads the stored keyring, and replaces the keyring in memory if the stored one has changed.
     async fn reread(&self, state: &mut KeyState) -> Result<Arc<Keyring>> {
         let stored = self.inner.store.get(KEYRING).await?.ok_or(Error::NotInitialized)?;
         let current = self.keyring()?;
@@ -72,7 +70,7 @@ impl Barrier {
         }
         let next = match Keyring::open(current.root_key(), KEYRING, &stored.value) {
             Err(Error::WrongRootKey) => {
-                let root_key = self.follow(&current).await?;
+                let root_key = self.read_new_root_key(&current).await?;
                 Keyring::open(&root_key, KEYRING, &stored.value)?
             }
             other => other?,
@@ -84,7 +82,7 @@ impl Barrier {
 
     /// Reads the new root key that another node has stored. It is encrypted with that node's active
     /// barrier key, so the keyring's upgrade entries are read first.
-    async fn follow(&self, current: &Keyring) -> Result<RootKey> {
+    async fn read_new_root_key(&self, current: &Keyring) -> Result<RootKey> {
         let mut keyring = current.clone();
         loop {
             let key = format!("{UPGRADES}{}", keyring.info().term);
@@ -102,9 +100,9 @@ impl Barrier {
     }
 }
 
-// === impl Change ===
+// === impl KeyringGuard ===
 
-impl Change<'_> {
+impl KeyringGuard<'_> {
     /// Returns the barrier's current keyring, which this change will replace.
     pub(crate) fn keyring(&self) -> Result<Arc<Keyring>> {
         self.barrier.keyring()
@@ -112,7 +110,7 @@ impl Change<'_> {
 
     /// Commits the new keyring together with a batch, then uses it.
     pub(crate) async fn replace(&mut self, next: Keyring, mut batch: Batch) -> Result<()> {
-        let stored = next.sealed(SavedCount::Estimate)?;
+        let stored = next.encrypted(SavedCount::Estimate)?;
         let counted = next.info().encryptions;
         batch.checks.push(unchanged(KEYRING.to_owned(), Some(&self.state.stored)));
         batch.writes.push(put(KEYRING, stored.clone()));
@@ -127,8 +125,8 @@ impl Change<'_> {
         let stored = written(stored, committed?.get(position))?;
         match next {
             Some(next) => {
-                next.counted(counted);
-                self.replaced(next, stored);
+                next.mark_saved(counted);
+                self.set_current(next, stored);
             }
             None => self.state.stored = stored,
         }
@@ -137,7 +135,7 @@ impl Change<'_> {
 
     /// Uses a new keyring that has been stored. If the barrier is sealed by now, only the stored
     /// keyring changes.
-    pub(crate) fn replaced(&mut self, next: Arc<Keyring>, stored: Entry) {
+    pub(crate) fn set_current(&mut self, next: Arc<Keyring>, stored: Entry) {
         self.state.stored = stored;
         self.barrier.install(next).ok();
     }
@@ -151,11 +149,4 @@ impl Change<'_> {
     pub(crate) fn abort(mut self, undo: Vec<Write>) {
         self.state.undo = undo;
     }
-}
-
-fn unfinished() -> plugin_api::Error {
-    plugin_api::Error::new(
-        plugin_api::ErrorKind::Unavailable,
-        "a failed change of the root key could not be undone yet",
-    )
 }

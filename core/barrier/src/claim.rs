@@ -1,16 +1,16 @@
 //! The claim of an activation: a stored random value that every commit of the activation checks.
 //!
 //! Without this check, a late write could change entries that the current activation has in its
-//! caches. Such a write can come from a node that is no longer active, or from a storage that
-//! carries it out after its caller has timed out. A new activation therefore replaces the claim
-//! before it reads anything, and then all commits of older activations fail.
+//! caches. Such a write can come from a node that is no longer active. A storage can also carry out
+//! a write after its caller has timed out. A new activation therefore replaces the claim before it
+//! reads anything, and then all commits of older activations fail.
 
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version};
 
 use crate::{
     Barrier, Error, Result,
-    barrier::check,
+    barrier::check_entry_key,
     commit::{Batch, unchanged},
     detached::detached,
 };
@@ -44,7 +44,7 @@ impl Claim {
 impl Barrier {
     /// Reads the stored claim, the fencing token of the node that was active last.
     pub async fn find_claim(&self, key: &str) -> Result<FoundClaim> {
-        check(key)?;
+        check_entry_key(key)?;
         let entry = self.inner.store.get(key).await?;
         Ok(FoundClaim(unchanged(key.to_owned(), entry.as_ref())))
     }
@@ -84,7 +84,7 @@ impl Barrier {
     async fn write_claim(&self, expected: Check, owner: [u8; 16]) -> Result<Claim> {
         let key = expected.key().to_owned();
         let value = [owner, crypto::random::bytes()].concat();
-        let write = self.seal_write(key.clone(), Some(value.into()))?;
+        let write = self.encrypt_write(key.clone(), Some(value.into()))?;
         let batch = Batch { claim: None, checks: vec![expected], writes: vec![write] };
         let barrier = self.clone();
         let versions = detached(async move { barrier.commit(batch).await }).await?;

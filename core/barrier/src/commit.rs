@@ -14,7 +14,7 @@ use crate::{
     Error, Result,
     journal::{EncryptedRecord, Journal},
     keyring::{KEYRING, Keyring},
-    store::{Mode, Store, Unfinished, op},
+    store::{Mode, Store, UnfinishedWork, op},
 };
 
 /// The checks and writes of one storage commit.
@@ -28,7 +28,7 @@ pub(crate) struct Batch {
 
 /// A batch that is ready to be committed. In journal mode a batch with several writes has a journal
 /// record.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedBatch {
     checks: Vec<Check>,
     /// Whether the batch's first precondition verifies the claim (fencing token) of this node.
     has_claim: bool,
@@ -39,7 +39,7 @@ pub(crate) struct Prepared {
 impl Store {
     /// Waits for the commit that is under way and completes its unfinished work. While the caller
     /// holds the returned guard, no other commit begins, except on a storage with checks.
-    pub(crate) async fn settled(&self) -> Result<MutexGuard<'_, Unfinished>> {
+    pub(crate) async fn settled(&self) -> Result<MutexGuard<'_, UnfinishedWork>> {
         let mut unfinished = self.commits.lock().await;
         Journal { store: self }.settle(&mut unfinished).await?;
         Ok(unfinished)
@@ -52,16 +52,19 @@ impl Store {
         if self.storage.get(op(), KEYRING).await?.is_some() {
             return Err(Error::AlreadyInitialized);
         }
-        *unfinished = Unfinished::None;
+        *unfinished = UnfinishedWork::None;
         self.set_pending(None);
         Ok(())
     }
 
     /// Checks the limits of a batch, and encrypts its journal record if it needs one. The commit
     /// then needs no key, so the barrier can be sealed at any time.
-    pub(crate) fn prepare(&self, batch: Batch, keyring: Option<&Keyring>) -> Result<Prepared> {
-        let mut batch = batch;
-        // The claim comes first, so that its failure can be told from a conflict.
+    pub(crate) fn prepare(
+        &self,
+        mut batch: Batch,
+        keyring: Option<&Keyring>,
+    ) -> Result<PreparedBatch> {
+        // The claim is the first check, so that its failure can be distinguished from a conflict.
         let has_claim = batch.claim.is_some();
         batch.checks.splice(0..0, batch.claim.take());
         // In the other modes the store does the checks, without a limit.
@@ -75,12 +78,12 @@ impl Store {
             }
             false => None,
         };
-        Ok(Prepared { checks: batch.checks, has_claim, writes: batch.writes, record })
+        Ok(PreparedBatch { checks: batch.checks, has_claim, writes: batch.writes, record })
     }
 
     /// Does all writes if every check holds, else none. Returns the versions of the written keys.
-    pub(crate) async fn commit(&self, prepared: Prepared) -> Result<Vec<Version>> {
-        let Prepared { checks, has_claim, writes, record } = prepared;
+    pub(crate) async fn commit(&self, prepared: PreparedBatch) -> Result<Vec<Version>> {
+        let PreparedBatch { checks, has_claim, writes, record } = prepared;
         let failed = |check: usize| match check {
             0 if has_claim => Error::Deposed,
             _ => Error::Conflict,

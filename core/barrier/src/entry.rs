@@ -20,23 +20,16 @@ pub(crate) const OVERHEAD: usize = HEADER_BYTES + TAG_BYTES;
 
 const TERM_BYTES: usize = 4;
 const HEADER_BYTES: usize = TERM_BYTES + 1 + NONCE_BYTES;
+const VERSION_WITHOUT_AAD: u8 = 1;
+const VERSION_WITH_AAD: u8 = 2;
 
 /// A parsed barrier entry that is not decrypted yet.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct Entry<'a> {
     pub(crate) term: u32,
-    version: Version,
+    version: u8,
     nonce: Nonce,
     sealed: &'a [u8],
-}
-
-/// Version byte of an encrypted barrier entry.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Version {
-    /// Ciphertext format 1: without associated data.
-    Unbound,
-    /// Ciphertext format 2: the storage key is associated data.
-    Bound,
 }
 
 /// Encrypts a value into the format of a barrier entry.
@@ -44,7 +37,7 @@ pub(crate) fn seal(aead: &Aead, term: Term, aad: &[u8], plaintext: &[u8]) -> Res
     let nonce = random::nonce();
     let mut out = Vec::with_capacity(plaintext.len() + OVERHEAD);
     out.extend_from_slice(&term.get().to_be_bytes());
-    out.push(Version::Bound.byte());
+    out.push(VERSION_WITH_AAD);
     out.extend_from_slice(&nonce);
     aead.seal_onto(nonce, aad, plaintext, &mut out)?;
     Ok(out)
@@ -60,34 +53,16 @@ impl<'a> Entry<'a> {
         let (term, rest) = bytes.split_first_chunk::<TERM_BYTES>().ok_or(short)?;
         let (&version, rest) = rest.split_first().ok_or(short)?;
         let (&nonce, sealed) = rest.split_first_chunk::<NONCE_BYTES>().ok_or(short)?;
-        let version = Version::parse(version)?;
+        if version != VERSION_WITHOUT_AAD && version != VERSION_WITH_AAD {
+            return Err(Corruption::Version(version));
+        }
         Ok(Self { term: u32::from_be_bytes(*term), version, nonce, sealed })
     }
 
     /// Decrypts the barrier entry. `aead` must have the key of the entry's term.
     pub(crate) fn open(&self, aead: &Aead, aad: &[u8]) -> Result<Vec<u8>, Corruption> {
-        let aad = match self.version {
-            Version::Unbound => &[],
-            Version::Bound => aad,
-        };
+        let aad: &[u8] = if self.version == VERSION_WITH_AAD { aad } else { &[] };
         aead.open(self.nonce, aad, self.sealed).map_err(|_| Corruption::Authentication)
-    }
-}
-
-impl Version {
-    fn parse(byte: u8) -> Result<Self, Corruption> {
-        match byte {
-            1 => Ok(Self::Unbound),
-            2 => Ok(Self::Bound),
-            other => Err(Corruption::Version(other)),
-        }
-    }
-
-    fn byte(self) -> u8 {
-        match self {
-            Self::Unbound => 1,
-            Self::Bound => 2,
-        }
     }
 }
 

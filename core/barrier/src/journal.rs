@@ -17,7 +17,7 @@ use crate::{
     Corruption, Error, Result,
     entry::{self, OVERHEAD},
     keyring::Keyring,
-    store::{JournalRecord, Pending, Store, Unfinished},
+    store::{JournalRecord, PendingWrites, Store, UnfinishedWork},
 };
 
 mod form;
@@ -73,7 +73,7 @@ impl Journal<'_> {
     /// from memory.
     pub(crate) async fn commit(
         &self,
-        unfinished: &mut Unfinished,
+        unfinished: &mut UnfinishedWork,
         encrypted: EncryptedRecord,
         writes: Vec<Write>,
     ) -> Result<Vec<Version>> {
@@ -81,20 +81,20 @@ impl Journal<'_> {
         for (number, part) in parts.into_iter().enumerate() {
             if let Err(error) = self.store.put(&record.part(number), part).await {
                 self.remove_parts(&record).await;
-                return Err(certain(error));
+                return Err(not_applied(error));
             }
         }
         if let Err(error) = self.store.put(&record.key, head).await {
-            *unfinished = Unfinished::Uncertain(record);
+            *unfinished = UnfinishedWork::Uncertain(record);
             // After the record was deleted, it is certain that the commit had no effect.
             return match self.settle(unfinished).await {
-                Ok(_) => Err(certain(error)),
+                Ok(_) => Err(not_applied(error)),
                 Err(_) => Err(error),
             };
         }
         self.store.set_pending(Some(pending(&writes)));
         let uncertain = writes.iter().map(pending_version).collect();
-        *unfinished = Unfinished::Unapplied(record, writes);
+        *unfinished = UnfinishedWork::Unapplied(record, writes);
         Ok(self.settle(unfinished).await.unwrap_or_else(|error| {
             tracing::warn!(
                 %error,
@@ -107,12 +107,12 @@ impl Journal<'_> {
 
     /// Completes the journal's unfinished work from the last commit. Returns the versions of the
     /// keys that this call has written.
-    pub(crate) async fn settle(&self, unfinished: &mut Unfinished) -> Result<Vec<Version>> {
+    pub(crate) async fn settle(&self, unfinished: &mut UnfinishedWork) -> Result<Vec<Version>> {
         let mut versions = Vec::new();
         match unfinished {
-            Unfinished::None => return Ok(versions),
-            Unfinished::Uncertain(record) => self.store.delete(&record.key).await?,
-            Unfinished::Unapplied(record, writes) => {
+            UnfinishedWork::None => return Ok(versions),
+            UnfinishedWork::Uncertain(record) => self.store.delete(&record.key).await?,
+            UnfinishedWork::Unapplied(record, writes) => {
                 for write in writes.iter() {
                     versions.push(self.store.write(write).await?);
                 }
@@ -120,8 +120,8 @@ impl Journal<'_> {
             }
         }
         self.store.set_pending(None);
-        if let Unfinished::Uncertain(record) | Unfinished::Unapplied(record, _) =
-            mem::replace(unfinished, Unfinished::None)
+        if let UnfinishedWork::Uncertain(record) | UnfinishedWork::Unapplied(record, _) =
+            mem::replace(unfinished, UnfinishedWork::None)
         {
             self.remove_parts(&record).await;
         }
@@ -185,7 +185,7 @@ async fn read_entry(store: &Store, keyring: &Keyring, key: &str) -> Result<Bytes
     keyring.decrypt(key, &stored.value)
 }
 
-fn pending(writes: &[Write]) -> Pending {
+fn pending(writes: &[Write]) -> PendingWrites {
     let entry = |write: &Write| match write {
         Write::Put(key, value) => (key.clone(), Some(Entry::hashed(value.clone()))),
         Write::Delete(key) => (key.clone(), None),
@@ -204,7 +204,7 @@ fn pending_version(write: &Write) -> Version {
 }
 
 /// Clears `maybe_applied` in the error of a write that is now known to have had no effect.
-fn certain(error: Error) -> Error {
+fn not_applied(error: Error) -> Error {
     match error {
         Error::Storage(error) => {
             Error::Storage(plugin_api::Error { maybe_applied: false, ..error })

@@ -35,10 +35,11 @@ pub(crate) const UPGRADES: &str = "core/upgrade/";
 
 /// Length of a barrier encryption key in bytes.
 const KEY_BYTES: usize = 32;
-/// Maximum length of a key record in JSON.
+/// Maximum length of a key record in JSON, in bytes.
 const KEY_RECORD_BYTES: usize = 256;
 
-/// The encryption keys of the barrier.
+/// The encryption keys of the barrier. Clones share the keys and their encryption counts.
+#[derive(Clone)]
 pub(crate) struct Keyring {
     root_key: RootKey,
     /// Encryption keys of the keyring, in ascending order of their terms. The last key is the
@@ -64,9 +65,9 @@ struct TermKey {
 impl Keyring {
     /// Creates a keyring with one new key.
     pub(crate) fn generate(root_key: RootKey, now: Timestamp) -> Result<Self> {
-        let key = TermKey::generate(Term::FIRST, now)?;
-        Self::from_keys(root_key, vec![Arc::new(key)], RotationConfig::default())
-            .ok_or(Error::TermsExhausted)
+        let active = Arc::new(TermKey::generate(Term::FIRST, now)?);
+        let keys = vec![Arc::clone(&active)];
+        Ok(Self { root_key, keys, active, rotation: RotationConfig::default() })
     }
 
     /// Decrypts a stored keyring.
@@ -83,7 +84,7 @@ impl Keyring {
     }
 
     /// Encrypts the keyring with its root key.
-    pub(crate) fn sealed(&self, saved: SavedCount) -> Result<Bytes> {
+    pub(crate) fn encrypted(&self, saved: SavedCount) -> Result<Bytes> {
         let record = KeyringRecord {
             root_key: Secret::new(self.root_key.expose().to_vec()),
             keys: self.keys.iter().map(|key| key.record(self.count(key, saved))).collect(),
@@ -96,7 +97,7 @@ impl Keyring {
     }
 
     /// Encrypts the root key with the keyring's active key.
-    pub(crate) fn sealed_root_key(&self) -> Result<Bytes> {
+    pub(crate) fn encrypted_root_key(&self) -> Result<Bytes> {
         let record = KeyRecord {
             term: Term::FIRST.get(),
             version: KEY_VERSION,
@@ -104,7 +105,7 @@ impl Keyring {
             install_time: NO_TIME,
             encryptions: 0,
         };
-        self.active.seal_record(ROOT_KEY, &record)
+        self.active.encrypt_record(ROOT_KEY, &record)
     }
 
     /// Decrypts a root key that another node has stored.
@@ -116,9 +117,9 @@ impl Keyring {
 
     /// Encrypts the active key with the active key of the keyring `from`, which is one rotation
     /// older. Returns the storage key and the value of the upgrade entry.
-    pub(crate) fn sealed_upgrade(&self, from: &Self) -> Result<(String, Bytes)> {
+    pub(crate) fn encrypted_upgrade(&self, from: &Self) -> Result<(String, Bytes)> {
         let key = format!("{UPGRADES}{}", from.active.term);
-        let sealed = from.active.seal_record(&key, &self.active.record(0))?;
+        let sealed = from.active.encrypt_record(&key, &self.active.record(0))?;
         Ok((key, sealed))
     }
 
@@ -129,13 +130,13 @@ impl Keyring {
         if Some(added.term) != self.active.term.next() {
             return Err(Error::corrupt(key, Corruption::Term(added.term.get())));
         }
-        self.with_key(added)
+        Ok(self.with_key(added))
     }
 
     /// Returns this keyring with a new active key.
     pub(crate) fn rotated(&self, now: Timestamp) -> Result<Self> {
         let term = self.active.term.next().ok_or(Error::TermsExhausted)?;
-        self.with_key(TermKey::generate(term, now)?)
+        Ok(self.with_key(TermKey::generate(term, now)?))
     }
 
     /// Returns the same keyring with another root key.
@@ -172,12 +173,7 @@ impl Keyring {
 
     /// Decrypts the entry that is stored under `key`.
     pub(crate) fn decrypt(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
-        let entry = entry::at(key, Entry::parse(stored))?;
-        let held = self.key(entry.term).ok_or_else(|| match entry.term {
-            0 => Error::corrupt(key, Corruption::Term(0)),
-            term => Error::UnknownTerm { key: key.to_owned(), term },
-        })?;
-        entry::at(key, entry.open(&held.aead, key.as_bytes())).map(Bytes::from)
+        self.open_entry(key, stored).map(Bytes::from)
     }
 
     /// Decrypts a blob with the barrier's keyring. Returns `None` if it was changed or has other
@@ -188,12 +184,12 @@ impl Keyring {
     }
 
     /// Reports whether the number of encryptions has changed since the keyring was last stored.
-    pub(crate) fn has_uncounted(&self) -> bool {
+    pub(crate) fn has_unsaved_count(&self) -> bool {
         self.active.encryptions.load(Relaxed) != self.active.persisted.load(Relaxed)
     }
 
     /// Remembers the encryption count of the active key that was just written to the storage.
-    pub(crate) fn counted(&self, encryptions: u64) {
+    pub(crate) fn mark_saved(&self, encryptions: u64) {
         self.active.persisted.store(encryptions, Relaxed);
     }
 
@@ -224,19 +220,11 @@ impl Keyring {
         self.keys.get(at)
     }
 
-    fn with_key(&self, added: TermKey) -> Result<Self> {
-        let keys = self.keys.iter().cloned().chain([Arc::new(added)]).collect();
-        Self::from_keys(self.root_key.clone(), keys, self.rotation).ok_or(Error::TermsExhausted)
-    }
-
-    /// Creates a keyring of keys in ascending order. Returns `None` if there are no keys.
-    fn from_keys(
-        root_key: RootKey,
-        keys: Vec<Arc<TermKey>>,
-        rotation: RotationConfig,
-    ) -> Option<Self> {
-        let active = Arc::clone(keys.last()?);
-        Some(Self { root_key, keys, active, rotation })
+    /// Returns this keyring with `added` as its active key.
+    fn with_key(&self, added: TermKey) -> Self {
+        let mut next = Self { active: Arc::new(added), ..self.clone() };
+        next.keys.push(Arc::clone(&next.active));
+        next
     }
 
     fn decode(root_key: &RootKey, plaintext: &[u8]) -> Result<Self, Corruption> {
@@ -251,34 +239,26 @@ impl Keyring {
         }
         // Vault stores the keys in no particular order.
         keys.sort_by_key(|key| key.term);
-        if keys.is_sorted_by(|a, b| a.term < b.term) {
-            Self::from_keys(root_key.clone(), keys, record.rotation.into())
-                .ok_or(Corruption::Content("the keyring is empty"))
-        } else {
-            Err(Corruption::Content("two keys in the keyring have the same number"))
+        if !keys.is_sorted_by(|a, b| a.term < b.term) {
+            return Err(Corruption::Content("two keys in the keyring have the same number"));
         }
+        let active = Arc::clone(keys.last().ok_or(Corruption::Content("the keyring is empty"))?);
+        Ok(Self { root_key: root_key.clone(), keys, active, rotation: record.rotation.into() })
+    }
+
+    fn open_entry(&self, key: &str, stored: &[u8]) -> Result<Vec<u8>> {
+        let entry = entry::at(key, Entry::parse(stored))?;
+        let term_key = self.key(entry.term).ok_or_else(|| match entry.term {
+            0 => Error::corrupt(key, Corruption::Term(0)),
+            term => Error::UnknownTerm { key: key.to_owned(), term },
+        })?;
+        entry::at(key, entry.open(&term_key.aead, key.as_bytes()))
     }
 
     fn open_record(&self, key: &str, stored: &[u8]) -> Result<KeyRecord> {
-        let entry = entry::at(key, Entry::parse(stored))?;
-        let unknown = || Error::UnknownTerm { key: key.to_owned(), term: entry.term };
-        let held = self.key(entry.term).ok_or_else(unknown)?;
-        let plaintext = entry::at(key, entry.open(&held.aead, key.as_bytes()))?;
-        let plaintext = Secret::new(plaintext);
+        let plaintext = Secret::new(self.open_entry(key, stored)?);
         let record = serde_json::from_slice(plaintext.expose());
         entry::at(key, record.map_err(|_| Corruption::Content("not a key record")))
-    }
-}
-
-// The clone shares the keys. It is private to the functions that change a keyring.
-impl Clone for Keyring {
-    fn clone(&self) -> Self {
-        Self {
-            root_key: self.root_key.clone(),
-            keys: self.keys.clone(),
-            active: Arc::clone(&self.active),
-            rotation: self.rotation,
-        }
     }
 }
 
@@ -321,7 +301,7 @@ impl TermKey {
 
     /// Encrypts a key record with this term's key. The key's encryption counter does not change, so
     /// a new term starts at zero.
-    fn seal_record(&self, key: &str, record: &KeyRecord) -> Result<Bytes> {
+    fn encrypt_record(&self, key: &str, record: &KeyRecord) -> Result<Bytes> {
         let plaintext = entry::at(key, record::encode(record, KEY_RECORD_BYTES))?;
         entry::seal(&self.aead, self.term, key.as_bytes(), plaintext.expose()).map(Bytes::from)
     }

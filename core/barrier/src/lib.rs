@@ -2,7 +2,8 @@
 //!
 //! A [`Store`] wraps a storage plugin and makes commits atomic on it. A [`Barrier`] is a store with
 //! its decrypted keyring; it exists only while the node is unsealed. Request handlers read and
-//! write through a [`Transaction`], which is committed once. All stored formats are those of Vault.
+//! write through a [`Transaction`], which is committed once. Entries and the keyring have Vault's
+//! formats.
 //!
 //! Start with `barrier.rs`, then read `transaction.rs`. The keys are in `keyring.rs`, the atomic
 //! commits in `commit.rs` and `journal.rs`.

@@ -66,7 +66,7 @@ pub(crate) async fn merged(
         let page = below.children(request.prefix, &cursor, request.limit).await?;
         let next_cursor = page.keys.last().filter(|_| page.more).cloned();
         for name in page.keys {
-            if !is_gone(below, changes, &children, request.prefix, &name).await? {
+            if !is_removed(below, changes, &children, request.prefix, &name).await? {
                 names.insert(name);
             }
         }
@@ -103,6 +103,7 @@ enum NameChange {
     Emptied,
 }
 
+/// Returns the effect of the pending writes on each name directly below `prefix`.
 fn children<'a>(changes: &'a Changes, prefix: &str) -> BTreeMap<&'a str, NameChange> {
     let mut children = BTreeMap::new();
     for (key, &present) in changes {
@@ -119,7 +120,7 @@ fn children<'a>(changes: &'a Changes, prefix: &str) -> BTreeMap<&'a str, NameCha
 }
 
 /// Reports whether the pending writes remove a name from the storage's listing.
-async fn is_gone(
+async fn is_removed(
     below: &dyn Lister,
     changes: &Changes,
     children: &BTreeMap<&str, NameChange>,

@@ -40,8 +40,8 @@ impl Barrier {
         store.reset().await?;
         let keyring = Keyring::generate(root_key.clone(), now)?;
         let mut writes = records;
-        writes.push(put(ROOT_KEY, keyring.sealed_root_key()?));
-        let stored = keyring.sealed(SavedCount::Exact)?;
+        writes.push(put(ROOT_KEY, keyring.encrypted_root_key()?));
+        let stored = keyring.encrypted(SavedCount::Exact)?;
         writes.push(put(KEYRING, stored.clone()));
         let version = if store.mode == Mode::Journaled {
             // The journal cannot be used: after a crash there would be no keyring to decrypt it.
@@ -97,11 +97,11 @@ async fn finish_root_key_change(
         (Ok(keyring), Err(Error::WrongRootKey)) => keyring,
         (Err(Error::WrongRootKey), Ok(keyring)) => {
             store.put(KEYRING, next.value).await?;
-            store.put(ROOT_KEY, keyring.sealed_root_key()?).await?;
+            store.put(ROOT_KEY, keyring.encrypted_root_key()?).await?;
             keyring
         }
         (Ok(keyring), Ok(_)) => {
-            store.put(ROOT_KEY, keyring.sealed_root_key()?).await?;
+            store.put(ROOT_KEY, keyring.encrypted_root_key()?).await?;
             keyring
         }
         (Err(error), _) | (_, Err(error)) => return Err(error),

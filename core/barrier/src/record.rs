@@ -1,4 +1,4 @@
-//! JSON format of the keyring and of single keys. It is the one of Vault.
+//! JSON format of the keyring and of single keys. It is Vault's format.
 
 use crypto::Secret;
 use jiff::Timestamp;

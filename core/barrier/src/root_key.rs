@@ -1,11 +1,15 @@
 //! Replacement of the root key in a transaction, together with the records of the seal.
 //!
-//! On a storage with atomic batches this is one commit. On other storages it takes several: first
-//! the other writes of the transaction, then the keyring for the new root key at [`NEXT_KEYRING`],
-//! then the records of the seal, then the keyring at its usual key. After a crash in between, the
-//! store has a keyring for both root keys, and [`Barrier::open`] completes or drops the change,
-//! depending on the root key that the seal returns. After an error in between, the change is
-//! undone.
+//! On a storage with atomic batches this is one commit. On other storages it takes four steps:
+//!
+//! 1. the other writes of the transaction,
+//! 2. the keyring for the new root key, at [`NEXT_KEYRING`],
+//! 3. the records of the seal,
+//! 4. the keyring at its usual key.
+//!
+//! After a crash in between, the store has a keyring for both root keys. Then [`Barrier::open`]
+//! completes or drops the change, depending on the root key that the seal returns. After an error
+//! in between, the change is undone.
 
 use std::sync::Arc;
 
@@ -14,7 +18,7 @@ use plugin_api::{Check, Entry, Version, Write};
 
 use crate::{
     Barrier, Error, Result, SavedCount,
-    change::Change,
+    change::KeyringGuard,
     commit::{Batch, put},
     keyring::{KEYRING, Keyring, NEXT_KEYRING, ROOT_KEY},
     store::Mode,
@@ -31,7 +35,7 @@ impl Barrier {
     /// Commits a batch together with a new root key. `before` is the keyring with the old root key.
     pub(crate) async fn commit_root_key(
         &self,
-        mut keys: Change<'_>,
+        mut keys: KeyringGuard<'_>,
         before: &Keyring,
         change: RootKeyChange,
         mut batch: Batch,
@@ -43,20 +47,20 @@ impl Barrier {
         let done = match self.inner.store.mode {
             Mode::Checked | Mode::Batched => {
                 batch.writes.extend(records);
-                batch.writes.push(put(ROOT_KEY, next.sealed_root_key()?));
+                batch.writes.push(put(ROOT_KEY, next.encrypted_root_key()?));
                 let done = keys.replace(next, batch).await;
                 drop(keys);
                 done
             }
             Mode::Journaled => {
                 self.commit(batch).await?;
-                stepwise(keys, next, records).await.map_err(after_other_writes)
+                commit_in_steps(keys, next, records).await.map_err(after_other_writes)
             }
         };
         let Err(error) = done else { return Ok(()) };
         // The next change undoes a half-done one and reads the stored keyring again. If the new
         // root key is there, only the response of the storage was lost.
-        match self.change().await {
+        match self.lock_keyring().await {
             Ok(keys) if *keys.keyring()?.root_key() == root_key => Ok(()),
             _ => Err(error),
         }
@@ -72,11 +76,16 @@ fn after_other_writes(error: Error) -> Error {
     }
 }
 
-async fn stepwise(mut keys: Change<'_>, next: Keyring, records: Vec<Write>) -> Result<()> {
+/// Changes the root key with one commit for each write, for a storage without atomic batches.
+async fn commit_in_steps(
+    mut keys: KeyringGuard<'_>,
+    next: Keyring,
+    records: Vec<Write>,
+) -> Result<()> {
     let barrier = keys.barrier;
-    let stored = next.sealed(SavedCount::Estimate)?;
-    let root_key = put(ROOT_KEY, next.sealed_root_key()?);
-    let gone = Write::Delete(NEXT_KEYRING.to_owned());
+    let stored = next.encrypted(SavedCount::Estimate)?;
+    let root_key = put(ROOT_KEY, next.encrypted_root_key()?);
+    let delete_next = Write::Delete(NEXT_KEYRING.to_owned());
     // The old keyring comes first, because the seal returns the old root key after these writes.
     let mut undo = vec![put(KEYRING, keys.stored())];
     for record in records.iter().rev() {
@@ -86,13 +95,13 @@ async fn stepwise(mut keys: Change<'_>, next: Keyring, records: Vec<Write>) -> R
             None => Write::Delete(key.to_owned()),
         });
     }
-    undo.push(gone.clone());
+    undo.push(delete_next.clone());
     let mut steps = vec![put(NEXT_KEYRING, stored.clone())];
     steps.extend(records);
     steps.push(put(KEYRING, stored.clone()));
     let mut version = Version::NONE;
     for step in steps {
-        version = match barrier.step(&step).await {
+        version = match barrier.commit_step(&step).await {
             Ok(version) => version,
             Err(error) => {
                 keys.abort(undo);
@@ -100,9 +109,9 @@ async fn stepwise(mut keys: Change<'_>, next: Keyring, records: Vec<Write>) -> R
             }
         };
     }
-    keys.replaced(Arc::new(next), Entry { value: stored, version });
-    for step in [root_key, gone] {
-        if let Err(error) = barrier.step(&step).await {
+    keys.set_current(Arc::new(next), Entry { value: stored, version });
+    for step in [root_key, delete_next] {
+        if let Err(error) = barrier.commit_step(&step).await {
             tracing::warn!(
                 %error,
                 "the root key was changed, but a related storage entry cannot be updated; the next \

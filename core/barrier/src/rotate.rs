@@ -53,7 +53,7 @@ impl Barrier {
         root_key_hash: Option<[u8; 32]>,
         mut batch: Batch,
     ) -> Result<()> {
-        let mut keys = self.change().await?;
+        let mut keys = self.lock_keyring().await?;
         let present = sha256(keys.keyring()?.root_key().expose());
         if root_key_hash.is_some_and(|hash| hash != present) {
             return Err(Error::Conflict);
@@ -73,7 +73,7 @@ impl Barrier {
             return self.commit_root_key(keys, &next, change, batch).await;
         }
         if rotate.is_some() {
-            batch.writes.push(put(ROOT_KEY, next.sealed_root_key()?));
+            batch.writes.push(put(ROOT_KEY, next.encrypted_root_key()?));
         }
         keys.replace(next, batch).await
     }
@@ -82,7 +82,7 @@ impl Barrier {
 /// Returns the keyring with a new active key. Adds the upgrade entry for standbys to the batch.
 fn rotated(before: &Keyring, now: Timestamp, batch: &mut Batch) -> Result<Keyring> {
     let next = before.rotated(now)?;
-    let (upgrade, sealed) = next.sealed_upgrade(before)?;
+    let (upgrade, sealed) = next.encrypted_upgrade(before)?;
     batch.writes.push(put(&upgrade, sealed));
     Ok(next)
 }

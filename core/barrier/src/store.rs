@@ -34,14 +34,14 @@ pub struct Store {
     pub(crate) mode: Mode,
     /// Lock that each commit holds if the storage does not support checks (preconditions). The lock
     /// contains the unfinished work of the last commit.
-    pub(crate) commits: Arc<tokio::sync::Mutex<Unfinished>>,
+    pub(crate) commits: Arc<tokio::sync::Mutex<UnfinishedWork>>,
     /// Writes that are committed in the journal, but not yet applied. Reads and listings include
     /// them.
-    pending: Arc<RwLock<Option<Arc<Pending>>>>,
+    pending: Arc<RwLock<Option<Arc<PendingWrites>>>>,
 }
 
 /// Pending storage entries by key; `None` for a deleted key.
-pub(crate) type Pending = BTreeMap<String, Option<Entry>>;
+pub(crate) type PendingWrites = BTreeMap<String, Option<Entry>>;
 
 /// How the barrier makes its commits atomic, depending on the storage's capabilities.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -56,7 +56,7 @@ pub(crate) enum Mode {
 
 /// Unfinished work of the last commit in the journal.
 #[derive(Default)]
-pub(crate) enum Unfinished {
+pub(crate) enum UnfinishedWork {
     /// The last commit has left no unfinished work in the journal.
     #[default]
     None,
@@ -141,11 +141,11 @@ impl Store {
     }
 
     /// Sets or clears the committed writes that are not yet applied.
-    pub(crate) fn set_pending(&self, pending: Option<Pending>) {
+    pub(crate) fn set_pending(&self, pending: Option<PendingWrites>) {
         *self.pending.write() = pending.map(Arc::new);
     }
 
-    fn pending(&self) -> Option<Arc<Pending>> {
+    fn pending(&self) -> Option<Arc<PendingWrites>> {
         match self.mode {
             Mode::Checked | Mode::Batched => None,
             Mode::Journaled => self.pending.read().clone(),
@@ -168,24 +168,23 @@ impl From<Arc<dyn Storage>> for Store {
 #[async_trait]
 impl Lister for Store {
     async fn page(&self, request: PageRequest<'_>) -> Result<Page> {
-        // These must be read before the storage. If they are applied in between, merging them again
-        // changes nothing.
-        let pending = self.pending();
-        match pending {
-            None => Stored(self).page(request).await,
+        // The pending writes must be read before the storage. If they are applied in between,
+        // merging them again changes nothing.
+        match self.pending() {
+            None => StorageLister(self).page(request).await,
             Some(pending) => {
                 let changes = listing::changes(&pending, request.prefix);
-                listing::merged(&Stored(self), &changes, request).await
+                listing::merged(&StorageLister(self), &changes, request).await
             }
         }
     }
 }
 
 /// Lists the storage without the pending writes.
-struct Stored<'a>(&'a Store);
+struct StorageLister<'a>(&'a Store);
 
 #[async_trait]
-impl Lister for Stored<'_> {
+impl Lister for StorageLister<'_> {
     async fn page(&self, request: PageRequest<'_>) -> Result<Page> {
         Ok(self.0.storage.list(op(), request.prefix, request.after, request.limit).await?)
     }

@@ -3,7 +3,7 @@
 //! The commit checks that the values which the transaction has read are unchanged. It does not
 //! check listings: a new name in a folder is no conflict.
 
-use std::{collections::BTreeMap, ops::Bound};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use crypto::{RootKey, sha256};
@@ -40,7 +40,7 @@ pub struct Transaction {
 
 #[derive(Default)]
 struct State {
-    reads: BTreeMap<String, Found>,
+    reads: BTreeMap<String, FirstRead>,
     writes: BTreeMap<String, Option<Bytes>>,
     /// Checks of unencrypted entries that the transaction's commit includes.
     plain_checks: Vec<Check>,
@@ -53,11 +53,8 @@ struct State {
     callbacks: Vec<Callback>,
 }
 
-/// Result of a transaction's first read of a storage key.
-enum Found {
-    Absent,
-    Present { version: Version, plaintext: Bytes },
-}
+/// Version and plaintext that a transaction has read first for a key. `None` if the key was absent.
+type FirstRead = Option<(Version, Bytes)>;
 
 // === impl Barrier ===
 
@@ -99,10 +96,7 @@ impl Transaction {
         if let Some(known) = self.state.lock().known(key) {
             return Ok(known);
         }
-        let found = match self.barrier.load(key).await? {
-            None => Found::Absent,
-            Some((version, plaintext)) => Found::Present { version, plaintext },
-        };
+        let found = self.barrier.load(key).await?;
         let mut state = self.state.lock();
         state.reads.entry(key.to_owned()).or_insert(found);
         // Another task may have written or read the key in the meantime.
@@ -176,7 +170,7 @@ impl Transaction {
     /// Stores the keyring's encryption count if it has changed. The active node calls this every
     /// few minutes.
     pub fn persist_counters(&self) -> Result<()> {
-        if self.barrier.with_keyring(|keyring| Ok(keyring.has_uncounted()))? {
+        if self.barrier.with_keyring(|keyring| Ok(keyring.has_unsaved_count()))? {
             self.change_keys(|_| {});
         }
         Ok(())
@@ -209,10 +203,8 @@ impl Transaction {
 
     /// Returns the keys below a prefix to which the commit would write values.
     pub fn puts_below(&self, prefix: &str) -> Vec<String> {
-        let state = self.state.lock();
-        let below = state.writes.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
-        let below = below.take_while(|(key, _)| key.starts_with(prefix));
-        below.filter(|(_, value)| value.is_some()).map(|(key, _)| key.clone()).collect()
+        let changes = listing::changes(&self.state.lock().writes, prefix);
+        changes.into_iter().filter_map(|(key, is_put)| is_put.then_some(key)).collect()
     }
 
     /// Reports whether the commit would write anything.
@@ -255,7 +247,7 @@ impl Transaction {
                 batch.checks.extend(reads.iter().map(unchanged_read));
             }
             for (key, value) in writes {
-                batch.writes.push(barrier.seal_write(key, value)?);
+                batch.writes.push(barrier.encrypt_write(key, value)?);
             }
             batch.checks.extend(plain_checks);
             batch.writes.extend(plain_writes);
@@ -279,10 +271,10 @@ impl Transaction {
 }
 
 /// Returns the check that a key still has the value that was read.
-fn unchanged_read((key, found): (&String, &Found)) -> Check {
+fn unchanged_read((key, found): (&String, &FirstRead)) -> Check {
     match found {
-        Found::Absent => Check::Absent(key.clone()),
-        Found::Present { version, .. } => Check::VersionIs(key.clone(), *version),
+        None => Check::Absent(key.clone()),
+        Some((version, _)) => Check::VersionIs(key.clone(), *version),
     }
 }
 
@@ -299,9 +291,6 @@ impl State {
         if let Some(written) = self.writes.get(key) {
             return Some(written.clone());
         }
-        self.reads.get(key).map(|found| match found {
-            Found::Absent => None,
-            Found::Present { plaintext, .. } => Some(plaintext.clone()),
-        })
+        self.reads.get(key).map(|found| found.as_ref().map(|(_, plaintext)| plaintext.clone()))
     }
 }

@@ -5,13 +5,13 @@ use hcl::units;
 #[cfg(test)]
 mod tests;
 
-/// Parses the whole seconds of a duration. Returns `None` if the text is not a duration.
+/// Parses a duration and returns its whole seconds, or `None` if the text is not a duration.
 pub(crate) fn parse(text: &str) -> Option<u64> {
     let duration = units::duration(text).ok().filter(|_| !text.is_empty());
     duration.map(|duration| duration.as_secs())
 }
 
-/// Formats seconds as hours, minutes and seconds, without zeros at the end.
+/// Formats seconds as hours, minutes and seconds, and omits zero units at both ends: `1h30m`.
 pub(crate) fn human(seconds: i64) -> String {
     let sign = if seconds < 0 { "-" } else { "" };
     let seconds = seconds.unsigned_abs();

@@ -165,23 +165,19 @@ fn split_flag(word: &str) -> Option<(&str, Option<&str>)> {
     }
 }
 
+/// Checks the value of a flag. The error describes a valid value.
 fn check(kind: FlagType, value: &str) -> Result<(), &'static str> {
-    let good = match kind {
-        FlagType::Bool => units::boolean(value).is_some(),
-        FlagType::Number => value.parse::<i64>().is_ok(),
-        FlagType::Ttl => value == "system" || value == "-1" || durations::parse(value).is_some(),
-        FlagType::Pairs => value.split_once('=').is_some_and(|(name, _)| !name.is_empty()),
-        FlagType::Text | FlagType::List => true,
+    let (is_valid, expected) = match kind {
+        FlagType::Bool => (units::boolean(value).is_some(), "true or false"),
+        FlagType::Number => (value.parse::<i64>().is_ok(), "a whole number"),
+        FlagType::Ttl => (
+            value == "system" || value == "-1" || durations::parse(value).is_some(),
+            "a duration such as 90s, 1h30m or 2d",
+        ),
+        FlagType::Pairs => {
+            (value.split_once('=').is_some_and(|(name, _)| !name.is_empty()), "name=value")
+        }
+        FlagType::Text | FlagType::List => return Ok(()),
     };
-    if good { Ok(()) } else { Err(expected(kind)) }
-}
-
-fn expected(kind: FlagType) -> &'static str {
-    match kind {
-        FlagType::Bool => "true or false",
-        FlagType::Number => "a whole number",
-        FlagType::Ttl => "a duration such as 90s, 1h30m or 2d",
-        FlagType::Pairs => "name=value",
-        FlagType::Text | FlagType::List => "a text",
-    }
+    if is_valid { Ok(()) } else { Err(expected) }
 }

@@ -53,7 +53,7 @@ pub(crate) fn command(command: &Command) -> String {
     text.push_str(&paragraphs(command.about));
     text.push_str("\nExamples:\n");
     for (what, line) in command.examples {
-        text.push_str(&format!("\n{}\n      $ {line}\n", wrapped(what, 2)));
+        text.push_str(&format!("\n{}\n      $ {line}\n", wrap(what, 2)));
     }
     let own: Vec<&Flag> = command.flags.iter().flat_map(|flags| flags.iter()).collect();
     if !own.is_empty() {
@@ -85,7 +85,7 @@ fn option(flag: &Flag) -> String {
         let name = flag.variable;
         help.push_str(&format!(" Environment: STRONGROOM_{name}, BAO_{name} or VAULT_{name}."));
     }
-    format!("\n  {}\n{}\n", names.join(", "), wrapped(&help, 6))
+    format!("\n  {}\n{}\n", names.join(", "), wrap(&help, 6))
 }
 
 fn index<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> String {
@@ -93,13 +93,13 @@ fn index<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> String {
 }
 
 fn paragraphs(text: &str) -> String {
-    let all: Vec<String> = text.split("\n\n").map(|one| wrapped(one, 2)).collect();
+    let all: Vec<String> = text.split("\n\n").map(|one| wrap(one, 2)).collect();
     format!("{}\n", all.join("\n\n"))
 }
 
 /// Wraps a text into indented lines of at most [`WIDTH`] columns. Longer words get a line of their
 /// own.
-fn wrapped(text: &str, indent: usize) -> String {
+fn wrap(text: &str, indent: usize) -> String {
     let margin = " ".repeat(indent);
     let mut lines = Vec::new();
     let mut line = String::new();

@@ -33,11 +33,6 @@ pub(crate) fn question(text: &str) {
     drop(stdout.flush());
 }
 
-/// Prints a newline after a prompt whose input was hidden.
-pub(crate) fn end_question() {
-    line("");
-}
-
 /// Prints a note to standard error.
 pub(crate) fn note(text: &str) {
     drop(writeln!(stderr().lock(), "{text}"));
@@ -45,12 +40,12 @@ pub(crate) fn note(text: &str) {
 
 /// Prints a warning to standard error.
 pub(crate) fn warning(text: &str) {
-    note(&coloured(YELLOW, text));
+    note(&with_colour(YELLOW, text));
 }
 
 /// Prints an error to standard error.
 pub(crate) fn error(text: &str) {
-    note(&coloured(RED, text));
+    note(&with_colour(RED, text));
 }
 
 /// Reports whether the user has disabled colours.
@@ -59,7 +54,7 @@ pub(crate) fn colours_disabled() -> bool {
         || client::settings::variable("CLI_NO_COLOR").is_some_and(|value| !value.is_empty())
 }
 
-fn coloured(colour: &str, text: &str) -> String {
+fn with_colour(colour: &str, text: &str) -> String {
     if stderr().is_terminal() && !colours_disabled() {
         format!("{colour}{text}{PLAIN}")
     } else {

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use crate::failure::{Failure, Outcome};
 
 /// Maximum number of bytes that are read from a file or from standard input.
-pub(crate) const INPUT_BYTES_MAX: u64 = 32 << 20;
+const INPUT_BYTES_MAX: u64 = 32 << 20;
 
 /// Parses `key=value` arguments into request data. A key that is given twice gets a list of its
 /// values.
@@ -78,13 +78,13 @@ impl Source<'_> {
 }
 
 pub(crate) fn read_stdin() -> Result<String, String> {
-    bounded(stdin().lock()).map_err(|why| format!("error reading standard input: {why}"))
+    read_limited(stdin().lock()).map_err(|why| format!("error reading standard input: {why}"))
 }
 
 /// Reads a file. Errors read like `open /path: no such file or directory`.
 pub(crate) fn read_file(path: &str) -> Result<String, String> {
     let file = File::open(path).map_err(|error| format!("open {path}: {}", cause(&error)))?;
-    bounded(file).map_err(|why| format!("read {path}: {why}"))
+    read_limited(file).map_err(|why| format!("read {path}: {why}"))
 }
 
 /// Returns the text of an I/O error with a lower-case first letter and without `(os error N)`.
@@ -96,7 +96,7 @@ pub(crate) fn cause(error: &std::io::Error) -> String {
     first.chain(letters).collect()
 }
 
-fn bounded(input: impl Read) -> Result<String, String> {
+fn read_limited(input: impl Read) -> Result<String, String> {
     let mut bytes = Vec::new();
     input.take(INPUT_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| cause(&error))?;
     if bytes.len() as u64 > INPUT_BYTES_MAX {

@@ -28,11 +28,10 @@ pub(crate) fn format(text: &str) -> Result<String, String> {
         return Err("a bracket is not closed".to_owned());
     }
     writer.end_line();
-    Ok(writer.done)
+    Ok(writer.output)
 }
 
-/// Reports whether the list at index `open` has several lines, or a comment, after which a line
-/// must end.
+/// Reports whether the list that begins at the token `open` contains a line end or a comment.
 fn has_lines(tokens: &[Token<'_>], open: usize) -> bool {
     let mut depth = 0_usize;
     for token in tokens.iter().skip(open) {
@@ -52,18 +51,18 @@ fn has_lines(tokens: &[Token<'_>], open: usize) -> bool {
 /// The formatted text and the state of the policy formatter.
 #[derive(Default)]
 struct Writer {
-    done: String,
+    output: String,
     line: String,
     /// Brackets of the policy that are not closed yet.
     open: Vec<Bracket>,
     /// The next text begins a new line of the formatted policy. A comma or a comment still belongs
     /// to the current line.
-    full: bool,
+    line_is_complete: bool,
     /// The formatter has ended the line, so that the next line end of the source is not an empty
     /// line.
-    ended: bool,
+    skip_line_end: bool,
     /// An empty line precedes the next line of the formatted policy.
-    gap: bool,
+    needs_empty_line: bool,
 }
 
 /// Kind of an open bracket in the policy formatter.
@@ -78,26 +77,26 @@ enum Bracket {
 
 impl Writer {
     fn token(&mut self, token: &Token<'_>, long: bool) -> Result<(), String> {
-        let ended = std::mem::take(&mut self.ended);
+        let skip_line_end = std::mem::take(&mut self.skip_line_end);
         match token {
-            Token::LineEnd if ended => {}
-            Token::LineEnd if self.line.is_empty() => self.gap = true,
+            Token::LineEnd if skip_line_end => {}
+            Token::LineEnd if self.line.is_empty() => self.needs_empty_line = true,
             Token::LineEnd => self.end_line(),
             Token::Open(sign) => return self.open(sign, long),
             Token::Close(sign) => return self.close(sign),
             Token::Comma => {
                 self.line.push(',');
-                self.full = self.open.last() != Some(&Bracket::ShortList);
+                self.line_is_complete = self.open.last() != Some(&Bracket::ShortList);
             }
             Token::Equals(sign) => {
                 self.line.push_str(if *sign == ":" { ":" } else { " =" });
             }
             Token::Text(text) => self.text(text),
             Token::Comment(text) => {
-                self.full = false;
+                self.line_is_complete = false;
                 self.text(text);
                 self.end_line();
-                self.ended = true;
+                self.skip_line_end = true;
             }
         }
         Ok(())
@@ -115,7 +114,7 @@ impl Writer {
         };
         if bracket != Bracket::ShortList {
             self.end_line();
-            self.ended = true;
+            self.skip_line_end = true;
         }
         self.open.push(bracket);
         Ok(())
@@ -135,16 +134,16 @@ impl Writer {
             self.line.truncate(self.line.trim_end_matches(',').len());
         } else {
             self.end_line();
-            self.gap = false;
+            self.needs_empty_line = false;
         }
         self.open.pop();
         self.line.push_str(sign);
-        self.full = bracket == Some(Bracket::Block);
+        self.line_is_complete = bracket == Some(Bracket::Block);
         Ok(())
     }
 
     fn text(&mut self, text: &str) {
-        if std::mem::take(&mut self.full) {
+        if std::mem::take(&mut self.line_is_complete) {
             self.end_line();
         }
         if !self.line.is_empty() && !self.line.ends_with('[') {
@@ -156,17 +155,17 @@ impl Writer {
     /// Ends the current line of the formatted policy. Several empty lines become one, and none
     /// remains at the beginning of a block or of the file.
     fn end_line(&mut self) {
-        self.full = false;
+        self.line_is_complete = false;
         if self.line.is_empty() {
             return;
         }
-        let opened = self.done.ends_with("{\n") || self.done.ends_with("[\n");
-        if std::mem::take(&mut self.gap) && !self.done.is_empty() && !opened {
-            self.done.push('\n');
+        let opened = self.output.ends_with("{\n") || self.output.ends_with("[\n");
+        if std::mem::take(&mut self.needs_empty_line) && !self.output.is_empty() && !opened {
+            self.output.push('\n');
         }
         // The further lines of a here-document are its value, and must not be indented.
-        self.done.push_str(&"  ".repeat(self.open.len()));
-        self.done.push_str(&std::mem::take(&mut self.line));
-        self.done.push('\n');
+        self.output.push_str(&"  ".repeat(self.open.len()));
+        self.output.push_str(&std::mem::take(&mut self.line));
+        self.output.push('\n');
     }
 }

@@ -10,12 +10,12 @@ use crate::{
 /// Asks for a secret and hides it while the user types.
 pub(crate) fn hidden(question: &str) -> Result<String, String> {
     out::question(question);
-    if !stdin().is_terminal() {
-        out::end_question();
-        return Err("standard input is not a terminal".to_owned());
-    }
-    let answer = rpassword::read_password().map_err(|error| error.to_string());
-    out::end_question();
+    let answer = if stdin().is_terminal() {
+        rpassword::read_password().map_err(|error| error.to_string())
+    } else {
+        Err("standard input is not a terminal".to_owned())
+    };
+    out::line("");
     answer.map(|text| text.trim().to_owned())
 }
 

@@ -9,7 +9,7 @@ use crate::{
 const NO_SUCH_COMMAND: u8 = 127;
 
 /// The command or command group found at the start of a command line, with the remaining arguments.
-enum Found<'a> {
+enum Lookup<'a> {
     Command(&'static Command, &'a [String]),
     Group(&'static Group, &'a [String]),
     Nothing,
@@ -32,20 +32,20 @@ pub(crate) fn run(words: &[String]) -> u8 {
         _ => {}
     }
     match find(words) {
-        Found::Command(command, rest) if wants_help(rest) => {
+        Lookup::Command(command, rest) if wants_help(rest) => {
             out::line(&help::command(command));
             0
         }
-        Found::Command(command, rest) => execute(command, rest),
-        Found::Group(group, rest) if rest.first().is_some_and(|word| is_help(word)) => {
+        Lookup::Command(command, rest) => execute(command, rest),
+        Lookup::Group(group, rest) if rest.first().is_some_and(|word| is_help(word)) => {
             out::line(&help::group(group));
             0
         }
-        Found::Group(group, _) => {
+        Lookup::Group(group, _) => {
             out::note(&help::group(group));
             1
         }
-        Found::Nothing => {
+        Lookup::Nothing => {
             out::note(&help::top());
             NO_SUCH_COMMAND
         }
@@ -67,17 +67,17 @@ fn execute(command: &Command, words: &[String]) -> u8 {
 
 /// Finds the CLI command or command group that matches the most words at the start of the command
 /// line.
-fn find(words: &[String]) -> Found<'_> {
+fn find(words: &[String]) -> Lookup<'_> {
     let name = |count: usize| words.get(..count).map(|words| words.join(" "));
     for count in (1..=4).rev() {
         if let Some(command) = name(count).as_deref().and_then(commands::find) {
-            return Found::Command(command, words.get(count..).unwrap_or_default());
+            return Lookup::Command(command, words.get(count..).unwrap_or_default());
         }
         if let Some(group) = name(count).as_deref().and_then(commands::find_group) {
-            return Found::Group(group, words.get(count..).unwrap_or_default());
+            return Lookup::Group(group, words.get(count..).unwrap_or_default());
         }
     }
-    Found::Nothing
+    Lookup::Nothing
 }
 
 /// Reports whether a help flag stands before `--`.

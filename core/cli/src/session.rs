@@ -1,7 +1,7 @@
 //! The connection of a command to the server.
 //!
-//! Settings come from flags, environment variables and the token file. With two of the flags, a
-//! session prints its request instead of sending it.
+//! Settings come from flags, environment variables and the token file. With `-output-curl-string`
+//! or `-output-policy`, a session prints its request instead of sending it.
 
 #[cfg(test)]
 mod tests;
@@ -80,7 +80,7 @@ impl Session {
     }
 
     /// Sends a preparatory request, which is never printed and whose response is never wrapped.
-    pub(crate) fn send_now(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
+    pub(crate) fn send_preparatory(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
         self.runtime.block_on(self.client.with_wrap_ttl("").send(request))
     }
 
@@ -194,13 +194,7 @@ fn curl(client: &Client, request: &ApiRequest) -> String {
 
 /// Escapes a text for double quotes in a shell.
 fn in_quotes(text: &str) -> String {
-    text.chars().fold(String::new(), |mut done, letter| {
-        if matches!(letter, '$' | '`' | '"' | '\\') {
-            done.push('\\');
-        }
-        done.push(letter);
-        done
-    })
+    text.replace('\\', r"\\").replace('$', r"\$").replace('`', r"\`").replace('"', "\\\"")
 }
 
 /// Returns the policy that allows a request.

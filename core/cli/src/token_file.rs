@@ -6,11 +6,11 @@
 use std::{
     env, fs,
     io::{self, Write},
-    os::unix::fs::{OpenOptionsExt, PermissionsExt},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use client::Token;
+use tempfile::NamedTempFile;
 
 use crate::{
     failure::{Failure, Outcome},
@@ -52,18 +52,14 @@ pub(crate) fn store(token: &Token) -> Outcome {
     })
 }
 
-fn write(path: &PathBuf, token: &Token) -> io::Result<()> {
+fn write(path: &Path, token: &Token) -> io::Result<()> {
     // Other processes never see a part of the token, because the file is renamed when it is
-    // complete.
-    let mut temporary = path.clone().into_os_string();
-    temporary.push(".tmp");
-    let temporary = PathBuf::from(temporary);
-    let mut options = fs::OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    file.set_permissions(fs::Permissions::from_mode(0o600))?;
+    // complete. A temporary file has the mode 0600.
+    let mut file = NamedTempFile::new_in(path.parent().unwrap_or(path))?;
     file.write_all(token.expose().as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&temporary, path)
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
 }
 
 fn path() -> Option<PathBuf> {

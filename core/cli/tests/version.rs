@@ -1,4 +1,5 @@
-//! Runs the built program. Because of this test, `cargo test` builds the program for all other tests.
+//! Runs the built program. Because of this test, `cargo test` builds the program for all other
+//! tests.
 
 use std::process::Command;
 

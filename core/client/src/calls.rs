@@ -1,6 +1,5 @@
 //! Methods of [`Client`] for the most common calls, with typed requests and results.
 
-use http::Method;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
@@ -96,7 +95,7 @@ impl Client {
         decode(&self.send(&ApiRequest::get("sys/seal-status")).await?.check()?)
     }
 
-    /// Initialises the server.
+    /// Initializes the server.
     pub async fn init(&self, request: &InitRequest) -> Result<InitResult> {
         let body = serde_json::to_value(request)
             .map_err(|error| Error::Settings(format!("cannot encode the request: {error}")))?;
@@ -125,7 +124,7 @@ impl Client {
 
     /// Writes JSON data to an API path of the server.
     pub async fn write(&self, path: &str, body: &Value) -> Result<Reply> {
-        self.request(Method::PUT, path, Some(body), &[]).await?.check()
+        self.send(&ApiRequest::put(path, body.clone())).await?.check()
     }
 
     /// Lists the immediate children of a path. Returns an empty list if there are none.
@@ -141,11 +140,6 @@ impl Client {
     /// Deletes the data at a path. Succeeds if there is no data.
     pub async fn delete(&self, path: &str) -> Result<Reply> {
         self.send(&ApiRequest::delete(path)).await?.check()
-    }
-
-    /// Updates data at a path with a JSON merge patch.
-    pub async fn patch(&self, path: &str, body: &Value) -> Result<Reply> {
-        self.request(Method::PATCH, path, Some(body), &[]).await?.check()
     }
 }
 

@@ -1,8 +1,8 @@
 //! HTTP client with retries and redirects.
 //!
-//! - **Retries** follow status 412, any 5xx except 501, and a failed connection. A request whose
-//!   outcome is unknown is retried only if it reads: there was no response, or a server between the
-//!   client and the active node has returned 502 or 504.
+//! - **Retries** follow status 412, any 5xx except 501, and a failed connection. A write whose
+//!   outcome is unknown is not retried. The outcome is unknown if there was no response, or after
+//!   status 502 or 504.
 //! - **Redirects** lead from a standby to the active node. Method, body and token are sent again.
 //!   The client refuses redirects from `https` to `http` and redirect loops.
 
@@ -16,11 +16,10 @@ use std::{
 };
 
 use http::{
-    HeaderMap, HeaderName, HeaderValue, Method, StatusCode,
+    HeaderMap, HeaderName, HeaderValue, StatusCode,
     header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER},
 };
 use reqwest::{RequestBuilder, Url};
-use serde_json::Value;
 
 use crate::{ApiRequest, ClientSettings, Error, Reply, Result, Token, transport};
 
@@ -32,7 +31,7 @@ pub const REDIRECTS_MAX: usize = 5;
 pub const RETRY_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum duration of a request that transfers a file. Broken connections end earlier, because the
-/// operating system tests them.
+/// operating system sends TCP keepalive probes.
 const TRANSFER_MAX: Duration = Duration::from_hours(24);
 
 /// A file that is the body of a request or of a response, and can be larger than the memory.
@@ -91,22 +90,6 @@ impl Client {
     }
 
     /// Sends a request and returns the reply, whatever its status. See [`Reply::check`].
-    pub async fn request(
-        &self,
-        method: Method,
-        path: &str,
-        body: Option<&Value>,
-        query: &[(&str, &str)],
-    ) -> Result<Reply> {
-        let mut request = ApiRequest::new(method, path);
-        request.body = body.cloned();
-        for (name, value) in query {
-            request = request.query(*name, *value);
-        }
-        self.send(&request).await
-    }
-
-    /// Sends a request and returns the reply, whatever its status. See [`Reply::check`].
     pub async fn send(&self, request: &ApiRequest) -> Result<Reply> {
         let mut wait = self.settings.retry_wait;
         for _ in 0..self.settings.max_retries {
@@ -119,19 +102,13 @@ impl Client {
             tokio::time::sleep(pause.min(RETRY_WAIT_MAX)).await;
             wait = wait.saturating_mul(3) / 2;
         }
-        match self.follow(request, None).await {
-            Ok(reply) => Ok(reply),
-            Err(Failure::Retryable(error) | Failure::Final(error)) => Err(error),
-        }
+        self.follow(request, None).await.map_err(Failure::into_error)
     }
 
     /// Sends a request that transfers a file, without retries, and returns the reply, whatever its
     /// status. The text of a reply whose body went into the file is empty.
     pub async fn transfer(&self, request: &ApiRequest, file: Transfer<'_>) -> Result<Reply> {
-        match self.follow(request, Some(file)).await {
-            Ok(reply) => Ok(reply),
-            Err(Failure::Retryable(error) | Failure::Final(error)) => Err(error),
-        }
+        self.follow(request, Some(file)).await.map_err(Failure::into_error)
     }
 
     /// Returns the full URL of a request.
@@ -172,11 +149,11 @@ impl Client {
         &self,
         request: &ApiRequest,
         file: Option<Transfer<'_>>,
-    ) -> std::result::Result<Reply, Failure> {
+    ) -> Result<Reply, Failure> {
         let mut url = self.target(request);
         let mut visited = vec![url.clone()];
         loop {
-            let reply = self.once(request, &url, file).await?;
+            let reply = self.send_once(request, &url, file).await?;
             let next = match (reply.status, reply.headers.get(LOCATION)) {
                 _ if self.settings.disable_redirects => return Ok(reply),
                 (
@@ -188,13 +165,7 @@ impl Client {
                 ) => location.to_str().ok().and_then(|location| url.join(location).ok()),
                 _ => return Ok(reply),
             };
-            let failed = |reason: String| {
-                Failure::Final(Error::Transport {
-                    method: request.method.clone(),
-                    url: reply.url.clone(),
-                    reason,
-                })
-            };
+            let failed = |reason: String| Failure::Final(transport_error(request, &url, reason));
             let next = next.ok_or_else(|| failed("redirected to no valid address".to_owned()))?;
             if url.scheme() == "https" && next.scheme() != "https" {
                 return Err(failed(format!("refused a redirect away from https, to {next}")));
@@ -209,12 +180,12 @@ impl Client {
     }
 
     /// Sends a request to one URL, without retries or redirects.
-    async fn once(
+    async fn send_once(
         &self,
         request: &ApiRequest,
         url: &Url,
         file: Option<Transfer<'_>>,
-    ) -> std::result::Result<Reply, Failure> {
+    ) -> Result<Reply, Failure> {
         let failed = |reason| transport_error(request, url, reason);
         let call = self.prepare(request, url, file).await.map_err(Failure::Final)?;
         let response = call.send().await.map_err(|error| {
@@ -227,7 +198,7 @@ impl Client {
             }
         })?;
         let status = response.status();
-        let answered = response.headers().clone();
+        let headers = response.headers().clone();
         let target = match file {
             Some(Transfer::Download(file)) if status.is_success() => Some(file),
             _ => None,
@@ -238,7 +209,7 @@ impl Client {
             url: url.to_string(),
             namespace: self.settings.namespace.clone(),
             status,
-            headers: answered,
+            headers,
             json: serde_json::from_str(&text).ok(),
             text,
         })
@@ -310,6 +281,13 @@ enum Failure {
     Final(Error),
 }
 
+impl Failure {
+    fn into_error(self) -> Error {
+        let (Self::Retryable(error) | Self::Final(error)) = self;
+        error
+    }
+}
+
 fn transport_error(request: &ApiRequest, url: &Url, reason: String) -> Error {
     Error::Transport { method: request.method.clone(), url: url.to_string(), reason }
 }
@@ -348,10 +326,7 @@ fn upload(mut file: &File) -> io::Result<(u64, reqwest::Body)> {
 }
 
 /// Returns the body of a response as text, or writes it to a file.
-async fn body(
-    mut response: reqwest::Response,
-    file: Option<&File>,
-) -> std::result::Result<String, String> {
+async fn body(mut response: reqwest::Response, file: Option<&File>) -> Result<String, String> {
     let mut bytes = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(|error| transport::reason(&error))? {
         if let Some(mut file) = file {

@@ -20,8 +20,8 @@ pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
 pub const RETRIES_DEFAULT: u32 = 2;
 /// Maximum number of retries of an API request that can be configured.
 pub const RETRIES_MAX: u32 = 1_000;
-/// Default wait before the first retry of a failed API request. Each further wait is half as long
-/// again.
+/// Default wait before the first retry of a failed API request. Each further wait is 1.5 times as
+/// long as the previous one.
 pub const RETRY_WAIT_DEFAULT: Duration = Duration::from_secs(1);
 
 const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
@@ -161,21 +161,21 @@ impl ClientSettings {
     /// Reads the settings from `lookup`, which gets names without prefix, such as `ADDR`.
     pub fn from_lookup(lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self> {
         let text = |name: &str| lookup(name).unwrap_or_default();
-        let given = |name: &str| lookup(name).filter(|value| !value.is_empty());
+        let non_empty = |name: &str| lookup(name).filter(|value| !value.is_empty());
         let base = Self::default();
         Ok(Self {
-            address: given("ADDR").unwrap_or(base.address),
+            address: non_empty("ADDR").unwrap_or(base.address),
             token: lookup("TOKEN").as_deref().and_then(Token::parse),
             namespace: text("NAMESPACE"),
-            ca_cert: given("CACERT").map(PathBuf::from),
-            ca_cert_pem: given("CACERT_BYTES"),
-            ca_path: given("CAPATH").map(PathBuf::from),
-            client_cert: given("CLIENT_CERT").map(PathBuf::from),
-            client_key: given("CLIENT_KEY").map(PathBuf::from),
+            ca_cert: non_empty("CACERT").map(PathBuf::from),
+            ca_cert_pem: non_empty("CACERT_BYTES"),
+            ca_path: non_empty("CAPATH").map(PathBuf::from),
+            client_cert: non_empty("CLIENT_CERT").map(PathBuf::from),
+            client_key: non_empty("CLIENT_KEY").map(PathBuf::from),
             client_identity: None,
             tls_server_name: text("TLS_SERVER_NAME"),
             tls_skip_verify: flag("SKIP_VERIFY", &text("SKIP_VERIFY"))?,
-            proxy: given("PROXY_ADDR").unwrap_or_else(|| text("HTTP_PROXY")),
+            proxy: non_empty("PROXY_ADDR").unwrap_or_else(|| text("HTTP_PROXY")),
             timeout: duration("CLIENT_TIMEOUT", &text("CLIENT_TIMEOUT"))?.unwrap_or(base.timeout),
             max_retries: retries("MAX_RETRIES", &text("MAX_RETRIES"))?.unwrap_or(base.max_retries),
             retry_wait: base.retry_wait,

@@ -2,7 +2,6 @@
 //! their errors.
 
 use std::{
-    error::Error as _,
     fs,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
@@ -110,13 +109,12 @@ fn identity(settings: &ClientSettings) -> Result<Option<Identity>> {
             Error::Settings(text.to_owned())
         });
     }
-    let (Some(cert), Some(key)) = (&settings.client_cert, &settings.client_key) else {
-        return match (&settings.client_cert, &settings.client_key) {
-            (None, None) => Ok(None),
-            _ => {
-                Err(Error::Settings("both client cert and client key must be provided".to_owned()))
-            }
-        };
+    let (cert, key) = match (&settings.client_cert, &settings.client_key) {
+        (Some(cert), Some(key)) => (cert, key),
+        (None, None) => return Ok(None),
+        _ => {
+            return Err(Error::Settings("both client cert and client key must be provided".into()));
+        }
     };
     let mut text = pem(cert)?;
     text.push(b'\n');
@@ -160,10 +158,8 @@ pub(crate) fn reason(error: &reqwest::Error) -> String {
         return "the request timed out".to_owned();
     }
     let mut cause: &dyn std::error::Error = error;
-    let mut last = error.source();
-    while let Some(next) = last {
+    while let Some(next) = cause.source() {
         cause = next;
-        last = next.source();
     }
     let text = cause.to_string();
     if text.contains("InvalidContentType") {

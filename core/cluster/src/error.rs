@@ -22,7 +22,7 @@ pub enum ConnectError {
         "{address} did not answer within {timeout:?}; check that the node is not overloaded, and \
          that no firewall blocks its cluster port"
     )]
-    Silent {
+    Timeout {
         /// Address of the node that has not answered in time.
         address: String,
         /// Time limit that the other node has exceeded.
@@ -80,7 +80,7 @@ pub enum ConnectError {
     },
     /// The TLS handshake has failed for another reason.
     #[error("the TLS handshake with {address} failed: {source}; check the log of that node")]
-    Broken {
+    Handshake {
         /// Address of the node with which the TLS handshake has failed.
         address: String,
         /// Error of the TLS library or of the operating system.
@@ -126,7 +126,7 @@ pub enum AcceptError {
         "{address} connected to the cluster port, but did not complete the handshake within \
          {timeout:?}"
     )]
-    Silent {
+    Timeout {
         /// Address of the client whose handshake on the cluster port has timed out.
         address: SocketAddr,
         /// Time limit for the handshake, which the client has exceeded.
@@ -160,7 +160,7 @@ pub enum AcceptError {
     },
     /// The TLS handshake has failed for another reason.
     #[error("the TLS handshake with {address} on the cluster port failed: {source}")]
-    Broken {
+    Handshake {
         /// Address of the client whose TLS handshake on the cluster port has failed.
         address: SocketAddr,
         /// Error of the TLS library or of the operating system.

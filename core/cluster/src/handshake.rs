@@ -60,8 +60,8 @@ async fn within<T>(
     connecting: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, ConnectError> {
     match time::timeout(timeout, connecting).await {
-        Ok(connected) => connected.map_err(|failure| failure.of_server(address)),
-        Err(_) => Err(ConnectError::Silent { address: address.to_owned(), timeout }),
+        Ok(connected) => connected.map_err(|failure| failure.into_connect_error(address)),
+        Err(_) => Err(ConnectError::Timeout { address: address.to_owned(), timeout }),
     }
 }
 
@@ -93,8 +93,8 @@ pub(crate) async fn accept(
     timeout: Duration,
 ) -> Result<Option<Client>, AcceptError> {
     match time::timeout(timeout, verify_client(tcp, keys)).await {
-        Ok(accepted) => accepted.map_err(|failure| failure.of_client(address)),
-        Err(_) => Err(AcceptError::Silent { address, timeout }),
+        Ok(accepted) => accepted.map_err(|failure| failure.into_accept_error(address)),
+        Err(_) => Err(AcceptError::Timeout { address, timeout }),
     }
 }
 
@@ -107,12 +107,12 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
         .is_some_and(|mut protocols| protocols.any(|protocol| protocol == PEER_PROTOCOL));
     match keys {
         ServerKeys { peer: Some(key), .. } if is_peer => {
-            let (stream, fingerprint) = with_fingerprint(begin(hello, &key).await?.into())?;
+            let (stream, fingerprint) = with_fingerprint(accept_tls(hello, &key).await?.into())?;
             Ok(Some(Client::Peer(stream, fingerprint)))
         }
         // If the client speaks another protocol, this sends the right error to it.
         ServerKeys { secret: Some(secret), .. } if !is_peer => {
-            verify_member(begin(hello, &secret.key).await?, &secret).await.map(Some)
+            verify_member(accept_tls(hello, &secret.key).await?, &secret).await.map(Some)
         }
         _ => Ok(None),
     }
@@ -129,7 +129,7 @@ async fn open(address: &str, key: &NodeKey) -> Result<client::TlsStream<TcpStrea
 }
 
 /// Establishes a TLS session with a client whose first message was received.
-async fn begin(
+async fn accept_tls(
     hello: StartHandshake<TcpStream>,
     key: &NodeKey,
 ) -> Result<server::TlsStream<TcpStream>, Failure> {
@@ -196,7 +196,7 @@ fn proofs<Side>(
     secret: &ClusterSecret,
     session: &ConnectionCommon<Side>,
 ) -> Result<Proofs, Failure> {
-    secret.proofs(session).map_err(|error| Failure::Broken(io::Error::other(error)))
+    secret.proofs(session).map_err(|error| Failure::Handshake(io::Error::other(error)))
 }
 
 /// Why a handshake on the cluster port has failed, whichever side notices it.
@@ -215,7 +215,8 @@ enum Failure {
     NoProof,
     /// The peer has closed the connection.
     Closed,
-    Broken(io::Error),
+    /// Another error of TLS or of the operating system.
+    Handshake(io::Error),
 }
 
 impl From<io::Error> for Failure {
@@ -233,13 +234,13 @@ impl From<io::Error> for Failure {
                 ),
             ) => Self::OtherProtocol,
             None if is_closed(&error) => Self::Closed,
-            _ => Self::Broken(error),
+            _ => Self::Handshake(error),
         }
     }
 }
 
 impl Failure {
-    fn of_server(self, address: &str) -> ConnectError {
+    fn into_connect_error(self, address: &str) -> ConnectError {
         let address = address.to_owned();
         match self {
             Self::Unreachable(source) => ConnectError::Unreachable { address, source },
@@ -247,17 +248,17 @@ impl Failure {
             Self::OtherProtocol => ConnectError::OtherProtocol { address },
             Self::WrongProof => ConnectError::OtherCluster { address },
             Self::NoProof | Self::Closed => ConnectError::Closed { address },
-            Self::Broken(source) => ConnectError::Broken { address, source },
+            Self::Handshake(source) => ConnectError::Handshake { address, source },
         }
     }
 
-    fn of_client(self, address: SocketAddr) -> AcceptError {
+    fn into_accept_error(self, address: SocketAddr) -> AcceptError {
         match self {
             Self::NoTls | Self::OtherProtocol => AcceptError::NoNode { address },
             Self::WrongProof | Self::NoProof => AcceptError::OtherCluster { address },
             Self::Closed => AcceptError::Closed { address },
-            Self::Unreachable(source) | Self::Broken(source) => {
-                AcceptError::Broken { address, source }
+            Self::Unreachable(source) | Self::Handshake(source) => {
+                AcceptError::Handshake { address, source }
             }
         }
     }

@@ -80,7 +80,7 @@ impl ClusterListener {
                         }
                         handshakes.spawn(accept(tcp, address, self.keys(), HANDSHAKE_MAX));
                     }
-                    Err(source) if is_of_client(&source) => {}
+                    Err(source) if is_connection_error(&source) => {}
                     Err(source) => {
                         on_error(AcceptError::Socket { source });
                         time::sleep(ERROR_PAUSE).await;
@@ -135,7 +135,7 @@ impl ClusterListener {
 }
 
 /// Reports whether an error from `accept` concerns only the new connection, and not the listener.
-fn is_of_client(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionReset, Interrupted};
     matches!(error.kind(), ConnectionAborted | ConnectionReset | Interrupted)
 }

@@ -15,8 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use crate::{Stream, stream::is_closed};
 
 const PREFIX_BYTES: usize = 4;
-/// Maximum size of the receive buffer before any byte of a message has arrived. So a node that only
-/// announces a long message occupies little memory.
+/// Maximum number of bytes that the receive buffer reserves before they have arrived. So a node
+/// that only announces a long message occupies little memory.
 const RESERVED_BYTES_MAX: usize = 1 << 20;
 
 /// Creates a connection to the node with this fingerprint.

@@ -23,8 +23,7 @@ use crate::{
 /// [`ClusterListener`](crate::ClusterListener).
 ///
 /// If a node does not respond for 5 seconds, its connections fail. This also happens if the
-/// receiver of a connection reads nothing for 5 seconds while the sender has more data than fits
-/// into the buffers of the operating system.
+/// receiver of a connection reads nothing for 5 seconds while the socket buffers are full.
 pub struct PeerTransport {
     address: String,
     node: Mutex<Option<PeerNode>>,
@@ -78,18 +77,18 @@ impl Transport for PeerTransport {
             ));
         };
         let connected = connect_to_peer(address, &key, op.remaining()).await;
-        let (stream, found) = connected.map_err(unreachable)?;
+        let (stream, found) = connected.map_err(storage_error)?;
         if found != *peer {
             let (address, expected) = (address.to_owned(), peer.clone());
-            return Err(unreachable(ConnectError::OtherNode { address, expected, found }));
+            return Err(storage_error(ConnectError::OtherNode { address, expected, found }));
         }
         Ok(messages::connection(stream, found))
     }
 }
 
-fn unreachable(error: ConnectError) -> Error {
+fn storage_error(error: ConnectError) -> Error {
     let kind = match &error {
-        ConnectError::Silent { .. } => ErrorKind::Timeout,
+        ConnectError::Timeout { .. } => ErrorKind::Timeout,
         ConnectError::OtherNode { .. } => ErrorKind::PermissionDenied,
         _ => ErrorKind::Unavailable,
     };

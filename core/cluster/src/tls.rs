@@ -89,7 +89,7 @@ fn server_config(
     pair: &Arc<CertifiedKey>,
     protocol: &[u8],
 ) -> Result<ServerConfig, TlsError> {
-    let verifier = AnyKey(provider.signature_verification_algorithms);
+    let verifier = AnyKeyVerifier(provider.signature_verification_algorithms);
     let mut config = ServerConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])?
         .with_client_cert_verifier(Arc::new(verifier))
@@ -105,7 +105,7 @@ fn client_config(
     pair: &Arc<CertifiedKey>,
     protocol: &[u8],
 ) -> Result<ClientConfig, TlsError> {
-    let verifier = AnyKey(provider.signature_verification_algorithms);
+    let verifier = AnyKeyVerifier(provider.signature_verification_algorithms);
     let resolver = AlwaysResolvesClientRawPublicKeys::new(Arc::clone(pair));
     let mut config = ClientConfig::builder_with_provider(Arc::clone(provider))
         .with_protocol_versions(&[&TLS13])?
@@ -120,9 +120,9 @@ fn client_config(
 
 /// Verifies that the peer holds the private key of its public key, and accepts every key.
 #[derive(Debug)]
-struct AnyKey(WebPkiSupportedAlgorithms);
+struct AnyKeyVerifier(WebPkiSupportedAlgorithms);
 
-impl AnyKey {
+impl AnyKeyVerifier {
     fn verify(
         &self,
         message: &[u8],
@@ -134,7 +134,7 @@ impl AnyKey {
     }
 }
 
-impl ServerCertVerifier for AnyKey {
+impl ServerCertVerifier for AnyKeyVerifier {
     fn verify_server_cert(
         &self,
         _public: &CertificateDer<'_>,
@@ -174,7 +174,7 @@ impl ServerCertVerifier for AnyKey {
     }
 }
 
-impl ClientCertVerifier for AnyKey {
+impl ClientCertVerifier for AnyKeyVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

@@ -71,7 +71,7 @@ pub(crate) fn cluster_addr(text: &str) -> Result<String, String> {
     }
 }
 
-/// Returns a URL with the host of another URL.
+/// Returns a URL with the host of `url`, and with the given scheme and port.
 pub(crate) fn same_host(url: &str, scheme: &str, port: u16) -> Option<String> {
     let (_, authority) = split(url).ok()?;
     let host = match has_port(authority) {

@@ -5,9 +5,9 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     address,
     audit::{self, AuditStanza},
-    env::{self, Environment},
+    env::Environment,
     error::{Error, Location, Result},
-    listener::{self, Bind, ListenerStanza},
+    listener::{self, Bind, ListenerStanza, RequestLimits},
     log::{self, LogSettings},
     plugin::{self, PluginStanza},
     raft::RaftJoin,
@@ -136,7 +136,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 ];
 
 const LEASE_TTL: Duration = Duration::from_secs(768 * 3600);
-const REQUEST_DURATION: Duration = Duration::from_secs(90);
+const REQUEST_DURATION: Duration = RequestLimits::DEFAULT.max_request_duration;
 const CACHE_SIZE: u64 = 131_072;
 
 impl Config {
@@ -148,16 +148,8 @@ impl Config {
         env: Environment<'_>,
     ) -> Result<LoadedConfig> {
         let mut warnings = Vec::new();
-        let mut storages = storage::read(root, files, env)?;
-        env.apply(env::STORAGES, &mut storages.storage);
-        if let Some(ha_storage) = &mut storages.ha_storage {
-            env.apply(env::STORAGES, ha_storage);
-        }
-        let mut seals = seal::read(root, &mut warnings)?;
-        env.seal_type(&mut seals);
-        for seal in &mut seals {
-            env.apply(env::SEALS, &mut seal.stanza);
-        }
+        let storages = storage::read(root, files, env)?;
+        let seals = seal::read(root, env, &mut warnings)?;
         let request_duration =
             root.duration("default_max_request_duration")?.unwrap_or(REQUEST_DURATION);
         let listeners = listener::read(root, request_duration, &mut warnings)?;
@@ -227,12 +219,11 @@ fn addresses(
     listeners: &[ListenerStanza],
     env: Environment<'_>,
 ) -> Result<(Option<String>, Option<String>)> {
-    let api = (env.api_addr(), root.located("api_addr")?, storages.api_addr.clone());
+    let api = env.api_addr().or(root.located("api_addr")?).or(storages.api_addr.clone());
     let cluster =
-        (env.cluster_addr(), root.located("cluster_addr")?, storages.cluster_addr.clone());
-    let api = checked("api_addr", api.0.or(api.1).or(api.2), address::api_addr)?;
-    let cluster =
-        checked("cluster_addr", cluster.0.or(cluster.1).or(cluster.2), address::cluster_addr)?;
+        env.cluster_addr().or(root.located("cluster_addr")?).or(storages.cluster_addr.clone());
+    let api = checked("api_addr", api, address::api_addr)?;
+    let cluster = checked("cluster_addr", cluster, address::cluster_addr)?;
     // A single node with the storage `raft` needs both addresses, but should need no settings.
     let default = || default_api_addr(listeners, cluster.as_deref());
     let api = api.or_else(|| storages.raft.as_ref().and_then(|_| default()));

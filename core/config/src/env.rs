@@ -1,10 +1,9 @@
 //! Environment variables that change the configuration.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use crate::{
     error::{Error, Location, Result},
-    seal::{HealthChecks, SealStanza},
     stanza::Stanza,
 };
 
@@ -79,36 +78,10 @@ impl Environment<'_> {
             }
         }
     }
-
-    /// Applies `SEAL_TYPE`, which sets the type of the seal. Ignored if there are several seals.
-    pub(crate) fn seal_type(self, seals: &mut Vec<SealStanza>) {
-        let Some(label) = self.get("SEAL_TYPE") else { return };
-        match seals.as_mut_slice() {
-            [] => seals.push(SealStanza {
-                name: label.clone(),
-                priority: 1,
-                stanza: Stanza {
-                    label,
-                    settings: BTreeMap::new(),
-                    blocks: Vec::new(),
-                    location: location(),
-                },
-                disabled: false,
-                health_checks: Some(HealthChecks::default()),
-            }),
-            [only] => {
-                if only.name == only.stanza.label {
-                    only.name.clone_from(&label);
-                }
-                only.stanza.label = label;
-            }
-            _ => {}
-        }
-    }
 }
 
 /// Returns the location of a setting that comes from the environment.
-fn location() -> Location {
+pub(crate) fn location() -> Location {
     Location { file: Arc::from("environment"), line: 0 }
 }
 

@@ -38,8 +38,8 @@ pub use crate::{
     limits::{FILES_MAX, SEALS_MAX},
     listener::{
         Bind, CertificateFiles, ClientCertificates, ForwardedFor, HttpTimeouts, ListenerStanza,
-        Password, RequestLimits, ResponseHeaders, StatusPattern, TlsSettings, TlsVersion,
-        UnixSocket,
+        MetricsSettings, Password, RequestLimits, ResponseHeaders, StatusPattern, TlsSettings,
+        TlsVersion, UnixSocket,
     },
     log::{LogFormat, LogLevel, LogSettings},
     plugin::{PluginGrant, PluginStanza},

@@ -37,14 +37,8 @@ pub struct ListenerStanza {
     pub forwarded_for: Option<ForwardedFor>,
     /// Headers that are added to responses.
     pub response_headers: Vec<ResponseHeaders>,
-    /// Whether the listener serves metrics without a token.
-    pub unauthenticated_metrics: bool,
-    /// Whether the listener serves metrics only.
-    pub metrics_only: bool,
-    /// Whether the listener serves no metrics.
-    pub disallow_metrics: bool,
-    /// Additional URL path at which the listener serves metrics.
-    pub metrics_path: Option<String>,
+    /// Availability and path of the listener's metrics endpoint.
+    pub metrics: MetricsSettings,
     /// Whether requests without the header `X-Vault-Request` are refused.
     pub require_request_header: bool,
     /// Whether `sys/rekey/*` is disabled.
@@ -53,6 +47,19 @@ pub struct ListenerStanza {
     pub disable_unauthed_generate_root_endpoints: bool,
     /// Position of the `listener` stanza in the configuration files.
     pub location: Location,
+}
+
+/// Availability and path of a listener's metrics endpoint.
+#[derive(Clone, Debug, Default)]
+pub struct MetricsSettings {
+    /// Whether the listener serves metrics without a token.
+    pub unauthenticated: bool,
+    /// Whether the listener serves metrics only.
+    pub only: bool,
+    /// Whether the listener serves no metrics.
+    pub disallowed: bool,
+    /// Additional URL path of the metrics, besides `/v1/sys/metrics`.
+    pub path: Option<String>,
 }
 
 /// Address or socket of a listener.
@@ -71,9 +78,9 @@ pub struct UnixSocket {
     pub path: PathBuf,
     /// Permission bits of the listener's Unix socket.
     pub mode: Option<u32>,
-    /// Owner of the Unix socket, as a name or a user ID.
+    /// Numeric user ID of the owner of the Unix socket.
     pub user: Option<String>,
-    /// Group of the Unix socket, as a name or a group ID.
+    /// Numeric group ID of the Unix socket.
     pub group: Option<String>,
 }
 
@@ -139,8 +146,8 @@ fn listener(
         (given, _) => given,
     };
     let role = section.text("role")?;
-    let (unauthenticated_metrics, metrics_only, disallow_metrics, metrics_path) =
-        metrics(section, warnings)?;
+    let mut metrics = metrics(section, warnings)?;
+    metrics.only |= role.as_deref() == Some("metrics_only");
     let listener = ListenerStanza {
         bind,
         cluster_address,
@@ -149,10 +156,7 @@ fn listener(
         timeouts: limits::timeouts(section)?,
         forwarded_for: forwarded::read(section)?,
         response_headers: headers::read(section)?,
-        unauthenticated_metrics,
-        metrics_only: metrics_only || role.as_deref() == Some("metrics_only"),
-        disallow_metrics,
-        metrics_path,
+        metrics,
         require_request_header: section.flag("require_request_header")?.unwrap_or(false),
         disable_unauthed_rekey_endpoints: section
             .flag("disable_unauthed_rekey_endpoints")?
@@ -167,19 +171,17 @@ fn listener(
     Ok(listener)
 }
 
-/// Reads the nested `telemetry` block. Returns whether metrics need no token, are the only
-/// endpoint, are disabled, and their additional path.
-fn metrics(
-    section: &mut Section<'_>,
-    warnings: &mut Vec<String>,
-) -> Result<(bool, bool, bool, Option<String>)> {
+/// Reads the `telemetry` block of a listener.
+fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<MetricsSettings> {
     let Some(mut inner) = section.section("telemetry", 0)? else { return Ok(Default::default()) };
-    let mut is_on = |key| -> Result<bool> { Ok(inner.flag(key)?.unwrap_or(false)) };
-    let unauthenticated = is_on("unauthenticated_metrics_access")?;
-    let (only, disallowed) = (is_on("metrics_only")?, is_on("disallow_metrics")?);
-    let path = inner.text("metrics_path")?;
+    let metrics = MetricsSettings {
+        unauthenticated: inner.flag("unauthenticated_metrics_access")?.unwrap_or(false),
+        only: inner.flag("metrics_only")?.unwrap_or(false),
+        disallowed: inner.flag("disallow_metrics")?.unwrap_or(false),
+        path: inner.text("metrics_path")?,
+    };
     inner.warn_unknown(warnings);
-    Ok((unauthenticated, only, disallowed, path))
+    Ok(metrics)
 }
 
 fn bind(section: &mut Section<'_>) -> Result<Bind> {

@@ -55,7 +55,7 @@ impl LogLevel {
 }
 
 impl LogFormat {
-    /// Parses the name of a format; upper and lower case are the same.
+    /// Parses the name of a log format, ignoring case.
     pub fn parse(word: &str) -> Result<Self, String> {
         match word.trim().to_ascii_lowercase().as_str() {
             "standard" | "unspecified" => Ok(Self::Standard),

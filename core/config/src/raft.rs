@@ -68,7 +68,8 @@ impl fmt::Debug for Pem {
     }
 }
 
-const PORT: u16 = 8200;
+/// Default of `auto_join_port`.
+const API_PORT: u16 = 8200;
 
 impl RetryJoin {
     /// Reads a `retry_join` block from a JSON object with the same keys. The error names the
@@ -140,7 +141,7 @@ fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
     match (api, name) {
         (None, Some(name)) => {
             let scheme = scheme.unwrap_or_else(|| "https".to_owned());
-            Ok(JoinAddress::Host { name, scheme, port: port.unwrap_or(PORT) })
+            Ok(JoinAddress::Host { name, scheme, port: port.unwrap_or(API_PORT) })
         }
         (Some(api), None) if scheme.is_none() && port.is_none() => Ok(JoinAddress::Api(api)),
         (Some(_), None) => {

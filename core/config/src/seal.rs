@@ -1,8 +1,9 @@
 //! The `seal` stanza.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
+    env::{self, Environment},
     error::{Error, Result},
     limits::SEALS_MAX,
     section::Section,
@@ -24,7 +25,7 @@ pub struct SealStanza {
     pub health_checks: Option<HealthChecks>,
 }
 
-/// When the server checks whether a seal works.
+/// Intervals and time limit of the health checks of a seal.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HealthChecks {
     /// Time between two health checks of a seal.
@@ -49,8 +50,13 @@ impl Default for HealthChecks {
     }
 }
 
-/// Reads all seal stanzas. An empty result means a Shamir seal.
-pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Vec<SealStanza>> {
+/// Reads all seal stanzas and applies their environment variables. An empty result means a Shamir
+/// seal.
+pub(crate) fn read(
+    root: &mut Section<'_>,
+    env: Environment<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<SealStanza>> {
     let mut seals = Vec::new();
     for key in ["seal", "kms", "hsm"] {
         for mut section in root.sections(key, 1)? {
@@ -67,7 +73,37 @@ pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result
             seals.push(SealStanza { stanza, name, priority, disabled, health_checks });
         }
     }
+    apply_seal_type(env, &mut seals);
+    for seal in &mut seals {
+        env.apply(env::SEALS, &mut seal.stanza);
+    }
     Ok(seals)
+}
+
+/// Applies the variable `SEAL_TYPE`, which sets the type of the seal, unless there are several.
+fn apply_seal_type(env: Environment<'_>, seals: &mut Vec<SealStanza>) {
+    let Some(label) = env.get("SEAL_TYPE") else { return };
+    match seals.as_mut_slice() {
+        [] => seals.push(SealStanza {
+            name: label.clone(),
+            priority: 1,
+            stanza: Stanza {
+                label,
+                settings: BTreeMap::new(),
+                blocks: Vec::new(),
+                location: env::location(),
+            },
+            disabled: false,
+            health_checks: Some(HealthChecks::default()),
+        }),
+        [only] => {
+            if only.name == only.stanza.label {
+                only.name.clone_from(&label);
+            }
+            only.stanza.label = label;
+        }
+        _ => {}
+    }
 }
 
 fn health_checks(section: &mut Section<'_>) -> Result<Option<HealthChecks>> {

@@ -19,7 +19,7 @@ pub struct Stanza {
     /// Settings in the provider's stanza, by key. Numbers and booleans are text, and lists are
     /// joined with commas.
     pub settings: BTreeMap<String, String>,
-    /// Nested blocks with their keys, such as `retry_join`, in the order of the file.
+    /// Nested blocks with their keys, in the order of the file.
     pub(crate) blocks: Vec<(String, BTreeMap<String, String>)>,
     /// Position of the stanza in the configuration files.
     pub location: Location,
@@ -49,7 +49,7 @@ impl fmt::Debug for Keys<'_> {
 
 impl Stanza {
     /// Returns all settings in one map for the provider. Settings of blocks get keys such as
-    /// `retry_join.0.leader_api_addr`, with the index of the block.
+    /// `block.0.key`, with the index of the block.
     pub fn flat(&self) -> BTreeMap<String, String> {
         let mut all = self.settings.clone();
         for (number, (block, settings)) in self.blocks.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! The `storage` and `ha_storage` stanzas.
 
 use crate::{
-    env::Environment,
+    env::{self, Environment},
     error::{Error, Location, Result},
     raft::{self, RaftJoin},
     section::Section,
@@ -19,7 +19,8 @@ pub(crate) struct Storages {
     pub(crate) disable_clustering: Option<bool>,
 }
 
-/// Reads the stanzas `storage` and `ha_storage`. `files` lists the names of the files for an error.
+/// Reads the stanzas `storage` and `ha_storage`, and applies their environment variables. `files`
+/// lists the names of the files for an error.
 pub(crate) fn read(root: &mut Section<'_>, files: &str, env: Environment<'_>) -> Result<Storages> {
     let storage = either(root, "storage", "backend")?;
     let mut section = storage.ok_or_else(|| Error::NoStorage(files.to_owned()))?;
@@ -46,8 +47,9 @@ pub(crate) fn read(root: &mut Section<'_>, files: &str, env: Environment<'_>) ->
         storages.cluster_addr = section.located("cluster_addr")?.or(storages.cluster_addr);
         storages.disable_clustering =
             section.flag("disable_clustering")?.or(storages.disable_clustering);
-        storages.ha_storage = Some(Stanza::rest_of(section)?);
+        env.apply(env::STORAGES, storages.ha_storage.insert(Stanza::rest_of(section)?));
     }
+    env.apply(env::STORAGES, &mut storages.storage);
     Ok(storages)
 }
 

@@ -76,8 +76,8 @@ impl Aead {
 
     /// Decrypts a ciphertext with its tag. Allocates exactly the length of the plaintext.
     pub fn open(&self, nonce: Nonce, aad: &[u8], ciphertext: &[u8]) -> Result<Vec<u8>> {
-        let split = ciphertext.len().checked_sub(TAG_BYTES).ok_or(Error::Authentication)?;
-        let (body, tag) = ciphertext.split_at_checked(split).ok_or(Error::Authentication)?;
+        let (body, tag) =
+            ciphertext.split_last_chunk::<TAG_BYTES>().ok_or(Error::Authentication)?;
         let mut plaintext = vec![0; body.len()];
         self.key
             .open_separate_gather(

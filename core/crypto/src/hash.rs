@@ -7,23 +7,23 @@ mod tests;
 
 /// Returns the SHA-256 hash of `bytes`.
 pub fn sha256(bytes: &[u8]) -> [u8; 32] {
-    fixed(&digest::digest(&digest::SHA256, bytes))
+    to_array(&digest::digest(&digest::SHA256, bytes))
 }
 
 /// Returns the SHA-384 hash of `bytes`.
 pub fn sha384(bytes: &[u8]) -> [u8; 48] {
-    fixed(&digest::digest(&digest::SHA384, bytes))
+    to_array(&digest::digest(&digest::SHA384, bytes))
 }
 
 /// Returns the SHA-512 hash of `bytes`.
 pub fn sha512(bytes: &[u8]) -> [u8; 64] {
-    fixed(&digest::digest(&digest::SHA512, bytes))
+    to_array(&digest::digest(&digest::SHA512, bytes))
 }
 
 /// Returns the SHA-1 hash of `bytes`. Only for storage keys of token accessors, whose format is
 /// Vault's; no security depends on SHA-1.
 pub fn sha1(bytes: &[u8]) -> [u8; 20] {
-    fixed(&digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bytes))
+    to_array(&digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bytes))
 }
 
 /// Computes a SHA-256 hash of data that arrives in parts.
@@ -44,7 +44,7 @@ impl Sha256 {
 
     /// Returns the SHA-256 hash of the whole input.
     pub fn finish(self) -> [u8; 32] {
-        fixed(&self.context.finish())
+        to_array(&self.context.finish())
     }
 }
 
@@ -54,7 +54,7 @@ impl Default for Sha256 {
     }
 }
 
-fn fixed<const N: usize>(digest: &digest::Digest) -> [u8; N] {
+fn to_array<const N: usize>(digest: &digest::Digest) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(digest.as_ref());
     out

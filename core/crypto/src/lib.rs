@@ -1,9 +1,9 @@
-//! All cryptography and all randomness of the server.
+//! Cryptography and random numbers of the server.
 //!
-//! No other crate calls a cryptographic library, so that algorithms, constant-time comparison and
-//! the wiping of keys are reviewed in one place. The functions here wrap `aws-lc-rs`, and for PGP
-//! the crate `pgp`; only Shamir's secret sharing is implemented here. Start reading at [`Aead`],
-//! then [`random`] and [`shamir`].
+//! The algorithms are in this crate, so that they are reviewed in one place. Only the code for TLS,
+//! `plugin-api` and the providers call cryptographic libraries themselves. The functions here wrap
+//! `aws-lc-rs`, and for PGP the crate `pgp`; only Shamir's secret sharing is implemented here.
+//! Start reading at [`Aead`], then [`random`] and [`shamir`].
 
 pub mod aead;
 pub mod compare;

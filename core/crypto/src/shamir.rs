@@ -16,8 +16,7 @@ mod tests;
 pub const SHARES_MAX: usize = 255;
 
 /// Splits a secret into `shares` parts, any `threshold` of which restore it. Both numbers must be
-/// in
-/// 2..=255.
+/// in 2..=255.
 pub fn split(secret: &[u8], shares: usize, threshold: usize) -> Result<Vec<Secret<Vec<u8>>>> {
     if threshold < 2 || threshold > shares || shares > SHARES_MAX {
         return Err(Error::SplitShape { shares, threshold });
@@ -57,10 +56,12 @@ pub fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     for (at, &(x, ys)) in parts.iter().enumerate() {
         let others = parts.iter().enumerate().filter(|&(other, _)| other != at);
         // The Lagrange basis polynomial of this share, at zero.
-        let (above, below) = others.fold((1, 1), |(above, below), (_, &(other, _))| {
-            (field::multiply(above, other), field::multiply(below, x ^ other))
-        });
-        let weight = field::multiply(above, field::invert(below));
+        let (mut numerator, mut denominator) = (1, 1);
+        for (_, &(other, _)) in others {
+            numerator = field::multiply(numerator, other);
+            denominator = field::multiply(denominator, x ^ other);
+        }
+        let weight = field::multiply(numerator, field::invert(denominator));
         for (out, &y) in secret.iter_mut().zip(ys) {
             *out ^= field::multiply(weight, y);
         }

@@ -13,15 +13,15 @@ use logical::{
 use crate::{entry, path};
 
 /// Path at which the cubbyhole of a wrapping token holds the wrapped response.
-const WRAPPED: &str = "response";
+const WRAPPED_RESPONSE: &str = "response";
 
 /// Policy of wrapping tokens.
-const WRAPPING: &str = "response-wrapping";
+const WRAPPING_POLICY: &str = "response-wrapping";
 
 /// Warning for clients that read the wrapped response directly, as old clients do.
-const OLD_WAY: &str = "Reading from 'cubbyhole/response' is deprecated. Please use \
-                       sys/wrapping/unwrap to unwrap responses, as it provides additional security \
-                       checks and other benefits.";
+const DEPRECATION_WARNING: &str = "Reading from 'cubbyhole/response' is deprecated. Please use \
+    sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other \
+    benefits.";
 
 /// Creates the engine of the mount `cubbyhole/`.
 pub fn open() -> Arc<dyn Backend> {
@@ -36,7 +36,7 @@ pub fn open() -> Arc<dyn Backend> {
 }
 
 /// Returns the part of the store that belongs to the caller's token.
-fn own<'a>(caller: Option<&Caller>, view: &'a dyn View) -> Result<PrefixView<'a>> {
+fn token_view<'a>(caller: Option<&Caller>, view: &'a dyn View) -> Result<PrefixView<'a>> {
     let caller = caller.ok_or_else(Error::no_token)?;
     if caller.cubbyhole_id.is_empty() {
         let text = "cubbyhole operations are only supported by 'service' type tokens";
@@ -46,18 +46,18 @@ fn own<'a>(caller: Option<&Caller>, view: &'a dyn View) -> Result<PrefixView<'a>
 }
 
 async fn exists(target: WriteTarget<'_>) -> Result<bool> {
-    let own = own(target.caller, target.view)?;
-    let Some(path) = path::named(target.path)? else { return Ok(false) };
-    Ok(own.get(path).await?.is_some())
+    let view = token_view(target.caller, target.view)?;
+    let Some(path) = path::secret(target.path)? else { return Ok(false) };
+    Ok(view.get(path).await?.is_some())
 }
 
 async fn read(call: Call<'_>) -> Result<Response> {
-    let own = own(call.caller, call.view)?;
-    let Some(path) = path::named(call.path)? else { return Ok(Response::none()) };
-    let Some(value) = own.get(path).await? else { return Ok(Response::none()) };
+    let view = token_view(call.caller, call.view)?;
+    let Some(path) = path::secret(call.path)? else { return Ok(Response::none()) };
+    let Some(value) = view.get(path).await? else { return Ok(Response::none()) };
     let response = entry::decode::<Data>(path, &value).map(Response::data)?;
-    Ok(match path == WRAPPED && is_wrapping(call) {
-        true => response.with_warning(OLD_WAY),
+    Ok(match path == WRAPPED_RESPONSE && is_wrapping(call) {
+        true => response.with_warning(DEPRECATION_WARNING),
         false => response,
     })
 }
@@ -65,30 +65,30 @@ async fn read(call: Call<'_>) -> Result<Response> {
 /// Reports whether the caller's token is a wrapping token.
 fn is_wrapping(call: Call<'_>) -> bool {
     let policies = call.caller.map(|caller| caller.policies.as_slice());
-    policies.is_some_and(|policies| policies == [WRAPPING])
+    policies.is_some_and(|policies| policies == [WRAPPING_POLICY])
 }
 
 async fn write(call: Call<'_>) -> Result<Response> {
-    let own = own(call.caller, call.view)?;
+    let view = token_view(call.caller, call.view)?;
     let path = path::writable(call.path)?;
     let data = &call.request.data;
     if data.is_empty() {
         return Err(Error::invalid("missing data fields"));
     }
-    own.put(path, entry::encode(path, data)?)?;
+    view.put(path, entry::encode(path, data)?)?;
     Ok(Response::none())
 }
 
 async fn delete(call: Call<'_>) -> Result<Response> {
-    let own = own(call.caller, call.view)?;
-    if let Some(path) = path::named(call.path)? {
-        own.delete(path)?;
+    let view = token_view(call.caller, call.view)?;
+    if let Some(path) = path::secret(call.path)? {
+        view.delete(path)?;
     }
     Ok(Response::none())
 }
 
 async fn list(call: Call<'_>) -> Result<Response> {
-    let own = own(call.caller, call.view)?;
+    let view = token_view(call.caller, call.view)?;
     let folder = path::folder(call.path)?;
-    Ok(Response::keys(own.list(&folder, "", 0).await?.keys))
+    Ok(Response::keys(view.list(&folder, "", 0).await?.keys))
 }

@@ -15,8 +15,8 @@ pub(crate) fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T> 
     // The text of a JSON error may quote the value, so only the position is reported.
     let corrupt = |column| Error::Corrupt { key: key.to_owned(), column };
     // One check of the whole value is faster than the parser's check of each string.
-    let text = str::from_utf8(value).map_err(|fault| corrupt(fault.valid_up_to() + 1))?;
-    Ok(serde_json::from_str(text).map_err(|fault| corrupt(fault.column()))?)
+    let text = str::from_utf8(value).map_err(|error| corrupt(error.valid_up_to() + 1))?;
+    Ok(serde_json::from_str(text).map_err(|error| corrupt(error.column()))?)
 }
 
 /// Serializes a value for the store.

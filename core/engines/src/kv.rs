@@ -1,8 +1,8 @@
 //! The KV engine. Version 1 stores the last value of a secret, version 2 stores several versions.
 //!
 //! The two versions use different keys (`kv1/…`, and `config`, `keys/…`, `versions/…`). After a
-//! mount was upgraded to version 2, the engine serves each old secret as its own first version, and
-//! converts all of them in the background.
+//! mount was upgraded to version 2, the engine serves each old secret as its own first version. It
+//! converts all old secrets in the background.
 
 use std::{collections::BTreeMap, sync::Arc};
 

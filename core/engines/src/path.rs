@@ -8,12 +8,12 @@ pub const PATH_BYTES_MAX: usize = KEY_BYTES_MAX - 256;
 
 /// Checks the path of a secret for a write.
 pub(crate) fn writable(path: &str) -> Result<&str> {
-    named(path)?.ok_or_else(|| Error::invalid("cannot write to a path ending in '/'"))
+    secret(path)?.ok_or_else(|| Error::invalid("cannot write to a path ending in '/'"))
 }
 
 /// Checks the path of a secret. Returns `None` for a path that ends with a slash, where no secret
 /// can be.
-pub(crate) fn named(path: &str) -> Result<Option<&str>> {
+pub(crate) fn secret(path: &str) -> Result<Option<&str>> {
     if path.is_empty() || path.ends_with('/') {
         return Ok(None);
     }

@@ -49,9 +49,9 @@ pub enum LeaderLeaseState {
 
 /// The time at which a call of the HA lock began.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Start(u64);
+pub(crate) struct CallStart(u64);
 
-impl Start {
+impl CallStart {
     pub(crate) fn now() -> Self {
         Self(now())
     }
@@ -76,13 +76,13 @@ impl Start {
 }
 
 impl LeaderLease {
-    pub(crate) fn new(start: Start, granted: Duration) -> Self {
+    pub(crate) fn new(start: CallStart, granted: Duration) -> Self {
         Self { deadline: AtomicU64::new(start.deadline(granted)), end: Notify::new() }
     }
 
-    /// Moves the leader lease's deadline after the HA lock was renewed. A lease that has ended
-    /// stays ended.
-    pub(crate) fn extend(&self, start: Start, granted: Duration) {
+    /// Moves the leader lease's deadline after the HA lock was renewed. Has no effect after
+    /// [`end`](Self::end).
+    pub(crate) fn extend(&self, start: CallStart, granted: Duration) {
         let next = start.deadline(granted);
         let _ = self.deadline.fetch_update(SeqCst, SeqCst, |now| (now != ENDED).then_some(next));
     }

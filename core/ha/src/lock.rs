@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use plugin_api::{Error, HaLock, Op, Result, async_trait};
 use tokio::time::sleep;
 
-use crate::leader_lease::{LeaderLease, Start};
+use crate::leader_lease::{CallStart, LeaderLease};
 
 /// Storage key of the HA lock.
 const KEY: &str = "core/lock";
@@ -73,12 +73,12 @@ impl Lock {
         let mut held = HeldLock {
             lock: self.clone(),
             owner: crypto::random::uuid(),
-            lease: Arc::new(LeaderLease::new(Start::now(), Duration::ZERO)),
+            lease: Arc::new(LeaderLease::new(CallStart::now(), Duration::ZERO)),
             is_released: AtomicBool::new(false),
         };
         let op = Op::within(wait);
         let (called, granted) = loop {
-            let called = Start::now();
+            let called = CallStart::now();
             let granted = self.provider.acquire(op, KEY, &held.owner, self.ttl).await?;
             if let Some(granted) = granted {
                 break (called, granted);
@@ -190,7 +190,7 @@ impl HeldLock {
 
     async fn renew(&self, timeout: Duration) -> std::result::Result<(), LockLoss> {
         let Lock { provider, ttl, .. } = &self.lock;
-        let start = Start::now();
+        let start = CallStart::now();
         match provider.renew(Op::within(timeout), KEY, &self.owner, *ttl).await {
             Ok(Some(granted)) => {
                 self.lease.extend(start, granted);

@@ -99,10 +99,10 @@ impl Reader<'_> {
     }
 
     fn string(&mut self) -> Result<String> {
-        let fault = self.cursor.error(Cause::Json("a string"));
+        let invalid = self.cursor.error(Cause::Json("a string"));
         let start = self.cursor.rest();
         if !self.cursor.eat("\"") {
-            return Err(fault);
+            return Err(invalid);
         }
         loop {
             match self.cursor.bump() {
@@ -114,17 +114,17 @@ impl Reader<'_> {
                 None => return Err(self.cursor.error(Cause::OpenString)),
             }
         }
-        serde_json::from_str(self.cursor.since(start)).map_err(|_| fault)
+        serde_json::from_str(self.cursor.since(start)).map_err(|_| invalid)
     }
 
     fn number(&mut self) -> Result<String> {
-        let fault = self.cursor.error(Cause::Number);
+        let invalid = self.cursor.error(Cause::Number);
         let text = self
             .cursor
             .take_while(|c| c.is_ascii_digit() || matches!(c, '-' | '+' | '.' | 'e' | 'E'));
         match serde_json::from_str::<serde_json::Number>(text) {
             Ok(_) => Ok(text.to_owned()),
-            Err(_) => Err(fault),
+            Err(_) => Err(invalid),
         }
     }
 

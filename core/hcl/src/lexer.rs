@@ -30,7 +30,7 @@ impl<'a> Lexer<'a> {
             '"' => TokenKind::Text(quoted::string(&mut self.cursor)?),
             '<' => TokenKind::Heredoc(quoted::heredoc(&mut self.cursor)?),
             '0'..='9' => self.number()?,
-            '-' if self.negative() => self.number()?,
+            '-' if self.is_negative_number() => self.number()?,
             first if begins_name(first) => match self.cursor.take_while(continues_name) {
                 "true" => TokenKind::Bool(true),
                 "false" => TokenKind::Bool(false),
@@ -78,7 +78,7 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    fn negative(&self) -> bool {
+    fn is_negative_number(&self) -> bool {
         self.cursor.rest().chars().nth(1).is_some_and(|c| c.is_ascii_digit())
     }
 

@@ -52,8 +52,6 @@ pub struct Block<'a> {
     pub at: Pos,
 }
 
-// === impl Body ===
-
 impl Body {
     /// Returns the last HCL assignment or block with this key.
     pub fn last(&self, key: &str) -> Option<&Item> {
@@ -72,8 +70,6 @@ impl Body {
         Ok(blocks)
     }
 }
-
-// === impl Item ===
 
 impl Item {
     /// Reads this HCL item as a list of blocks, each of which must have the given number of labels.
@@ -113,8 +109,6 @@ fn descend<'a>(
         Value::Object(_) | Value::String(_) | Value::Number(_) | Value::Bool(_) => None,
     }
 }
-
-// === impl Value ===
 
 impl Value {
     /// Returns the name of the HCL value's type for error messages.

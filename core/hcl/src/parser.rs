@@ -22,15 +22,15 @@ pub fn parse(text: &str) -> Result<Body> {
 /// Parses an HCL text.
 pub fn parse_hcl(text: &str) -> Result<Body> {
     check_length(text)?;
-    Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Scope::Text)
+    Parser { lexer: Lexer::new(text), peeked: None, depth: 0 }.items(Scope::TopLevel)
 }
 
 /// Scope of a list of HCL items. A top-level list ends with the text, and a list in a block ends at
 /// `}`.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Scope {
-    Text,
-    Braces,
+    TopLevel,
+    Block,
 }
 
 struct Parser<'a> {
@@ -55,7 +55,7 @@ impl Parser<'_> {
     fn items(&mut self, scope: Scope) -> Result<Body> {
         let mut body = Body::default();
         loop {
-            if scope == Scope::Braces && matches!(self.peek()?, TokenKind::CloseBrace) {
+            if scope == Scope::Block && matches!(self.peek()?, TokenKind::CloseBrace) {
                 return Ok(body);
             }
             match self.item()? {
@@ -84,7 +84,7 @@ impl Parser<'_> {
                 TokenKind::Assign => match keys.first {
                     None => return fail(Cause::NoKey),
                     Some(_) if !keys.labels.is_empty() => return fail(Cause::LabelledValue),
-                    Some((key, at)) => return self.assigned(key, at).map(Some),
+                    Some((key, at)) => return self.assignment(key, at).map(Some),
                 },
                 TokenKind::OpenBrace => match keys.first {
                     None => return fail(Cause::BlockKey),
@@ -101,7 +101,7 @@ impl Parser<'_> {
         }
     }
 
-    fn assigned(&mut self, key: String, at: Pos) -> Result<Item> {
+    fn assignment(&mut self, key: String, at: Pos) -> Result<Item> {
         let token = self.next()?;
         let value_at = token.at;
         let value = self.value(token, Cause::Value)?;
@@ -123,7 +123,7 @@ impl Parser<'_> {
 
     fn object(&mut self, at: Pos) -> Result<Body> {
         self.descend(at)?;
-        let body = self.items(Scope::Braces)?;
+        let body = self.items(Scope::Block)?;
         let end = self.next()?;
         if !matches!(end.kind, TokenKind::CloseBrace) {
             return Err(Error { at: end.at, cause: Cause::OpenObject(end.kind.name()) });
@@ -168,6 +168,7 @@ impl Parser<'_> {
 struct Keys {
     first: Option<(String, Pos)>,
     labels: Vec<String>,
+    /// Key and labels as the text spells them, for error messages.
     written: String,
 }
 

@@ -65,11 +65,11 @@ pub fn duration_of(value: &Value) -> Result<Duration, UnitError> {
 /// Parses a size in bytes. `kb`, `mb`, `gb` and `tb` are powers of 1000; `kib`, `mib`, `gib` and
 /// `tib` are powers of 1024.
 pub fn size(text: &str) -> Result<u64, UnitError> {
-    let fault = || UnitError::Size(text.to_owned());
+    let invalid = || UnitError::Size(text.to_owned());
     let lower = text.trim().to_ascii_lowercase();
     let end = lower.find(|c: char| !c.is_ascii_digit()).unwrap_or(lower.len());
     let (digits, unit) = lower.split_at(end);
-    let count: u64 = digits.parse().map_err(|_| fault())?;
+    let count: u64 = digits.parse().map_err(|_| invalid())?;
     let unit: u64 = match unit.trim() {
         "" | "b" => 1,
         "k" | "kb" => 1_000,
@@ -80,9 +80,9 @@ pub fn size(text: &str) -> Result<u64, UnitError> {
         "gib" => 1 << 30,
         "t" | "tb" => 1_000_000_000_000,
         "tib" => 1 << 40,
-        _ => return Err(fault()),
+        _ => return Err(invalid()),
     };
-    count.checked_mul(unit).ok_or_else(fault)
+    count.checked_mul(unit).ok_or_else(invalid)
 }
 
 /// Parses a boolean in the notations that Go accepts.

@@ -66,8 +66,8 @@ pub trait Backend: Send + Sync {
         Err(Error::internal("this type of backend does not support background work"))
     }
 
-    /// Reports whether this backend's intents (stored background work) change only its own part of
-    /// the storage. The node then does not repeat them after a failover.
+    /// Reports whether the background work of this backend changes only its own part of the
+    /// storage. The node then does not repeat the work after a failover.
     fn has_internal_intents(&self) -> bool {
         false
     }

@@ -65,8 +65,6 @@ pub enum FieldType {
     String,
     /// The parameter is an integer.
     Int,
-    /// The parameter is a floating-point number.
-    Float,
     /// The parameter is `true` or `false`.
     Bool,
     /// A duration: a number of seconds, or a string such as `1h30m`. Converted to seconds.
@@ -79,8 +77,6 @@ pub enum FieldType {
     Map,
     /// An object with string values, also accepted as a list of `key=value` strings.
     Pairs,
-    /// The parameter is any JSON value, without conversion.
-    Any,
 }
 
 /// The converted parameters of a request, including the captures of its path.
@@ -128,14 +124,6 @@ impl Fields {
     /// Returns a string parameter, or an empty string if it is not set.
     pub fn str(&self, name: &str) -> &str {
         self.values.get(name).and_then(Value::as_str).unwrap_or_default()
-    }
-
-    /// Returns a string parameter. Fails if it is not set or empty.
-    pub fn required(&self, name: &str) -> Result<&str> {
-        match self.str(name) {
-            "" => Err(Error::invalid(format!("missing {name}"))),
-            text => Ok(text),
-        }
     }
 
     /// Returns an integer parameter, if set.
@@ -187,7 +175,6 @@ impl FieldType {
         match self {
             Self::String => text(value).map(Value::from),
             Self::Int => int(value).map(Value::from),
-            Self::Float => float(value),
             Self::Bool => bool(value).map(Value::from),
             Self::Duration => seconds(value).map(Value::from),
             Self::List => list(value).map(Value::from),
@@ -201,7 +188,6 @@ impl FieldType {
                 other => Err(unconvertible("map[string]interface {}", other)),
             },
             Self::Pairs => pairs(value),
-            Self::Any => Ok(value.clone()),
         }
     }
 }
@@ -242,18 +228,6 @@ fn digits(text: &str) -> Result<i64, String> {
     text.trim()
         .parse()
         .map_err(|_| "'' cannot parse value as 'int': strconv.ParseInt: invalid syntax".to_owned())
-}
-
-fn float(value: &Value) -> Result<Value, String> {
-    match value {
-        Value::Number(_) => Ok(value.clone()),
-        Value::String(text) => text
-            .trim()
-            .parse::<f64>()
-            .map(Value::from)
-            .map_err(|_| "'' cannot parse value as 'float': invalid syntax".to_owned()),
-        other => Err(unconvertible("float64", other)),
-    }
 }
 
 fn bool(value: &Value) -> Result<bool, String> {

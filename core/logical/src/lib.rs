@@ -7,26 +7,26 @@
 //!
 //! To write an engine, start with [`Backend`], [`Path`] and [`View`].
 
-pub mod auth;
-pub mod backend;
-pub mod call;
-pub mod clock;
-pub mod data;
+mod auth;
+mod backend;
+mod call;
+mod clock;
+mod data;
 pub mod duration;
-pub mod endpoint;
-pub mod envelope;
-pub mod error;
-pub mod field;
-pub mod namespace;
-pub mod operation;
-pub mod path;
-pub mod pattern;
-pub mod request;
-pub mod response;
-pub mod table;
+mod endpoint;
+mod envelope;
+mod error;
+mod field;
+mod namespace;
+mod operation;
+mod path;
+mod pattern;
+mod request;
+mod response;
+mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
-pub mod view;
+mod view;
 
 pub use hcl::units::boolean;
 pub use plugin_api::{
@@ -47,7 +47,7 @@ pub use crate::{
     field::{Field, FieldType, Fields, ValueFormat},
     namespace::Namespace,
     operation::Operation,
-    path::{Handler, Path},
+    path::{Exists, Handler, HandlerFuture, Path},
     request::{Peer, Request, Upload, Wrap, WrapFormat},
     response::{LeaseTerms, NodeAction, Outcome, Raw, Response, WrapInfo},
     table::Table,

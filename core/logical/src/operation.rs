@@ -14,13 +14,13 @@ pub enum Operation {
     Patch,
     /// The request deletes the object at its path.
     Delete,
-    /// List the direct children of a path.
+    /// The request lists the direct children of a path.
     List,
-    /// List all descendants of a path.
+    /// The request lists all descendants of a path.
     Scan,
-    /// Return the help text of a path.
+    /// The request asks for the help text of a path.
     Help,
-    /// Return only the response headers.
+    /// The request asks only for the response headers.
     Header,
 }
 

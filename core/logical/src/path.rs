@@ -21,7 +21,7 @@ pub type Exists<B> = for<'a> fn(&'a B, WriteTarget<'a>, Fields) -> HandlerFuture
 /// An endpoint of the backend type `B`.
 pub struct Path<B> {
     /// Pattern of the paths that the endpoint handles.
-    pub pattern: Pattern,
+    pub(crate) pattern: Pattern,
     /// Parameters of the endpoint.
     pub fields: &'static [Field],
     /// Which token the endpoint requires.

@@ -8,12 +8,12 @@ use crate::Data;
 /// matches the part before the literal end and must not be empty. A trailing slash of the path is
 /// ignored, unless the pattern ends in `:name*`.
 #[derive(Clone, Copy, Debug)]
-pub struct Pattern(pub &'static str);
+pub(crate) struct Pattern(pub(crate) &'static str);
 
 impl Pattern {
     /// Reports whether `path` matches, and calls `capture(name, text)` for each named segment. The
     /// callback may run even if the path does not match.
-    pub fn matches<'p>(
+    pub(crate) fn matches<'p>(
         &self,
         path: &'p str,
         mut capture: impl FnMut(&'static str, &'p str),
@@ -22,19 +22,8 @@ impl Pattern {
         let mut rest = path;
         loop {
             if let Some((name, tail)) = rest_name(pattern) {
-                return match tail {
-                    "" => {
-                        capture(name, rest);
-                        true
-                    }
-                    tail => match before(rest, tail) {
-                        Some(middle) => {
-                            capture(name, middle);
-                            true
-                        }
-                        None => false,
-                    },
-                };
+                let text = if tail.is_empty() { Some(rest) } else { before(rest, tail) };
+                return text.inspect(|text| capture(name, text)).is_some();
             }
             let (want, want_rest) = split(pattern);
             let (got, got_rest) = split(rest);
@@ -61,7 +50,7 @@ impl Pattern {
     }
 
     /// Returns the named segments of a matching path as parameters.
-    pub fn captures(&self, path: &str) -> Option<Data> {
+    pub(crate) fn captures(&self, path: &str) -> Option<Data> {
         let mut data = Data::new();
         self.matches(path, |name, text| {
             data.insert(name.to_owned(), text.into());

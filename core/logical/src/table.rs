@@ -4,7 +4,7 @@ use async_trait::async_trait;
 
 use crate::{
     Backend, Call, Data, EndpointInfo, Error, Fields, Operation, Path, Response, Result,
-    WriteTarget, field::Field,
+    WriteTarget,
 };
 
 /// All endpoints of the backend type `B`.
@@ -17,11 +17,6 @@ impl<B> Table<B> {
     /// path.
     pub fn new(paths: Vec<Path<B>>) -> Self {
         Self { paths }
-    }
-
-    /// Returns the backend's endpoints in order.
-    pub fn paths(&self) -> &[Path<B>] {
-        &self.paths
     }
 
     /// Returns the properties of the endpoint that handles `path`. A path without an endpoint
@@ -47,7 +42,7 @@ impl<B> Table<B> {
         let handler = path.handler(call.operation).ok_or_else(Error::unsupported_operation)?;
         let given = &call.request.data;
         let (fields, mut unknown) = Fields::convert(path.fields, given, captures)?;
-        if call.operation == Operation::List || call.operation == Operation::Scan {
+        if call.operation.lists() {
             // `?list=true` turns a GET request into a list and is no parameter of the endpoint.
             unknown.retain(|name| !is_list_parameter(name, given));
         }
@@ -88,9 +83,4 @@ fn warn(response: Response, unknown: Vec<String>) -> Response {
     }
     let names = unknown.join(" ");
     response.with_warning(format!("Endpoint ignored these unrecognized parameters: [{names}]"))
-}
-
-/// Returns the declaration of the parameter with this name.
-pub fn field<'f>(fields: &'f [Field], name: &str) -> Option<&'f Field> {
-    fields.iter().find(|field| field.name == name)
 }

@@ -6,7 +6,7 @@ use logical::{Backend, BackgroundCall, Call, Code, Error, LeaseCall, Response, R
 use crate::{IssuedTokens, MountClass, MountConfig, MountRecord};
 
 /// A mount that the server creates in every store.
-pub(crate) struct Builtin {
+pub(crate) struct BuiltinMount {
     pub class: MountClass,
     pub path: &'static str,
     pub kind: &'static str,
@@ -16,8 +16,8 @@ pub(crate) struct Builtin {
     headers: &'static [&'static str],
 }
 
-pub(crate) const BUILTINS: &[Builtin] = &[
-    Builtin {
+pub(crate) const BUILTINS: &[BuiltinMount] = &[
+    BuiltinMount {
         class: MountClass::Secret,
         path: "sys/",
         kind: "system",
@@ -26,7 +26,7 @@ pub(crate) const BUILTINS: &[Builtin] = &[
         seal_wrap: true,
         headers: &["Accept"],
     },
-    Builtin {
+    BuiltinMount {
         class: MountClass::Secret,
         path: "cubbyhole/",
         kind: "cubbyhole",
@@ -35,7 +35,7 @@ pub(crate) const BUILTINS: &[Builtin] = &[
         seal_wrap: false,
         headers: &[],
     },
-    Builtin {
+    BuiltinMount {
         class: MountClass::Secret,
         path: "identity/",
         kind: "identity",
@@ -44,7 +44,7 @@ pub(crate) const BUILTINS: &[Builtin] = &[
         seal_wrap: false,
         headers: &["Authorization"],
     },
-    Builtin {
+    BuiltinMount {
         class: MountClass::Auth,
         path: "token/",
         kind: "token",
@@ -55,7 +55,7 @@ pub(crate) const BUILTINS: &[Builtin] = &[
     },
 ];
 
-impl Builtin {
+impl BuiltinMount {
     /// Creates the record of the built-in mount.
     pub(crate) fn record(&self) -> MountRecord {
         let issued = (self.class == MountClass::Auth).then_some(IssuedTokens::DefaultService);
@@ -77,30 +77,30 @@ impl Builtin {
 
 /// Backend of mounts whose paths are not implemented yet.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Unsupported;
+pub struct UnsupportedBackend;
 
 #[async_trait]
-impl Backend for Unsupported {
+impl Backend for UnsupportedBackend {
     async fn handle(&self, _call: Call<'_>) -> Result<Response> {
         Err(Error::unsupported_path())
     }
 }
 
-/// Takes the place of a backend that could not be opened. The data, leases and intents of the mount
+/// Placeholder for a backend that could not be opened. The data, leases and intents of the mount
 /// are kept, and each call returns the reason.
 #[derive(Clone, Debug)]
-pub(crate) struct Unopened {
+pub(crate) struct FailedBackend {
     pub why: String,
 }
 
-impl Unopened {
+impl FailedBackend {
     fn error(&self) -> Error {
         Error::new(Code::Unavailable, self.why.clone())
     }
 }
 
 #[async_trait]
-impl Backend for Unopened {
+impl Backend for FailedBackend {
     async fn handle(&self, _call: Call<'_>) -> Result<Response> {
         Err(self.error())
     }

@@ -88,11 +88,6 @@ impl BackendCatalog {
         Self { kinds }
     }
 
-    /// Returns all backend types.
-    pub fn kinds(&self) -> &[BackendType] {
-        &self.kinds
-    }
-
     /// Returns the backend type with this name. Aliases do not count.
     pub fn find(&self, class: MountClass, name: &str) -> Option<&BackendType> {
         self.kinds.iter().find(|kind| kind.class == class && kind.name == name)

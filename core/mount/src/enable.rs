@@ -92,12 +92,12 @@ impl MountTable {
         let (kind, implied) =
             catalog.resolve(class, &request.kind).ok_or_else(|| unknown(&request.kind))?;
         if !request.config.plugin_version.is_empty() {
-            let sort = match class {
+            let family = match class {
                 MountClass::Secret => "secrets",
                 MountClass::Auth => "auth",
             };
             return Err(Error::invalid(format!(
-                "cannot select non-builtin version of {sort} plugin {}",
+                "cannot select non-builtin version of {family} plugin {}",
                 request.kind
             )));
         }

@@ -24,7 +24,7 @@ pub mod tune;
 pub mod view;
 
 pub use crate::{
-    builtin::Unsupported,
+    builtin::UnsupportedBackend,
     catalog::{Alias, BackendCatalog, BackendType, OpenBackend},
     class::{MountClass, Scope},
     enable::EnableRequest,

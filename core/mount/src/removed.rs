@@ -22,7 +22,7 @@ const RECORDS: &str = "core/removed/";
 /// 128 writes in a batch.
 const PURGE_MAX: usize = 64;
 
-/// Keeps the record of a mount until its data is deleted, and notes the intent to delete the data.
+/// Keeps the record of a mount until its data is deleted, and stores an intent to delete the data.
 ///
 /// The intent is needed even if the mount seems to be empty: a request that runs meanwhile may
 /// still write to the mount.
@@ -32,14 +32,18 @@ pub(crate) fn put(view: &dyn View, mount: &Mount) -> Result<()> {
     view.put(&format!("{PURGE_INTENTS}{uuid}"), Bytes::copy_from_slice(prefix.as_bytes()))
 }
 
-/// Deletes data of a removed mount, as much as one transaction can. `key` is that of the intent,
-/// which is written again if there is more to delete. The caller makes sure that the backend has
-/// neither intents nor leases left.
+/// Deletes data of a removed mount, as much as one transaction can. `key` is the storage key of the
+/// intent, which is written again if there is more to delete. The caller makes sure that the
+/// backend has neither intents nor leases left.
 pub async fn purge(view: &dyn View, key: &str) -> Result<()> {
     let Some(value) = view.get(key).await? else { return Ok(()) };
     let prefix = String::from_utf8_lossy(&value);
     view.delete(&key.replacen(PURGE_INTENTS, RECORDS, 1))?;
-    match delete(view, &prefix, PURGE_MAX).await? {
+    let names = Walk::new(view, &*prefix).with_page_size(PURGE_MAX).take(PURGE_MAX).await?;
+    for name in &names {
+        view.delete(&format!("{prefix}{name}"))?;
+    }
+    match names.len() {
         PURGE_MAX => view.put(key, value),
         _ => view.delete(key),
     }
@@ -57,15 +61,6 @@ impl MountTable {
         let key = format!("{RECORDS}{}", uuid.trim_end_matches('/'));
         let Some(value) = view.get(&key).await? else { return Ok(None) };
         let record = MountRecord::decode(&key, &value)?;
-        Ok(Some(Arc::new(self.open_or_explain(&*self.catalog()?, class, record))))
+        Ok(Some(Arc::new(self.open_stored(&*self.catalog()?, class, record))))
     }
-}
-
-/// Deletes up to `max` keys below a prefix. Returns how many.
-async fn delete(view: &dyn View, prefix: &str, max: usize) -> Result<usize> {
-    let keys = Walk::new(view, prefix).with_page_size(max).take(max).await?;
-    for key in &keys {
-        view.delete(&format!("{prefix}{key}"))?;
-    }
-    Ok(keys.len())
 }

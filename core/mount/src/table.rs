@@ -8,7 +8,7 @@ use logical::{Error, Result, View};
 
 use crate::{
     BackendCatalog, Mount, MountClass, MountRecord, SystemTtls,
-    builtin::{BUILTINS, Unopened},
+    builtin::{BUILTINS, FailedBackend},
     routes::Routes,
 };
 
@@ -46,17 +46,17 @@ impl MountTable {
         let mut mounts = Vec::new();
         for class in [MountClass::Secret, MountClass::Auth] {
             for record in read_records(view, class).await? {
-                mounts.push(Arc::new(self.open_or_explain(&catalog, class, record)));
+                mounts.push(Arc::new(self.open_stored(&catalog, class, record)));
             }
         }
         for builtin in BUILTINS {
-            let there = |mount: &Arc<Mount>| {
+            let is_builtin = |mount: &Arc<Mount>| {
                 mount.class == builtin.class && mount.record.path == builtin.path
             };
-            if !mounts.iter().any(there) {
+            if !mounts.iter().any(is_builtin) {
                 let record = builtin.record();
                 put_record(view, builtin.class, &record)?;
-                mounts.push(Arc::new(self.open_or_explain(&catalog, builtin.class, record)));
+                mounts.push(Arc::new(self.open_stored(&catalog, builtin.class, record)));
             }
         }
         self.catalog.store(Some(catalog));
@@ -149,7 +149,7 @@ impl MountTable {
 
     /// Opens the backend of a stored mount record. If this fails, the mount stays in the table, and
     /// its requests return the error.
-    pub(crate) fn open_or_explain(
+    pub(crate) fn open_stored(
         &self,
         catalog: &BackendCatalog,
         class: MountClass,
@@ -160,11 +160,12 @@ impl MountTable {
             Err(error) => {
                 let why = format!("the mount {} cannot be used: {error}", record.path);
                 let kind = catalog.find(class, &record.kind);
-                Mount::new(record, class, kind, Arc::new(Unopened { why }), self.system)
+                Mount::new(record, class, kind, Arc::new(FailedBackend { why }), self.system)
             }
         }
     }
 
+    /// Replaces the snapshot of the mount table after the commit.
     fn swap(&self, view: &dyn View, next: Routes) {
         let routes = Arc::clone(&self.routes);
         let next = Arc::new(next);
@@ -183,20 +184,13 @@ pub(crate) fn record_key(class: MountClass, uuid: &str) -> String {
 
 async fn read_records(view: &dyn View, class: MountClass) -> Result<Vec<MountRecord>> {
     let mut records = Vec::new();
-    let mut after = String::new();
-    loop {
-        let page = view.list(class.records(), &after, 0).await?;
-        for uuid in &page.keys {
-            let key = record_key(class, uuid);
-            if let Some(value) = view.get(&key).await? {
-                records.push(MountRecord::decode(&key, &value)?);
-            }
-        }
-        match page.keys.last() {
-            Some(last) if page.more => after.clone_from(last),
-            _ => return Ok(records),
+    for uuid in view.list(class.records(), "", 0).await?.keys {
+        let key = record_key(class, &uuid);
+        if let Some(value) = view.get(&key).await? {
+            records.push(MountRecord::decode(&key, &value)?);
         }
     }
+    Ok(records)
 }
 
 async fn read_generation(view: &dyn View) -> Result<u64> {

@@ -9,7 +9,7 @@ use crate::MountConfig;
 #[cfg(test)]
 mod tests;
 
-/// Server-wide default and maximum lease TTL, from the configuration.
+/// Default and maximum lease TTL of the whole server, from the configuration, or of one mount.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemTtls {
     /// Default lease time, used if neither the request nor the mount sets one.
@@ -20,13 +20,13 @@ pub struct SystemTtls {
 
 /// Returns the lease times of a mount. Its maximum may be longer than the system's.
 pub(crate) fn effective(config: &MountConfig, system: SystemTtls) -> SystemTtls {
-    let max = set(config.max_lease_ttl).unwrap_or(system.max);
-    let default = set(config.default_lease_ttl).unwrap_or(system.default);
+    let max = positive(config.max_lease_ttl).unwrap_or(system.max);
+    let default = positive(config.default_lease_ttl).unwrap_or(system.default);
     SystemTtls { default: default.min(max), max }
 }
 
-/// Returns a configured time, or `None` if it is zero or negative.
-fn set(seconds: i64) -> Option<Duration> {
+/// Converts a configured TTL in seconds. Returns `None` if it is zero or negative.
+fn positive(seconds: i64) -> Option<Duration> {
     u64::try_from(seconds).ok().filter(|&seconds| seconds > 0).map(Duration::from_secs)
 }
 

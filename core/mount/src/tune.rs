@@ -74,13 +74,13 @@ impl MountTable {
                 "tune of path \"{path}\" failed: no mount entry found"
             )));
         };
-        refuse_fixed(mount, &request)?;
+        check_tunable(mount, &request)?;
         let mut record = mount.record.clone();
         let changed = apply(&mut record, mount, request)?;
         ttl::check_tuned(&record.config, self.system)?;
         let mut warnings = Vec::new();
         if changed.upgraded {
-            warnings.push(UPGRADING.to_owned());
+            warnings.push(UPGRADE_WARNING.to_owned());
         }
         // The backend has caches and locks, so it is only opened again if its options have changed.
         let next = if changed.options {
@@ -96,18 +96,18 @@ impl MountTable {
 }
 
 /// Vault's warning about the upgrade of a KV mount, including the wrong version numbers.
-const UPGRADING: &str = "Upgrading mount from version 0 to version 0. This mount will be \
-                         unavailable for a brief period and will resume service shortly.";
+const UPGRADE_WARNING: &str = "Upgrading mount from version 0 to version 0. This mount will be \
+                               unavailable for a brief period and will resume service shortly.";
 
 /// Effect of a change of a mount's options.
 #[derive(Clone, Copy, Default)]
-struct Changed {
+struct OptionsChange {
     options: bool,
     upgraded: bool,
 }
 
 /// Refuses changes of `sys/` and `cubbyhole/`, except for their audit and header settings.
-fn refuse_fixed(mount: &Mount, request: &TuneRequest) -> Result<()> {
+fn check_tunable(mount: &Mount, request: &TuneRequest) -> Result<()> {
     if !matches!(mount.path(), "sys/" | "cubbyhole/") {
         return Ok(());
     }
@@ -130,7 +130,7 @@ fn refuse_fixed(mount: &Mount, request: &TuneRequest) -> Result<()> {
     }
 }
 
-fn apply(record: &mut MountRecord, mount: &Mount, request: TuneRequest) -> Result<Changed> {
+fn apply(record: &mut MountRecord, mount: &Mount, request: TuneRequest) -> Result<OptionsChange> {
     if let Some(version) = request.plugin_version.filter(|version| !version.is_empty()) {
         let kind = &record.kind;
         return Err(Error::invalid(format!(
@@ -163,7 +163,7 @@ fn apply(record: &mut MountRecord, mount: &Mount, request: TuneRequest) -> Resul
     replace(&mut config.allowed_response_headers, request.allowed_response_headers);
     match request.options {
         Some(options) => tune_options(record, options),
-        None => Ok(Changed::default()),
+        None => Ok(OptionsChange::default()),
     }
 }
 
@@ -188,11 +188,14 @@ fn tune_lockout(lockout: &mut Lockout, request: LockoutChanges) {
 
 /// Sets a mount's options. The version cannot be lowered, because an older backend cannot read the
 /// data of a newer one.
-fn tune_options(record: &mut MountRecord, request: BTreeMap<String, String>) -> Result<Changed> {
+fn tune_options(
+    record: &mut MountRecord,
+    request: BTreeMap<String, String>,
+) -> Result<OptionsChange> {
     let version = |record: &MountRecord| record.option("version").parse::<u32>().unwrap_or(1);
     let before = version(record);
     let options = record.options.get_or_insert_default();
-    let mut changed = Changed::default();
+    let mut changed = OptionsChange::default();
     for (name, value) in request {
         let old = match value.as_str() {
             "" => options.remove(&name),

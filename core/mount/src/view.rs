@@ -28,9 +28,9 @@ impl View for TransactionView<'_> {
         let mut all = Page::default();
         loop {
             let from = all.keys.last().map_or(after, String::as_str);
-            let room = limit.saturating_sub(all.keys.len());
+            let remaining = limit.saturating_sub(all.keys.len());
             // A storage may return fewer names than the limit.
-            let page = self.0.list(prefix, from, room).await.map_err(translate)?;
+            let page = self.0.list(prefix, from, remaining).await.map_err(translate)?;
             let last = !page.more || page.keys.is_empty();
             all.more = page.more;
             all.keys.extend(page.keys);

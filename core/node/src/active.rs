@@ -18,7 +18,7 @@ use crate::{
     contention::Contention,
     errors::no_longer_active,
     gate::{Gate, Invalidation},
-    intent_queue::Queue,
+    intent_queue::IntentQueue,
     metrics::Metrics,
     mounts::NodeMounts,
     proof::SecretCache,
@@ -50,7 +50,7 @@ pub(crate) struct Active {
     pub(crate) mounts: Arc<MountTable>,
     pub(crate) access: Access,
     pub(crate) audit: Arc<Broker>,
-    pub(crate) intents: Arc<Queue>,
+    pub(crate) intents: Arc<IntentQueue>,
     /// Gate that runs every commit of the active node, and detects when the state in memory may
     /// differ from the storage.
     pub(crate) gate: Gate,
@@ -106,7 +106,7 @@ impl Active {
             mounts,
             access,
             audit,
-            intents: Arc::new(Queue::new()),
+            intents: Arc::new(IntentQueue::new()),
             gate: Gate::new(),
             contention: Contention::default(),
             join_secret: tokio::sync::Mutex::default(),
@@ -115,7 +115,7 @@ impl Active {
             metrics: Metrics::new(),
             address: settings.identity.api_addr.clone(),
         };
-        active.load_leases().await?;
+        active.access.leases.load(&TransactionView(&active.begin())).await?;
         Ok(active)
     }
 
@@ -130,8 +130,8 @@ impl Active {
         self.commit_awaiting(transaction, "").await
     }
 
-    /// Commits a transaction. `awaited` is the key of an intent (stored background work) that the
-    /// caller runs itself. The background worker skips this intent for the duration of one attempt.
+    /// Commits a transaction. `awaited` is the key of an intent that the caller carries out itself.
+    /// The background worker skips this intent for the duration of one attempt.
     pub(crate) async fn commit_awaiting(
         &self,
         transaction: Transaction,
@@ -180,19 +180,13 @@ impl Active {
         if is_active { result } else { Err(no_longer_active()) }
     }
 
-    /// Waits until this activation (the node's current period as the active node) ends. After that,
-    /// background work must not change any external system, because the next activation takes over.
+    /// Waits until this node stops being active, or must reload its state. After that, background
+    /// work must not change any external system, because the next activation takes over.
     pub(crate) async fn ended(&self) {
         tokio::select! {
             () = self.leader_lease.ended() => {}
             _ = self.gate.invalidated() => {}
         }
-    }
-
-    async fn load_leases(&self) -> Result<()> {
-        let transaction = self.begin();
-        self.access.leases.load(&TransactionView(&transaction)).await?;
-        Ok(())
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use engines::{cubbyhole, kv};
 use logical::{Backend, Result};
-use mount::{BackendCatalog, BackendType, MountClass, Scope, Unsupported};
+use mount::{BackendCatalog, BackendType, MountClass, Scope, UnsupportedBackend};
 
 /// Version of the built-in engines, shown in audit entries and in the mount table.
 const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"), "+builtin.strongroom");
@@ -27,7 +27,7 @@ pub(crate) fn catalog(system: Arc<dyn Backend>, token: Arc<dyn Backend>) -> Arc<
         "identity",
         MountClass::Secret,
         VERSION,
-        Box::new(|_| Ok(Arc::new(Unsupported))),
+        Box::new(|_| Ok(Arc::new(UnsupportedBackend))),
     )
     .builtin(Scope::Mount);
     let system = server_backend("system", MountClass::Secret, system);

@@ -29,8 +29,8 @@ pub(crate) struct Cleanup {
 
 impl Cleanup {
     /// Prepares the cleanup in case an initialization fails: lists the existing storage keys, and
-    /// inserts a marker entry before the seal records. Call this before the first write. Entries
-    /// can exist only if an older version was interrupted during initialization.
+    /// inserts a marker entry before the seal records. Call this before the first write. Keys can
+    /// exist only if an older version was interrupted during initialization.
     pub(crate) async fn prepare(storage: &dyn Storage, records: &mut Vec<Write>) -> Result<Self> {
         let before = keys(storage).await?;
         let marker = serde_json::to_vec(&(crypto::random::uuid(), &before));

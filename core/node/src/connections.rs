@@ -68,7 +68,7 @@ async fn connect_to(address: &str, secret: Option<&ClusterSecret>) -> Result<(),
     };
     let Some(address) = address.strip_prefix("https://") else {
         return Err(
-            "the node takes no connections of other nodes; remove disable_clustering from \
+            "the node accepts no connections of other nodes; remove disable_clustering from \
                     its configuration, or set cluster_addr"
                 .to_owned(),
         );

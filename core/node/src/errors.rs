@@ -14,6 +14,11 @@ pub(crate) fn barrier_error(error: barrier::Error) -> Error {
     }
 }
 
+/// Returns the error of a request that needs an unsealed node.
+pub(crate) fn sealed() -> Error {
+    Error::new(Code::Sealed, "Vault is sealed")
+}
+
 /// Returns the error of a node that was removed from its cluster.
 pub(crate) fn removed() -> Error {
     let text = "this node was removed from its cluster, and its data is outdated; to add it again, \

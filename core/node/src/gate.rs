@@ -23,7 +23,7 @@ pub(crate) struct Gate {
 pub(crate) enum Invalidation {
     /// The node's in-memory state is invalid, because the storage may have newer data.
     Outdated,
-    /// Another server has taken over the storage.
+    /// Another server has become active on the same storage.
     TakenOver,
 }
 

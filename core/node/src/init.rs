@@ -23,10 +23,10 @@ use crate::{
     ClusterContact, Node,
     active::Active,
     cleanup::Cleanup,
-    errors::{barrier_error, lock_error, seal_error},
+    errors::{barrier_error, seal_error},
     state::{SealedBy, State, Unsealed},
     status::{InitRequest, InitResult, InitStatus},
-    storage_calls::{STORAGE_TIMEOUT, op, storage_error},
+    storage_calls::{op, storage_error},
 };
 
 /// Time limit of the request that asks whether another node is initialized.
@@ -46,7 +46,7 @@ impl Node {
             let token_key = token_key(&request.root_token_pgp_key)?;
             // The other nodes must see this flag before this node asks them. Otherwise two nodes could
             // be initialized at the same time, and create two clusters.
-            let _flag = RaisedFlag::new(&self.is_initializing);
+            let _flag = FlagGuard::new(&self.is_initializing);
             self.refuse_second_cluster().await?;
             let storage = self.storage.as_ref();
             let mut pending_cleanup = self.pending_cleanup.lock().await;
@@ -73,17 +73,8 @@ impl Node {
                     return Err(error);
                 }
             };
-            let Written { unsealed, active, root_token } = written;
-            if self.protection.is_auto() {
-                self.state.store(Arc::new(State::Standby(Arc::clone(&unsealed))));
-                unsealed.set_held_lock(Arc::new(lock));
-                self.install(&unsealed, active, None);
-                self.start_leadership(&unsealed);
-            } else {
-                unsealed.barrier.seal();
-                lock.release().await;
-                self.state.store(Arc::new(State::Sealed(SealedBy::Start)));
-            }
+            let InitialState { unsealed, active, root_token } = written;
+            self.enter_first_state(&unsealed, active, lock).await;
             tracing::info!("the storage is initialized");
             Ok(InitResult {
                 unseal_keys: prepared.unseal_keys,
@@ -93,10 +84,24 @@ impl Node {
         })
     }
 
+    /// Makes the node active after its initialization if it has an auto seal, and otherwise sealed.
+    async fn enter_first_state(&self, unsealed: &Arc<Unsealed>, active: Active, lock: HeldLock) {
+        if self.protection.is_auto() {
+            self.state.store(Arc::new(State::Standby(Arc::clone(unsealed))));
+            unsealed.set_held_lock(Arc::new(lock));
+            self.install(unsealed, active, None);
+            self.start_leadership(unsealed);
+        } else {
+            unsealed.barrier.seal();
+            lock.release().await;
+            self.state.store(Arc::new(State::Sealed(SealedBy::Start)));
+        }
+    }
+
     /// Fails if another node is initialized, or is being initialized. This node must then join its
     /// cluster instead of creating another one. Nodes that do not respond are ignored.
     async fn refuse_second_cluster(&self) -> Result<()> {
-        // An initialization takes back the request of a client to join another cluster.
+        // Only the configured clusters count. An initialization overrides a join request.
         let targets = &self.settings.join.targets;
         let checks = targets.iter().map(|target| self.check_nodes(target.contact.as_ref()));
         join_all(checks).await.into_iter().collect()
@@ -143,12 +148,10 @@ impl Node {
     /// Acquires the HA lock, and holds it while the initial data is written.
     async fn write_under_lock(
         &self,
-        prepared: &seal::Initialized,
+        prepared: &seal::InitialKeys,
         token_key: Option<&PgpKey>,
-    ) -> Result<(HeldLock, Written)> {
-        let held = || Error::unavailable("another node is active", "the HA lock is held");
-        let lock = self.lock.acquire(STORAGE_TIMEOUT).await.map_err(lock_error)?;
-        let lock = lock.ok_or_else(held)?;
+    ) -> Result<(HeldLock, InitialState)> {
+        let lock = self.acquire_free_lock().await?;
         let written = lock.renew_during(self.write(prepared, token_key, lock.lease())).await?;
         Ok((lock, written))
     }
@@ -158,10 +161,10 @@ impl Node {
     /// token is encrypted.
     async fn write(
         &self,
-        prepared: &seal::Initialized,
+        prepared: &seal::InitialKeys,
         token_key: Option<&PgpKey>,
         lease: &Arc<LeaderLease>,
-    ) -> Result<Written> {
+    ) -> Result<InitialState> {
         let (records, now) = (prepared.records.clone(), self.clock.now());
         let store = self.store.clone();
         let barrier = Barrier::initialize_with(store, &prepared.root_key, records, now)
@@ -181,28 +184,28 @@ impl Node {
         active.commit(transaction).await?;
         self.protection.load(self.storage.as_ref()).await.map_err(seal_error)?;
         Cleanup::remove_marker(self.storage.as_ref()).await.map_err(storage_error)?;
-        Ok(Written { unsealed, active, root_token })
+        Ok(InitialState { unsealed, active, root_token })
     }
 }
 
 /// The result of a successful initialization.
-struct Written {
+struct InitialState {
     unsealed: Arc<Unsealed>,
     active: Active,
     root_token: Secret<String>,
 }
 
 /// A flag that is set until this value is dropped.
-struct RaisedFlag<'f>(&'f AtomicBool);
+struct FlagGuard<'f>(&'f AtomicBool);
 
-impl<'f> RaisedFlag<'f> {
+impl<'f> FlagGuard<'f> {
     fn new(flag: &'f AtomicBool) -> Self {
         flag.store(true, Ordering::SeqCst);
         Self(flag)
     }
 }
 
-impl Drop for RaisedFlag<'_> {
+impl Drop for FlagGuard<'_> {
     fn drop(&mut self) {
         self.0.store(false, Ordering::SeqCst);
     }

@@ -1,4 +1,4 @@
-//! The queue of intents: stored background work that is not done yet.
+//! The queue of intents. An intent is background work that a request has stored with its commit.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -12,15 +12,13 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-/// Storage folders of the intents (stored background work) for backends, unfinished revocations and
-/// removed mounts.
+/// Storage folders of the background work for backends, revocations and removed mounts.
 pub(crate) const FOLDERS: [&str; 3] = [INTENTS, REVOKE_INTENTS, PURGE_INTENTS];
 
-/// Maximum duration of an attempt to carry out an intent (stored background work).
+/// Maximum duration of one attempt at the background work of an intent.
 pub(crate) const ATTEMPT_TIME: Duration = Duration::from_secs(60);
 
-/// Pause after the first failure of an intent (stored background work). The pause doubles with each
-/// further failure of the same intent.
+/// Pause after the first failure of background work. It doubles with each further failure.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 const PAUSE_MAX: Duration = Duration::from_secs(600);
@@ -32,36 +30,33 @@ const LATE_CALL_TIME: Duration = if cfg!(test) { Duration::from_secs(3) } else {
 
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct OpenIntent {
-    /// Time of the next attempt to carry out the intent (stored background work).
+    /// Time of the next attempt at this background work.
     pub(crate) at: Instant,
     pub(crate) key: String,
     /// Number of failed attempts at this background work since the node last loaded its state.
     pub(crate) failures: u32,
 }
 
-/// The unfinished intents (stored background work), ordered by the time of their next attempt.
-pub(crate) struct Queue {
+/// Queue of unfinished background work, ordered by the time of the next attempt.
+pub(crate) struct IntentQueue {
     open: Mutex<BTreeSet<OpenIntent>>,
     changed: Notify,
-    /// Keys of the intents (stored background work) that a task carries out at present.
+    /// Storage keys of the intents that background tasks carry out at present.
     running: Mutex<BTreeSet<String>>,
     ended: Notify,
-    /// Time at which the inherited intents (stored background work) of backends run a second time.
-    /// An intent is inherited if it was already stored when this node became active or reloaded its
-    /// state.
+    /// Time at which backends repeat the background work that an earlier activation has left.
     second_round: Instant,
 }
 
-/// Lock on an intent (stored background work). No other task carries it out until this value is
-/// dropped.
+/// Lock on an intent. No other task does its background work until this value is dropped.
 pub(crate) struct IntentGuard<'q> {
-    queue: &'q Queue,
+    queue: &'q IntentQueue,
     key: String,
 }
 
-// === impl Queue ===
+// === impl IntentQueue ===
 
-impl Queue {
+impl IntentQueue {
     /// Creates the queue of background work for a node that becomes active or reloads its state.
     pub(crate) fn new() -> Self {
         Self {
@@ -84,18 +79,15 @@ impl Queue {
         }
     }
 
-    /// Queues the intents (stored background work) that an earlier activation has left. Intents of
-    /// backends run twice: at once, and again when no call of that activation can take effect any
-    /// more.
+    /// Queues the background work that an earlier activation has left. Intents of backends run
+    /// twice: at once, and again when no call of that activation can take effect any more.
     pub(crate) fn add_inherited(&self, keys: Vec<String>) {
         let of_backends = keys.iter().filter(|key| key.starts_with(INTENTS));
         self.open.lock().extend(of_backends.map(|key| self.in_second_round(key)));
         self.add(keys, "");
     }
 
-    /// Reports whether an intent (stored background work) must run a second time, and so must stay
-    /// stored. This applies to backend intents that this node found when it became active or
-    /// reloaded its state.
+    /// Reports whether an intent must stay stored, because its background work runs a second time.
     pub(crate) fn is_due_again(&self, key: &str) -> bool {
         self.open.lock().contains(&self.in_second_round(key))
     }
@@ -114,7 +106,7 @@ impl Queue {
         self.changed.notify_one();
     }
 
-    /// Removes and returns an intent (stored background work) that is due.
+    /// Removes an intent that is due from the queue of background work, and returns it.
     pub(crate) fn next(&self) -> Option<OpenIntent> {
         let mut open = self.open.lock();
         open.first().filter(|first| first.at <= Instant::now())?;

@@ -1,8 +1,8 @@
 //! Intents: work that is committed together with a request and carried out afterwards.
 //!
 //! An intent is a storage entry that is removed in the commit that completes the work. The
-//! background worker carries out several intents at a time and retries a failed intent after a
-//! pause, so that one failure does not delay other intents.
+//! background worker carries out several intents at a time. It retries a failed intent after a
+//! pause, so that one failure does not delay the others.
 //!
 //! An intent may change another system, such as a database. Such a call can take effect late, after
 //! this node has lost the HA lock. So an activation cancels its calls when it ends, and carries out
@@ -23,10 +23,10 @@ use crate::{
     workers::StepResult,
 };
 
-/// Maximum number of intents (stored background work) that are carried out at the same time.
+/// Maximum number of intents that the background worker carries out at the same time.
 const RUNNING_MAX: usize = 16;
 
-/// Carries out all existing and new intents (stored background work). Runs until this node stops
+/// Carries out the background work of all existing and new intents. Runs until this node stops
 /// being active or reloads its state.
 pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     let transaction = active.begin();
@@ -45,7 +45,7 @@ pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     }
 }
 
-/// Returns the keys of all intents (unfinished background work) in the storage.
+/// Returns the storage keys of all unfinished background work.
 async fn find(view: &dyn View) -> Result<Vec<String>> {
     let mut keys = Vec::new();
     for folder in FOLDERS {
@@ -77,8 +77,8 @@ pub(crate) async fn commit(
     Box::pin(run(active, &open)).await.map_err(|error| unfinished(&error))
 }
 
-/// Returns the error for a committed request whose awaited intent (stored background work) has
-/// failed. Neither the client nor the pipeline may repeat such a request.
+/// Returns the error for a committed request that has waited for background work which failed.
+/// Neither the client nor the pipeline may repeat such a request.
 fn unfinished(error: &Error) -> Error {
     const TEXT: &str = "the request is accepted, but a part of it is not done yet; the server \
                         completes it later, so do not send the request again";
@@ -92,7 +92,7 @@ fn unfinished(error: &Error) -> Error {
     Error::unconfirmed(public, error_with_cause(error))
 }
 
-/// Carries out an intent (stored background work) as soon as no other task does so.
+/// Carries out the background work of an intent as soon as no other task does so.
 async fn run(active: &Active, open: &OpenIntent) -> Result<()> {
     let work = async {
         let _guard = active.intents.lock(&open.key).await;

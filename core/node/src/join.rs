@@ -8,8 +8,8 @@
 //! 4. The node proves that it knows the secret, and the active node adds it to the cluster.
 //! 5. The members send the data, and the node unseals itself.
 //!
-//! After a failure, the node starts again from the beginning. `admission` contains the other side
-//! of the conversation, and `proof` the proofs of both sides.
+//! After a failure, the node starts again from the beginning. `admission` contains the side of the
+//! active node, and `proof` the proofs of both sides.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -44,7 +44,7 @@ const DATA_PERIOD: Duration = Duration::from_millis(200);
 
 /// Result of an attempt to join a cluster.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Joined {
+pub(crate) enum JoinOutcome {
     /// The joining node is now a cluster member, and waits for the cluster's data.
     Accepted,
     /// The node needs the unseal keys to continue joining the cluster.
@@ -64,8 +64,8 @@ impl Node {
                 return;
             }
             let pause = match self.try_to_join().await {
-                Ok(Some(Joined::Accepted)) => DATA_PERIOD,
-                Ok(Some(Joined::NeedsKeys) | None) => RETRY,
+                Ok(Some(JoinOutcome::Accepted)) => DATA_PERIOD,
+                Ok(Some(JoinOutcome::NeedsKeys) | None) => RETRY,
                 Err(error) => {
                     // One line is enough as long as the reason is the same.
                     if error.public != logged {
@@ -83,7 +83,7 @@ impl Node {
 
     /// Tries to join each known cluster once, until one accepts this node. Returns `None` if there
     /// is nothing to try.
-    pub(crate) async fn try_to_join(&self) -> Result<Option<Joined>> {
+    pub(crate) async fn try_to_join(&self) -> Result<Option<JoinOutcome>> {
         if self.is_initializing.load(Ordering::SeqCst) {
             return Ok(None);
         }
@@ -152,7 +152,7 @@ impl Node {
     }
 
     /// Asks the nodes of a cluster to accept this node, until one of them responds as expected.
-    async fn join_cluster(&self, target: &JoinTarget) -> Result<Joined> {
+    async fn join_cluster(&self, target: &JoinTarget) -> Result<JoinOutcome> {
         let mut accepted = self.joining.accepted.lock().await;
         let is_member = self.clustered()?.membership() != Membership::None;
         if is_member && !self.is_initialized() {
@@ -162,13 +162,13 @@ impl Node {
             ));
         }
         if is_member || accepted.is_some_and(|at| at.elapsed() < DATA_TIMEOUT) {
-            return Ok(Joined::Accepted);
+            return Ok(JoinOutcome::Accepted);
         }
         let mut failures = Vec::new();
         for node in target.contact.nodes().await? {
             match self.join_through(target, &node).await {
                 Ok(joined) => {
-                    *accepted = (joined == Joined::Accepted).then(Instant::now);
+                    *accepted = (joined == JoinOutcome::Accepted).then(Instant::now);
                     return Ok(joined);
                 }
                 Err(error) => failures.push(error.to_string()),
@@ -180,7 +180,7 @@ impl Node {
         Err(Error::new(Code::Upstream, failures.join("; ")))
     }
 
-    async fn join_through(&self, target: &JoinTarget, node: &str) -> Result<Joined> {
+    async fn join_through(&self, target: &JoinTarget, node: &str) -> Result<JoinOutcome> {
         let JoinTarget { contact, candidate } = target;
         let this = self.clustered()?.this_node();
         let nonce = crypto::random::uuid();
@@ -191,7 +191,7 @@ impl Node {
             if !is_known {
                 tracing::info!(node, "found the cluster; enter the unseal keys to join it");
             }
-            return Ok(Joined::NeedsKeys);
+            return Ok(JoinOutcome::NeedsKeys);
         };
         let answer = json!({
             "server_id": this.id,
@@ -202,7 +202,7 @@ impl Node {
         });
         self.send_to_member(contact.as_ref(), node, ANSWER, answer).await?;
         tracing::info!(node, "the cluster has accepted this node and sends its data");
-        Ok(Joined::Accepted)
+        Ok(JoinOutcome::Accepted)
     }
 
     /// Unwraps the secret of a join challenge, and lets the storage accept connections from the

@@ -38,7 +38,7 @@ pub(crate) async fn update(active: &Active, now: Timestamp) -> Result<()> {
     active.commit(transaction).await?;
     if let Some(reason) = due {
         let term = active.barrier.key_info().map_err(translate)?.term;
-        tracing::info!(?reason, %term, "the keyring was rotated");
+        tracing::info!(?reason, %term, "the encryption key was rotated automatically");
     }
     Ok(())
 }

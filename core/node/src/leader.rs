@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
-use logical::{Code, Error, Result};
+use logical::{Error, Result};
 use mount::view::translate;
 use plugin_api::Secret;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,7 @@ use tokio::time::timeout;
 use crate::{
     Node,
     active::Active,
+    errors::sealed,
     settings::{NodeAddresses, NodeSettings},
     state::{State, Unsealed},
     status::{ActiveNode, Leader},
@@ -27,7 +28,7 @@ const CLUSTER_SECRET: &str = "core/cluster/local/secret";
 /// Length of the secret with which nodes recognize each other, in bytes.
 const SECRET_BYTES: usize = 32;
 /// Time after the last heartbeat of a standby for which it stays in the list of nodes.
-const PEER_TIME: SignedDuration = SignedDuration::from_secs(30);
+const HEARTBEAT_TIMEOUT: SignedDuration = SignedDuration::from_secs(30);
 /// Time after which a standby whose storage does not respond reports that it knows no active node.
 /// A Raft leader that has lost its majority answers no reads.
 const LOOKUP_MAX: Duration = Duration::from_secs(2);
@@ -67,9 +68,7 @@ impl Node {
                 return Ok(Leader::NoHa);
             }
             let state = self.state.load_full();
-            let Some(unsealed) = state.unsealed() else {
-                return Err(Error::new(Code::Sealed, "Vault is sealed"));
-            };
+            let unsealed = state.unsealed().ok_or_else(sealed)?;
             let is_active = state.active().is_some();
             let lookup = self.leader_record(unsealed);
             let record = match is_active {
@@ -135,7 +134,7 @@ impl Node {
 
     /// Returns this node, and the standbys whose last heartbeat is recent.
     pub(crate) fn cluster_nodes(&self) -> Vec<HaNode> {
-        let oldest = self.clock.now().saturating_sub(PEER_TIME).unwrap_or(Timestamp::MIN);
+        let oldest = self.clock.now().saturating_sub(HEARTBEAT_TIMEOUT).unwrap_or(Timestamp::MIN);
         let mut peers = self.peers.lock();
         peers.retain(|_, peer| peer.last_echo.is_some_and(|at| at >= oldest));
         std::iter::once(self.as_ha_node(true)).chain(peers.values().cloned()).collect()
@@ -155,8 +154,8 @@ impl Node {
         }
     }
 
-    /// Returns the secret with which the nodes of the cluster recognize each other, or `None` if
-    /// this node is sealed or no node was active yet.
+    /// Returns the secret with which the nodes of the cluster recognize each other. Returns `None`
+    /// if this node is sealed or no node was active yet.
     pub(crate) async fn stored_cluster_secret(&self) -> Result<Option<Secret<Vec<u8>>>> {
         let state = self.state.load_full();
         let Some(unsealed) = state.unsealed() else { return Ok(None) };

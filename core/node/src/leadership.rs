@@ -15,6 +15,7 @@ use crate::{
     Node,
     errors::{error_with_cause, lock_error},
     state::{LeadershipCommand, State, Unsealed},
+    storage_calls::STORAGE_TIMEOUT,
 };
 
 /// Maximum duration of one attempt to acquire the HA lock.
@@ -22,7 +23,7 @@ const LOCK_WAIT: Duration = Duration::from_secs(30);
 /// Pause after a failed attempt to become active.
 const RETRY: Duration = Duration::from_secs(1);
 /// Time for which a node does not try to acquire the lock after it has stepped down.
-const REST: Duration = Duration::from_secs(10);
+const STEP_DOWN_PAUSE: Duration = Duration::from_secs(10);
 
 impl Node {
     /// Starts the task that makes this node active whenever it gets the HA lock.
@@ -30,15 +31,20 @@ impl Node {
         tokio::spawn(run(self.weak_self.clone(), Arc::clone(unsealed)));
     }
 
-    /// Waits up to `wait` for the lock, and then activates the node. Returns `false` if another
-    /// node still holds the lock.
-    async fn try_to_lead(&self, unsealed: &Arc<Unsealed>, wait: Duration) -> Result<bool> {
+    /// Acquires the HA lock when no other node is expected to hold it.
+    pub(crate) async fn acquire_free_lock(&self) -> Result<HeldLock> {
+        let acquired = self.lock.acquire(STORAGE_TIMEOUT).await.map_err(lock_error)?;
+        acquired.ok_or_else(|| Error::unavailable("another node is active", "the HA lock is held"))
+    }
+
+    /// Activates the node if it gets the HA lock within [`LOCK_WAIT`].
+    async fn try_to_lead(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         // The active node may have replaced the unseal keys. This node reports their number.
         if let Err(error) = self.protection.load(self.storage.as_ref()).await {
             tracing::debug!(%error, "cannot read the configuration of the seal");
         }
-        let acquired = self.lock.acquire(wait).await.map_err(lock_error)?;
-        let Some(held_lock) = acquired else { return Ok(false) };
+        let acquired = self.lock.acquire(LOCK_WAIT).await.map_err(lock_error)?;
+        let Some(held_lock) = acquired else { return Ok(()) };
         let held_lock = Arc::new(held_lock);
         let lead = async {
             let _transition = self.transition.lock().await;
@@ -47,10 +53,10 @@ impl Node {
         // The activation may take longer than the time for which the lock was granted.
         tokio::select! {
             biased;
-            done = lead => done.map(|()| true),
+            done = lead => done,
             loss = held_lock.renew_until_lost() => {
                 let why = "this node has lost the HA lock while it was becoming active";
-                Err(Error::unavailable(why, format!("{loss:?}")))
+                Err(Error::unavailable(why, describe(&loss)))
             }
         }
     }
@@ -95,7 +101,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
                 biased;
                 command = unsealed.wait_for_end() => command,
                 loss = held_lock.renew_until_lost() => {
-                    log_loss(&loss);
+                    tracing::warn!("this node steps down, because {}", describe(&loss));
                     LeadershipCommand::Lead
                 }
             };
@@ -106,19 +112,23 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
             node.become_standby(&unsealed);
             unsealed.release_lock().await;
             unsealed.send(LeadershipCommand::Lead);
-            pause = if command == LeadershipCommand::StepDown { REST } else { Duration::ZERO };
+            pause = if command == LeadershipCommand::StepDown {
+                STEP_DOWN_PAUSE
+            } else {
+                Duration::ZERO
+            };
         }
         let Some(node) = node.upgrade() else { return };
         let attempt = async {
             sleep(pause).await;
-            node.try_to_lead(&unsealed, LOCK_WAIT).await
+            node.try_to_lead(&unsealed).await
         };
         let attempt = tokio::select! {
             attempt = attempt => attempt,
             () = unsealed.wait_for_seal() => return,
         };
         pause = match attempt {
-            Ok(_) => Duration::ZERO,
+            Ok(()) => Duration::ZERO,
             Err(error) => {
                 // One line is enough while the storage cannot be reached.
                 if pause != RETRY {
@@ -131,13 +141,9 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
     }
 }
 
-fn log_loss(loss: &LockLoss) {
+fn describe(loss: &LockLoss) -> String {
     match loss {
-        LockLoss::Taken => {
-            tracing::warn!("another node holds the HA lock, so this node steps down")
-        }
-        LockLoss::Expired(error) => {
-            tracing::warn!(%error, "the HA lock has expired, so this node steps down");
-        }
+        LockLoss::Taken => "another node holds the HA lock".to_owned(),
+        LockLoss::Expired(error) => format!("the HA lock has expired: {error}"),
     }
 }

@@ -22,7 +22,7 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Reads the records of the leases that existed at activation, one batch at a time.
 pub(crate) async fn read_leases(active: Arc<Active>) -> Result<StepResult> {
     let transaction = active.begin();
-    match active.access.leases.absorb(&TransactionView(&transaction), BATCH_MAX).await? {
+    match active.access.leases.load_timers(&TransactionView(&transaction), BATCH_MAX).await? {
         true => Ok(StepResult::Repeat),
         false => Ok(StepResult::Done),
     }
@@ -49,7 +49,7 @@ pub(crate) async fn expire_leases(active: Arc<Active>) -> Result<StepResult> {
 async fn expire_lease(active: &Active, id: &LeaseId, now: Timestamp) -> Result<()> {
     let refused = match Work::Expire(id).run(active, now).await {
         Err(error) if !is_store_failure(&error) => error,
-        ended => return ended,
+        result => return result,
     };
     let error = error_with_cause(&refused);
     tracing::warn!(lease = %id, error, "cannot revoke a lease, retrying later");
@@ -64,7 +64,7 @@ async fn expire_lease(active: &Active, id: &LeaseId, now: Timestamp) -> Result<(
             active.access.leases.retry_at(id, now.saturating_add(DAMAGED_PAUSE).unwrap_or(now));
             Ok(())
         }
-        noted => noted,
+        recorded => recorded,
     }
 }
 

@@ -60,8 +60,7 @@ impl Metrics {
         if routes.len() < ROUTES_MAX {
             let name = format!("vault.route.{}.{}", operation.name(), mount.replace('/', "-"));
             let by_operation = routes.entry(mount.to_owned()).or_default();
-            by_operation.insert(operation, histogram!(name.clone()));
-            histogram!(name).record(milliseconds(since));
+            by_operation.entry(operation).or_insert(histogram!(name)).record(milliseconds(since));
         }
     }
 }

@@ -16,7 +16,7 @@ use arc_swap::ArcSwap;
 use barrier::{Barrier, Store};
 use futures_util::future::BoxFuture;
 use ha::Lock;
-use logical::{Clock, Code, Error, NodeAction, Request, Response, Result};
+use logical::{Clock, Error, NodeAction, Request, Response, Result};
 use plugin_api::{ClusteredStorage, Membership, Storage};
 use seal::{Protection, SHAMIR, SealName};
 use storage::Cache;
@@ -25,7 +25,7 @@ use tokio::sync::Mutex;
 
 use crate::{
     cleanup::Cleanup,
-    errors::{barrier_error, no_longer_active, removed, seal_error},
+    errors::{barrier_error, no_longer_active, removed, seal_error, sealed},
     pipeline,
     settings::NodeSettings,
     state::{Joining, SealedBy, State},
@@ -166,8 +166,8 @@ impl Node {
         Ok(())
     }
 
-    /// Runs a client request through the request pipeline. Fails with [`Code::Sealed`] if the node
-    /// is not active.
+    /// Runs a client request through the request pipeline. Fails with the code `Sealed` or
+    /// `Standby` if the node is not active.
     pub fn handle(&self, request: Request) -> BoxFuture<'_, Result<Response>> {
         Box::pin(async move {
             let state = self.valid_state().await?;
@@ -175,9 +175,7 @@ impl Node {
                 State::Active(activation) => &activation.active,
                 _ if self.is_removed() => return Err(removed()),
                 State::Standby(_) => return Err(no_longer_active()),
-                State::Uninitialized | State::Joining | State::Sealed(_) => {
-                    return Err(Error::new(Code::Sealed, "Vault is sealed"));
-                }
+                State::Uninitialized | State::Joining | State::Sealed(_) => return Err(sealed()),
             };
             let response = pipeline::serve(active, &request).await?;
             match &response.then {
@@ -252,15 +250,14 @@ impl Node {
         let initialized = !matches!(&**state, State::Uninitialized);
         // An interrupted initialization leaves a seal configuration whose keys nobody has.
         let config = self.protection.authority().filter(|_| initialized);
-        let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         let progress = self.protection.progress();
         NodeSealStatus {
             kind: self.protection.kind(),
             initialized,
             sealed: state.unsealed().is_none(),
-            threshold: config.as_ref().map_or(0, |config| number(config.threshold)),
-            shares: config.as_ref().map_or(0, |config| number(config.shares)),
-            progress: number(progress.given),
+            threshold: config.as_ref().map_or(0, |config| config.threshold),
+            shares: config.as_ref().map_or(0, |config| config.shares),
+            progress: progress.entered,
             nonce: progress.nonce,
             migration: initialized && self.protection.is_migrating(),
             cluster: cluster(&state),

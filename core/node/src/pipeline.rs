@@ -22,14 +22,14 @@ use crate::{
     contention::hold,
     execute::execute,
     intents,
-    stages::{Authorized, Decided, Identified, Refused, Routed, Target, capability},
+    stages::{Authorized, Decided, Identified, Routed, Target, capability},
 };
 
 /// Number of attempts that a request makes before later writes to the same path must wait for it.
 const SHARED_ATTEMPTS: u32 = 3;
 
 /// The audit trail of a request, and the authorization decision of the latest attempt.
-struct Audited<'r> {
+struct RequestAudit<'r> {
     trail: Trail,
     decided: Decided<'r>,
 }
@@ -54,7 +54,7 @@ pub(crate) async fn serve(active: &Active, request: &Request) -> Result<Response
 async fn run_with_retries<'r>(
     active: &Active,
     request: &'r Request,
-    audited: &mut Option<Audited<'r>>,
+    audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
     let (path, contention) = (&request.path, &active.contention);
@@ -80,7 +80,7 @@ async fn run_with_retries<'r>(
 async fn retry<'r>(
     active: &Active,
     request: &'r Request,
-    audited: &mut Option<Audited<'r>>,
+    audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
     attempts: Range<u32>,
 ) -> Result<Response> {
@@ -99,7 +99,7 @@ async fn retry<'r>(
 async fn attempt<'r>(
     active: &Active,
     request: &'r Request,
-    audited: &mut Option<Audited<'r>>,
+    audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
     let routed = route(active, request);
@@ -112,10 +112,7 @@ async fn attempt<'r>(
     let view = TransactionView(&transaction);
     let identified = identify(active, routed, &view).await?;
     let (used, decided) = match invalid {
-        Some(error) => {
-            let refused = Refused { identified, error, early: true };
-            (Use::Unlimited, Decided::Refused(Box::new(refused)))
-        }
+        Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
         None => {
             let used = count_token_use(active, &identified, &view).await?;
             (used, authorize(active, identified, &view).await?)
@@ -133,25 +130,20 @@ async fn attempt<'r>(
     if result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }
-    let result = if result.is_ok() || matches!(decided, Decided::Refused(_)) {
+    if result.is_ok() || matches!(decided, Decided::Refused(_)) {
         if used == Use::Last {
             Box::pin(end_token(active, decided, &view)).await?;
         }
-        let awaited = decided.awaited_intent(&result);
         let has_writes = transaction.has_writes();
-        intents::commit(active, transaction, awaited).await?;
+        intents::commit(active, transaction, decided.awaited_intent(&result)).await?;
         *committed = has_writes;
-        result
-    } else {
-        // The writes of a failed handler are discarded. Only the use of the token is counted.
+    } else if used != Use::Unlimited {
+        // The writes of a failed handler are discarded. Only the use of the token is counted, and
+        // another node must not count it again.
         drop(transaction);
-        if used != Use::Unlimited {
-            Box::pin(count_failed_use(active, decided)).await?;
-            // Another node must not count the same use again.
-            *committed = true;
-        }
-        result
-    };
+        Box::pin(count_failed_use(active, decided)).await?;
+        *committed = true;
+    }
     if result.as_ref().is_ok_and(|response| response.auth.is_some()) {
         active.metrics.logged_in(start);
     }
@@ -182,13 +174,15 @@ async fn check_wrapping_token(active: &Active, request: &Request) -> Result<Opti
     let view = TransactionView(&transaction);
     match active.access.wrapping.validate(&view, token, active.clock.now()).await {
         Ok(()) => Ok(None),
+        Err(error @ Error { code: Code::InvalidRequest | Code::PermissionDenied, .. }) => {
+            Ok(Some(error))
+        }
         // A storage failure does not mean that the token is invalid.
-        Err(error) if error.source.is_some() => Err(error),
-        Err(error) => Ok(Some(error)),
+        Err(error) => Err(error),
     }
 }
 
-/// Finds the mount and the endpoint of a request's path (stage 1 of the request pipeline).
+/// Finds the mount and the endpoint of a request's path.
 fn route<'r>(active: &Active, request: &'r Request) -> Routed<'r> {
     let target = active.mounts.resolve(&request.path).map(|(mount, path)| {
         let endpoint = mount.backend.endpoint(path, request.operation);
@@ -197,8 +191,8 @@ fn route<'r>(active: &Active, request: &'r Request) -> Routed<'r> {
     Routed { request, target }
 }
 
-/// Stage 2 of the request pipeline: looks up the token. The identity is `None` without a valid
-/// token, or if the token may not be used from the client's address.
+/// Looks up the token of a request. The identity is `None` without a valid token, or if the token
+/// may not be used from the client's address.
 async fn identify<'r>(
     active: &Active,
     routed: Routed<'r>,
@@ -209,7 +203,7 @@ async fn identify<'r>(
         Some(token) => {
             // A wrapping token in JWT format contains the actual token.
             let inside = match routed.takes_wrapping_token() {
-                true => active.access.wrapping.inside(token.expose()),
+                true => active.access.wrapping.token_in_jwt(token.expose()),
                 false => None,
             };
             let token = inside.as_ref().unwrap_or(token).expose();
@@ -236,15 +230,13 @@ async fn count_token_use(
     }
 }
 
-/// Stage 3 of the request pipeline: checks the policies of the token.
+/// Checks whether the policies of a request's token allow the request.
 async fn authorize<'r>(
     active: &Active,
     mut identified: Identified<'r>,
     view: &dyn View,
 ) -> Result<Decided<'r>> {
-    let refuse = |identified, error| {
-        Ok(Decided::Refused(Box::new(Refused { identified, error, early: false })))
-    };
+    let refuse = |identified, error| Ok(Decided::refused(identified, error));
     if identified.identity.is_none() && !identified.routed.is_open() {
         return refuse(identified, Error::no_token());
     }
@@ -270,12 +262,11 @@ async fn authorize<'r>(
     }
 }
 
-/// Writes a request's audit entry on the first attempt (pipeline stage 4). If no audit device
-/// accepts the entry, the request fails. Later attempts only replace the recorded authorization
-/// decision.
+/// Writes a request's audit entry on the first attempt. If no audit device accepts the entry, the
+/// request fails. Later attempts only replace the recorded authorization decision.
 async fn write_request_entry<'a, 'r>(
     active: &Active,
-    audited: &'a mut Option<Audited<'r>>,
+    audited: &'a mut Option<RequestAudit<'r>>,
     decided: Decided<'r>,
 ) -> Result<&'a Decided<'r>> {
     match audited {
@@ -286,7 +277,7 @@ async fn write_request_entry<'a, 'r>(
         }
         None => {
             let trail = active.audit.open(&decided.audit_info(), decided.error()).await?;
-            Ok(&audited.insert(Audited { trail, decided }).decided)
+            Ok(&audited.insert(RequestAudit { trail, decided }).decided)
         }
     }
 }
@@ -368,14 +359,14 @@ async fn count_failed_use(active: &Active, decided: &Decided<'_>) -> Result<()> 
     active.commit(transaction).await
 }
 
-/// Last stage: writes the response's audit entry. If no audit device accepts the entry, the client
-/// gets an error instead of the response.
+/// Writes the response's audit entry. If no audit device accepts the entry, the client gets an
+/// error instead of the response.
 async fn write_response_entry(
-    audited: Audited<'_>,
+    audited: RequestAudit<'_>,
     result: Result<Response>,
     committed: bool,
 ) -> Result<Response> {
-    let Audited { trail, decided } = audited;
+    let RequestAudit { trail, decided } = audited;
     let issued = result.as_ref().ok().and_then(|response| response.auth.as_ref());
     let issued_to = issued.map_or("", |auth| auth.display_name.as_str());
     let outcome = AuditedResult { result: result.as_ref(), issued_to };

@@ -103,7 +103,7 @@ impl JoinSecret {
     }
 }
 
-/// Result of the active node's last attempt to create a secret.
+/// Result of the active node's last attempt to create a cluster join secret.
 #[derive(Default)]
 pub(crate) struct SecretCache {
     pub(crate) issued: Option<IssuedSecret>,

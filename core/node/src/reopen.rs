@@ -43,13 +43,13 @@ impl Node {
         match reason {
             Invalidation::Outdated => self.reopen(invalid).await,
             Invalidation::TakenOver => {
-                self.leave_to_other(invalid);
+                self.yield_to_other_node(invalid);
                 Ok(())
             }
         }
     }
 
-    fn leave_to_other(&self, invalid: &Arc<Active>) {
+    fn yield_to_other_node(&self, invalid: &Arc<Active>) {
         let state = self.state.load_full();
         let State::Active(activation) = &*state else { return };
         if !Arc::ptr_eq(&activation.active, invalid) {
@@ -101,7 +101,7 @@ impl Node {
         match self.activate(unsealed, &retired.leader_lease, claim).await {
             Ok(fresh) => Ok(self.install(unsealed, fresh, Some(retired))),
             Err(error) if is_deposed(&error) => {
-                self.leave_to_other(retired);
+                self.yield_to_other_node(retired);
                 Ok(false)
             }
             Err(_) if self.health_state() == HealthState::Sealed => Ok(false),

@@ -27,7 +27,6 @@ const PERIOD: Duration = Duration::from_secs(10);
 /// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
 
-/// A saved snapshot.
 struct SavedFile {
     time: Timestamp,
     path: PathBuf,

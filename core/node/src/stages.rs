@@ -51,7 +51,7 @@ pub(crate) struct Refused<'r> {
     pub(crate) identified: Identified<'r>,
     pub(crate) error: Error,
     /// Whether the request was refused before its policies were checked.
-    pub(crate) early: bool,
+    early: bool,
 }
 
 /// A request after authorization: either allowed or refused.
@@ -134,6 +134,16 @@ impl Identified<'_> {
 // === impl Decided ===
 
 impl<'r> Decided<'r> {
+    /// Refuses a request during its authorization.
+    pub(crate) fn refused(identified: Identified<'r>, error: Error) -> Self {
+        Self::Refused(Box::new(Refused { identified, error, early: false }))
+    }
+
+    /// Refuses a request before its policies are checked.
+    pub(crate) fn refused_early(identified: Identified<'r>, error: Error) -> Self {
+        Self::Refused(Box::new(Refused { identified, error, early: true }))
+    }
+
     pub(crate) fn identified(&self) -> &Identified<'r> {
         match self {
             Self::Allowed(authorized) => &authorized.identified,
@@ -141,8 +151,8 @@ impl<'r> Decided<'r> {
         }
     }
 
-    /// Returns the storage key of the intent (stored background work) that must be carried out
-    /// before the response is sent.
+    /// Returns the storage key of the intent whose background work must be done before the response
+    /// is sent.
     pub(crate) fn awaited_intent(&self, result: &Result<Response>) -> Option<String> {
         let Self::Allowed(allowed) = self else { return None };
         let name = result.as_ref().ok()?.awaited_intent.as_ref()?;

@@ -39,7 +39,7 @@ pub(crate) enum SealedBy {
     Takeover,
 }
 
-/// An active node.
+/// The state in memory and the background workers of an active node.
 pub(crate) struct Activation {
     pub(crate) active: Arc<Active>,
     pub(crate) workers: Workers,

@@ -16,11 +16,11 @@ pub struct NodeSealStatus {
     /// Whether the node is sealed.
     pub sealed: bool,
     /// Number of keys that are required: unseal keys, or recovery keys with an auto seal.
-    pub threshold: u32,
+    pub threshold: usize,
     /// Number of unseal or recovery keys that were issued.
-    pub shares: u32,
+    pub shares: usize,
     /// Number of keys that the current unseal attempt has received.
-    pub progress: u32,
+    pub progress: usize,
     /// ID of the current unseal attempt; empty before the first key.
     pub nonce: String,
     /// Whether a seal migration is in progress.

@@ -188,7 +188,7 @@ async fn policies_limit_and_filter_lists() {
     server.check(list("kv/detailed-metadata/none/"), Ok(("", json!({})))).await;
 }
 
-/// The test storage returns at most two names per call.
+/// Checks that a list is complete although the test storage returns at most two names per call.
 #[tokio::test]
 async fn lists_contain_all_pages() {
     let server = Server::start().await;

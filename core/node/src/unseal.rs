@@ -4,17 +4,16 @@ use std::{sync::Arc, time::Duration};
 
 use barrier::Barrier;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use logical::{Code, Error, Result};
+use logical::{Error, Result};
 use seal::{SealName, UnsealOutcome};
 
 use crate::{
     Node,
     activation::has_seal_key,
     active,
-    errors::{barrier_error, lock_error, removed, seal_error},
+    errors::{barrier_error, removed, seal_error, sealed},
     state::{LeadershipCommand, SealedBy, State, Unsealed},
     status::{NodeSealStatus, UnsealRequest},
-    storage_calls::STORAGE_TIMEOUT,
 };
 
 /// Maximum time that sealing waits for the encryption counter to be stored.
@@ -97,12 +96,11 @@ impl Node {
             return Ok(status);
         }
         let (keys, progress) = self.protection.unseal_keys(seal).map_err(seal_error)?;
-        let number = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         Ok(NodeSealStatus {
             kind: keys.kind,
-            threshold: number(keys.threshold),
-            shares: number(keys.shares),
-            progress: number(progress.given),
+            threshold: keys.threshold,
+            shares: keys.shares,
+            progress: progress.entered,
             nonce: progress.nonce,
             ..status
         })
@@ -167,9 +165,7 @@ impl Node {
     /// stored, and releases the HA lock.
     pub fn seal(&self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
-            let Some(before) = self.become_sealed(SealedBy::Operator) else {
-                return Err(Error::new(Code::Sealed, "Vault is sealed"));
-            };
+            let before = self.become_sealed(SealedBy::Operator).ok_or_else(sealed)?;
             let Some(unsealed) = before.unsealed() else { return Ok(()) };
             let count = unsealed.barrier.seal();
             // From now on, the task for the HA lock neither renews it nor acquires it again.
@@ -195,7 +191,7 @@ impl Node {
     /// Unseals the node with the root key. A single server is active afterwards. A node of a
     /// cluster is a standby, and becomes active as soon as it gets the HA lock. With `migrate`, the
     /// active node then replaces the main seal.
-    async fn activate_unsealed(&self, opened: seal::Unsealed, migrate: bool) -> Result<()> {
+    async fn activate_unsealed(&self, opened: seal::UnsealedKeys, migrate: bool) -> Result<()> {
         let barrier = Barrier::open(self.store.clone(), &opened.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, opened.seal_key);
         unsealed.set_migration_key(opened.entered.filter(|_| migrate));
@@ -227,10 +223,7 @@ impl Node {
 
     /// Acquires the HA lock and makes a standalone server active.
     async fn lead_alone(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
-        match self.lock.acquire(STORAGE_TIMEOUT).await.map_err(lock_error)? {
-            Some(held_lock) => self.lead(unsealed, &Arc::new(held_lock)).await,
-            None => Err(Error::unavailable("another node is active", "the HA lock is held")),
-        }
+        self.lead(unsealed, &Arc::new(self.acquire_free_lock().await?)).await
     }
 
     /// Unseals a node with an auto seal in the background.

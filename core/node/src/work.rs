@@ -13,8 +13,8 @@ use crate::{
     workers::catch_panic,
 };
 
-/// Number of failures after which an intent (stored background work) of a removed mount is dropped.
-/// Nobody can correct that mount's settings any more.
+/// Number of failures after which the background work of a removed mount is dropped. Nobody can
+/// correct that mount's settings any more.
 const REMOVED_FAILURES_MAX: u32 = 10;
 
 /// Background work that fits into one transaction.
@@ -53,7 +53,7 @@ impl Work<'_> {
         let leases = &active.access.leases;
         match self {
             Self::Expire(id) => leases.expire(view, id, now).await,
-            Self::Failed(id, error) => leases.failed(view, id, error, now).await,
+            Self::Failed(id, error) => leases.record_failure(view, id, error, now).await,
             Self::Resume(open) => resume(active, view, open, now).await,
             Self::Periodic(mount) => {
                 let mount_view = mount.view(view);
@@ -80,7 +80,7 @@ pub(crate) async fn run_in_time(
     }
 }
 
-/// Carries out an intent (stored background work), and removes it in the same transaction.
+/// Carries out the background work of an intent, and removes the intent in the same transaction.
 ///
 /// The previous activation may have sent a call to another system that takes effect after the
 /// present call. An intent of that activation therefore stays stored, and is carried out again a

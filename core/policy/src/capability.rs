@@ -16,7 +16,7 @@ pub enum Capability {
     Delete,
     /// Capability to list the names in a folder.
     List,
-    /// List the names in a folder and in all folders below it.
+    /// Capability to list the names in a folder and in all folders below it.
     Scan,
     /// Capability to use endpoints that require [`PathAuth::Sudo`](crate::PathAuth::Sudo).
     Sudo,

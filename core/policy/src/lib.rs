@@ -1,6 +1,6 @@
 //! Parses policies and decides whether a request is allowed. The crate does no I/O.
 //!
-//! [`Policy::parse`] reads a policy in HCL or JSON. [`Acl::new`] compiles the policies of a token
+//! [`Policy::parse`] reads a policy in HCL or JSON. [`Acl::at`] compiles the policies of a token
 //! to one access control list. [`decide`] checks a request against this list, and returns a
 //! [`Grant`] if the request is allowed. Engines require the grant as proof. Start with
 //! `decision.rs`.

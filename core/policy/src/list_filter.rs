@@ -4,11 +4,11 @@
 /// is the listed path, `{{ .key }}` the key.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ListFilter {
-    pieces: Vec<Piece>,
+    parts: Vec<Part>,
 }
 
 #[derive(Clone, Debug, Eq, PartialEq)]
-enum Piece {
+enum Part {
     Text(String),
     Path,
     Key,
@@ -18,34 +18,34 @@ impl ListFilter {
     /// Parses the path template of a policy's list filter. Returns `None` if a placeholder is
     /// unknown or not closed.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let mut pieces = Vec::new();
+        let mut parts = Vec::new();
         let mut rest = text;
         while let Some((before, after)) = rest.split_once("{{") {
             let (name, after) = after.split_once("}}")?;
-            pieces.push(Piece::Text(before.to_owned()));
-            pieces.push(match name.trim() {
-                ".path" => Piece::Path,
-                ".key" => Piece::Key,
+            parts.push(Part::Text(before.to_owned()));
+            parts.push(match name.trim() {
+                ".path" => Part::Path,
+                ".key" => Part::Key,
                 _ => return None,
             });
             rest = after;
         }
-        pieces.push(Piece::Text(rest.to_owned()));
-        Some(Self { pieces })
+        parts.push(Part::Text(rest.to_owned()));
+        Some(Self { parts })
     }
 
     /// Reports whether the list filter's template contains `{{ .key }}`.
     pub(crate) fn has_key(&self) -> bool {
-        self.pieces.contains(&Piece::Key)
+        self.parts.contains(&Part::Key)
     }
 
     /// Returns the path to which the caller needs access to see `key` in a list response.
     pub fn path(&self, listed: &str, key: &str) -> String {
-        let piece = |piece: &Piece| match piece {
-            Piece::Text(text) => text.clone(),
-            Piece::Path => listed.to_owned(),
-            Piece::Key => key.to_owned(),
+        let part = |part: &Part| match part {
+            Part::Text(text) => text.clone(),
+            Part::Path => listed.to_owned(),
+            Part::Key => key.to_owned(),
         };
-        self.pieces.iter().map(piece).collect()
+        self.parts.iter().map(part).collect()
     }
 }

@@ -76,7 +76,7 @@ impl Parameters {
         }
     }
 
-    /// For `denied_parameters`: reports whether the rule denies any parameter of a request.
+    /// Reports whether these `denied_parameters` of a rule match any parameter of a request.
     pub(crate) fn deny_any_of(
         &self,
         all: &[RequestParameter<'_>],
@@ -94,7 +94,7 @@ impl Parameters {
             })
     }
 
-    /// For `allowed_parameters`: reports whether the rule allows all parameters of a request.
+    /// Reports whether these `allowed_parameters` of a rule match all parameters of a request.
     pub(crate) fn allow_all_of(
         &self,
         all: &[RequestParameter<'_>],

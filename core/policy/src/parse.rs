@@ -43,7 +43,7 @@ impl Policy {
 
 fn rule(block: &Block<'_>) -> Result<Rule> {
     let name = block.labels.first().copied().unwrap_or_default();
-    let source = Source { path: name, body: block.body };
+    let source = RuleBlock { path: name, body: block.body };
     if !template::is_balanced(name) {
         return Err(Error::Template);
     }
@@ -81,12 +81,12 @@ fn check_keys(path: Option<&str>, body: &Body, known: &[&str]) -> Result<()> {
 }
 
 /// The block of a rule in the policy text. The path is used in errors.
-struct Source<'a> {
+struct RuleBlock<'a> {
     path: &'a str,
     body: &'a Body,
 }
 
-impl Source<'_> {
+impl RuleBlock<'_> {
     fn type_error(&self, item: &Item, wanted: &'static str) -> Error {
         let path = self.path.to_owned();
         Error::WrongType { path, at: item.value_at, wanted, found: item.value.kind() }

@@ -44,7 +44,7 @@ impl Authorization {
 
     /// Returns the number of unseal or recovery keys that were entered.
     pub fn progress(&self) -> usize {
-        self.quorum.progress().given
+        self.quorum.progress().entered
     }
 
     /// Returns the number of unseal or recovery keys that are needed.

@@ -27,7 +27,7 @@ pub enum WrapMode {
 
 /// A seal provider with its type.
 #[derive(Clone)]
-pub struct Auto {
+pub struct AutoSeal {
     kind: String,
     seal: Arc<MonitoredSeal>,
     wrapping: WrapMode,
@@ -36,7 +36,7 @@ pub struct Auto {
 /// A value, with the data key that encrypts it if envelope encryption is used.
 pub(crate) type WithDataKey<T> = (T, Option<Secret<Vec<u8>>>);
 
-impl Auto {
+impl AutoSeal {
     /// Creates a seal for auto-unseal. `kind` is the label of the seal stanza.
     pub fn new(kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
         Self::named(kind, kind, seal, wrapping)

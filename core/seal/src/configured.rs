@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::OnceLock};
 
 use crate::{
-    Auto, SHAMIR, SealName,
+    AutoSeal, SHAMIR, SealName,
     records::{Record, Records},
 };
 
@@ -20,7 +20,7 @@ pub struct ConfiguredSeal {
     /// Whether another seal replaces this one. Until then, it still decrypts the root key.
     pub is_disabled: bool,
     /// Auto-unseal provider, or `None` for a Shamir seal.
-    pub provider: Option<Auto>,
+    pub provider: Option<AutoSeal>,
 }
 
 /// All seals in the configuration.
@@ -41,18 +41,18 @@ impl ConfiguredSeal {
     }
 
     /// Creates a seal for auto-unseal with the default name.
-    pub fn auto(provider: Auto) -> Self {
+    pub fn auto(provider: AutoSeal) -> Self {
         Self::with_provider(Some(provider))
     }
 
-    fn with_provider(provider: Option<Auto>) -> Self {
-        let name = SealName::of_kind(provider.as_ref().map_or(SHAMIR, Auto::kind));
+    fn with_provider(provider: Option<AutoSeal>) -> Self {
+        let name = SealName::of_kind(provider.as_ref().map_or(SHAMIR, AutoSeal::kind));
         Self { name, priority: 1, is_disabled: false, provider }
     }
 
     /// Returns the type of the seal: `shamir`, or the type of its provider.
     pub fn kind(&self) -> &str {
-        self.provider.as_ref().map_or(SHAMIR, Auto::kind)
+        self.provider.as_ref().map_or(SHAMIR, AutoSeal::kind)
     }
 
     /// Reports whether a stored seal record has the name and type of this configured seal.
@@ -109,10 +109,11 @@ impl Configuration {
     }
 
     /// Returns the provider of the main seal, even if it is disabled.
-    pub(crate) fn main_provider(&self, records: &Records) -> Option<&Auto> {
+    pub(crate) fn main_provider(&self, records: &Records) -> Option<&AutoSeal> {
         self.main(records)?.provider.as_ref()
     }
 
+    /// Reports whether the store already had this seal when the configuration was read.
     fn knows(&self, record: &Record) -> bool {
         self.known.get().is_none_or(|known| known.contains(&record.name()))
     }

@@ -66,7 +66,7 @@ pub enum Error {
     /// A Shamir seal has unseal keys instead of recovery keys.
     #[error("recovery rekeying not supported")]
     NoRecoverySeal,
-    /// A backup of new keys was requested, but they are not encrypted.
+    /// A rekey requests a backup of the new keys, but has no PGP keys to encrypt them.
     #[error("cannot request a backup of the new keys without providing PGP keys for encryption")]
     PlainBackup,
     /// The nonce does not belong to the running rekey or root token generation.
@@ -89,13 +89,13 @@ pub enum Error {
     NotAuto,
     /// The name of a seal is invalid.
     #[error("the seal name {0:?} must have 1 to 64 letters, digits, '-' and '_'")]
-    Name(String),
+    InvalidName(String),
     /// Another seal has this name.
     #[error("another seal has the name \"{0}\": choose another name")]
     NameInUse(SealName),
     /// The store has no seal with this name.
     #[error("there is no seal \"{0}\"")]
-    Unknown(SealName),
+    UnknownSeal(SealName),
     /// The configuration has no stanza for a stored seal.
     #[error("the configuration has no stanza for the seal \"{0}\": add its seal stanza")]
     NotConfigured(SealName),
@@ -104,7 +104,7 @@ pub enum Error {
     NoUnsealKeys(SealName),
     /// The seal to remove is a KMS seal, which only a change of the configuration can remove.
     #[error("to remove the seal \"{0}\", remove its stanza from the configuration and reload it")]
-    Configured(SealName),
+    NotShamir(SealName),
     /// The seal cannot be removed, because no other seal could open the store.
     #[error("no other seal can replace the seal \"{0}\": first add one to the configuration")]
     OnlySeal(SealName),
@@ -146,6 +146,17 @@ impl Error {
         matches!(self, Self::InvalidKey | Self::RecoveryMismatch)
     }
 
+    /// Fails with [`Error::NotApplicable`] if the request has any of these parameters. Each entry
+    /// says whether the parameter is set, and has its name.
+    pub(crate) fn refuse_parameters(kind: &str, parameters: [(bool, &str); 3]) -> Result<()> {
+        let names: Vec<&str> =
+            parameters.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect();
+        if names.is_empty() {
+            return Ok(());
+        }
+        Err(Self::NotApplicable { names: names.join(","), kind: kind.to_owned() })
+    }
+
     pub(crate) fn corrupt(key: &str, reason: &'static str) -> Self {
         Self::Corrupt { key: key.to_owned(), reason }
     }
@@ -158,7 +169,7 @@ pub enum Purpose {
     Seal,
     /// Recovery keys of an initialization.
     Recovery,
-    /// The creation of new keys for the key holders (rekey).
+    /// New unseal keys of a rekey.
     Rekey,
 }
 

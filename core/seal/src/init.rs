@@ -17,7 +17,7 @@ pub struct InitParams {
 
 /// Keys and seal records that the initialization of a store creates. The caller writes `records` to
 /// the store.
-pub struct Initialized {
+pub struct InitialKeys {
     /// Root key of the barrier.
     pub root_key: RootKey,
     /// Unseal keys that the initialization created. Empty for auto-unseal.
@@ -34,21 +34,16 @@ pub struct Initialized {
 impl InitParams {
     /// Refuses initialization parameters for the other kind of seal. The error lists all of them.
     pub(crate) fn check_applicable(&self, kind: &str, auto: bool) -> Result<()> {
-        let (other, prefix) =
-            if auto { (&self.secret, "secret") } else { (&self.recovery, "recovery") };
-        // The PGP keys for unseal keys have no prefix.
-        let pgp_keys = if auto { "pgp_keys".to_owned() } else { format!("{prefix}_pgp_keys") };
-        let names: Vec<String> = [
-            (other.shares != 0, format!("{prefix}_shares")),
-            (other.threshold != 0, format!("{prefix}_threshold")),
+        let (other, [shares, threshold, pgp_keys]) = if auto {
+            (&self.secret, ["secret_shares", "secret_threshold", "pgp_keys"])
+        } else {
+            (&self.recovery, ["recovery_shares", "recovery_threshold", "recovery_pgp_keys"])
+        };
+        let parameters = [
+            (other.shares != 0, shares),
+            (other.threshold != 0, threshold),
             (!other.pgp_keys.is_empty(), pgp_keys),
-        ]
-        .into_iter()
-        .filter_map(|(given, name)| given.then_some(name))
-        .collect();
-        if names.is_empty() {
-            return Ok(());
-        }
-        Err(Error::NotApplicable { names: names.join(","), kind: kind.to_owned() })
+        ];
+        Error::refuse_parameters(kind, parameters)
     }
 }

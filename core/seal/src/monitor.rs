@@ -23,8 +23,8 @@ use tokio::{
 #[cfg(test)]
 mod tests;
 
-/// Pause between two status calls while a sealed server waits for an unreachable provider. Ten small
-/// requests per second are far below the limits of every KMS, and a short pause lets the server
+/// Pause between two status calls while a sealed server waits for an unreachable provider. Ten
+/// small requests per second are far below the limits of every KMS. A short pause lets the server
 /// unseal itself as soon as the KMS answers.
 const POLL_PERIOD: Duration = Duration::from_millis(100);
 /// Time limit of a status call to a provider that was unreachable. A new connection is faster than
@@ -90,7 +90,7 @@ impl MonitoredSeal {
                 drop(seal);
                 let pause = if is_healthy { checks.interval } else { checks.interval_unhealthy };
                 if timeout(pause, check_now.notified()).await.is_ok() {
-                    // First, the servers use the KMS to unseal themselves.
+                    // The delay leaves the KMS to the servers that now unseal themselves.
                     sleep(CHECK_DELAY).await;
                 }
             }
@@ -146,7 +146,7 @@ impl MonitoredSeal {
                 match self.status(Op::within(POLL_TIMEOUT)).await {
                     Ok(status) if status.healthy => return self.check_now.notify_one(),
                     // A provider that refuses requests gets no additional ones.
-                    Err(error) if !no_answer(&error) => return pending().await,
+                    Err(error) if !is_outage(&error) => return pending().await,
                     Ok(_) | Err(_) => {}
                 }
             }
@@ -155,8 +155,8 @@ impl MonitoredSeal {
     }
 
     /// Notes whether a call to the seal provider got an answer.
-    fn note<T>(&self, result: Result<T>) -> Result<T> {
-        let is_unreachable = result.as_ref().is_err_and(no_answer);
+    fn record_reachability<T>(&self, result: Result<T>) -> Result<T> {
+        let is_unreachable = result.as_ref().is_err_and(is_outage);
         self.is_unreachable.store(is_unreachable, Ordering::Relaxed);
         result
     }
@@ -172,14 +172,14 @@ impl MonitoredSeal {
         if result.is_err() {
             counter!(format!("vault.seal.{call}.error"), "seal" => seal()).increment(1);
         }
-        self.note(result)
+        self.record_reachability(result)
     }
 }
 
 #[async_trait]
 impl Seal for MonitoredSeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
-        self.note(self.provider.status(op).await)
+        self.record_reachability(self.provider.status(op).await)
     }
 
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
@@ -197,6 +197,6 @@ impl Seal for MonitoredSeal {
 
 /// Reports whether a call failed because the provider did not answer, or answered that its service
 /// does not work at present.
-fn no_answer(error: &Error) -> bool {
+fn is_outage(error: &Error) -> bool {
     matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Timeout)
 }

@@ -24,7 +24,7 @@ impl SealName {
         if (1..=NAME_MAX).contains(&name.len()) && name.chars().all(is_valid) {
             Ok(Self(name.to_owned()))
         } else {
-            Err(Error::Name(name.to_owned()))
+            Err(Error::InvalidName(name.to_owned()))
         }
     }
 

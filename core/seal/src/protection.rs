@@ -12,13 +12,14 @@ use tokio::sync::Notify;
 use self::draft::Draft;
 pub use self::{
     change::KeyChange,
-    maintain::{Maintained, NextStep},
+    maintain::{MaintenanceOutcome, NextStep},
 };
 use crate::{
-    Auto, ConfiguredSeal, Error, InitParams, Initialized, Purpose, Quorum, QuorumProgress, Result,
-    SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, UnsealOutcome, Unsealed,
+    AutoSeal, ConfiguredSeal, Error, InitParams, InitialKeys, Purpose, Quorum, QuorumProgress,
+    Result, SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, UnsealOutcome,
+    UnsealedKeys,
     configured::Configuration,
-    records::{RECOVERY_KEY, ROOT_KEY, Record, Records, Recovery},
+    records::{RECOVERY_KEY, Record, Records, Recovery},
     shamir, split, stored,
 };
 
@@ -82,7 +83,7 @@ impl Protection {
     }
 
     /// Creates a set of seals that contains one seal for auto-unseal.
-    pub fn auto(provider: Auto) -> Self {
+    pub fn auto(provider: AutoSeal) -> Self {
         Self::new(vec![ConfiguredSeal::auto(provider)])
     }
 
@@ -157,7 +158,7 @@ impl Protection {
     }
 
     /// Returns the enabled seals that can unseal the server without operators.
-    pub fn providers(&self) -> Vec<(SealName, Auto)> {
+    pub fn providers(&self) -> Vec<(SealName, AutoSeal)> {
         let provider =
             |seal: &ConfiguredSeal| Some((seal.name.clone(), seal.provider.as_ref()?.clone()));
         self.configuration().enabled().filter_map(provider).collect()
@@ -180,14 +181,14 @@ impl Protection {
     /// Returns the configuration of the keys that authorize operations: the unseal keys of a Shamir
     /// seal, or the recovery keys of an auto-unseal. Returns `None` if there are no such keys.
     pub fn authority(&self) -> Option<SealConfig> {
-        self.records().and_then(|records| keys(&records, None).ok())
+        self.records().and_then(|records| key_config(&records, None).ok())
     }
 
     /// Returns the configuration of the keys that operators enter to unseal with this seal, and how
     /// many of them were entered. `None` stands for the main seal.
     pub fn unseal_keys(&self, seal: Option<&SealName>) -> Result<(SealConfig, QuorumProgress)> {
         let records = self.records().ok_or(Error::NotInitialized)?;
-        let keys = keys(&records, seal)?;
+        let keys = key_config(&records, seal)?;
         let state = self.state.lock();
         let quorum =
             state.attempt.quorum.as_ref().filter(|_| state.attempt.keys.as_ref() == Some(&keys));
@@ -207,7 +208,7 @@ impl Protection {
 
     /// Creates a root key and the entries that protect it. Does not write to the store. The other
     /// seals of the configuration get their records from [`maintain`](Self::maintain).
-    pub async fn prepare(&self, params: &InitParams) -> Result<Initialized> {
+    pub async fn prepare(&self, params: &InitParams) -> Result<InitialKeys> {
         let seal = self.configuration().first();
         params.check_applicable(seal.kind(), seal.provider.is_some())?;
         let name = Some(seal.name.clone()).filter(|name| name.as_str() != seal.kind());
@@ -217,7 +218,7 @@ impl Protection {
         let (records, seal_key) = match seal.provider.as_ref() {
             None => {
                 let split = params.secret.check(Purpose::Seal)?;
-                let kek = shamir::fresh_kek();
+                let kek = shamir::generate_key();
                 unseal_keys = split.issue(&kek)?;
                 let blob = shamir::wrap(&kek, &stored::encode(&root_key))?;
                 (Records::new(config(&split), blob.encode_to_vec().into()), Some(kek))
@@ -228,7 +229,7 @@ impl Protection {
                 let blob = blob.encode_to_vec().into();
                 let mut records = Records::new(config(&Split::one()), blob);
                 if let Some(split) = split {
-                    let key = shamir::fresh_kek();
+                    let key = shamir::generate_key();
                     recovery_keys = split.issue(&key)?;
                     let config = SealConfig::new(SHAMIR, &split).with_verifier(&key);
                     let wrapped = match &data_key {
@@ -243,7 +244,7 @@ impl Protection {
         };
         let put = |(key, value): (&str, Option<_>)| Some(Write::Put(key.to_owned(), value?));
         let records = records.entries()?.into_iter().filter_map(put).collect();
-        Ok(Initialized { root_key, unseal_keys, recovery_keys, seal_key, records })
+        Ok(InitialKeys { root_key, unseal_keys, recovery_keys, seal_key, records })
     }
 
     /// Enters an unseal key of a Shamir seal, or a recovery key if the main seal is an auto-unseal.
@@ -260,20 +261,19 @@ impl Protection {
             return Ok(UnsealOutcome::Progress(self.unseal_keys(seal)?.1));
         };
         let records = Records::require(storage).await?;
-        let record = records.entered(seal)?;
+        let record = records.record_to_unseal(seal)?;
         let unsealed = if record.is_shamir() {
             let kek = shamir::combine(&shares)?;
-            let secret = shamir::unwrap(&kek, ROOT_KEY, &record.root_key)?;
-            let root_key = stored::decode(ROOT_KEY, &secret)?;
+            let root_key = record.open_shamir(&kek)?;
             let seal_key = records.is_main(record).then(|| kek.clone());
-            Unsealed { root_key, seal_key, entered: Some(kek) }
+            UnsealedKeys { root_key, seal_key, entered: Some(kek) }
         } else {
             let key = self.verify_recovery_key(&records, &shares).await?;
             let unsealed = match self.is_migrating() {
                 true => self.open_main(&records).await?,
                 false => self.open(&records).await?,
             };
-            Unsealed { entered: Some(key), ..unsealed }
+            UnsealedKeys { entered: Some(key), ..unsealed }
         };
         Ok(UnsealOutcome::Unsealed(unsealed))
     }
@@ -286,7 +286,7 @@ impl Protection {
         key: Secret<Vec<u8>>,
     ) -> Result<Option<Vec<Secret<Vec<u8>>>>> {
         let records = self.records().ok_or(Error::NotInitialized)?;
-        let keys = keys(&records, seal)?;
+        let keys = key_config(&records, seal)?;
         let attempt = &mut self.state.lock().attempt;
         if attempt.keys.as_ref() != Some(&keys) {
             attempt.quorum = None;
@@ -316,8 +316,7 @@ impl Protection {
             let key = split::combine(keys).map_err(|_| Error::RecoveryMismatch)?;
             return draft.verify_recovery_key(&key, &self.configuration()).await;
         }
-        let secret = shamir::unwrap(&shamir::combine(keys)?, ROOT_KEY, &main.root_key)?;
-        let is_correct = stored::decode(ROOT_KEY, &secret)? == transaction.root_key()?;
+        let is_correct = main.open_shamir(&shamir::combine(keys)?)? == transaction.root_key()?;
         if is_correct { Ok(()) } else { Err(Error::InvalidKey) }
     }
 
@@ -343,15 +342,15 @@ impl Protection {
     }
 
     /// Returns the provider of the main seal.
-    fn main_provider(&self, records: &Records) -> Result<Auto> {
+    fn main_provider(&self, records: &Records) -> Result<AutoSeal> {
         let provider = self.configuration().main_provider(records).cloned();
         provider.ok_or_else(|| Error::NotConfigured(records.main.name()))
     }
 }
 
 /// Returns the configuration of the keys that operators enter for a seal.
-fn keys(records: &Records, seal: Option<&SealName>) -> Result<SealConfig> {
-    let record = records.entered(seal)?;
+fn key_config(records: &Records, seal: Option<&SealName>) -> Result<SealConfig> {
+    let record = records.record_to_unseal(seal)?;
     match &records.recovery {
         _ if record.is_shamir() => Ok(record.config.clone()),
         Some(recovery) if records.is_main(record) => Ok(recovery.config.clone()),

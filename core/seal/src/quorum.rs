@@ -21,7 +21,7 @@ pub struct Quorum {
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct QuorumProgress {
     /// Number of different key shares entered so far.
-    pub given: usize,
+    pub entered: usize,
     /// ID of this attempt to collect key shares. Empty before the first share.
     pub nonce: String,
 }
@@ -62,7 +62,7 @@ impl Quorum {
 
     /// Returns the number of key shares that were entered, and the ID of the attempt.
     pub fn progress(&self) -> QuorumProgress {
-        QuorumProgress { given: self.shares.len(), nonce: self.nonce.clone() }
+        QuorumProgress { entered: self.shares.len(), nonce: self.nonce.clone() }
     }
 
     /// Discards all key shares entered so far.

@@ -15,10 +15,11 @@ use std::iter;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use crypto::{RootKey, Secret};
 use plugin_api::{Check, Storage};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-use crate::{BlobInfo, Error, Result, SHAMIR, SealConfig, SealName, stored};
+use crate::{BlobInfo, Error, Result, SHAMIR, SealConfig, SealName, shamir, stored};
 
 pub(crate) const ROOT_KEY: &str = "core/hsm/barrier-unseal-keys";
 const CONFIG: &str = "core/seal-config";
@@ -71,6 +72,11 @@ impl Record {
     pub(crate) fn blob(&self) -> Result<BlobInfo> {
         BlobInfo::decode_stored(ROOT_KEY, &self.root_key)
     }
+
+    /// Decrypts the root key of a Shamir seal with its combined unseal key.
+    pub(crate) fn open_shamir(&self, kek: &Secret<Vec<u8>>) -> Result<RootKey> {
+        stored::decode(ROOT_KEY, &shamir::unwrap(kek, ROOT_KEY, &self.root_key)?)
+    }
 }
 
 impl Records {
@@ -85,14 +91,14 @@ impl Records {
     pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<(Self, Vec<Check>)>> {
         let mut checks = Vec::new();
         let mut get = async |key: &str| -> Result<Option<Bytes>> {
-            let entry = stored::get(storage, key).await?;
+            let entry = storage.get(stored::op(), key).await.map_err(Error::Storage)?;
             checks.push(match &entry {
                 Some(entry) => Check::VersionIs(key.to_owned(), entry.version),
                 None => Check::Absent(key.to_owned()),
             });
             Ok(entry.map(|entry| entry.value))
         };
-        // This is the order of `entries`.
+        // The checks must have the same order as the result of `entries`.
         let root_key = get(ROOT_KEY).await?.unwrap_or_default();
         let Some(config) = get(CONFIG).await? else { return Ok(None) };
         let mut records = Self::new(SealConfig::decode(CONFIG, &config)?, root_key);
@@ -155,7 +161,7 @@ impl Records {
 
     /// Returns the record of the seal whose keys operators enter. `None` stands for the main seal, or
     /// for the Shamir seal that is about to replace it.
-    pub(crate) fn entered(&self, seal: Option<&SealName>) -> Result<&Record> {
+    pub(crate) fn record_to_unseal(&self, seal: Option<&SealName>) -> Result<&Record> {
         let next = || self.others.iter().find(|record| record.becomes_main && record.is_shamir());
         seal.map_or_else(|| Ok(next().unwrap_or(&self.main)), |name| self.find(name))
     }
@@ -163,7 +169,7 @@ impl Records {
     /// Returns the record of the seal with this name.
     pub(crate) fn find(&self, name: &SealName) -> Result<&Record> {
         let found = self.all().find(|record| record.name() == *name);
-        found.ok_or_else(|| Error::Unknown(name.clone()))
+        found.ok_or_else(|| Error::UnknownSeal(name.clone()))
     }
 }
 

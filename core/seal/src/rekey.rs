@@ -11,11 +11,8 @@ use plugin_api::Storage;
 
 use crate::{
     Authorization, Error, KeyChange, Protection, Purpose, Quorum, Result, SHAMIR, SealConfig,
-    ShareOutcome, Split, SplitRequest, split,
+    ShareOutcome, Split, SplitRequest, shamir, split,
 };
-
-/// Length of a combined unseal key and of a recovery key, in bytes.
-const KEY_BYTES: usize = 32;
 
 /// Time for which the new keys of a finished rekey can be requested again.
 const REPEAT_MAX: Duration = Duration::from_secs(600);
@@ -60,7 +57,7 @@ enum Stage {
     /// The rekey waits until the key holders have entered their new keys.
     Verification(Verification),
     /// The rekey's new keys are in effect.
-    Finished(Finished),
+    Finished(FinishedRekey),
 }
 
 #[derive(Clone)]
@@ -72,7 +69,7 @@ struct Verification {
 }
 
 #[derive(Clone)]
-struct Finished {
+struct FinishedRekey {
     last_key: Secret<Vec<u8>>,
     shares: Vec<Secret<Vec<u8>>>,
     since: Instant,
@@ -190,7 +187,7 @@ impl Rekey {
             backup: self.backup,
             requires_verification: self.requires_verification,
             verification_nonce: verification.map_or_else(String::new, |it| it.nonce.clone()),
-            verification_progress: verification.map_or(0, |it| it.quorum.progress().given),
+            verification_progress: verification.map_or(0, |it| it.quorum.progress().entered),
         }
     }
 
@@ -276,7 +273,7 @@ impl Rekey {
         let (shares, change) = match &self.split {
             None => (Vec::new(), KeyChange::RootKey),
             Some(split) => {
-                let new_key = random::secret(KEY_BYTES);
+                let new_key = shamir::generate_key();
                 let shares = split.issue(&new_key)?;
                 if self.requires_verification {
                     let quorum = Quorum::new(split.threshold);
@@ -292,7 +289,7 @@ impl Rekey {
                 (shares, self.change(new_key)?)
             }
         };
-        let finished = Finished { last_key, shares: shares.clone(), since: Instant::now() };
+        let finished = FinishedRekey { last_key, shares: shares.clone(), since: Instant::now() };
         self.stage = Stage::Finished(finished);
         Ok(NewKeys { shares, change: Some(change) })
     }
@@ -301,7 +298,7 @@ impl Rekey {
     fn change(&self, key: Secret<Vec<u8>>) -> Result<KeyChange> {
         let split = self.split.as_ref().ok_or(Error::NoVerification)?;
         let config = SealConfig {
-            // So no two configurations are equal.
+            // The nonce makes this configuration differ from all earlier ones.
             nonce: self.authorization.nonce().to_owned(),
             backup: self.backup,
             ..SealConfig::new(SHAMIR, split)
@@ -324,16 +321,11 @@ impl RekeyRequest {
     /// Refuses rekey parameters that need new key shares. The number of shares and the threshold
     /// are ignored, because existing clients always send them.
     fn check_without_shares(&self, kind: &str) -> Result<()> {
-        let names = [
+        let parameters = [
             (!self.split.pgp_keys.is_empty(), "pgp_keys"),
             (self.backup, "backup"),
             (self.require_verification, "require_verification"),
         ];
-        let names: Vec<&str> =
-            names.into_iter().filter_map(|(given, name)| given.then_some(name)).collect();
-        match names.is_empty() {
-            true => Ok(()),
-            false => Err(Error::NotApplicable { names: names.join(","), kind: kind.to_owned() }),
-        }
+        Error::refuse_parameters(kind, parameters)
     }
 }

@@ -11,7 +11,7 @@ use crate::{BlobInfo, Error, Result, split};
 const KEK_BYTES: usize = 32;
 
 /// Creates a new combined unseal or recovery key.
-pub(crate) fn fresh_kek() -> Secret<Vec<u8>> {
+pub(crate) fn generate_key() -> Secret<Vec<u8>> {
     random::secret(KEK_BYTES)
 }
 

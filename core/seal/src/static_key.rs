@@ -14,15 +14,6 @@ use plugin_api::{
 #[cfg(test)]
 mod tests;
 
-/// Settings of the static seal and the environment variables that override them. `config` applies
-/// these variables.
-pub const STATIC_ENVIRONMENT: [(&str, &str); 4] = [
-    ("current_key_id", "BAO_STATIC_SEAL_CURRENT_KEY_ID"),
-    ("current_key", "BAO_STATIC_SEAL_CURRENT_KEY"),
-    ("previous_key_id", "BAO_STATIC_SEAL_PREVIOUS_KEY_ID"),
-    ("previous_key", "BAO_STATIC_SEAL_PREVIOUS_KEY"),
-];
-
 /// Length of a static key, in bytes.
 const KEY_BYTES: usize = 32;
 /// Maximum size of a file or variable with a key, in bytes.

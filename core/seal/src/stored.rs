@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::{RootKey, Secret};
-use plugin_api::{Entry, Op, Storage};
+use plugin_api::Op;
 
 use crate::{Error, Result};
 
@@ -33,8 +33,4 @@ pub(crate) fn decode(key: &str, plaintext: &Secret<Vec<u8>>) -> Result<RootKey> 
 
 pub(crate) fn op() -> Op {
     Op::within(CALL_TIME_MAX)
-}
-
-pub(crate) async fn get(storage: &dyn Storage, key: &str) -> Result<Option<Entry>> {
-    storage.get(op(), key).await.map_err(Error::Storage)
 }

@@ -9,11 +9,11 @@ pub enum UnsealOutcome {
     /// More unseal keys are needed.
     Progress(QuorumProgress),
     /// The entered unseal keys are complete and correct.
-    Unsealed(Unsealed),
+    Unsealed(UnsealedKeys),
 }
 
 /// Keys of an unsealed store.
-pub struct Unsealed {
+pub struct UnsealedKeys {
     /// Root key of the barrier.
     pub root_key: RootKey,
     /// Key of the main seal, if the main seal has opened the store. The node stores it with

@@ -17,7 +17,7 @@ const KEY: &str = "c7ef4289da90d22c2d581fc93b8d8e753711299721460733b08157d1ebff2
 const NEXT: &str = "0123456789abcdefghijklmnopqrstuv";
 
 /// Static seal with key rotation, or with an injected fault.
-struct Static {
+struct StaticFactory {
     fault: Option<Fault>,
     rotated: Mutex<bool>,
 }
@@ -25,7 +25,7 @@ struct Static {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Fault {
     /// The faulty seal returns the same blob for the same secret.
-    Repeats,
+    RepeatsBlob,
     /// The faulty seal returns the ciphertext if unwrapping fails.
     GivesGarbage,
     /// The faulty seal ignores short additional data.
@@ -33,9 +33,9 @@ enum Fault {
     /// The faulty seal returns a key ID that differs from the status.
     NamesAnotherKey,
     /// The faulty seal reveals the secret in an error message.
-    Tells,
+    LeaksSecret,
     /// The faulty seal truncates long secrets.
-    Cuts,
+    Truncates,
 }
 
 async fn open(settings: &[(&str, &str)]) -> Result<Arc<dyn Seal>> {
@@ -46,7 +46,7 @@ async fn open(settings: &[(&str, &str)]) -> Result<Arc<dyn Seal>> {
 }
 
 #[async_trait]
-impl Factory for Static {
+impl Factory for StaticFactory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
         let rotated = *self.rotated.lock();
         let one = [("current_key_id", "one"), ("current_key", KEY)];
@@ -59,7 +59,7 @@ impl Factory for Static {
         let inner = open(if rotated { &two } else { &one }).await?;
         Ok(match self.fault {
             None => inner,
-            Some(fault) => Arc::new(Faulty { inner, fault, kept: Mutex::default() }),
+            Some(fault) => Arc::new(FaultySeal { inner, fault, wrap_calls: Mutex::default() }),
         })
     }
 
@@ -103,17 +103,17 @@ const CIPHERTEXT: &str = "b471c529ce34c681de97925cf47eda33e318390a45043a4497ca3e
 const NONCE: &str = "000102030405060708090a0b";
 
 /// A secret, its additional data, and the blob that the test seal has created from them.
-type Kept = (Vec<u8>, Vec<u8>, Blob);
+type WrapCall = (Vec<u8>, Vec<u8>, Blob);
 
 /// Seal with an injected fault.
-struct Faulty {
+struct FaultySeal {
     inner: Arc<dyn Seal>,
     fault: Fault,
-    kept: Mutex<Vec<Kept>>,
+    wrap_calls: Mutex<Vec<WrapCall>>,
 }
 
 #[async_trait]
-impl Seal for Faulty {
+impl Seal for FaultySeal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         self.inner.status(op).await
     }
@@ -121,10 +121,10 @@ impl Seal for Faulty {
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
         let secret = plaintext.expose();
         let found =
-            self.kept.lock().iter().find(|kept| kept.0 == *secret && kept.1 == aad).cloned();
+            self.wrap_calls.lock().iter().find(|call| call.0 == *secret && call.1 == aad).cloned();
         match (self.fault, found) {
-            (Fault::Repeats, Some((_, _, blob))) => return Ok(blob),
-            (Fault::Tells, _) if secret.len() > 1 << 16 => {
+            (Fault::RepeatsBlob, Some((_, _, blob))) => return Ok(blob),
+            (Fault::LeaksSecret, _) if secret.len() > 1 << 16 => {
                 let begin: Vec<u8> = secret.iter().copied().take(64).collect();
                 let message = format!("cannot wrap {begin:?}");
                 return Err(Error::new(ErrorKind::TooLarge, message));
@@ -132,7 +132,7 @@ impl Seal for Faulty {
             _ => (),
         }
         let cut = match self.fault {
-            Fault::Cuts => secret.iter().copied().take(1_000).collect(),
+            Fault::Truncates => secret.iter().copied().take(1_000).collect(),
             _ => secret.clone(),
         };
         let aad = if self.fault == Fault::BindsSometimes && aad.len() < 4 { b"" } else { aad };
@@ -140,7 +140,7 @@ impl Seal for Faulty {
         if self.fault == Fault::NamesAnotherKey {
             blob.key_id = "another".into();
         }
-        self.kept.lock().push((secret.clone(), aad.to_vec(), blob.clone()));
+        self.wrap_calls.lock().push((secret.clone(), aad.to_vec(), blob.clone()));
         Ok(blob)
     }
 
@@ -155,7 +155,7 @@ impl Seal for Faulty {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_static_seal_conforms() {
-    let report = all(&Static { fault: None, rotated: Mutex::new(false) }).await;
+    let report = all(&StaticFactory { fault: None, rotated: Mutex::new(false) }).await;
     println!("{report}");
     report.assert_ok();
 }
@@ -164,16 +164,17 @@ async fn the_static_seal_conforms() {
 async fn check(fault: Fault, id: &str) {
     let mut options = Options::from_environment();
     options.only = vec![id.to_owned()];
-    let report = run(&Static { fault: Some(fault), rotated: Mutex::new(false) }, &options).await;
+    let report =
+        run(&StaticFactory { fault: Some(fault), rotated: Mutex::new(false) }, &options).await;
     assert_eq!(report.failures().count(), 1, "{fault:?} in {id}: {report}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn suite_detects_faulty_seals() {
-    check(Fault::Repeats, "K02").await;
+    check(Fault::RepeatsBlob, "K02").await;
     check(Fault::GivesGarbage, "K03").await;
     check(Fault::BindsSometimes, "K04").await;
     check(Fault::NamesAnotherKey, "K05").await;
-    check(Fault::Tells, "K10").await;
-    check(Fault::Cuts, "K01").await;
+    check(Fault::LeaksSecret, "K10").await;
+    check(Fault::Truncates, "K01").await;
 }

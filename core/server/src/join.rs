@@ -25,11 +25,11 @@ const REQUEST_KEYS: [&str; 6] = [
 ];
 /// JSON fields of a join request that clients always send, although they have a meaning only with
 /// `auto_join`.
-const SEARCH_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
+const AUTO_JOIN_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 
 /// Returns how this server joins a cluster.
 pub(crate) fn settings(config: &Config) -> JoinSettings {
-    let mut settings = JoinSettings { requested, ..JoinSettings::default() };
+    let mut settings = JoinSettings { requested: requested_target, ..JoinSettings::default() };
     if let Some(raft) = &config.raft {
         let target = |block: &RetryJoin| target(block.clone(), raft.retry_join_as_non_voter);
         settings.targets = raft.retry_join.iter().map(target).collect();
@@ -38,11 +38,11 @@ pub(crate) fn settings(config: &Config) -> JoinSettings {
 }
 
 /// Returns the cluster to join, as a client's join request describes it.
-fn requested(request: &JoinRequest) -> Result<JoinTarget> {
+fn requested_target(request: &JoinRequest) -> Result<JoinTarget> {
     let host = request.cluster.get("auto_join").and_then(Value::as_str).unwrap_or_default();
-    let search_keys = SEARCH_KEYS.iter().filter(|_| !host.is_empty());
+    let auto_join_keys = AUTO_JOIN_KEYS.iter().filter(|_| !host.is_empty());
     let member = |key: &&str| Some(((*key).to_owned(), request.cluster.get(*key)?.clone()));
-    let block: Data = REQUEST_KEYS.iter().chain(search_keys).filter_map(member).collect();
+    let block: Data = REQUEST_KEYS.iter().chain(auto_join_keys).filter_map(member).collect();
     let block = RetryJoin::from_json(&Value::Object(block).to_string()).map_err(Error::invalid)?;
     Ok(target(block, request.non_voter))
 }

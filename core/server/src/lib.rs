@@ -2,12 +2,12 @@
 //!
 //! [`run`] does everything: it loads the configuration, opens the providers, starts the node and
 //! its HTTP listeners, and waits. [`ServerOptions`] holds the options of the start, including
-//! [`DevOptions`] for a development server. SIGHUP reloads certificates, audit files, plugins and
-//! the log level; SIGTERM and SIGINT stop the server. This crate prints nothing: a failed start is
-//! an [`Error`], and everything else goes to the log.
+//! [`DevOptions`] for a development server. SIGHUP reloads certificates, audit files, plugins,
+//! seals and the log level; SIGTERM and SIGINT stop the server. This crate prints nothing: a failed
+//! start is an [`Error`], and everything else goes to the log.
 //!
 //! Start reading in `lifecycle`. `setup` opens storage and seal, `dev` prepares a development
-//! server, `join` reaches the cluster that a new node joins, and `providers` lists the providers
+//! server, and `join` reaches the cluster that a new node joins. `providers` lists the providers
 //! that are linked into the binary.
 
 mod allocator;

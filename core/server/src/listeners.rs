@@ -9,10 +9,13 @@ use api::{
 use cluster::PeerTransport;
 use config::Config;
 
-use crate::error::{Error, Result};
+use crate::{
+    error::{Error, Result},
+    process,
+};
 
-/// Version that the API reports. Clients enable features by Vault's version; ours is the build
-/// part.
+/// Version that the API reports. Clients enable features by Vault's version, so our own version is
+/// only the build metadata after `+`.
 pub(crate) const VERSION: &str = concat!("1.21.4+strongroom.", env!("CARGO_PKG_VERSION"));
 
 /// Time that a standby needs to become active after it has got the HA lock.
@@ -24,8 +27,7 @@ pub(crate) fn shared_state(config: &Config, open_files: u64, lock_ttl: Duration)
     let limits = config.listeners.iter().map(|listener| &listener.limits);
     SharedState {
         build: BuildInfo { version: VERSION.into(), ..BuildInfo::default() },
-        ui: false,
-        hostname: config.enable_response_header_hostname.then(hostname).flatten(),
+        hostname: config.enable_response_header_hostname.then(process::hostname),
         connections: Arc::new(Connections::for_open_files(open_files)),
         memory: Arc::new(MemoryBudget::for_requests(limits)),
         forwarder: Arc::new(Forwarder::new(lock_ttl + ACTIVATION_MAX)),
@@ -43,7 +45,7 @@ pub(crate) async fn bind(
     for listener in &config.listeners {
         let opened = Listener::bind(ListenerSettings::from(listener), shared.clone()).await;
         bound.push(opened.map_err(|error| match (flag, &error) {
-            (Some(flag), api::Error::Occupied { address, .. }) => Error::new(format!(
+            (Some(flag), api::Error::AddressInUse { address, .. }) => Error::new(format!(
                 "{flag}: another process uses {address}; stop it, or give another address"
             )),
             (Some(flag), _) => Error::new(format!("{flag}: {error}")),
@@ -87,9 +89,4 @@ pub(crate) async fn open_cluster_ports(
         return Err(Error::at(&config.storage.location, problem));
     }
     Ok(ports)
-}
-
-/// Returns the host name of this machine.
-pub(crate) fn hostname() -> Option<String> {
-    rustix::system::uname().nodename().to_str().ok().map(str::to_owned)
 }

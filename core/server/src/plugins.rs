@@ -80,9 +80,9 @@ pub(crate) async fn reload(runtime: &Runtime, config: &Config) {
         let settings = stanza_using(config, &spec).map(|stanza| Settings::new(stanza.flat()));
         ReloadRequest { spec, settings }
     });
-    for done in runtime.reload(wanted.collect()).await {
-        let (kind, plugin) = (done.kind, done.name);
-        match done.outcome {
+    for result in runtime.reload(wanted.collect()).await {
+        let (kind, plugin) = (result.kind, result.name);
+        match result.outcome {
             Ok(Change::None) => (),
             Ok(Change::Loaded) => {
                 tracing::info!(%kind, plugin, "plugin loaded, but no stanza uses it")

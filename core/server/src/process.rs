@@ -98,7 +98,7 @@ impl Drop for PidFile<'_> {
     }
 }
 
-/// Returns the host name of this machine, as clients see it in the list of nodes.
+/// Returns the host name of this machine.
 pub(crate) fn hostname() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }

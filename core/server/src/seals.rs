@@ -3,7 +3,7 @@
 use config::{Config, SealStanza};
 use plugin_api::Settings;
 use plugin_host::Runtime;
-use seal::{Auto, ConfiguredSeal, HealthChecks, SHAMIR, SealName, WrapMode};
+use seal::{AutoSeal, ConfiguredSeal, HealthChecks, SHAMIR, SealName, WrapMode};
 
 use crate::{
     error::{Error, Result},
@@ -30,16 +30,16 @@ pub(crate) async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<Confi
     Ok(seals)
 }
 
-async fn provider(plugins: &Runtime, seal: &SealStanza) -> Result<Auto> {
+async fn provider(plugins: &Runtime, seal: &SealStanza) -> Result<AutoSeal> {
     let stanza = &seal.stanza;
     let opened = plugins.seal(&stanza.label, Settings::new(stanza.flat())).await;
     let opened = opened.map_err(|error| open_error(stanza, &error))?;
-    // As in Vault, which must be able to unwrap the keys.
+    // The wrap modes are those of Vault, so that Vault can unwrap the keys, too.
     let wrapping = match stanza.label.as_str() {
         "awskms" | "azurekeyvault" => WrapMode::Envelope,
         _ => WrapMode::Direct,
     };
-    let auto = Auto::named(&seal.name, &stanza.label, opened, wrapping);
+    let auto = AutoSeal::named(&seal.name, &stanza.label, opened, wrapping);
     if let Some(checks) = seal.health_checks.filter(|_| !seal.disabled) {
         let config::HealthChecks { interval, interval_unhealthy, timeout } = checks;
         auto.watch(HealthChecks { interval, interval_unhealthy, timeout });

@@ -33,7 +33,7 @@ use crate::{
 /// can become active after this time.
 pub(crate) const LOCK_TTL: Duration = Duration::from_secs(10);
 /// Time between two attempts to open a provider whose service cannot be reached.
-const OPEN_PERIOD: Duration = Duration::from_secs(1);
+const OPEN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Opens storage and seal, and starts a node. Also returns the storage, which the caller must close
 /// when the server stops. A clustered storage reaches its other nodes through `peers`.
@@ -118,7 +118,7 @@ where
             );
             is_logged = true;
         }
-        sleep(OPEN_PERIOD).await;
+        sleep(OPEN_RETRY_INTERVAL).await;
     }
 }
 
@@ -178,7 +178,7 @@ fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> N
         ttls: SystemTtls { default: config.default_lease_ttl, max: config.max_lease_ttl },
         storage_kind: config.storage.label.clone(),
         join: join::settings(config),
-        audit_devices: config.audit.iter().map(declared).collect(),
+        audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
         sys: SysSettings { raw: config.raw_storage_endpoint },
         sanitized_config: sanitized(config),
@@ -248,7 +248,7 @@ fn raw(status: u16, content_type: &str, body: String) -> Raw {
     Raw { status, content_type: content_type.to_owned(), body: Bytes::from(body) }
 }
 
-fn declared(stanza: &config::AuditStanza) -> DeclaredDevice {
+fn declared_device(stanza: &config::AuditStanza) -> DeclaredDevice {
     DeclaredDevice {
         name: stanza.path.clone(),
         device: DeviceOptions {

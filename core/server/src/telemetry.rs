@@ -7,9 +7,9 @@ use tokio::task::JoinHandle;
 
 use crate::error::{Error, Result};
 
-/// Interval at which the durations recorded for metrics are aggregated. Without it, they fill the
+/// Interval at which the durations recorded for metrics are aggregated. Otherwise they fill the
 /// memory between two scrapes.
-const UPKEEP: Duration = Duration::from_secs(5);
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Handle to the metrics recorder; cheap to clone.
 #[derive(Clone)]
@@ -30,7 +30,7 @@ impl Telemetry {
     pub(crate) fn upkeep(&self) -> JoinHandle<()> {
         let handle = self.handle.clone();
         tokio::spawn(async move {
-            let mut ticks = tokio::time::interval(UPKEEP);
+            let mut ticks = tokio::time::interval(UPKEEP_INTERVAL);
             loop {
                 ticks.tick().await;
                 handle.run_upkeep();

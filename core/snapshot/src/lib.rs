@@ -28,7 +28,7 @@ mod writer;
 pub use crate::{
     error::{Error, Result},
     reader::{Summary, read},
-    writer::{Ended, Writer},
+    writer::{PendingArchive, Writer},
 };
 
 const META: &str = "meta.json";

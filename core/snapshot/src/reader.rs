@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader, Read, Seek, SeekFrom, Take},
+    io::{self, BufReader, Read, Seek, Take},
 };
 
 use bytes::Bytes;
@@ -46,7 +46,7 @@ struct Meta {
 }
 
 /// Reader that computes the checksum of everything that is read.
-struct Hashing<R> {
+struct HashingReader<R> {
     input: Take<R>,
     hash: Sha256,
 }
@@ -58,20 +58,20 @@ pub fn read(
     mut take: impl FnMut(String, Bytes) -> Result<()>,
 ) -> Result<Summary> {
     let bytes_max = archive.metadata()?.len().saturating_mul(EXPANSION_MAX);
-    archive.seek(SeekFrom::Start(0))?;
+    archive.rewind()?;
     let mut input = BufReader::new(MultiGzDecoder::new(BufReader::new(archive)));
-    let meta = small_member(&mut input, META)?;
+    let meta = read_small_file(&mut input, META)?;
     let Meta { index, term } = serde_json::from_slice(&meta)
         .map_err(|error| Error::Invalid(format!("{META} is malformed: {error}")))?;
-    let bytes = member(&mut input, STATE)?;
+    let bytes = read_header(&mut input, STATE)?;
     if bytes > bytes_max {
         let reason = format!("it expands to more than {EXPANSION_MAX} times its size");
         return Err(Error::Invalid(reason));
     }
-    let mut state = Hashing { input: input.by_ref().take(bytes), hash: Sha256::new() };
+    let mut state = HashingReader { input: input.by_ref().take(bytes), hash: Sha256::new() };
     let (mut entries, mut last) = (0, String::new());
     while state.input.limit() > 0 {
-        let StoredEntry { key, value } = entry(&mut state)?;
+        let StoredEntry { key, value } = read_entry(&mut state)?;
         check_key(&key).map_err(|error| Error::Invalid(error.to_string()))?;
         if key <= last {
             return Err(Error::invalid("its entries are not in the order of their keys"));
@@ -82,10 +82,10 @@ pub fn read(
     }
     let checksums = checksums(&crypto::sha256(&meta), &state.hash.finish());
     skip(&mut input, tar::padding(bytes))?;
-    let listed = small_member(&mut input, CHECKSUMS)?;
+    let listed = read_small_file(&mut input, CHECKSUMS)?;
     let sealed = match tar::next_file(&mut input)? {
         None => Vec::new(),
-        Some((name, size)) if name == SEALED_CHECKSUMS => content(&mut input, size)?,
+        Some((name, size)) if name == SEALED_CHECKSUMS => read_content(&mut input, size)?,
         Some((name, _)) => return Err(Error::Invalid(format!("it contains the file {name:?}"))),
     };
     // The decompressor finds a missing end only if everything is read.
@@ -108,7 +108,7 @@ impl Summary {
     }
 }
 
-impl<R: Read> Read for Hashing<R> {
+impl<R: Read> Read for HashingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(buffer)?;
         self.hash.update(buffer.get(..count).unwrap_or_default());
@@ -117,40 +117,40 @@ impl<R: Read> Read for Hashing<R> {
 }
 
 /// Reads the header of a file in the archive, which must have this name. Returns its size.
-fn member(input: &mut impl Read, name: &str) -> Result<u64> {
+fn read_header(input: &mut impl Read, name: &str) -> Result<u64> {
     match tar::next_file(input)? {
         Some((found, size)) if found == name => Ok(size),
         _ => Err(Error::Invalid(format!("the file {name} is missing in it"))),
     }
 }
 
-fn small_member(input: &mut impl Read, name: &str) -> Result<Vec<u8>> {
-    let size = member(input, name)?;
-    content(input, size)
+fn read_small_file(input: &mut impl Read, name: &str) -> Result<Vec<u8>> {
+    let size = read_header(input, name)?;
+    read_content(input, size)
 }
 
 /// Reads the content of a small file in the snapshot archive.
-fn content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
+fn read_content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     if size > SMALL_BYTES_MAX {
         return Err(Error::invalid("it contains a file that is too large"));
     }
-    let content = exactly(input, size)?;
+    let content = read_bytes(input, size)?;
     skip(input, tar::padding(size))?;
     Ok(content)
 }
 
-fn entry(input: &mut impl Read) -> Result<StoredEntry> {
-    let size = length(input)?;
+fn read_entry(input: &mut impl Read) -> Result<StoredEntry> {
+    let size = read_varint(input)?;
     if size > ENTRY_BYTES_MAX {
         return Err(Error::invalid("it contains an entry that is too large"));
     }
-    let message = exactly(input, size)?;
+    let message = read_bytes(input, size)?;
     StoredEntry::decode(Bytes::from(message))
         .map_err(|error| Error::Invalid(format!("an entry is malformed: {error}")))
 }
 
 /// Reads the length of a snapshot entry, which is a varint with 7 bits in each byte.
-fn length(input: &mut impl Read) -> Result<u64> {
+fn read_varint(input: &mut impl Read) -> Result<u64> {
     let mut length = 0;
     for shift in (0..64).step_by(7) {
         let mut byte = [0];
@@ -164,7 +164,7 @@ fn length(input: &mut impl Read) -> Result<u64> {
     Err(Error::invalid("the length of an entry is malformed"))
 }
 
-fn exactly(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
+fn read_bytes(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     let mut content = Vec::new();
     input.take(size).read_to_end(&mut content)?;
     if content.len() as u64 == size { Ok(content) } else { Err(Error::invalid("it is incomplete")) }

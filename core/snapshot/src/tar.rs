@@ -42,7 +42,7 @@ pub(crate) fn header(name: &str, size: u64, modified: u64) -> Vec<u8> {
         }
         block
     };
-    // The sum counts its own field as spaces.
+    // The header's checksum is computed with spaces in the checksum field.
     let sum: u32 = build("        ").into_iter().map(u32::from).sum();
     build(&format!("{sum:06o}\0 "))
 }
@@ -61,7 +61,7 @@ pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> 
         let mut block = [0; BLOCK];
         input.read_exact(&mut block)?;
         let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
-        let size = number(field(124, 136)).ok_or_else(|| Error::invalid("it is damaged"))?;
+        let size = parse_number(field(124, 136)).ok_or_else(|| Error::invalid("it is damaged"))?;
         match field(156, 157) {
             _ if block == [0; BLOCK] => return Ok(None),
             // Go's library writes the sizes of large files into an extended header.
@@ -81,7 +81,8 @@ pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> 
     }
 }
 
-fn number(field: &[u8]) -> Option<u64> {
+/// Parses a number in a tar header, which is octal text or binary.
+fn parse_number(field: &[u8]) -> Option<u64> {
     match field.split_first_chunk::<4>() {
         Some(([0x80, 0, 0, 0], binary)) => Some(u64::from_be_bytes(binary.try_into().ok()?)),
         _ => {

@@ -2,7 +2,7 @@
 
 use std::{
     fs::File,
-    io::{BufWriter, Seek, SeekFrom, Write},
+    io::{BufWriter, Seek, Write},
     time::SystemTime,
 };
 
@@ -21,7 +21,7 @@ const META_BYTES: usize = tar::BLOCK;
 const FRONT_BYTES: u16 = 3 * 512;
 /// Header of a gzip file without a name and time.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
-/// Size of the gzip headers and trailer that [`stored`] adds to its content, in bytes.
+/// Size of the gzip headers and trailer that [`gzip_uncompressed`] adds to its content, in bytes.
 const GZIP_OVERHEAD: usize = GZIP_HEADER.len() + 5 + 8;
 
 /// Writes the entries of a snapshot.
@@ -40,7 +40,7 @@ pub struct Writer {
 }
 
 /// A snapshot archive that has all entries, but no encrypted checksums yet.
-pub struct Ended {
+pub struct PendingArchive {
     output: GzEncoder<BufWriter<File>>,
     now: u64,
     front: Vec<u8>,
@@ -68,9 +68,9 @@ impl Writer {
     }
 
     /// Ends the snapshot's list of entries, and computes the checksums.
-    pub fn end(self) -> Result<Ended> {
+    pub fn end(self) -> Result<PendingArchive> {
         let Self { mut output, index, term, now, bytes, hash } = self;
-        fill(&mut output, bytes)?;
+        write_padding(&mut output, bytes)?;
         let meta = json!({
             "Version": 1,
             "ID": "bolt-snapshot",
@@ -85,12 +85,12 @@ impl Writer {
         let [of_meta, of_state] = checksums(&crypto::sha256(&meta), &hash.finish());
         let headers = [(META, META_BYTES as u64), (STATE, bytes)];
         let [first, second] = headers.map(|(name, size)| tar::header(name, size, now));
-        let front = stored(&[first, meta, second].concat());
-        Ok(Ended { output, now, front, checksums: format!("{of_meta}\n{of_state}\n") })
+        let front = gzip_uncompressed(&[first, meta, second].concat());
+        Ok(PendingArchive { output, now, front, checksums: format!("{of_meta}\n{of_state}\n") })
     }
 }
 
-impl Ended {
+impl PendingArchive {
     /// Returns the snapshot's checksums that the seal must encrypt.
     pub fn checksums(&self) -> &str {
         &self.checksums
@@ -104,25 +104,25 @@ impl Ended {
             let size = content.len() as u64;
             output.write_all(&tar::header(name, size, now))?;
             output.write_all(content)?;
-            fill(&mut output, size)?;
+            write_padding(&mut output, size)?;
         }
         output.write_all(&[0; 2 * tar::BLOCK])?;
         let mut file = output.finish()?.into_inner().map_err(|error| error.into_error())?;
-        file.seek(SeekFrom::Start(0))?;
+        file.rewind()?;
         file.write_all(&front)?;
-        file.seek(SeekFrom::Start(0))?;
+        file.rewind()?;
         Ok(file)
     }
 }
 
 /// Writes zeros after a file of this size, up to the next tar header.
-fn fill(output: &mut impl Write, size: u64) -> Result<()> {
+fn write_padding(output: &mut impl Write, size: u64) -> Result<()> {
     let zeros = vec![0; usize::try_from(tar::padding(size)).unwrap_or(0)];
     Ok(output.write_all(&zeros)?)
 }
 
 /// Wraps `content`, which must be [`FRONT_BYTES`] long, in a gzip file without compression.
-fn stored(content: &[u8]) -> Vec<u8> {
+fn gzip_uncompressed(content: &[u8]) -> Vec<u8> {
     let mut crc = Crc::new();
     crc.update(content);
     let mut file = GZIP_HEADER.to_vec();

@@ -9,6 +9,7 @@
 //! - A write with an unknown outcome may take effect later, so its key is not cached for a while.
 
 use std::{
+    cmp::Reverse,
     hash::{BuildHasher, RandomState},
     sync::Arc,
     time::Duration,
@@ -62,14 +63,13 @@ struct Counters {
 
 /// Guard for storage writes that the cache tracks while they run. If this guard is dropped before
 /// [`settle`](Self::settle), their outcome is unknown.
-struct Writing<'a> {
+struct WriteGuard<'a> {
     cache: &'a Cache,
-    keys: Vec<Written<'a>>,
-    settled: bool,
+    keys: Vec<TrackedKey<'a>>,
 }
 
 /// A storage key whose running write the cache tracks.
-struct Written<'a> {
+struct TrackedKey<'a> {
     shard: &'a Shard,
     hash: u64,
     key: &'a str,
@@ -140,29 +140,24 @@ impl Cache {
         self.shards.get(index).map(|shard| (shard, hash))
     }
 
-    fn may_hold(&self, key: &str) -> bool {
+    fn is_cacheable(&self, key: &str) -> bool {
         !self.excluded.iter().any(|prefix| key.starts_with(prefix))
     }
 
     /// Registers the start of storage writes with the cache. Their keys are not cached until the
     /// writes have ended.
-    fn begin<'a>(&'a self, writes: &'a [Write]) -> Writing<'a> {
-        let mut keys: Vec<_> = writes.iter().map(Write::key).zip(0..).collect();
+    fn begin<'a>(&'a self, writes: &'a [Write]) -> WriteGuard<'a> {
+        let mut keys: Vec<(&str, usize)> = writes.iter().map(Write::key).zip(0..).collect();
         // If a key is written several times, the last write counts.
-        keys.sort_unstable();
-        keys.dedup_by(|later, kept| {
-            later.0 == kept.0 && {
-                std::mem::swap(later, kept);
-                true
-            }
-        });
+        keys.sort_unstable_by_key(|&(key, index)| (key, Reverse(index)));
+        keys.dedup_by_key(|&mut (key, _)| key);
         let written = |(key, index): (&'a str, usize)| {
             let (shard, hash) = self.shard(key)?;
             shard.begin(hash, key);
-            Some(Written { shard, hash, key, index })
+            Some(TrackedKey { shard, hash, key, index })
         };
         let keys = keys.into_iter().filter_map(written).collect();
-        Writing { cache: self, keys, settled: false }
+        WriteGuard { cache: self, keys }
     }
 }
 
@@ -181,11 +176,11 @@ impl Storage for Cache {
                 self.counters.hit.increment(1);
                 Ok(entry)
             }
-            Lookup::Miss(ticket) => {
+            Lookup::Miss(version) => {
                 self.counters.miss.increment(1);
                 let entry = self.inner.get(op, key).await?;
-                if self.may_hold(key) {
-                    shard.install(hash, key, entry.clone(), ticket);
+                if self.is_cacheable(key) {
+                    shard.install(hash, key, entry.clone(), version);
                 }
                 Ok(entry)
             }
@@ -201,9 +196,9 @@ impl Storage for Cache {
             [Write::Delete(_)] => self.counters.delete.increment(1),
             _ => self.counters.write.increment(1),
         }
-        let writing = self.begin(writes);
+        let guard = self.begin(writes);
         let result = self.inner.apply(op, checks, writes).await;
-        writing.settle(writes, &result);
+        guard.settle(writes, &result);
         if result.is_err() {
             // The checks may come from outdated cache entries. A retry must read the stored values.
             checks.iter().for_each(|check| self.forget(check.key()));
@@ -229,20 +224,19 @@ impl Storage for Cache {
     }
 }
 
-// === impl Writing ===
+// === impl WriteGuard ===
 
-impl Writing<'_> {
+impl WriteGuard<'_> {
     /// Updates the cache with the result of the storage writes.
     fn settle(mut self, writes: &[Write], result: &Result<Vec<Version>>) {
-        self.settled = true;
-        for Written { shard, hash, key, index } in std::mem::take(&mut self.keys) {
+        for TrackedKey { shard, hash, key, index } in std::mem::take(&mut self.keys) {
             let outcome = match result {
-                Ok(versions) if self.cache.may_hold(key) => {
+                Ok(versions) if self.cache.is_cacheable(key) => {
                     outcome(writes.get(index), versions.get(index))
                 }
-                Ok(_) => Outcome::Gone,
+                Ok(_) => Outcome::Uncacheable,
                 Err(Error { maybe_applied: true, .. }) => Outcome::Unknown,
-                Err(_) => Outcome::Gone,
+                Err(_) => Outcome::Uncacheable,
             };
             shard.end(hash, key, outcome);
         }
@@ -257,16 +251,15 @@ fn outcome(write: Option<&Write>, version: Option<&Version>) -> Outcome {
         (Some(Write::Put(_, value)), Some(&version)) => {
             Outcome::Written(Entry { value: value.clone(), version })
         }
-        _ => Outcome::Gone,
+        _ => Outcome::Uncacheable,
     }
 }
 
-impl Drop for Writing<'_> {
+impl Drop for WriteGuard<'_> {
     fn drop(&mut self) {
-        if !self.settled {
-            for Written { shard, hash, key, .. } in &self.keys {
-                shard.end(*hash, key, Outcome::Unknown);
-            }
+        // `settle` leaves no keys.
+        for TrackedKey { shard, hash, key, .. } in &self.keys {
+            shard.end(*hash, key, Outcome::Unknown);
         }
     }
 }

@@ -22,7 +22,7 @@ mod group;
 mod tests;
 
 /// Default time after which queued batches no longer wait for a slow storage call.
-const PATIENCE: Duration = Duration::from_millis(50);
+const SLOW_CALL_WAIT: Duration = Duration::from_millis(50);
 
 /// A storage that writes concurrent batches together.
 pub struct GroupCommit {
@@ -33,13 +33,13 @@ struct Shared {
     inner: Arc<dyn Storage>,
     capabilities: Capabilities,
     /// Time after which queued write batches stop waiting for a slow storage call to end.
-    patience: Duration,
+    slow_call_wait: Duration,
     queue: Mutex<Queue>,
 }
 
 struct Queue {
     /// Number of running storage calls that new write batches wait for. A call no longer counts
-    /// once it has run longer than `patience`.
+    /// once it has run longer than `slow_call_wait`.
     in_flight: usize,
     waiting: Vec<Batch>,
     /// Maximum number of write batches in the next group commit.
@@ -56,14 +56,14 @@ impl GroupCommit {
     /// Adds group commit to a storage. For a storage without atomic batches, each call is passed on
     /// at once.
     pub fn new(inner: Arc<dyn Storage>) -> Self {
-        Self::with_patience(inner, PATIENCE)
+        Self::with_slow_call_wait(inner, SLOW_CALL_WAIT)
     }
 
-    fn with_patience(inner: Arc<dyn Storage>, patience: Duration) -> Self {
+    fn with_slow_call_wait(inner: Arc<dyn Storage>, slow_call_wait: Duration) -> Self {
         let capabilities = inner.capabilities();
         let queue = Queue { in_flight: 0, waiting: Vec::new(), group_max: usize::MAX };
         let queue = Mutex::new(queue);
-        Self { shared: Arc::new(Shared { inner, capabilities, patience, queue }) }
+        Self { shared: Arc::new(Shared { inner, capabilities, slow_call_wait, queue }) }
     }
 }
 
@@ -83,7 +83,7 @@ impl Storage for GroupCommit {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         if let Some(result) = self.shared.enqueue(op, checks, writes) {
-            return result.await.unwrap_or_else(|_dropped| Err(cut_off()));
+            return result.await.unwrap_or_else(|_dropped| Err(interrupted()));
         }
         let mut call = self.shared.inner.apply(op, checks, writes);
         // A storage in memory completes the call at once. Then no other batch has to wait.
@@ -114,7 +114,7 @@ impl Storage for GroupCommit {
 }
 
 /// Returns the error for a write batch whose group commit ended without a result.
-fn cut_off() -> Error {
+fn interrupted() -> Error {
     Error::new(ErrorKind::Cancelled, "the write was interrupted, so its outcome is unknown")
         .maybe_applied()
 }
@@ -188,7 +188,7 @@ impl InFlightGuard {
     /// meantime.
     async fn run<T>(self, call: impl Future<Output = T>) -> (Self, T) {
         let mut call = pin!(call);
-        if let Ok(result) = timeout(self.0.patience, call.as_mut()).await {
+        if let Ok(result) = timeout(self.0.slow_call_wait, call.as_mut()).await {
             return (self, result);
         }
         let shared = Arc::clone(&self.0);

@@ -49,10 +49,7 @@ impl Limits {
     /// and the call.
     async fn run<T>(&self, op: Op, effect: Effect, call: Call<'_, T>) -> Result<T> {
         let _permit = self.permit(op).await?;
-        match timeout_at(Instant::from_std(op.deadline), call).await {
-            Ok(result) => result,
-            Err(_elapsed) => Err(timed_out(effect)),
-        }
+        with_deadline(op, effect, call).await
     }
 
     async fn permit(&self, op: Op) -> Result<SemaphorePermit<'_>> {
@@ -74,12 +71,16 @@ impl Limits {
     }
 }
 
-fn timed_out(effect: Effect) -> Error {
-    let error = Error::new(ErrorKind::Timeout, "the storage did not answer within the deadline");
-    match effect {
-        Effect::Reads => error,
-        Effect::Writes => error.maybe_applied(),
-    }
+/// Runs a storage call, and fails with a timeout at its deadline.
+async fn with_deadline<T>(op: Op, effect: Effect, call: Call<'_, T>) -> Result<T> {
+    timeout_at(Instant::from_std(op.deadline), call).await.unwrap_or_else(|_elapsed| {
+        let message = "the storage did not answer within the deadline";
+        let error = Error::new(ErrorKind::Timeout, message);
+        Err(match effect {
+            Effect::Reads => error,
+            Effect::Writes => error.maybe_applied(),
+        })
+    })
 }
 
 #[async_trait]
@@ -106,16 +107,13 @@ impl Storage for Limits {
     /// Polls for changes outside the concurrency limit, because a long poll would block other
     /// calls.
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let call = self.inner.changes(op, cursor, wait);
-        let answer = timeout_at(Instant::from_std(op.deadline), call).await;
-        answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))
+        with_deadline(op, Effect::Reads, self.inner.changes(op, cursor, wait)).await
     }
 
     /// Checks the storage's health. Bypasses the concurrency limit, because a busy storage is not
     /// unhealthy.
     async fn health(&self, op: Op) -> Result<()> {
-        let answer = timeout_at(Instant::from_std(op.deadline), self.inner.health(op)).await;
-        answer.unwrap_or_else(|_elapsed| Err(timed_out(Effect::Reads)))
+        with_deadline(op, Effect::Reads, self.inner.health(op)).await
     }
 
     /// Refuses new storage calls. The storage completes the calls that are under way.

@@ -38,7 +38,7 @@ pub struct Retry {
 }
 
 impl Retry {
-    /// Repeats the failed calls of this storage.
+    /// Adds retries of failed calls to a storage.
     pub fn new(inner: Arc<dyn Storage>) -> Self {
         Self { inner, jitter: AtomicU32::new(0) }
     }

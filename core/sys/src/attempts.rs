@@ -78,8 +78,8 @@ impl Api {
         Response { only_data: self == Self::Keys, ..Response::data(data) }
     }
 
-    /// Checks that a client may cancel a rekey or root token generation. Without a token, it needs
-    /// the nonce as soon as a key was entered.
+    /// Checks that a client may cancel a rekey or root token generation. A client without a token
+    /// must send the nonce once a key was entered.
     pub(crate) fn check_cancel(self, sent: &str, nonce: &str, has_keys: bool) -> Result<()> {
         let needs_nonce = self == Self::Keys && has_keys;
         if sent == nonce || (sent.is_empty() && !needs_nonce) {
@@ -114,7 +114,7 @@ impl Attempts {
     pub(crate) fn forget_finished(&self, protection: &Protection) {
         let sets = [&self.by_keys, &self.by_token];
         for slot in sets.into_iter().flat_map(|set| [&set.root_key, &set.recovery_key]) {
-            // If a request is using the slot, the next call does this.
+            // If a request is using the slot, the next call wipes the keys.
             if let Ok(mut slot) = slot.try_lock()
                 && slot.as_ref().is_some_and(|rekey| rekey.is_over(protection))
             {
@@ -161,10 +161,8 @@ pub(crate) fn entered_key(fields: &Fields) -> Result<Secret<Vec<u8>>> {
         return Err(Error::invalid("'key' must be specified in request body as JSON"));
     }
     // Some texts are valid in both forms, but only one of them has the length of a key.
-    let in_hex = hex::decode(text).ok().filter(|key| {
-        let length = key.len();
-        (KEY_BYTES_MIN..=KEY_BYTES_MAX).contains(&length)
-    });
+    let lengths = KEY_BYTES_MIN..=KEY_BYTES_MAX;
+    let in_hex = hex::decode(text).ok().filter(|key| lengths.contains(&key.len()));
     let key = in_hex.or_else(|| STANDARD.decode(text).ok());
     key.map(Secret::new).ok_or_else(|| Error::invalid("'key' must be a valid hex or base64 string"))
 }

@@ -9,11 +9,13 @@ use logical::{
 use plugin_api::Candidate;
 use serde_json::{Value, json};
 
-use crate::{MemberState, Services};
+use crate::{MemberState, Services, mount_info::object};
 
 /// Storage key of the autopilot settings. Key and format are OpenBao's.
 const KEY: &str = "core/raft/autopilot/configuration";
+/// Smallest `min_quorum` with which autopilot may remove failed members.
 const MIN_QUORUM: u64 = 3;
+/// Smallest `dead_server_last_contact_threshold` with which autopilot may remove failed members.
 const DEAD_MIN: Duration = Duration::from_secs(60);
 
 const FIELDS: &[Field] = &[
@@ -152,7 +154,7 @@ impl AutopilotConfig {
     }
 
     fn data(&self) -> Data {
-        let shown = json!({
+        object(json!({
             "cleanup_dead_servers": self.cleanup_dead_servers,
             "dead_server_last_contact_threshold":
                 duration::text(self.dead_server_last_contact_threshold),
@@ -160,8 +162,7 @@ impl AutopilotConfig {
             "max_trailing_logs": self.max_trailing_logs,
             "min_quorum": self.min_quorum,
             "server_stabilization_time": duration::text(self.server_stabilization_time),
-        });
-        shown.as_object().cloned().unwrap_or_default()
+        }))
     }
 }
 
@@ -203,8 +204,8 @@ async fn state(sys: &Services) -> Result<Response> {
     let servers = members.iter().map(|state| (state.member.node.id.clone(), show(state, term)));
     let leader = members.iter().find(|state| state.member.leader);
     let id = |state: &MemberState| state.member.node.id.clone();
-    let excluded = members.iter().filter(|state| state.member.candidate == Candidate::NonVoter);
-    let excluded: Vec<String> = excluded.map(id).collect();
+    let non_voters = members.iter().filter(|state| state.member.candidate == Candidate::NonVoter);
+    let non_voters: Vec<String> = non_voters.map(id).collect();
     let mut data = json!({
         "failure_tolerance": healthy.saturating_sub(majority),
         "healthy": members.iter().all(|state| state.healthy),
@@ -212,8 +213,8 @@ async fn state(sys: &Services) -> Result<Response> {
         "servers": Value::Object(servers.collect()),
         "voters": voters.into_iter().map(id).collect::<Vec<String>>(),
     });
-    if let (false, Some(data)) = (excluded.is_empty(), data.as_object_mut()) {
-        data.insert("non_voters".to_owned(), excluded.into());
+    if let (false, Some(data)) = (non_voters.is_empty(), data.as_object_mut()) {
+        data.insert("non_voters".to_owned(), non_voters.into());
     }
     Ok(Response { audit_plain: &["stable_since"], ..Response::json(data) })
 }

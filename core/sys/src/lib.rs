@@ -6,8 +6,8 @@
 //! services that the endpoints administer. The endpoints reach the node only through the trait
 //! [`Control`].
 //!
-//! Start with `sys.rs`. Each of the other files defines the paths and handlers of one family of
-//! endpoints; `seal.rs` is a short one.
+//! Start with `sys.rs`. Most other files define the paths and handlers of one family of endpoints;
+//! `seal.rs` is a short one.
 
 mod attempts;
 mod audit_devices;

@@ -49,8 +49,8 @@ async fn list(sys: &Services) -> Result<Response> {
     Ok(Response::json(json!({ "config": { "index": 0, "servers": servers } })))
 }
 
-/// Promotes, demotes or removes a cluster member. After a conflict of the request this runs again,
-/// and then changes nothing.
+/// Promotes, demotes or removes a cluster member. A repeated call after a conflict of the request
+/// has no further effect.
 async fn change(sys: &Services, fields: Fields, change: MemberChange) -> Result<Response> {
     let id = fields.str("server_id");
     if id.is_empty() {

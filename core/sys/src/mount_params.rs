@@ -171,8 +171,8 @@ impl ConfigParams<'_> {
 
 fn config(class: MountClass, members: &Data) -> Result<MountConfig> {
     let params = ConfigParams { class, members };
-    if let Some(lockout) = members.get("user_lockout_config") {
-        check_lockout(lockout).ok_or_else(|| params.conversion_error())?;
+    if members.get("user_lockout_config").is_some_and(|settings| !is_valid_lockout(settings)) {
+        return Err(params.conversion_error());
     }
     Ok(MountConfig {
         default_lease_ttl: params.ttl("default_lease_ttl", "default")?,
@@ -189,16 +189,14 @@ fn config(class: MountClass, members: &Data) -> Result<MountConfig> {
     })
 }
 
-/// Checks the lockout settings of a new mount, which are not stored. Only tuning changes them.
-fn check_lockout(value: &Value) -> Option<()> {
-    for (name, value) in value.as_object()? {
-        let is_valid = match name.as_str() {
-            "lockout_disable" => value.is_boolean(),
-            _ => value.is_number(),
-        };
-        is_valid.then_some(())?;
-    }
-    Some(())
+/// Reports whether the lockout settings of a new mount are valid. They are not stored; only tuning
+/// changes them.
+fn is_valid_lockout(settings: &Value) -> bool {
+    let is_valid = |(name, value): (&String, &Value)| match name.as_str() {
+        "lockout_disable" => value.is_boolean(),
+        _ => value.is_number(),
+    };
+    settings.as_object().is_some_and(|settings| settings.iter().all(is_valid))
 }
 
 fn lockout(params: &Data) -> Result<LockoutChanges> {

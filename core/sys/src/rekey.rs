@@ -2,7 +2,7 @@
 //! keys and recovery keys.
 //!
 //! The key holders enter their present keys one by one. Below `sys/rotate`, they also need a token.
-//! The last key creates the new keys, which take effect with the commit of the request, or after
+//! The last key creates the new keys. They take effect with the commit of the request, or after
 //! their holders have entered them as a proof.
 
 use crypto::Secret;

@@ -163,11 +163,8 @@ async fn replay(server: &mut Server, topic: &str) -> usize {
 
 async fn create_limited_token(server: &mut Server, policies: &[&str]) {
     let parameters = json!({ "policies": policies, "no_default_policy": policies == ["lim"] });
-    let (data, token) =
-        (parameters.as_object().unwrap().clone(), Some(server.names["$ROOT"].clone()));
-    let path = "auth/token/create".to_owned();
-    let (token, accessor) =
-        server.issue(TestRequest { operation: Operation::Update, path, token, data }).await;
+    let request = server.as_root(Operation::Update, "auth/token/create", parameters);
+    let (token, accessor) = server.issue(request).await;
     server.names.insert("$LIMITED".into(), token);
     server.names.insert("$ACCESSOR3".into(), accessor);
 }
@@ -256,10 +253,7 @@ async fn a_response_can_be_unwrapped_once() {
 
 /// Sends a request with the root token, and checks status and data of the response.
 async fn check(server: &Server, operation: Operation, path: &str, data: Value, want: (u16, Value)) {
-    let token = Some(server.names["$ROOT"].clone());
-    let data = data.as_object().cloned().unwrap_or_default();
-    let sent = TestRequest { operation, path: path.to_owned(), token, data };
-    let (status, got) = server.send(sent).await;
+    let (status, got) = server.send(server.as_root(operation, path, data)).await;
     let shown = match got.get("errors") {
         Some(errors) => errors.clone(),
         None if got.is_object() => got["data"].clone(),
@@ -330,8 +324,7 @@ async fn deprecated_lease_paths_work() {
 #[tokio::test]
 async fn reading_the_wrapping_public_key_needs_no_token() {
     let server = Server::start(&[]).await;
-    let (operation, path) = (Operation::Read, "sys/wrapping/pubkey".to_owned());
-    let sent = TestRequest { operation, path, token: None, data: Data::new() };
+    let sent = TestRequest::new(Operation::Read, "sys/wrapping/pubkey", json!({}));
     let (status, got) = server.send(sent).await;
     let data = &got["data"];
     assert_eq!((status, &data["jwt_curve"]), (200, &json!("p521")));
@@ -354,8 +347,7 @@ async fn the_detailed_list_is_sorted_by_folder_depth() {
         ("sys/policies/detailed/acl/", ["b", "default", "z", "a/b", "a/b/c", "root"]),
         ("sys/policies/acl/", ["a/b", "a/b/c", "b", "default", "z", "root"]),
     ] {
-        let (path, token) = (path.to_owned(), Some(server.names["$ROOT"].clone()));
-        let sent = TestRequest { operation: List, path, token, data: Data::new() };
+        let sent = server.as_root(List, path, json!({}));
         assert_eq!(server.send(sent).await.1["data"]["keys"], json!(want));
     }
 }
@@ -389,8 +381,7 @@ async fn members_are_checked_before_they_are_changed() {
 #[tokio::test]
 async fn the_bootstrap_endpoint_says_how_to_add_a_node() {
     let server = Server::start(&[]).await;
-    let path = "sys/storage/raft/bootstrap".to_owned();
-    let sent = TestRequest { operation: Operation::Update, path, token: None, data: Data::new() };
+    let sent = TestRequest::new(Operation::Update, "sys/storage/raft/bootstrap", json!({}));
     let (status, body) = server.send(sent).await;
     assert_eq!(status, 400);
     assert!(body.to_string().contains("use sys/storage/raft/join on the new node"), "{body}");

@@ -11,11 +11,11 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
         Path::new("seal")
             .auth(PathAuth::Sudo)
             .help("Seals this node.")
-            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(then(NodeAction::Seal)) })),
+            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(request(NodeAction::Seal)) })),
         Path::new("step-down")
             .auth(PathAuth::Sudo)
             .help("Lets another node become active.")
-            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(then(NodeAction::StepDown)) })),
+            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(request(NodeAction::StepDown)) })),
         Path::new("ha-status")
             .help("Lists the nodes of the cluster.")
             .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(nodes(sys)) })),
@@ -27,7 +27,7 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
 
 /// Returns a response that asks the node to seal itself or step down after the commit. A node that
 /// is no longer active could not commit.
-fn then(action: NodeAction) -> Response {
+fn request(action: NodeAction) -> Response {
     Response { then: Some(action), ..Response::none() }
 }
 

@@ -1,7 +1,7 @@
 //! `sys/seals`: the seals of the store, and further Shamir seals for emergencies.
 //!
-//! The configuration adds and removes seals with a KMS. A Shamir seal exists only in the unseal keys
-//! of its holders, so operators create and remove it here.
+//! The configuration adds and removes seals with a KMS. A Shamir seal exists only in the unseal
+//! keys of its holders, so operators create and remove it here.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use logical::{Call, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};

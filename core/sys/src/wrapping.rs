@@ -1,8 +1,6 @@
 //! `sys/wrapping`: stores responses behind single-use tokens, and returns them.
 
-use logical::{
-    Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result, WrapInfo,
-};
+use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
 use serde_json::json;
 
 use crate::{Services, unwrapped};
@@ -77,6 +75,6 @@ fn public_key(sys: &Services) -> Response {
 
 async fn rewrap(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
     let token = token(&call, &fields);
-    let info: WrapInfo = sys.wrapping.rewrap(call.view, token, call.now).await?;
+    let info = sys.wrapping.rewrap(call.view, token, call.now).await?;
     Ok(Response { wrap_info: Some(Box::new(info)), ..Response::none() })
 }

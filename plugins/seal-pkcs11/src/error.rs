@@ -46,7 +46,7 @@ fn classify(code: RvError, function: Function) -> (ErrorKind, &'static str) {
     }
 }
 
-/// Returns the name of a code in the PKCS#11 standard, such as `CKR_PIN_INCORRECT`.
+/// Returns the name of an error code in the PKCS#11 standard, such as `CKR_PIN_INCORRECT`.
 fn name(code: RvError) -> String {
     if let RvError::VendorDefined(number) | RvError::UnknownErrorCode(number) = code {
         return format!("the code {number:#x}");

@@ -44,18 +44,20 @@ pub(crate) fn load(path: &Path) -> Result<SharedLibrary> {
     if let Some(library) = libraries.get(&path) {
         return Ok(library.clone());
     }
-    let functions = Pkcs11::new(&path)
-        .map_err(|error| refused(format!("this is no PKCS#11 library for this system: {error}")))?;
+    let functions = Pkcs11::new(&path).map_err(|error| {
+        refused(format!("the file is not a PKCS#11 library for this system: {error}"))
+    })?;
     let library = Library { functions, is_initialized: false };
     Ok(libraries.entry(path).or_insert(Arc::new(library.into())).clone())
 }
 
-/// Runs a function on a thread for blocking calls.
+/// Runs a call of the PKCS#11 library on a thread that may block.
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     spawn_blocking(call).await.unwrap_or_else(|error| {
-        Err(Error::new(ErrorKind::Internal, format!("a call of the PKCS#11 library: {error}")))
+        let message = format!("a call of the PKCS#11 library did not finish: {error}");
+        Err(Error::new(ErrorKind::Internal, message))
     })
 }
 

@@ -13,7 +13,7 @@ use rsa::{
 };
 use sha1::Sha1;
 
-/// PKCS#11 encryption mechanism. Each type of key supports only one of them.
+/// PKCS#11 encryption mechanism. The provider supports one mechanism for each type of key.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Mechanism {
     AesGcm,

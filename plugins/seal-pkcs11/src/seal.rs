@@ -52,7 +52,7 @@ impl Pkcs11Seal {
 impl Seal for Pkcs11Seal {
     async fn status(&self, op: Op) -> Result<SealStatus> {
         let key_id = self.config.key.to_string();
-        // Only an attempt shows whether the HSM permits both.
+        // Only an attempt shows whether the HSM permits encryption and decryption.
         let check = |session: &Session, config: &Config| {
             let blob = encrypt(session, config, b"status", b"")?;
             decrypt(session, config, &blob, b"").map(drop)

@@ -1,4 +1,4 @@
-//! The token of the HSM, and the login.
+//! Selection of the PKCS#11 token in the HSM, and the login to it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

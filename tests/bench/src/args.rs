@@ -37,7 +37,7 @@ impl Args {
 
     /// Returns a numeric command-line option, or `default` if it is missing.
     pub fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T> {
-        let fault = |_| Error::Usage(format!("--{name} must be a number"));
-        self.text(name).map_or(Ok(default), |text| text.parse().map_err(fault))
+        let invalid = |_| Error::Usage(format!("--{name} must be a number"));
+        self.text(name).map_or(Ok(default), |text| text.parse().map_err(invalid))
     }
 }

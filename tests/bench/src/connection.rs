@@ -4,6 +4,7 @@
 
 use std::pin::Pin;
 
+use rustls_pki_types::ServerName;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
@@ -13,7 +14,7 @@ use tokio_rustls::TlsConnector;
 use crate::{Error, HttpTarget, Result, tls};
 
 /// Maximum size of an HTTP response, in bytes.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 trait Stream: AsyncRead + AsyncWrite + Send {}
 impl<T: AsyncRead + AsyncWrite + Send> Stream for T {}
@@ -41,10 +42,10 @@ impl HttpConnection {
         let stream: Pin<Box<dyn Stream>> = match &target.ca {
             None => Box::pin(stream),
             Some(ca) => {
-                let name = "localhost".try_into().map_err(|_| Error::Tls("name".to_owned()))?;
+                let name = ServerName::try_from("localhost").map_err(Error::unexpected)?;
                 let connector = TlsConnector::from(tls::client(ca)?);
                 let secured = connector.connect(name, stream).await;
-                Box::pin(secured.map_err(Error::io("shaking hands"))?)
+                Box::pin(secured.map_err(Error::io("TLS handshake"))?)
             }
         };
         Ok(Self { stream, buffer: Vec::with_capacity(16 << 10) })
@@ -76,8 +77,9 @@ impl HttpConnection {
             }
             let read =
                 self.stream.read_buf(&mut self.buffer).await.map_err(Error::io("reading"))?;
-            if read == 0 || self.buffer.len() > ANSWER_BYTES_MAX {
-                return Err(Error::Unexpected("the connection closed before the end of the response, or the response is too large".to_owned()));
+            if read == 0 || self.buffer.len() > RESPONSE_BYTES_MAX {
+                let problem = "the response is too large, or the connection closed before its end";
+                return Err(Error::Unexpected(problem.to_owned()));
             }
         }
     }

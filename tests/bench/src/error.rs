@@ -23,9 +23,9 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns a function that converts an I/O error. `doing` describes the failed operation.
-    pub fn io(doing: &str) -> impl FnOnce(std::io::Error) -> Self {
-        move |error| Self::Io(doing.to_owned(), error)
+    /// Returns a function that converts an I/O error. `operation` begins the message.
+    pub fn io(operation: &str) -> impl FnOnce(std::io::Error) -> Self {
+        move |error| Self::Io(operation.to_owned(), error)
     }
 
     /// Converts a library's error to a benchmark error.

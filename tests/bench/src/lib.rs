@@ -1,8 +1,8 @@
-//! Library of the benchmark programs. `load` sends requests, `bare` is a minimal HTTP server,
-//! `drive` runs them with Strongroom and compares the results, `clusters` measures clusters and
-//! their storages, and `plugins` compares the forms of a provider. A [`Load`] sends requests to an
-//! [`HttpTarget`] over [`HttpConnection`]s and returns a [`LoadOutcome`]. A
-//! [`LoadReport`](report::LoadReport) collects the results of a run.
+//! Library of the benchmark programs. `load` sends requests, `bare` is a minimal HTTP server, and
+//! `drive` compares Strongroom with that server. `clusters` measures clusters and their storages,
+//! and `plugins` compares the forms of a provider. A [`Load`] sends requests to an [`HttpTarget`]
+//! over [`HttpConnection`]s and returns a [`LoadOutcome`]. A [`LoadReport`](report::LoadReport)
+//! collects the results of a run.
 //!
 //! Results depend on the machine and its state. So each run also measures the bare server with the
 //! same responses, and prints the ratio. Start with the program `drive` in `bin/`, then read

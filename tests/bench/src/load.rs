@@ -86,8 +86,8 @@ pub async fn measure<S: Sender>(
     let connections = senders.len();
     let mut tasks = JoinSet::new();
     for (number, sender) in senders.into_iter().enumerate() {
-        let pace = rate.map(|rate| Pace::new(rate, connections, number));
-        tasks.spawn(repeat(sender, pace, begin, end));
+        let schedule = rate.map(|rate| Schedule::new(rate, connections, number));
+        tasks.spawn(repeat(sender, schedule, begin, end));
     }
     let mut all = Latencies::new()?;
     while let Some(joined) = tasks.join_next().await {
@@ -98,7 +98,7 @@ pub async fn measure<S: Sender>(
 
 async fn repeat<S: Sender>(
     mut sender: S,
-    mut pace: Option<Pace>,
+    mut schedule: Option<Schedule>,
     begin: Instant,
     end: Instant,
 ) -> Result<Latencies> {
@@ -106,9 +106,9 @@ async fn repeat<S: Sender>(
     loop {
         // At a fixed rate, the latency counts from the scheduled time of the request. Otherwise, a
         // server that stalls would get fewer requests and better results.
-        let start = match &mut pace {
+        let start = match &mut schedule {
             None => Instant::now(),
-            Some(pace) => pace.due().await,
+            Some(schedule) => schedule.due().await,
         };
         if start >= end {
             return Ok(latencies);
@@ -121,12 +121,12 @@ async fn repeat<S: Sender>(
 }
 
 /// Schedule of the requests of one connection.
-struct Pace {
+struct Schedule {
     next: Instant,
     step: Duration,
 }
 
-impl Pace {
+impl Schedule {
     fn new(rate: f64, connections: usize, number: usize) -> Self {
         let each = Duration::from_secs_f64(1.0 / rate);
         let times = |n: usize| each * u32::try_from(n).unwrap_or(u32::MAX);

@@ -28,7 +28,7 @@ pub const STATIC_SEAL: &str = "seal \"static\" {\n current_key_id = \"k\"\n \
                                current_key = \"MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\"\n}\n";
 
 /// A server process. It is killed on drop.
-pub struct Running {
+pub struct ServerProcess {
     command: Command,
     child: Child,
     /// Address at which the server process accepts requests.
@@ -42,23 +42,24 @@ pub fn free_address() -> Result<SocketAddr> {
     socket.local_addr().map_err(Error::io("finding a port"))
 }
 
-/// Returns a command that runs a program on one processor core.
+/// Returns a command that runs a program on one processor core. `taskset` replaces itself with the
+/// program, so the child has the process ID of the program.
 pub fn pinned(core: usize, program: &Path) -> Command {
     let mut command = Command::new("taskset");
     command.arg("-c").arg(core.to_string()).arg(program);
     command
 }
 
-impl Running {
+impl ServerProcess {
     /// Starts a server and waits until it accepts connections.
     pub async fn start(mut command: Command, target: HttpTarget, log: &Path) -> Result<Self> {
         let file = fs::File::create(log).map_err(Error::io("making a log file"))?;
         let copy = file.try_clone().map_err(Error::io("making a log file"))?;
         command.stdin(Stdio::null()).stdout(file).stderr(copy);
         let child = command.spawn().map_err(Error::io("starting a server"))?;
-        let mut running = Self { command, child, target, log: log.to_owned() };
-        running.wait_for_port().await?;
-        Ok(running)
+        let mut process = Self { command, child, target, log: log.to_owned() };
+        process.wait_for_port().await?;
+        Ok(process)
     }
 
     /// Starts the server process again after it has ended.
@@ -149,33 +150,37 @@ impl Running {
 
     /// Returns the server's resident memory, in MiB.
     pub fn resident(&self) -> Result<f64> {
-        let status = self.proc("status")?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<f64>().ok());
-        kib.map(|kib| kib / 1024.0).ok_or_else(|| Error::Unexpected("no VmRSS".to_owned()))
+        resident(self.child.id())
     }
 
     /// Returns the server's processor time since the start, in seconds.
     pub fn processor_time(&self) -> Result<f64> {
-        let stat = self.proc("stat")?;
+        let stat = read_proc(self.child.id(), "stat")?;
         // The process name in parentheses may contain spaces. User and system time are the 12th and
         // 13th field after it.
         let after = stat.rsplit_once(") ").map_or("", |(_, after)| after);
         let field = |n: usize| after.split(' ').nth(n).and_then(|text| text.parse::<f64>().ok());
         match (field(11), field(12)) {
             (Some(user), Some(system)) => Ok((user + system) / TICKS),
-            _ => Err(Error::Unexpected("no processor time".to_owned())),
+            _ => Err(Error::Unexpected("cannot parse /proc/<pid>/stat".to_owned())),
         }
-    }
-
-    fn proc(&self, file: &str) -> Result<String> {
-        // `taskset` replaces itself with the program, so this is the process ID of the server.
-        fs::read_to_string(format!("/proc/{}/{file}", self.child.id()))
-            .map_err(Error::io("reading /proc"))
     }
 }
 
-impl Drop for Running {
+/// Returns the resident memory of a process, in MiB.
+pub fn resident(pid: u32) -> Result<f64> {
+    let status = read_proc(pid, "status")?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<f64>().ok());
+    let missing = || Error::Unexpected(format!("/proc/{pid}/status has no line VmRSS"));
+    kib.map(|kib| kib / 1024.0).ok_or_else(missing)
+}
+
+fn read_proc(pid: u32, file: &str) -> Result<String> {
+    fs::read_to_string(format!("/proc/{pid}/{file}")).map_err(Error::io("reading /proc"))
+}
+
+impl Drop for ServerProcess {
     fn drop(&mut self) {
         // The process may have ended already.
         let _ = self.child.kill();

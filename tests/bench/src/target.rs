@@ -16,8 +16,8 @@ pub struct HttpTarget {
 impl HttpTarget {
     /// Parses the `ip:port` address of the benchmarked server.
     pub fn new(address: &str, ca: Option<PathBuf>) -> Result<Self> {
-        let fault = |_| Error::Usage(format!("{address} is not an address"));
-        Ok(Self { address: address.parse().map_err(fault)?, ca })
+        let invalid = |_| Error::Usage(format!("{address} is not an address"));
+        Ok(Self { address: address.parse().map_err(invalid)?, ca })
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{Error, Result};
 
 /// Writes `cert.pem` and `key.pem` for `localhost` to a folder.
 pub fn write_certificate(folder: &Path) -> Result<()> {
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).map_err(fault)?;
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).map_err(tls_error)?;
     let write = |name: &str, text: String| {
         fs::write(folder.join(name), text).map_err(Error::io("writing a certificate"))
     };
@@ -24,10 +24,10 @@ pub fn write_certificate(folder: &Path) -> Result<()> {
 /// Returns the settings of an HTTP/1.1 client that trusts one certificate.
 pub fn client(ca: &Path) -> Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(ca).map_err(fault)?).map_err(fault)?;
+    roots.add(CertificateDer::from_pem_file(ca).map_err(tls_error)?).map_err(tls_error)?;
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
-        .map_err(fault)?
+        .map_err(tls_error)?
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
@@ -36,14 +36,14 @@ pub fn client(ca: &Path) -> Result<Arc<ClientConfig>> {
 
 /// Returns the settings of an HTTP/1.1 server with this certificate.
 pub fn server(cert: &Path, key: &Path) -> Result<Arc<ServerConfig>> {
-    let chain = vec![CertificateDer::from_pem_file(cert).map_err(fault)?];
-    let key = PrivateKeyDer::from_pem_file(key).map_err(fault)?;
+    let chain = vec![CertificateDer::from_pem_file(cert).map_err(tls_error)?];
+    let key = PrivateKeyDer::from_pem_file(key).map_err(tls_error)?;
     let mut config = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&TLS13])
-        .map_err(fault)?
+        .map_err(tls_error)?
         .with_no_client_auth()
         .with_single_cert(chain, key)
-        .map_err(fault)?;
+        .map_err(tls_error)?;
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
     Ok(Arc::new(config))
 }
@@ -55,6 +55,6 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(provider)
 }
 
-fn fault(error: impl std::fmt::Display) -> Error {
+fn tls_error(error: impl std::fmt::Display) -> Error {
     Error::Tls(error.to_string())
 }

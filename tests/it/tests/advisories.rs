@@ -15,14 +15,14 @@ use std::{
 };
 
 use client::Client;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
     sync::Mutex,
 };
 
-use crate::support::TestServer;
+use crate::support::{TestServer, create_token};
 
 /// Two audit devices: `hashed.log` as it is by default, and `raw.log`, which hashes nothing.
 const CONFIG: &str = r#"
@@ -33,26 +33,26 @@ audit "file" "raw" { options { file_path = "{folder}/raw.log" log_raw = "true" }
 "#;
 
 /// The server that all running tests share, or a dead reference when no test runs.
-static SHARED: Mutex<Weak<Running>> = Mutex::const_new(Weak::new());
+static SHARED: Mutex<Weak<SharedServer>> = Mutex::const_new(Weak::new());
 
 /// A server that several tests use at the same time.
-struct Running {
+struct SharedServer {
     server: TestServer,
     root_token: String,
 }
 
 /// Access of one test to the shared server. The test has its own mounts, policies and secrets.
 struct Shared {
-    running: Arc<Running>,
+    running: Arc<SharedServer>,
     /// API client with the root token. Each test has its own, because connections end with the
     /// runtime of the test that opened them.
     root: Client,
 }
 
 impl Deref for Shared {
-    type Target = Running;
+    type Target = SharedServer;
 
-    fn deref(&self) -> &Running {
+    fn deref(&self) -> &SharedServer {
         &self.running
     }
 }
@@ -73,7 +73,7 @@ impl Shared {
             Some(running) => running,
             None => {
                 let (server, _, keys) = TestServer::unsealed(CONFIG).await;
-                Arc::new(Running { server, root_token: keys.root_token })
+                Arc::new(SharedServer { server, root_token: keys.root_token })
             }
         };
         *shared = Arc::downgrade(&running);
@@ -91,13 +91,7 @@ impl Shared {
     async fn token_with(&self, name: &str, policy: &str) -> String {
         let body = json!({ "policy": policy });
         self.root.write(&format!("sys/policies/acl/{name}"), &body).await.unwrap();
-        self.token(json!({"policies": [name], "no_default_policy": true})).await
-    }
-
-    /// Creates a token as the root user.
-    async fn token(&self, request: Value) -> String {
-        let reply = self.root.write("auth/token/create", &request).await.unwrap();
-        reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
+        create_token(&self.root, json!({"policies": [name], "no_default_policy": true})).await
     }
 
     /// Sends a request whose first line (`METHOD /path`) reaches the server unchanged.

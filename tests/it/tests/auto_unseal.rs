@@ -8,10 +8,3 @@ mod faults;
 mod forms;
 mod hsm;
 mod kms;
-
-use client::InitRequest;
-
-/// Returns the parameters of an initialization with one recovery key.
-fn recovery() -> InitRequest {
-    InitRequest { recovery_shares: Some(1), recovery_threshold: Some(1), ..InitRequest::default() }
-}

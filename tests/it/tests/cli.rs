@@ -47,13 +47,13 @@ impl Case {
         self
     }
 
-    const fn out(mut self, pieces: &'static [&'static str]) -> Self {
-        self.out = pieces;
+    const fn out(mut self, fragments: &'static [&'static str]) -> Self {
+        self.out = fragments;
         self
     }
 
-    const fn err(mut self, pieces: &'static [&'static str]) -> Self {
-        self.err = pieces;
+    const fn err(mut self, fragments: &'static [&'static str]) -> Self {
+        self.err = fragments;
         self
     }
 }
@@ -72,7 +72,7 @@ impl Terminal {
 
     /// Runs a command line and waits for its end.
     fn run(&self, line: &str, stdin: &str) -> Output {
-        let line = self.filled(line);
+        let line = self.expand(line);
         let words = line.split_whitespace();
         let mut command = Command::new(binary());
         command.env_clear().env("HOME", self.home.path()).current_dir(self.home.path());
@@ -97,7 +97,7 @@ impl Terminal {
     /// Runs a command line that must succeed, and returns its output.
     fn output(&self, line: &str) -> String {
         let output = self.run(line, "");
-        assert!(output.status.success(), "{line}\n{}", shown(&output));
+        assert!(output.status.success(), "{line}\n{}", describe(&output));
         String::from_utf8(output.stdout).unwrap()
     }
 
@@ -106,45 +106,45 @@ impl Terminal {
         for case in cases {
             let output = self.run(case.line, case.stdin);
             let code = output.status.code();
-            assert_eq!(code, Some(case.code), "{}\n{}", case.line, shown(&output));
-            for (what, text, pieces) in
+            assert_eq!(code, Some(case.code), "{}\n{}", case.line, describe(&output));
+            for (what, text, fragments) in
                 [("stdout", &output.stdout, case.out), ("stderr", &output.stderr, case.err)]
             {
-                let mismatch = self.mismatch(&String::from_utf8_lossy(text), pieces);
+                let mismatch = self.mismatch(&String::from_utf8_lossy(text), fragments);
                 assert!(
                     mismatch.is_none(),
                     "{}\n{what}: {}\n{}",
                     case.line,
                     mismatch.unwrap_or_default(),
-                    shown(&output)
+                    describe(&output)
                 );
             }
         }
     }
 
-    /// Checks that a text contains these pieces in this order. Returns the problem, if there is
-    /// one.
-    fn mismatch(&self, text: &str, pieces: &[&str]) -> Option<String> {
-        if pieces.is_empty() && !text.is_empty() {
+    /// Checks that a text contains these fragments in this order. Returns the problem, if there
+    /// is one.
+    fn mismatch(&self, text: &str, fragments: &[&str]) -> Option<String> {
+        if fragments.is_empty() && !text.is_empty() {
             return Some("unexpected output".to_owned());
         }
         let mut rest = text;
-        for piece in pieces {
-            let piece = self.filled(piece);
-            match rest.split_once(&piece) {
+        for fragment in fragments {
+            let fragment = self.expand(fragment);
+            match rest.split_once(&fragment) {
                 Some((_, behind)) => rest = behind,
-                None => return Some(format!("{piece:?} is missing, or not in its place")),
+                None => return Some(format!("{fragment:?} is missing, or not in its place")),
             }
         }
         None
     }
 
-    fn filled(&self, text: &str) -> String {
+    fn expand(&self, text: &str) -> String {
         text.replace("{home}", &self.home.path().display().to_string()).replace("{url}", &self.url)
     }
 }
 
-fn shown(output: &Output) -> String {
+fn describe(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     format!(
         "{}\n--- stdout\n{}\n--- stderr\n{}",

@@ -1,9 +1,9 @@
 //! Tests of clusters: several server processes on a real etcd or PostgreSQL server, or with the
 //! storage `raft` on the nodes themselves.
 //!
-//! `nodes.rs` starts a cluster, and `raft.rs` one that stores the data itself. `faults.rs` disturbs a
-//! cluster while the clients in `workload.rs` use it, and `history.rs` checks what these clients have
-//! seen. The other files test one promise each. `tests/README.md` lists them.
+//! `nodes.rs` starts a cluster, and `raft.rs` one that stores the data itself. `faults.rs` disturbs
+//! a cluster while the clients in `workload.rs` use it, and `history.rs` checks what these clients
+//! have seen. The other files test one guarantee each. `tests/README.md` lists them.
 //!
 //! The environment variable `STRONGROOM_CLUSTER_SECONDS` sets how long some tests cause faults.
 

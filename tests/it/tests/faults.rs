@@ -32,6 +32,6 @@ async fn write(client: &Client, path: &str, body: Value) -> u16 {
 }
 
 /// Checks that a secret exists and has this value of `n`.
-async fn holds(client: &Client, path: &str, n: &str) {
+async fn assert_value(client: &Client, path: &str, n: &str) {
     assert_eq!(read(client, path).await, (200, json!({ "n": n })), "{path}");
 }

@@ -11,7 +11,7 @@ mod seals;
 use client::{Client, InitResult, Reply};
 use serde_json::Value;
 
-use crate::support::{TestServer, mount_kv};
+use crate::support::{TestServer, create_token, mount_kv};
 
 /// Enters unseal keys. The last one must unseal the server.
 async fn unseal(server: &TestServer, keys: &[String]) {
@@ -41,9 +41,4 @@ async fn data(client: &Client, path: &str) -> Value {
 /// Reads an API path and returns the status.
 async fn status(client: &Client, path: &str) -> u16 {
     client.send(&client::ApiRequest::get(path)).await.unwrap().status.as_u16()
-}
-
-async fn token(root: &Client, body: Value) -> String {
-    let reply = root.write("auth/token/create", &body).await.unwrap();
-    reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
 }

@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 use crate::{
     plugin::{
         kms::Kms,
-        projects::{Built, Lang, Projects},
+        projects::{BuiltPlugin, Lang, Projects},
     },
-    support::{TestServer, repository},
+    support::{TestServer, mount_kv, one_recovery_key, repository},
 };
 
 /// Creates and builds a plugin project, runs the conformance suite on it, and starts a server with
@@ -47,12 +47,12 @@ async fn check(kind: &str, lang: Lang) {
     let junit = fs::read_to_string(projects.path("r.xml")).unwrap();
     assert!(junit.contains("<testsuites ") && junit.contains("failures=\"0\""), "{junit}");
     if kind != "ha-lock" {
-        serves(&projects, kind, &built, lang).await;
+        check_in_server(&projects, kind, &built, lang).await;
     }
 }
 
 /// Starts a server with the stanza from `plugin build` and the report from `plugin test`.
-async fn serves(projects: &Projects, kind: &str, built: &Built, lang: Lang) {
+async fn check_in_server(projects: &Projects, kind: &str, built: &BuiltPlugin, lang: Lang) {
     let report = projects.path("r.json").display().to_string();
     let stanza = built.stanza.replacen("sha256", &format!("report = \"{report}\"\n  sha256"), 1);
     // The configuration of the seal's test contains its settings and a storage.
@@ -68,17 +68,13 @@ async fn serves(projects: &Projects, kind: &str, built: &Built, lang: Lang) {
     };
     let server = TestServer::with_config(&config).await;
     let init_request = match kind {
-        "seal" => InitRequest {
-            recovery_shares: Some(1),
-            recovery_threshold: Some(1),
-            ..InitRequest::default()
-        },
+        "seal" => one_recovery_key(),
         _ => InitRequest::shamir(1, 1),
     };
     let keys = server.client(None).init(&init_request).await.unwrap();
     server.unseal(&keys).await;
     let root = server.client(Some(&keys.root_token));
-    root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
+    mount_kv(&root).await;
     root.write("kv/a", &json!({"n": 1})).await.unwrap();
     let read = root.read("kv/a").await.unwrap().unwrap();
     assert_eq!(read.data(), Some(&json!({"n": 1})));

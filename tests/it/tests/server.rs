@@ -7,7 +7,7 @@ use std::sync::{
 
 use serde_json::json;
 
-use crate::support::{FILE, INMEM, RAFT, TestServer, free_address};
+use crate::support::{FILE, INMEM, RAFT, TestServer, cluster_listener};
 
 #[tokio::test]
 async fn a_dev_server_is_ready_for_secrets() {
@@ -32,8 +32,7 @@ async fn nothing_confirmed_is_lost_when_the_process_is_killed() {
 
 #[tokio::test]
 async fn nothing_confirmed_is_lost_when_a_raft_node_is_killed() {
-    let listener = format!(" cluster_address = \"{}\"\n", free_address());
-    check_confirmed_writes(RAFT, &listener).await;
+    check_confirmed_writes(RAFT, &cluster_listener()).await;
 }
 
 async fn check_confirmed_writes(text: &str, listener: &str) {

@@ -8,7 +8,7 @@ use std::{
 };
 
 use client::{Client, ClientSettings, InitRequest, InitResult};
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// Timeout for responses and for the end of a server.
@@ -55,12 +55,12 @@ pub(crate) fn repository() -> PathBuf {
 /// Returns the server's binary: `STRONGROOM_BIN`, or the binary that Cargo has built with this
 /// test.
 pub(crate) fn binary() -> PathBuf {
-    let built = std::env::var_os("STRONGROOM_BIN").map_or_else(beside, PathBuf::from);
+    let built = std::env::var_os("STRONGROOM_BIN").map_or_else(built_binary, PathBuf::from);
     assert!(built.exists(), "{} is not there; build it first: cargo build", built.display());
     built
 }
 
-fn beside() -> PathBuf {
+fn built_binary() -> PathBuf {
     // target/debug/deps/main-… → target/debug/strongroom
     let own = std::env::current_exe().unwrap();
     own.ancestors().nth(2).unwrap().join("strongroom")
@@ -331,9 +331,9 @@ impl TestServer {
     }
 
     /// Waits until the test server's log contains a text.
-    pub(crate) async fn logged(&self, piece: &str) {
-        let what = format!("log {piece:?}");
-        self.until(&what, async |_| self.log().contains(piece)).await;
+    pub(crate) async fn logged(&self, fragment: &str) {
+        let what = format!("log {fragment:?}");
+        self.until(&what, async |_| self.log().contains(fragment)).await;
     }
 
     /// Returns the last lines of the test server's log.
@@ -401,8 +401,13 @@ pub(crate) fn free_address() -> String {
     format!("127.0.0.1:{}", conformance::free_port().unwrap())
 }
 
-/// Builds a provider of this repository as a native library. Uses the target folder of this test, which
-/// already contains the cryptographic library: that one takes minutes to build.
+/// Returns the listener setting `cluster_address` with a free port.
+pub(crate) fn cluster_listener() -> String {
+    format!(" cluster_address = \"{}\"\n", free_address())
+}
+
+/// Builds a provider of this repository as a native library. Uses the target folder of this test,
+/// so that the cryptographic library is not built again, which takes minutes.
 pub(crate) fn native_library(package: &str) -> PathBuf {
     let own = std::env::current_exe().unwrap();
     // target/debug/deps/main-… → target
@@ -417,4 +422,25 @@ pub(crate) fn native_library(package: &str) -> PathBuf {
 /// Mounts a KV engine of version 1 at `kv/`.
 pub(crate) async fn mount_kv(root: &Client) {
     root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();
+}
+
+/// Creates a token with these parameters, and returns its ID.
+pub(crate) async fn create_token(client: &Client, parameters: Value) -> String {
+    let reply = client.write("auth/token/create", &parameters).await.unwrap();
+    reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
+}
+
+/// Returns the parameters of an initialization with one recovery key.
+pub(crate) fn one_recovery_key() -> InitRequest {
+    InitRequest { recovery_shares: Some(1), recovery_threshold: Some(1), ..InitRequest::default() }
+}
+
+/// A child process that is killed on drop.
+pub(crate) struct KillOnDrop(pub(crate) Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }

@@ -10,13 +10,14 @@ use crate::{
     intent::Budget,
     lease::{
         Lease, LeaseState, LeaseSubject,
+        records::timer_state,
         timers::{LeaseId, TimerState},
     },
     time::after,
 };
 
 /// Number of failed revocations after which a lease is irrevocable.
-pub(crate) const TRIES_MAX: u32 = 6;
+const TRIES_MAX: u32 = 6;
 
 /// Pause before the first retry of a failed lease revocation. Each further pause is twice as long.
 const PAUSE: Duration = Duration::from_secs(10);
@@ -28,7 +29,7 @@ const ERROR_BYTES_MAX: usize = 1024;
 ///
 /// 1. [`due`](Self::due) returns the leases that have expired.
 /// 2. [`expire`](Self::expire) ends each of them in its own transaction.
-/// 3. If `expire` fails, [`failed`](Self::failed) notes this in a new transaction.
+/// 3. If `expire` fails, [`record_failure`](Self::record_failure) runs in a new transaction.
 /// 4. If a commit fails, [`retry_at`](Self::retry_at) sets a new timer.
 /// 5. The worker waits until [`next_due`](Self::next_due), or until [`changed`](Self::changed)
 ///    returns.
@@ -57,15 +58,11 @@ impl Leases {
     pub async fn expire(&self, view: &dyn View, id: &LeaseId, now: Timestamp) -> Result<()> {
         let Some(lease) = self.records.get(view, id).await? else { return Ok(()) };
         if lease.expires > now {
-            let (timers, id) = (self.records.timers.clone(), LeaseId::clone(id));
-            let timer_state = super::records::timer_state(&lease);
-            view.on_commit(Box::new(move || timers.set(&id, TimerState::Unset, timer_state)));
+            self.records.set_timer(view, id, TimerState::Unset, timer_state(&lease));
             return Ok(());
         }
         match &lease.subject {
-            LeaseSubject::Token => {
-                self.end_token(view, (id, &lease), now, &mut Budget::full()).await
-            }
+            LeaseSubject::Token => self.end_token(view, id, &lease, now, &mut Budget::full()).await,
             LeaseSubject::Secret(internal) => {
                 self.mounts.revoke(view, &lease, internal).await?;
                 self.records.remove(view, id, &lease)
@@ -73,8 +70,8 @@ impl Leases {
         }
     }
 
-    /// Notes that a lease could not be ended, and sets a timer for the next try.
-    pub async fn failed(
+    /// Records that a lease could not be revoked, and sets a timer for the next attempt.
+    pub async fn record_failure(
         &self,
         view: &dyn View,
         id: &LeaseId,
@@ -82,10 +79,13 @@ impl Leases {
         now: Timestamp,
     ) -> Result<()> {
         let Some(lease) = self.records.get(view, id).await? else { return Ok(()) };
+        let retry_in = |pause: Duration| {
+            self.records.set_timer(view, id, TimerState::Unset, TimerState::At(after(now, pause)));
+        };
         if matches!(error.code, Code::Conflict | Code::Unavailable | Code::Sealed | Code::Standby) {
             // The store or this node failed, not the backend, so this does not count as a failed
             // revocation.
-            self.retry_after(view, id, after(now, PAUSE));
+            retry_in(PAUSE);
             return Ok(());
         }
         let tries = match &lease.state {
@@ -94,33 +94,24 @@ impl Leases {
             LeaseState::Failing { tries, .. } => tries + 1,
             LeaseState::Irrevocable { .. } => return Ok(()),
         };
-        let error = brief(error);
-        let state = match tries < TRIES_MAX {
-            true => LeaseState::Failing { tries, error },
-            false => LeaseState::Irrevocable { error },
+        let error = error_text(error);
+        let state = if tries < TRIES_MAX {
+            retry_in(PAUSE * 2u32.saturating_pow(tries - 1));
+            LeaseState::Failing { tries, error }
+        } else {
+            LeaseState::Irrevocable { error }
         };
-        let retry = matches!(state, LeaseState::Failing { .. });
-        self.records.update(view, id, &lease, &Lease { state, ..lease.clone() })?;
-        if retry {
-            self.retry_after(view, id, after(now, PAUSE * 2u32.saturating_pow(tries - 1)));
-        }
-        Ok(())
-    }
-
-    fn retry_after(&self, view: &dyn View, id: &LeaseId, at: Timestamp) {
-        let (timers, id) = (self.records.timers.clone(), LeaseId::clone(id));
-        view.on_commit(Box::new(move || timers.set(&id, TimerState::Unset, TimerState::At(at))));
+        self.records.update(view, id, &lease, &Lease { state, ..lease.clone() })
     }
 }
 
 /// Returns the text of an error and its cause, shortened to fit into a lease record. Only operators
 /// see this text.
-fn brief(error: &logical::Error) -> String {
+fn error_text(error: &logical::Error) -> String {
     let mut text = match &error.source {
         Some(source) => format!("{error}: {source}"),
         None => error.to_string(),
     };
-    let end = (0..=ERROR_BYTES_MAX).rev().find(|&end| text.is_char_boundary(end)).unwrap_or(0);
-    text.truncate(end);
+    text.truncate(text.floor_char_boundary(ERROR_BYTES_MAX));
     text
 }

@@ -28,7 +28,7 @@ pub struct Leases {
     pub(super) records: LeaseRecords,
 }
 
-/// A response that may need a lease.
+/// Input of [`Leases::register`]: the lease terms of a secret, and the request that has read it.
 #[derive(Clone)]
 pub struct Registration<'a> {
     /// Token of the request that creates the lease.
@@ -47,7 +47,7 @@ pub struct Registration<'a> {
 
 /// Lease ID and effective terms of a secret. A secret without internal data gets no stored lease.
 #[derive(Clone, Debug)]
-pub struct Registered {
+pub struct RegisteredLease {
     /// Lease ID; empty if the response needs no lease.
     pub lease_id: String,
     /// Effective lease terms for the response.
@@ -58,7 +58,7 @@ pub struct Registered {
 
 /// Result of a lease renewal.
 #[derive(Clone, Debug)]
-pub struct Renewed {
+pub struct RenewedLease {
     /// Lifetime of the lease, counted from the renewal.
     pub ttl: Duration,
     /// Whether the lease can be renewed again.
@@ -87,8 +87,8 @@ impl Leases {
         Self { tokens, mounts, records }
     }
 
-    /// Lists the IDs of all leases when a node is activated. [`absorb`](Self::absorb) reads their
-    /// records later, while the node already serves requests.
+    /// Lists the IDs of all leases when a node is activated. [`load_timers`](Self::load_timers)
+    /// reads their records later, while the node already serves requests.
     pub async fn load(&self, view: &dyn View) -> Result<()> {
         let mut walk = Walk::new(view, LEASES);
         while let Some(id) = walk.next().await? {
@@ -101,11 +101,12 @@ impl Leases {
     /// Reads the records of up to `max` leases that [`load`](Self::load) has found, and sets their
     /// timers. Reports whether there may be more. Only one task may call this. Records that cannot
     /// be read are tried again after all others.
-    pub async fn absorb(&self, view: &dyn View, max: usize) -> Result<bool> {
+    pub async fn load_timers(&self, view: &dyn View, max: usize) -> Result<bool> {
         for _ in 0..max {
             let Some(id) = self.records.timers.next_unread() else { return Ok(false) };
             let lease = self.records.get(view, &id).await?;
-            self.records.timers.absorb(&id, lease.as_ref().map_or(TimerState::Unset, timer_state));
+            let state = lease.as_ref().map_or(TimerState::Unset, timer_state);
+            self.records.timers.mark_read(&id, state);
         }
         Ok(true)
     }
@@ -115,14 +116,14 @@ impl Leases {
         &self,
         view: &dyn View,
         registration: Registration<'_>,
-    ) -> Result<Registered> {
+    ) -> Result<RegisteredLease> {
         let Registration { identity, path, mount, limits, terms, now } = registration;
         let request = TtlRequest { ttl: terms.ttl, max: terms.max_ttl, ..TtlRequest::default() };
         let mut lifetime = limits.lifetime(request, now, now)?;
         let Some(internal) = terms.internal else {
             let terms = LeaseTerms { ttl: lifetime.ttl, internal: None, ..terms };
             let warnings = lifetime.warnings;
-            return Ok(Registered { lease_id: String::new(), terms, warnings });
+            return Ok(RegisteredLease { lease_id: String::new(), terms, warnings });
         };
         // A batch token has no record, so its leases belong to its parent. They end with the batch
         // token at the latest.
@@ -157,7 +158,7 @@ impl Leases {
         };
         self.records.insert(view, &lease_id, &lease)?;
         let terms = LeaseTerms { ttl: lifetime.ttl, internal: Some(internal), ..terms };
-        Ok(Registered { lease_id, terms, warnings: lifetime.warnings })
+        Ok(RegisteredLease { lease_id, terms, warnings: lifetime.warnings })
     }
 
     /// Returns a lease. If its token or its prefix was revoked, the expiry time is `now`, even if
@@ -177,7 +178,7 @@ impl Leases {
         id: &str,
         increment: Duration,
         now: Timestamp,
-    ) -> Result<Renewed> {
+    ) -> Result<RenewedLease> {
         let lease = self.records.get(view, id).await?.ok_or(Error::LeaseNotFound)?;
         if !self.is_live(view, &lease, now).await? {
             return Err(Error::LeaseNotFound.into());
@@ -205,7 +206,11 @@ impl Leases {
             renewed.subject = LeaseSubject::Secret(internal);
         }
         self.records.update(view, id, &lease, &renewed)?;
-        Ok(Renewed { ttl: lifetime.ttl, renewable: renewed.renewable, warnings: lifetime.warnings })
+        Ok(RenewedLease {
+            ttl: lifetime.ttl,
+            renewable: renewed.renewable,
+            warnings: lifetime.warnings,
+        })
     }
 
     /// Revokes a lease. Does nothing if the lease does not exist.
@@ -217,7 +222,7 @@ impl Leases {
         now: Timestamp,
     ) -> Result<()> {
         match self.records.get_to_revoke(view, id).await? {
-            Some(lease) => self.end(view, (id, &lease), mode, now, &mut Budget::full()).await,
+            Some(lease) => self.end(view, id, &lease, mode, now, &mut Budget::full()).await,
             None => Ok(()),
         }
     }
@@ -247,7 +252,8 @@ impl Leases {
         Ok(found)
     }
 
-    /// Reports whether a mount, which may have been removed, still has leases.
+    /// Reports whether a mount, which may have been removed, still has leases. `mount` is its data
+    /// prefix, and `path` is its mount path.
     pub async fn has_any_of(&self, view: &dyn View, mount: &str, path: &str) -> Result<bool> {
         let mut walk = Walk::new(view, format!("{LEASES}{path}"));
         while let Some(name) = walk.next().await? {
@@ -276,13 +282,14 @@ impl Leases {
     pub(super) async fn end(
         &self,
         view: &dyn View,
-        (id, lease): (&str, &Lease),
+        id: &str,
+        lease: &Lease,
         mode: RevokeMode,
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<()> {
         let internal = match &lease.subject {
-            LeaseSubject::Token => return self.end_token(view, (id, lease), now, budget).await,
+            LeaseSubject::Token => return self.end_token(view, id, lease, now, budget).await,
             LeaseSubject::Secret(internal) => internal,
         };
         budget.spend(SECRET_WRITES);
@@ -298,11 +305,12 @@ impl Leases {
         self.records.update(view, id, lease, &ended)
     }
 
-    /// Revokes the token of a lease.
+    /// Revokes the token of a lease. Deletes only the lease if the token no longer exists.
     pub(super) async fn end_token(
         &self,
         view: &dyn View,
-        (id, lease): (&str, &Lease),
+        id: &str,
+        lease: &Lease,
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<()> {

@@ -28,7 +28,7 @@ impl Leases {
         }
         let mut budget = Budget::full();
         if let Some(lease) = self.records.get_to_revoke(view, id).await? {
-            self.end(view, (id, &lease), mode, now, &mut budget).await?;
+            self.end(view, id, &lease, mode, now, &mut budget).await?;
         }
         let forced = mode == RevokeMode::Forced;
         let (prefix, after) = (format!("{id}/"), String::new());
@@ -52,6 +52,7 @@ impl Leases {
         }
     }
 
+    /// Revokes leases below the prefix of `intent`. Stores the intent if the budget runs out first.
     async fn end_below(
         &self,
         view: &dyn View,
@@ -74,7 +75,7 @@ impl Leases {
             let id = format!("{}{name}", intent.prefix);
             match self.records.get_to_revoke(view, &id).await? {
                 Some(lease) if intent.before.is_none_or(|at| lease.issued <= at) => {
-                    self.end(view, (&id, &lease), mode, now, &mut budget).await?;
+                    self.end(view, &id, &lease, mode, now, &mut budget).await?;
                 }
                 _ => budget.spend(1),
             }

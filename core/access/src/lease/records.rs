@@ -114,12 +114,8 @@ impl LeaseRecords {
             let Some(id) = view.get(&index).await? else { continue };
             let id = String::from_utf8_lossy(&id);
             if let Some(lease) = self.get(view, &id).await? {
-                self.update(
-                    view,
-                    &id,
-                    &lease,
-                    &Lease { owner: String::new(), ..lease.ended(now) },
-                )?;
+                let ended = Lease { owner: String::new(), ..lease.ended(now) };
+                self.update(view, &id, &lease, &ended)?;
             }
             view.delete(&index)?;
         }
@@ -129,7 +125,8 @@ impl LeaseRecords {
         Ok(!page.more)
     }
 
-    fn set_timer(&self, view: &dyn View, id: &str, old: TimerState, new: TimerState) {
+    /// Changes the timer of a lease after the commit.
+    pub(super) fn set_timer(&self, view: &dyn View, id: &str, old: TimerState, new: TimerState) {
         if old == new {
             return;
         }

@@ -11,10 +11,10 @@ use crate::intent::PrefixIntent;
 
 /// All unfinished revocations of lease prefixes.
 #[derive(Debug, Default)]
-pub(crate) struct RevokedPrefixes(RwLock<Vec<Revoked>>);
+pub(crate) struct RevokedPrefixes(RwLock<Vec<RevokedPrefix>>);
 
 #[derive(Debug)]
-struct Revoked {
+struct RevokedPrefix {
     /// Prefix of lease IDs with a trailing `/`.
     prefix: String,
     /// Time at which the lease prefix was revoked. Later leases are not revoked.
@@ -29,7 +29,7 @@ impl RevokedPrefixes {
         if revoked.iter().any(|known| known.prefix == intent.prefix && known.before >= before) {
             return false;
         }
-        revoked.push(Revoked { prefix: intent.prefix.clone(), before });
+        revoked.push(RevokedPrefix { prefix: intent.prefix.clone(), before });
         true
     }
 

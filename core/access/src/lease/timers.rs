@@ -21,12 +21,12 @@ pub type LeaseId = Arc<str>;
 /// Expiry timers of all leases.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    state: Mutex<Set>,
+    state: Mutex<Queues>,
     changed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Set {
+struct Queues {
     due: BTreeSet<(Timestamp, LeaseId)>,
     /// Leases whose records were not read since the node became active.
     unread: VecDeque<LeaseId>,
@@ -97,8 +97,8 @@ impl Timers {
     }
 
     /// Returns the next lease whose record must be read, and moves it to the end of the queue.
-    /// [`absorb`](Self::absorb) removes it from there. So a record that cannot be read does not
-    /// block the others.
+    /// [`mark_read`](Self::mark_read) removes it from there. So a record that cannot be read does
+    /// not block the others.
     pub(crate) fn next_unread(&self) -> Option<LeaseId> {
         let mut state = self.state.lock();
         let id = state.unread.pop_front()?;
@@ -106,8 +106,9 @@ impl Timers {
         Some(id)
     }
 
-    /// Removes the last lease from the queue, and sets the timer state of its record.
-    pub(crate) fn absorb(&self, id: &LeaseId, timer_state: TimerState) {
+    /// Removes the lease that [`next_unread`](Self::next_unread) has returned from the queue, and
+    /// sets its timer.
+    pub(crate) fn mark_read(&self, id: &LeaseId, timer_state: TimerState) {
         self.state.lock().unread.pop_back();
         self.set(id, TimerState::Unset, timer_state);
     }

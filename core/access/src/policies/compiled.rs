@@ -20,7 +20,7 @@ const ACLS_MAX: usize = 1024;
 
 /// A compiled access control list.
 #[derive(Clone, Debug)]
-pub(crate) struct Compiled {
+pub(crate) struct CompiledAcl {
     /// Generation of the policy cache when the policies were read.
     pub generation: u64,
     /// Earliest expiry time of the policies and their rules.
@@ -29,12 +29,12 @@ pub(crate) struct Compiled {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Parsed {
+pub(crate) struct ParsedPolicy {
     pub policy: Arc<Policy>,
     pub expiration: Option<Timestamp>,
 }
 
-/// Cache of the access control lists that were built from policies.
+/// Cache of parsed policies and of the access control lists that were built from them.
 #[derive(Debug, Default)]
 pub(crate) struct PolicyCache {
     /// Number of changes of policies.
@@ -45,18 +45,18 @@ pub(crate) struct PolicyCache {
 #[derive(Debug, Default)]
 struct State {
     /// Policies by name; `None` for a name without a policy.
-    policies: HashMap<String, Option<Parsed>>,
-    acls: HashMap<Vec<String>, Compiled>,
+    policies: HashMap<String, Option<ParsedPolicy>>,
+    acls: HashMap<Vec<String>, CompiledAcl>,
 }
 
-impl Compiled {
+impl CompiledAcl {
     /// Reports whether no policy has changed or expired since the access control list was compiled.
-    pub(crate) fn is_good(&self, generation: u64, now: Timestamp) -> bool {
+    pub(crate) fn is_current(&self, generation: u64, now: Timestamp) -> bool {
         self.generation == generation && self.expires.is_none_or(|end| end > now)
     }
 }
 
-impl Parsed {
+impl ParsedPolicy {
     /// Reports whether the policy has not expired.
     pub(crate) fn is_live(&self, now: Timestamp) -> bool {
         self.expiration.is_none_or(|end| end > now)
@@ -72,19 +72,19 @@ impl PolicyCache {
 
     /// Returns a cached policy. `Some(None)` means that the policy does not exist.
     #[expect(clippy::option_option, reason = "not cached, cached as missing, cached")]
-    pub(crate) fn parsed(&self, name: &str) -> Option<Option<Parsed>> {
+    pub(crate) fn parsed(&self, name: &str) -> Option<Option<ParsedPolicy>> {
         self.state.read().policies.get(name).cloned()
     }
 
     /// Returns the cached access control list of these policies.
-    pub(crate) fn compiled(&self, names: &[String], now: Timestamp) -> Option<Compiled> {
+    pub(crate) fn compiled(&self, names: &[String], now: Timestamp) -> Option<CompiledAcl> {
         let state = self.state.read();
         let compiled = state.acls.get(names)?;
-        compiled.is_good(self.generation(), now).then(|| compiled.clone())
+        compiled.is_current(self.generation(), now).then(|| compiled.clone())
     }
 
     /// Adds a parsed policy to the cache, unless any policy has changed since `generation`.
-    pub(crate) fn keep_parsed(&self, name: &str, parsed: &Option<Parsed>, generation: u64) {
+    pub(crate) fn insert_policy(&self, name: &str, parsed: &Option<ParsedPolicy>, generation: u64) {
         let mut state = self.state.write();
         if generation != self.generation() {
             return;
@@ -96,7 +96,7 @@ impl PolicyCache {
     }
 
     /// Caches an access control list, unless any policy has changed since the list was compiled.
-    pub(crate) fn keep_compiled(&self, names: &[String], compiled: &Compiled) {
+    pub(crate) fn insert_acl(&self, names: &[String], compiled: &CompiledAcl) {
         let mut state = self.state.write();
         if compiled.generation != self.generation() {
             return;

@@ -22,8 +22,7 @@ pub(super) async fn register(
     ttl: Duration,
 ) -> Result<String> {
     let view = server.store.begin();
-    let identity = server.access.tokens.identify(&view, token, server.now()).await?;
-    let identity = identity.ok_or_else(logical::Error::no_token)?;
+    let identity = server.identity(&view, token).await?;
     let terms =
         LeaseTerms { ttl, renewable: true, internal: Some(Data::new()), ..LeaseTerms::default() };
     let (identity, limits, now) = (&*identity, LIMITS, server.now());
@@ -41,7 +40,7 @@ async fn revoke_prefix(server: &TestServer, prefix: &str, mode: RevokeMode) -> R
     Ok(())
 }
 
-fn ended(server: &TestServer) -> usize {
+fn revoked_count(server: &TestServer) -> usize {
     server.mounts.revoked.lock().len()
 }
 
@@ -88,10 +87,10 @@ async fn renewed_lease_expires() -> Result<()> {
     assert_eq!((renewed.ttl, renewed.renewable), (2 * HOUR, true));
     server.clock.advance(HOUR);
     server.work().await?;
-    assert_eq!(ended(&server), 0);
+    assert_eq!(revoked_count(&server), 0);
     server.clock.advance(HOUR);
     server.work().await?;
-    assert_eq!(ended(&server), 1);
+    assert_eq!(revoked_count(&server), 1);
     assert!(server.store.keys("sys/expire/id/").is_empty());
     Ok(())
 }
@@ -108,7 +107,7 @@ async fn timers_survive_a_restart() -> Result<()> {
     assert!(server.is_live(&token).await?);
     server.clock.advance(HOUR);
     server.work().await?;
-    assert_eq!(ended(&server), 10);
+    assert_eq!(revoked_count(&server), 10);
     assert_eq!(server.access.leases.count(), 0);
     assert_eq!(server.store.keys("sys/token/id/").len(), 1);
     Ok(())
@@ -125,7 +124,7 @@ async fn leases_end_with_their_token() -> Result<()> {
     server.write(&server.root, "auth/token/revoke", json!({"token": token})).await?;
     server.work().await?;
     server.work().await?;
-    assert_eq!(ended(&server), 70);
+    assert_eq!(revoked_count(&server), 70);
     assert!(server.store.keys("sys/expire/").is_empty());
     assert!(server.store.keys("sys/revoke/").is_empty());
     Ok(())
@@ -162,7 +161,7 @@ async fn all_leases_below_a_prefix_are_revoked() -> Result<()> {
         revoke_prefix(&server, "db", mode).await?;
         server.work().await?;
         server.work().await?;
-        assert_eq!(ended(&server), 150, "{mode:?}");
+        assert_eq!(revoked_count(&server), 150, "{mode:?}");
         assert_eq!(server.store.keys("sys/expire/id/").len(), 1);
         assert!(server.store.keys("sys/revoke/").is_empty());
         for prefix in ["", "/", "nosuch", "a//b", "../x"] {
@@ -185,7 +184,7 @@ async fn later_leases_survive_the_revocation_of_a_prefix() -> Result<()> {
     let late = register(&server, &server.root, "db/z", HOUR).await?;
     server.work().await?;
     server.work().await?;
-    assert_eq!(ended(&server), 150);
+    assert_eq!(revoked_count(&server), 150);
     let left = server.store.keys("sys/expire/id/db/");
     assert!(left.len() == 1 && left[0].ends_with(&late), "{left:?}");
     assert!(server.store.keys("sys/revoke/").is_empty());
@@ -193,7 +192,7 @@ async fn later_leases_survive_the_revocation_of_a_prefix() -> Result<()> {
 }
 
 #[tokio::test]
-async fn tokens_below_a_prefix() -> Result<()> {
+async fn tokens_below_a_prefix_are_revoked() -> Result<()> {
     let server = TestServer::new().await?;
     let (token, _) = server.create(&server.root, json!({"ttl": "1h"})).await?;
     revoke_prefix(&server, "auth/token/create", RevokeMode::Queued).await?;
@@ -252,7 +251,7 @@ async fn store_failures_do_not_count_as_failed_revocations() -> Result<()> {
         for id in &due {
             let view = server.store.begin();
             let error = logical::Error::unavailable("the storage does not answer", "test");
-            leases.failed(&view, id, &error, server.now()).await?;
+            leases.record_failure(&view, id, &error, server.now()).await?;
             commit(view)?;
         }
         server.clock.advance(HOUR);
@@ -266,8 +265,7 @@ async fn store_failures_do_not_count_as_failed_revocations() -> Result<()> {
 async fn secrets_without_revocation_data_get_no_lease() -> Result<()> {
     let server = TestServer::new().await?;
     let view = server.store.begin();
-    let identity = server.access.tokens.identify(&view, &server.root, server.now()).await?;
-    let identity = identity.ok_or_else(logical::Error::no_token)?;
+    let identity = server.identity(&view, &server.root).await?;
     for (ttl, want) in [(Duration::ZERO, LIMITS.default), (HOUR, HOUR)] {
         let terms = LeaseTerms { ttl, ..LeaseTerms::default() };
         let (identity, limits, now) = (&*identity, LIMITS, server.now());

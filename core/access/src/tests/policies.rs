@@ -115,8 +115,7 @@ async fn policies_are_returned_with_their_metadata() -> Result<()> {
 
 async fn may_read(server: &TestServer, token: &str) -> Result<bool> {
     let view = server.store.begin();
-    let identity = server.access.tokens.identify(&view, token, server.now()).await?;
-    let identity = identity.ok_or_else(logical::Error::no_token)?;
+    let identity = server.identity(&view, token).await?;
     let acl = server.access.policies.acl(&view, &identity, server.now()).await?;
     let parameters = logical::Data::new();
     let request = AccessRequest {

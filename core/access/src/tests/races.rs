@@ -24,8 +24,7 @@ impl Race {
         let server = TestServer::new().await?;
         let (token, _) = server.create(&server.root, body).await?;
         let view = server.store.begin();
-        let identity = server.access.tokens.identify(&view, &token, server.now()).await?;
-        let identity = identity.ok_or_else(logical::Error::no_token)?;
+        let identity = server.identity(&view, &token).await?;
         Ok(Self { server, token, identity })
     }
 

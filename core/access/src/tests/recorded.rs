@@ -24,13 +24,13 @@ pub(crate) struct Line {
 
 /// Values of the placeholders in a recorded session.
 #[derive(Debug, Default)]
-pub(crate) struct Names(HashMap<String, String>);
+pub(crate) struct Placeholders(HashMap<String, String>);
 
 pub(crate) fn lines(text: &str) -> Vec<Line> {
     text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
 }
 
-impl Names {
+impl Placeholders {
     pub(crate) fn bind(&mut self, name: &str, value: &str) {
         self.0.insert(name.to_owned(), value.to_owned());
     }
@@ -73,8 +73,8 @@ impl Names {
                 if want_items.len() != got_items.len() {
                     return tell();
                 }
-                let pairs = want_items.iter().zip(got_items);
-                pairs.into_iter().find_map(|(want, got)| self.differ(at, want, got))
+                let mut pairs = want_items.iter().zip(got_items);
+                pairs.find_map(|(want, got)| self.differ(at, want, got))
             }
             (Value::Number(want), Value::Number(got)) if at.contains("ttl") => {
                 let (want, got) = (want.as_i64()?, got.as_i64()?);
@@ -99,9 +99,9 @@ impl Names {
 }
 
 /// Returns the HTTP status and the body of a response.
-pub(crate) fn sent(operation_reads: bool, answer: Result<Response>) -> (u16, Value) {
+pub(crate) fn to_http(operation_reads: bool, answer: Result<Response>) -> (u16, Value) {
     match answer {
-        Err(error) => (status(&error), json!({"errors": texts(&error)})),
+        Err(error) => (status(&error), json!({"errors": [error.public]})),
         Ok(response) if response.is_empty() => match operation_reads {
             true => (404, json!({"errors": []})),
             false => (204, Value::Null),
@@ -120,10 +120,6 @@ pub(crate) fn sent(operation_reads: bool, answer: Result<Response>) -> (u16, Val
             (status, serde_json::to_value(envelope).unwrap_or_default())
         }
     }
-}
-
-fn texts(error: &Error) -> Vec<&str> {
-    vec![error.public.as_ref()]
 }
 
 fn status(error: &Error) -> u16 {

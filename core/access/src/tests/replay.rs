@@ -8,15 +8,18 @@ use std::time::Duration;
 use logical::{Data, Operation, Result};
 use serde_json::{Value, json};
 
-use crate::tests::{
-    recorded::{Line, Names, lines, sent},
-    server::{TestServer, object},
+use crate::{
+    json::object,
+    tests::{
+        recorded::{Line, Placeholders, lines, to_http},
+        server::TestServer,
+    },
 };
 
 const CORPUS: &str = include_str!("../../tests/corpus/tokens.jsonl");
 
 /// Numbers of the recorded requests whose warnings are worded differently than in OpenBao.
-const OWN_WORDS: &[u32] = &[37, 57, 137, 138];
+const OTHER_WARNINGS: &[u32] = &[37, 57, 137, 138];
 
 const P1: &str = r#"path "secret/*" { capabilities = ["read"] }
 path "auth/token/create*" { capabilities = ["create","update","sudo"] }"#;
@@ -29,7 +32,7 @@ fn is_left_out(n: u32) -> bool {
 
 /// Tokens that were created between the recorded calls: number of the following call, name of the
 /// token, name of its parent, and parameters.
-fn quiet() -> Vec<(u32, &'static str, &'static str, Value)> {
+fn unrecorded_tokens() -> Vec<(u32, &'static str, &'static str, Value)> {
     let p1 = || json!({"policies": ["p1"]});
     vec![
         (62, "21", "$ROOT", json!({"policies": ["p2"]})),
@@ -53,32 +56,34 @@ async fn recorded_token_requests_get_the_same_responses() -> Result<()> {
     let server = TestServer::new().await?;
     server.set_policy("p1", P1).await?;
     server.set_policy("p2", P2).await?;
-    let mut names = Names::default();
+    let mut names = Placeholders::default();
     names.bind("$ROOT", &server.root);
     names.bind("$ACCESSOR1", &server.root_accessor);
     names.bind("$TOKEN1", "s.xxxxxxxxxxxxxxxxxxxxxxxx");
     let lines = lines(CORPUS);
     assert_eq!(lines.len(), 141);
-    let mut faults = Vec::new();
+    let mut mismatches = Vec::new();
     for line in lines.iter().filter(|line| !is_left_out(line.n)) {
         prepare(&server, &mut names, line.n).await?;
         let (status, got) = replay(&server, &names, line).await;
         let mut want = line.response.clone();
-        if let (true, Some(members)) = (OWN_WORDS.contains(&line.n), want.as_object_mut()) {
+        if let (true, Some(members)) = (OTHER_WARNINGS.contains(&line.n), want.as_object_mut()) {
             members.insert("warnings".to_owned(), got.get("warnings").cloned().unwrap_or_default());
         }
         let differ = match status == line.status {
             true => names.differ("", &want, &got),
             false => Some(format!("status: want {}, got {status} {got}", line.status)),
         };
-        faults.extend(differ.map(|text| format!("{} ({}): {text}", line.n, line.note)));
+        mismatches.extend(differ.map(|text| format!("{} ({}): {text}", line.n, line.note)));
     }
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
     Ok(())
 }
 
-async fn prepare(server: &TestServer, names: &mut Names, n: u32) -> Result<()> {
-    for (_, number, parent, body) in quiet().into_iter().filter(|(before, ..)| *before == n) {
+async fn prepare(server: &TestServer, names: &mut Placeholders, n: u32) -> Result<()> {
+    for (_, number, parent, body) in
+        unrecorded_tokens().into_iter().filter(|(before, ..)| *before == n)
+    {
         let (token, accessor) = server.create(&names.fill(parent), body).await?;
         match number {
             "accessor" => names.bind("$ACCESSOR30", &accessor),
@@ -93,7 +98,7 @@ async fn prepare(server: &TestServer, names: &mut Names, n: u32) -> Result<()> {
     Ok(())
 }
 
-async fn replay(server: &TestServer, names: &Names, line: &Line) -> (u16, Value) {
+async fn replay(server: &TestServer, names: &Placeholders, line: &Line) -> (u16, Value) {
     let path = names.fill(line.path.trim_start_matches("/v1/"));
     let (path, query) = path.split_once('?').unwrap_or((&path, ""));
     let mut data = object(names.fill_value(&line.body));
@@ -113,5 +118,5 @@ async fn replay(server: &TestServer, names: &Names, line: &Line) -> (u16, Value)
     };
     let data = if operation == Operation::Read { Data::new() } else { data };
     let reads = matches!(operation, Operation::Read | Operation::List);
-    sent(reads, server.request(&token, operation, path, data).await)
+    to_http(reads, server.request(&token, operation, path, data).await)
 }

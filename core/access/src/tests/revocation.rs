@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A tree of test tokens that is too large to delete in one transaction.
-struct Family {
+struct TokenTree {
     head: String,
     accessor: String,
     /// Service tokens that descend from the top token of the test tree. Some are children of
@@ -25,7 +25,7 @@ struct Family {
     leases: Vec<String>,
 }
 
-impl Family {
+impl TokenTree {
     async fn new(server: &TestServer) -> Result<Self> {
         let root = json!({"policies": ["root"], "ttl": "9h"});
         let body = json!({"policies": ["root"], "ttl": "1h"});
@@ -88,16 +88,16 @@ async fn revoke_prefix(server: &TestServer, prefix: &str, mode: RevokeMode) -> R
 
 /// Revokes the top token of a token tree or lets it expire, depending on `way`. Does not run the
 /// later deletion of records.
-async fn end(server: &TestServer, family: &Family, way: &str) -> Result<()> {
+async fn end(server: &TestServer, tree: &TokenTree, way: &str) -> Result<()> {
     let (root, path) = (&server.root, format!("auth/token/{way}"));
     match way {
-        "revoke" => drop(server.write(root, &path, json!({"token": family.head})).await?),
+        "revoke" => drop(server.write(root, &path, json!({"token": tree.head})).await?),
         "revoke-accessor" => {
-            drop(server.write(root, &path, json!({"accessor": family.accessor})).await?);
+            drop(server.write(root, &path, json!({"accessor": tree.accessor})).await?);
         }
-        "revoke-self" => drop(server.write(&family.head, &path, json!({})).await?),
+        "revoke-self" => drop(server.write(&tree.head, &path, json!({})).await?),
         "lease" => {
-            let id = server.access.tokens.id(&family.head);
+            let id = server.access.tokens.id(&tree.head);
             let (view, id) = (server.store.begin(), format!("auth/token/create/{id}"));
             server.access.leases.revoke(&view, &id, RevokeMode::Inline, server.now()).await?;
             commit(view)?;
@@ -113,12 +113,12 @@ async fn end(server: &TestServer, family: &Family, way: &str) -> Result<()> {
 async fn revocation_invalidates_all_descendants() -> Result<()> {
     for way in ["revoke", "revoke-accessor", "revoke-self", "lease", "prefix", "force", "expiry"] {
         let server = TestServer::new().await?;
-        let family = Family::new(&server).await?;
-        assert_eq!(family.count_live(&server).await?, 82, "{way}");
-        end(&server, &family, way).await?;
-        family.check_ended(&server, way).await?;
+        let tree = TokenTree::new(&server).await?;
+        assert_eq!(tree.count_live(&server).await?, 82, "{way}");
+        end(&server, &tree, way).await?;
+        tree.check_ended(&server, way).await?;
         let server = server.restarted().await?;
-        family.check_ended(&server, way).await?;
+        tree.check_ended(&server, way).await?;
         server.work().await?;
         server.work().await?;
         assert_eq!(server.store.keys("sys/token/id/").len(), 1, "{way}");
@@ -134,16 +134,16 @@ async fn revocation_invalidates_all_descendants() -> Result<()> {
 #[tokio::test]
 async fn new_children_of_revoked_tokens_are_invalid() -> Result<()> {
     let server = TestServer::new().await?;
-    let family = Family::new(&server).await?;
+    let tree = TokenTree::new(&server).await?;
     let mut late = Vec::new();
-    for parent in &family.descendants {
+    for parent in &tree.descendants {
         let view = server.store.begin();
         let mut entry = TokenEntry::new("auth/token/create", vec!["root".to_owned()], server.now());
         entry.parent = server.access.tokens.id(parent);
         let issued = server.access.tokens.issue(&view, entry, None).await?;
         late.push((view, issued.token));
     }
-    end(&server, &family, "revoke").await?;
+    end(&server, &tree, "revoke").await?;
     let mut created = 0;
     for (view, token) in late {
         // If the record of the parent is deleted already, the commit fails.
@@ -159,16 +159,16 @@ async fn new_children_of_revoked_tokens_are_invalid() -> Result<()> {
 #[tokio::test]
 async fn orphans_outlive_their_parent() -> Result<()> {
     let server = TestServer::new().await?;
-    let family = Family::new(&server).await?;
-    assert_eq!(family.count_live(&server).await?, 82);
-    server.write(&server.root, "auth/token/revoke-orphan", json!({"token": family.head})).await?;
+    let tree = TokenTree::new(&server).await?;
+    assert_eq!(tree.count_live(&server).await?, 82);
+    server.write(&server.root, "auth/token/revoke-orphan", json!({"token": tree.head})).await?;
     assert!(!server.store.keys("sys/revoke/").is_empty());
-    assert_eq!(family.count_live(&server).await?, 81);
+    assert_eq!(tree.count_live(&server).await?, 81);
     let server = server.restarted().await?;
-    assert_eq!(family.count_live(&server).await?, 81);
+    assert_eq!(tree.count_live(&server).await?, 81);
     server.clock.advance(2 * HOUR);
     server.work().await?;
-    assert_eq!(family.count_live(&server).await?, 81);
+    assert_eq!(tree.count_live(&server).await?, 81);
     Ok(())
 }
 

@@ -14,7 +14,8 @@ use policy::{AccessRequest, Capability};
 use serde_json::Value;
 
 use crate::{
-    Access, Blobs, Identity, Lease, MountLookup, REVOKE_INTENTS, TtlLimits, Use,
+    Access, BatchCipher, Identity, Lease, MountLookup, REVOKE_INTENTS, TtlLimits, Use,
+    json::object,
     tests::store::{Store, Transaction},
 };
 
@@ -71,7 +72,7 @@ impl MountLookup for TestMounts {
     }
 }
 
-impl Blobs for NoEncryption {
+impl BatchCipher for NoEncryption {
     fn encrypt(&self, record: &[u8]) -> Result<Vec<u8>> {
         Ok([b"sealed:", record].concat())
     }
@@ -111,7 +112,7 @@ impl TestServer {
         let mounts = Arc::clone(&self.mounts);
         let access = Access::open(&view, mounts, Arc::new(NoEncryption), self.now()).await?;
         access.leases.load(&view).await?;
-        while access.leases.absorb(&view, 3).await? {}
+        while access.leases.load_timers(&view, 3).await? {}
         commit(view)?;
         Ok(Self { backend: access.token_backend(), access, ..self })
     }
@@ -124,23 +125,21 @@ impl TestServer {
         path: &str,
         data: Data,
     ) -> Result<Response> {
-        let view = self.store.begin();
+        let mut view = self.store.begin();
         let now = self.now();
-        let identity = self.access.tokens.identify(&view, token, now).await?;
-        let identity = identity.ok_or_else(Error::no_token)?;
+        let identity = self.identity(&view, token).await?;
         let used = self.access.tokens.use_once(&view, &identity).await?;
         let request = request(token, operation, path, data);
-        let mut kept = view;
-        let answer = self.answer(&kept, &identity, &request, now).await;
+        let answer = self.handle(&view, &identity, &request, now).await;
         if answer.is_err() {
             // Only the use of the token is committed after a failed request.
-            kept = self.store.begin();
-            let _ = self.access.tokens.use_once(&kept, &identity).await?;
+            view = self.store.begin();
+            let _ = self.access.tokens.use_once(&view, &identity).await?;
         }
         if used == Use::Last {
-            self.access.tokens.revoke(&kept, &identity.caller.token_id, now).await?;
+            self.access.tokens.revoke(&view, &identity.caller.token_id, now).await?;
         }
-        commit(kept)?;
+        commit(view)?;
         answer
     }
 
@@ -149,10 +148,16 @@ impl TestServer {
         self.request(token, Operation::Update, path, object(body)).await
     }
 
+    /// Creates a child token. Returns the token and its accessor.
     pub(crate) async fn create(&self, parent: &str, body: Value) -> Result<(String, String)> {
         let auth = self.write(parent, "auth/token/create", body).await?.auth;
         let auth = auth.ok_or_else(Error::unsupported_path)?;
         Ok((auth.client_token.expose().clone(), auth.accessor))
+    }
+
+    /// Returns the identity of a token, or an error if the token is not valid.
+    pub(crate) async fn identity(&self, view: &dyn View, token: &str) -> Result<Arc<Identity>> {
+        self.access.tokens.identify(view, token, self.now()).await?.ok_or_else(Error::no_token)
     }
 
     pub(crate) async fn is_live(&self, token: &str) -> Result<bool> {
@@ -176,7 +181,7 @@ impl TestServer {
                 Ok(()) => commit(view)?,
                 Err(error) => {
                     let view = self.store.begin();
-                    leases.failed(&view, &id, &error, self.now()).await?;
+                    leases.record_failure(&view, &id, &error, self.now()).await?;
                     commit(view)?;
                 }
             }
@@ -189,7 +194,7 @@ impl TestServer {
         Ok(())
     }
 
-    async fn answer(
+    async fn handle(
         &self,
         view: &dyn View,
         identity: &Identity,
@@ -253,13 +258,6 @@ fn capability(operation: Operation) -> Capability {
         Operation::Delete => Capability::Delete,
         Operation::List => Capability::List,
         Operation::Scan => Capability::Scan,
-    }
-}
-
-pub(crate) fn object(value: Value) -> Data {
-    match value {
-        Value::Object(data) => data,
-        _ => Data::new(),
     }
 }
 

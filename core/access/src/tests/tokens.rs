@@ -15,13 +15,12 @@ async fn cached_tokens_need_no_storage_reads() -> Result<()> {
     let server = TestServer::new().await?;
     server.set_policy("p", r#"path "a" { capabilities = ["read"] }"#).await?;
     let (token, _) = server.create(&server.root, json!({"policies": ["p"]})).await?;
-    for (round, quiet) in [(1, false), (2, true), (3, true)] {
+    for (round, is_cached) in [(1, false), (2, true), (3, true)] {
         let before = server.store.reads();
         let view = server.store.begin();
-        let identity = server.access.tokens.identify(&view, &token, server.now()).await?;
-        let identity = identity.ok_or_else(logical::Error::no_token)?;
+        let identity = server.identity(&view, &token).await?;
         server.access.policies.acl(&view, &identity, server.now()).await?;
-        assert_eq!(server.store.reads() == before, quiet, "round {round}");
+        assert_eq!(server.store.reads() == before, is_cached, "round {round}");
     }
     Ok(())
 }

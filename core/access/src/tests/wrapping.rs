@@ -79,14 +79,14 @@ async fn wrapping_token_can_be_a_jwt() -> Result<()> {
     let server = TestServer::new().await?;
     let info = wrap_as(&server, 60, WrapFormat::Jwt).await?;
     let jwt = info.token.expose();
-    let inside = server.access.wrapping.inside(jwt).map(|token| token.expose().clone());
+    let inside = server.access.wrapping.token_in_jwt(jwt).map(|token| token.expose().clone());
     assert!(inside.is_some_and(|token| token.starts_with("s.")));
     let view = server.store.begin();
     let details = server.access.wrapping.lookup(&view, jwt, server.now()).await?;
     assert_eq!(details.creation_path, "kv/a");
-    let mut bent = jwt.clone();
-    bent.insert(bent.len() / 2, 'A');
-    check("unwrap, unknown", unwrap(&server, &bent).await);
+    let mut altered = jwt.clone();
+    altered.insert(altered.len() / 2, 'A');
+    check("unwrap, unknown", unwrap(&server, &altered).await);
     let server = server.restarted().await?;
     assert_eq!(unwrap(&server, jwt).await?, BODY);
     check("unwrap again: used up", unwrap(&server, jwt).await);

@@ -5,7 +5,7 @@ use crypto::Secret;
 use jiff::Timestamp;
 use logical::{Result, TokenType, View};
 
-use crate::{TokenEntry, Tokens, time::whole};
+use crate::{TokenEntry, Tokens, time::whole_seconds};
 
 pub(crate) const PREFIX: &str = "b.";
 
@@ -13,7 +13,7 @@ impl Tokens {
     /// Encrypts a token's record and returns it as a batch token.
     pub(crate) fn seal_batch(&self, entry: &TokenEntry) -> Result<Secret<String>> {
         let record = serde_json::to_vec(entry).map_err(logical::Error::internal)?;
-        let blob = self.blobs.encrypt(&record)?;
+        let blob = self.cipher.encrypt(&record)?;
         Ok(Secret::new(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(blob))))
     }
 
@@ -35,7 +35,7 @@ impl Tokens {
         let parent = self.entry(view, &entry.parent, now).await?;
         // A revoked token with a custom ID can be created again. A token that is younger than this
         // one is not its parent.
-        let lives = parent.is_some_and(|parent| whole(parent.created) <= entry.created);
+        let lives = parent.is_some_and(|parent| whole_seconds(parent.created) <= entry.created);
         Ok(lives.then_some(entry))
     }
 
@@ -44,7 +44,7 @@ impl Tokens {
     pub(crate) fn read_batch(&self, token: &str) -> Result<Option<TokenEntry>> {
         let Some(text) = token.strip_prefix(PREFIX) else { return Ok(None) };
         let Ok(blob) = URL_SAFE_NO_PAD.decode(text) else { return Ok(None) };
-        let Some(record) = self.blobs.decrypt(&blob)? else { return Ok(None) };
+        let Some(record) = self.cipher.decrypt(&blob)? else { return Ok(None) };
         let entry = serde_json::from_slice(record.expose()).ok();
         Ok(entry.filter(|entry: &TokenEntry| entry.kind == TokenType::Batch))
     }

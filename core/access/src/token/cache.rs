@@ -40,9 +40,9 @@ pub(crate) struct TokenCache {
     ended_parents: AtomicU64,
 }
 
-type Shard = HashMap<u64, Cached, BuildHasherDefault<PassthroughHasher>>;
+type Shard = HashMap<u64, CacheEntry, BuildHasherDefault<PassthroughHasher>>;
 
-struct Cached {
+struct CacheEntry {
     identity: Arc<Identity>,
     /// Value of the counter [`TokenCache::ended_parents`] when all ancestors of the cached token
     /// were known to be valid.
@@ -71,10 +71,10 @@ impl TokenCache {
     pub(crate) fn find(&self, token: &str) -> Option<Arc<Identity>> {
         let hash = self.hasher.hash_one(token);
         let shard = self.shard(hash)?.read();
-        let Cached { identity, ended_parents } = shard.get(&hash)?;
+        let CacheEntry { identity, ended_parents } = shard.get(&hash)?;
         let current = identity.entry.parent.is_empty()
             || *ended_parents == self.ended_parents.load(Ordering::Acquire);
-        (current && identity.is_of(token)).then(|| Arc::clone(identity))
+        (current && identity.has_token(token)).then(|| Arc::clone(identity))
     }
 
     /// Returns the number of token changes so far. Callers of [`insert`](Self::insert) need it
@@ -98,7 +98,7 @@ impl TokenCache {
             }
         }
         let ended_parents = self.ended_parents.load(Ordering::Acquire);
-        let cached = Cached { identity: Arc::clone(identity), ended_parents };
+        let cached = CacheEntry { identity: Arc::clone(identity), ended_parents };
         if let Some(old) = shard.insert(hash, cached) {
             index.hashes.remove(&old.identity.caller.token_id);
         }

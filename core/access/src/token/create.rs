@@ -22,7 +22,7 @@ const META_PAIRS_MAX: usize = 256;
 const NOT_ASSIGNABLE: &[&str] = &["response-wrapping"];
 
 /// Warning for clients that choose the token themselves.
-const OWN_ID_WARNING: &str = concat!(
+const CUSTOM_ID_WARNING: &str = concat!(
     "A custom token is only as hard to guess as the value that was chosen. ",
     "It has no prefix by which secret scanners recognize it.",
 );
@@ -111,11 +111,11 @@ impl CreateRequest {
         if !fields.str("entity_alias").is_empty() {
             return Err(Error::EntityAlias);
         }
-        let explicit_max_ttl = length(fields, "explicit_max_ttl")?;
-        let period = length(fields, "period")?;
+        let explicit_max_ttl = parse_duration(fields, "explicit_max_ttl")?;
+        let period = parse_duration(fields, "period")?;
         let ttl = match fields.str("ttl") {
-            "" => length(fields, "lease")?,
-            _ => length(fields, "ttl")?,
+            "" => parse_duration(fields, "lease")?,
+            _ => parse_duration(fields, "ttl")?,
         };
         let request = Self {
             id: id.map(|id| Secret::new(id.to_owned())),
@@ -137,7 +137,6 @@ impl CreateRequest {
 
     /// Checks whether the parent may create this token, and returns its entry.
     pub(crate) fn permit(self, parent: &Parent<'_>) -> Result<NewToken> {
-        Error::unless_service(parent.entry.kind, "create more tokens")?;
         if parent.entry.num_uses != 0 {
             return Err(Error::RestrictedParent);
         }
@@ -172,9 +171,9 @@ impl CreateRequest {
         // A token that never expires cannot be renewed.
         entry.renewable = self.renewable && !ttl.is_zero();
         entry.num_uses = self.num_uses;
-        entry.lives(ttl);
+        entry.set_ttl(ttl);
         if self.id.is_some() {
-            warnings.push(OWN_ID_WARNING.to_owned());
+            warnings.push(CUSTOM_ID_WARNING.to_owned());
         }
         Ok(NewToken { entry, custom: self.id, warnings })
     }
@@ -219,18 +218,18 @@ impl CreateRequest {
     }
 
     fn choose_policies(&self, parent: &Parent<'_>) -> Result<Vec<String>> {
-        let theirs = &parent.entry.policies;
+        let inherited = &parent.entry.policies;
         if self.policies.is_empty() {
             // The new token has the policy `default` only if its parent has it.
-            return Ok(names::policies(theirs, false));
+            return Ok(names::policies(inherited, false));
         }
         if parent.sudo {
             return Ok(names::policies(&self.policies, !self.no_default_policy));
         }
-        if !names::policies(&self.policies, false).iter().all(|name| theirs.contains(name)) {
+        if !names::policies(&self.policies, false).iter().all(|name| inherited.contains(name)) {
             return Err(Error::NotSubset);
         }
-        let has_default = theirs.iter().any(|name| name == "default");
+        let has_default = inherited.iter().any(|name| name == "default");
         Ok(names::policies(&self.policies, has_default && !self.no_default_policy))
     }
 
@@ -267,7 +266,7 @@ fn is_root(policies: &[String]) -> bool {
 }
 
 /// Parses a parameter with a duration. Returns zero if it is not set.
-fn length(fields: &Fields, name: &'static str) -> Result<Duration> {
+fn parse_duration(fields: &Fields, name: &'static str) -> Result<Duration> {
     let seconds = duration::seconds(fields.str(name)).map_err(Error::Duration)?;
     u64::try_from(seconds).map(Duration::from_secs).map_err(|_| Error::NotPositive(name))
 }

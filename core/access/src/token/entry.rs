@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
+    json::object,
     lease::{Lease, LeaseState, LeaseSubject},
-    time::{seconds, until},
+    time::{after, seconds, until},
 };
 
 /// Creation path that is recorded for root tokens that the server itself has created.
@@ -109,20 +110,21 @@ impl TokenEntry {
         }
     }
 
+    /// Sets the token's lifetime, which begins at the creation time. Zero means no expiry.
+    pub(crate) fn set_ttl(&mut self, ttl: Duration) {
+        self.ttl = ttl;
+        self.expires = (!ttl.is_zero()).then(|| after(self.created, ttl));
+    }
+
     /// Reports whether the token has not expired.
     pub fn is_live(&self, now: Timestamp) -> bool {
         self.expires.is_none_or(|end| end > now)
     }
 
-    /// Returns the remaining lifetime, or zero if the token never expires.
-    pub fn left(&self, now: Timestamp) -> Duration {
-        self.expires.map_or(Duration::ZERO, |end| until(now, end))
-    }
-
     /// Returns the response data of a token lookup. `token` is empty if the request named only the
     /// accessor.
     pub fn data(&self, token: &str, now: Timestamp) -> Data {
-        let shown = json!({
+        let mut data = object(json!({
             "accessor": self.accessor,
             "creation_time": self.created.as_second(),
             "creation_ttl": self.ttl.as_secs(),
@@ -136,13 +138,9 @@ impl TokenEntry {
             "orphan": self.parent.is_empty(),
             "path": self.path,
             "policies": self.policies,
-            "ttl": self.left(now).as_secs(),
+            "ttl": self.expires.map_or(0, |end| until(now, end).as_secs()),
             "type": self.kind.name(),
-        });
-        let mut data = match shown {
-            Value::Object(data) => data,
-            _ => Data::new(),
-        };
+        }));
         let mut add = |name: &str, value: Value| drop(data.insert(name.to_owned(), value));
         // OpenBao returns these fields for all tokens except the initial root token.
         if self.path != ROOT_PATH {

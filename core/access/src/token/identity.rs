@@ -8,7 +8,7 @@ use hcl::network::{self, IpNet};
 use jiff::Timestamp;
 use logical::Caller;
 
-use crate::{TokenEntry, policies::compiled::Compiled};
+use crate::{TokenEntry, policies::compiled::CompiledAcl};
 
 /// Caller of a request, with the entry of its token.
 pub struct Identity {
@@ -22,7 +22,7 @@ pub struct Identity {
     /// Networks from which the token may be used; `None` means all.
     bound_networks: Option<Vec<IpNet>>,
     /// Cached access control list of the token's policies.
-    pub(crate) compiled: ArcSwapOption<Compiled>,
+    pub(crate) compiled: ArcSwapOption<CompiledAcl>,
 }
 
 impl Identity {
@@ -47,7 +47,7 @@ impl Identity {
     }
 
     /// Reports whether this caller identity belongs to `token`. The comparison takes constant time.
-    pub(crate) fn is_of(&self, token: &str) -> bool {
+    pub(crate) fn has_token(&self, token: &str) -> bool {
         crypto::ct_eq(self.token.expose().as_bytes(), token.as_bytes())
     }
 }

@@ -1,7 +1,5 @@
 //! Creation of tokens: for requests with another token, for logins, and root tokens.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use crypto::{Secret, random};
 use jiff::Timestamp;
@@ -11,7 +9,7 @@ use crate::{
     Error, TokenEntry, Tokens, TtlLimits,
     intent::Intent,
     json,
-    time::{after, whole},
+    time::whole_seconds,
     token::{
         AccessorRecord, TOKEN_BYTES_MAX, child_key, children_marker, entry::ROOT_PATH, id_key,
         names,
@@ -29,7 +27,7 @@ pub const SERVICE_TOKEN_LENGTH: usize = SERVICE_PREFIX.len() + NAME_LENGTH;
 
 /// A newly issued token. Only this value contains the token's secret text.
 #[derive(Clone, Debug)]
-pub struct Issued {
+pub struct IssuedToken {
     /// Text of the new token, which the client receives.
     pub token: Secret<String>,
     /// Token ID; empty for batch tokens.
@@ -49,7 +47,7 @@ pub struct LoginContext<'a> {
     pub now: Timestamp,
 }
 
-impl Issued {
+impl IssuedToken {
     /// Returns the part of the response that contains the token.
     pub fn auth(&self) -> Auth {
         self.entry.auth(self.token.clone(), self.entry.ttl)
@@ -58,7 +56,7 @@ impl Issued {
 
 impl Tokens {
     /// Creates a root token that never expires.
-    pub async fn create_root(&self, view: &dyn View, now: Timestamp) -> Result<Issued> {
+    pub async fn create_root(&self, view: &dyn View, now: Timestamp) -> Result<IssuedToken> {
         let mut entry = TokenEntry::new(ROOT_PATH, vec!["root".to_owned()], now);
         entry.display_name = "root".to_owned();
         self.issue(view, entry, None).await
@@ -93,7 +91,7 @@ impl Tokens {
         entry.num_uses = login.num_uses.max(0);
         entry.bound_cidrs.clone_from(&login.bound_cidrs);
         entry.login = Some(login.internal.clone());
-        entry.lives(lifetime.ttl);
+        entry.set_ttl(lifetime.ttl);
         let issued = self.issue(view, entry, None).await?;
         Ok((issued.auth(), lifetime.warnings))
     }
@@ -107,7 +105,7 @@ impl Tokens {
         view: &dyn View,
         mut entry: TokenEntry,
         custom: Option<Secret<String>>,
-    ) -> Result<Issued> {
+    ) -> Result<IssuedToken> {
         entry.given_uses = entry.num_uses;
         if !entry.parent.is_empty() && !self.exists(view, &entry.parent).await? {
             return Err(Error::NoToken.into());
@@ -118,16 +116,16 @@ impl Tokens {
         }
     }
 
-    fn issue_batch(&self, mut entry: TokenEntry) -> Result<Issued> {
+    fn issue_batch(&self, mut entry: TokenEntry) -> Result<IssuedToken> {
         entry.renewable = false;
-        entry.created = whole(entry.created);
-        entry.lives(entry.ttl);
+        entry.created = whole_seconds(entry.created);
+        entry.set_ttl(entry.ttl);
         let token = self.seal_batch(&entry)?;
         // Requests with a longer token would be refused.
         if token.expose().len() > TOKEN_BYTES_MAX {
             return Err(Error::TooMany { what: "bytes", max: TOKEN_BYTES_MAX }.into());
         }
-        Ok(Issued { token, id: String::new(), entry })
+        Ok(IssuedToken { token, id: String::new(), entry })
     }
 
     async fn issue_service(
@@ -135,19 +133,17 @@ impl Tokens {
         view: &dyn View,
         mut entry: TokenEntry,
         custom: Option<Secret<String>>,
-    ) -> Result<Issued> {
-        let chosen = custom.is_some();
-        let token = match custom {
-            None => Secret::new(format!("{SERVICE_PREFIX}{}", random::base62(NAME_LENGTH))),
-            Some(custom) => custom,
-        };
+    ) -> Result<IssuedToken> {
+        let is_custom = custom.is_some();
+        let generate = || Secret::new(format!("{SERVICE_PREFIX}{}", random::base62(NAME_LENGTH)));
+        let token = custom.unwrap_or_else(generate);
         let id = self.id(token.expose());
-        if chosen && self.exists(view, &id).await? {
+        if is_custom && self.exists(view, &id).await? {
             return Err(Error::IdTaken.into());
         }
         // The children of a revoked token with the same ID must not become children of the new
         // token. Their records are deleted soon, so the request is retried as after a conflict.
-        if chosen && Intent::has_token_cleanup(view, &id).await? {
+        if is_custom && Intent::has_token_cleanup(view, &id).await? {
             let why = "a revoked token with this ID is still being deleted; retry the request";
             return Err(logical::Error::unavailable(why, barrier::Error::Conflict));
         }
@@ -163,16 +159,8 @@ impl Tokens {
             view.put(&children_marker(&entry.parent), Bytes::from(id.clone()))?;
         }
         if let Some((lease_id, lease)) = entry.lease(&id) {
-            self.leases().insert(view, &lease_id, &lease)?;
+            self.leases.insert(view, &lease_id, &lease)?;
         }
-        Ok(Issued { token, id, entry })
-    }
-}
-
-impl TokenEntry {
-    /// Sets the token's lifetime, which begins at the creation time. Zero means no expiry.
-    pub(crate) fn lives(&mut self, ttl: Duration) {
-        self.ttl = ttl;
-        self.expires = (!ttl.is_zero()).then(|| after(self.created, ttl));
+        Ok(IssuedToken { token, id, entry })
     }
 }

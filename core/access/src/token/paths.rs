@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use logical::{
-    Backend, Call, Caller, EndpointInfo, Error as Fault, Field, FieldType, Fields, Operation,
-    Outcome, Path, PathAuth, Response, Result, Table,
+    Backend, Call, Caller, EndpointInfo, Field, FieldType, Fields, Operation, Outcome, Path,
+    PathAuth, Response, Result, Table,
 };
 
 use crate::{
@@ -48,7 +48,7 @@ enum Target {
 }
 
 /// Token that a request is about.
-struct Found {
+struct TargetToken {
     id: String,
     entry: TokenEntry,
     /// The token itself; empty if the request named its accessor.
@@ -119,17 +119,17 @@ fn lookups() -> Vec<Path<Handlers>> {
         path("lookup-self")
             .fields(&[TOKEN])
             .help("Shows the caller's token.")
-            .on(Operation::Read, |o, call, f| Box::pin(o.lookup(call, f, Target::Own)))
-            .on(Operation::Update, |o, call, f| Box::pin(o.lookup(call, f, Target::Own))),
+            .on(Operation::Read, |h, call, f| Box::pin(h.lookup(call, f, Target::Own)))
+            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Own))),
         path("lookup")
             .fields(&[TOKEN])
             .help("Shows a token.")
-            .on(Operation::Read, |o, call, f| Box::pin(o.lookup(call, f, Target::Token)))
-            .on(Operation::Update, |o, call, f| Box::pin(o.lookup(call, f, Target::Token))),
+            .on(Operation::Read, |h, call, f| Box::pin(h.lookup(call, f, Target::Token)))
+            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Token))),
         path("lookup-accessor")
             .fields(&[ACCESSOR])
             .help("Shows the token of an accessor.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.lookup(call, f, Target::Accessor))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Accessor))),
         path("accessors")
             .auth(PathAuth::Sudo)
             .help("Lists the accessors of all tokens.")
@@ -142,15 +142,15 @@ fn renewals() -> Vec<Path<Handlers>> {
         path("renew-self")
             .fields(&[TOKEN, INCREMENT])
             .help("Renews the caller's token.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.renew(call, f, Target::Own))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Own))),
         path("renew")
             .fields(&[TOKEN, INCREMENT])
             .help("Renews a token.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.renew(call, f, Target::Token))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Token))),
         path("renew-accessor")
             .fields(&[ACCESSOR, INCREMENT])
             .help("Renews the token of an accessor.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.renew(call, f, Target::Accessor))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Accessor))),
     ]
 }
 
@@ -158,21 +158,21 @@ fn revocations() -> Vec<Path<Handlers>> {
     vec![
         path("revoke-self")
             .help("Revokes the caller's token and its children.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.revoke(call, f, Target::Own))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Own))),
         path("revoke")
             .fields(&[TOKEN])
             .help("Revokes a token and its children.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.revoke(call, f, Target::Token))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Token))),
         path("revoke-accessor")
             .fields(&[ACCESSOR])
             .help("Revokes the token of an accessor, and its children.")
-            .on(Operation::Update, |o, call, f| Box::pin(o.revoke(call, f, Target::Accessor))),
+            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Accessor))),
         path("revoke-orphan")
             .fields(&[TOKEN])
             .help("Revokes a token. Its children become orphan tokens.")
             .on(Operation::Update, |handlers, call, f| Box::pin(handlers.revoke_orphan(call, f))),
         path("tidy")
-            .help("Deletes remaining records of revoked tokens.")
+            .help("Accepted, but has no effect: the server cleans up tokens continuously.")
             .on(Operation::Update, |_, _, _| Box::pin(async { Ok(tidy()) })),
     ]
 }
@@ -180,7 +180,7 @@ fn revocations() -> Vec<Path<Handlers>> {
 impl Handlers {
     async fn create(&self, call: Call<'_>, fields: Fields, orphan: bool) -> Result<Response> {
         let caller = caller(call)?;
-        Error::unless_service(caller.token_type, "create more tokens")?;
+        Error::require_service_token(caller.token_type, "create more tokens")?;
         let parent = self.tokens.find_valid(call.view, &caller.token_id, call.now).await?;
         let parent = parent.ok_or(Error::NoToken)?;
         let request = CreateRequest::parse(&fields)?;
@@ -226,10 +226,10 @@ impl Handlers {
             Target::Own | Target::Token => Error::TokenNotFound,
             Target::Accessor => Error::AccessorInvalid,
         })?;
-        Error::unless_service(found.entry.kind, "be renewed")?;
+        Error::require_service_token(found.entry.kind, "be renewed")?;
         let increment = fields.duration("increment").unwrap_or_default();
-        let at = (limits(call), call.now);
-        let renewed = self.tokens.renew(call.view, &found.id, increment, at).await?;
+        let renewed =
+            self.tokens.renew(call.view, &found.id, increment, limits(call), call.now).await?;
         let auth = renewed.entry.auth(found.token.into(), renewed.ttl);
         Ok(Response { auth: Some(Box::new(auth)), warnings: renewed.warnings, ..Response::none() })
     }
@@ -242,7 +242,7 @@ impl Handlers {
                 Target::Own | Target::Token => Response::none(),
             });
         };
-        Error::unless_service(found.entry.kind, "be revoked")?;
+        Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke(call.view, &found.id, call.now).await?;
         Ok(Response::none())
     }
@@ -255,13 +255,18 @@ impl Handlers {
         let Some(found) = self.find(call, &fields, Target::Token).await? else {
             return Ok(Response::none());
         };
-        Error::unless_service(found.entry.kind, "be revoked")?;
+        Error::require_service_token(found.entry.kind, "be revoked")?;
         self.tokens.revoke_orphan(call.view, &found.id, call.now).await?;
         Ok(Response::none())
     }
 
     /// Reads the token that a request is about from the store.
-    async fn find(&self, call: Call<'_>, fields: &Fields, target: Target) -> Result<Option<Found>> {
+    async fn find(
+        &self,
+        call: Call<'_>,
+        fields: &Fields,
+        target: Target,
+    ) -> Result<Option<TargetToken>> {
         if target == Target::Accessor {
             let accessor = match fields.str("accessor") {
                 "" => return Err(Error::AccessorMissing.into()),
@@ -269,7 +274,7 @@ impl Handlers {
             };
             let found = self.tokens.by_accessor(call.view, accessor, call.now).await?;
             let token = String::new();
-            return Ok(found.map(|(id, entry)| Found { id, entry, token }));
+            return Ok(found.map(|(id, entry)| TargetToken { id, entry, token }));
         }
         let own = call.request.token.as_ref().map_or("", |token| token.expose().as_str());
         let token = match (target, fields.str("token")) {
@@ -278,19 +283,19 @@ impl Handlers {
         };
         let found = self.tokens.lookup(call.view, token, call.now).await?;
         let token = token.to_owned();
-        Ok(found.map(|(id, entry)| Found { id, entry, token }))
+        Ok(found.map(|(id, entry)| TargetToken { id, entry, token }))
     }
 
     /// Reports whether the caller has `sudo` on the path of the request.
     async fn has_sudo(&self, call: Call<'_>, caller: &Caller) -> Result<bool> {
         let acl = self.policies.acl_of(call.view, &caller.policies, call.now).await?;
-        let words = acl.capabilities(&call.request.path);
-        Ok(words.iter().any(|word| matches!(*word, "root" | "sudo")))
+        let capabilities = acl.capabilities(&call.request.path);
+        Ok(capabilities.iter().any(|name| matches!(*name, "root" | "sudo")))
     }
 }
 
 fn caller(call: Call<'_>) -> Result<&Caller> {
-    call.caller.ok_or_else(Fault::no_token)
+    call.caller.ok_or_else(logical::Error::no_token)
 }
 
 fn limits(call: Call<'_>) -> TtlLimits {
@@ -306,7 +311,7 @@ fn check_named(fields: &Fields, target: Target) -> Result<()> {
     }
 }
 
-fn unknown_role(fields: &Fields) -> Fault {
+fn unknown_role(fields: &Fields) -> logical::Error {
     Error::UnknownRole(fields.str("role_name").to_owned()).into()
 }
 

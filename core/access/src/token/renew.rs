@@ -28,9 +28,10 @@ impl Tokens {
         view: &dyn View,
         id: &str,
         increment: Duration,
-        (limits, now): (TtlLimits, Timestamp),
+        limits: TtlLimits,
+        now: Timestamp,
     ) -> Result<RenewedToken> {
-        let entry = self.must(view, id, now).await?;
+        let entry = self.entry_for_update(view, id, now).await?;
         let (lease_id, lease) = entry.lease(id).ok_or(Error::NotLeased)?;
         if !entry.renewable {
             return Err(Error::NotRenewable.into());
@@ -61,7 +62,7 @@ impl Tokens {
         }
         let entry = TokenEntry { expires, renewed: Some(now), ..entry };
         self.replace(view, id, &entry)?;
-        self.leases().update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
+        self.leases.update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
         Ok(RenewedToken { entry, ttl, warnings })
     }
 }

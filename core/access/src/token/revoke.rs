@@ -32,7 +32,7 @@ impl Tokens {
 
     /// Revokes a token. Its children become orphan tokens. Reports whether the token existed.
     pub async fn revoke_orphan(&self, view: &dyn View, id: &str, now: Timestamp) -> Result<bool> {
-        self.start(view, (id, Children::Orphan), now, &mut Budget::full()).await
+        self.start(view, id, Children::Orphan, now, &mut Budget::full()).await
     }
 
     /// Revokes a token and its descendants, within the budget of the transaction.
@@ -43,7 +43,7 @@ impl Tokens {
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<bool> {
-        self.start(view, (id, Children::Revoke), now, budget).await
+        self.start(view, id, Children::Revoke, now, budget).await
     }
 
     /// Deletes the remaining records of a revoked token. If the write budget runs out, stores an
@@ -57,11 +57,8 @@ impl Tokens {
     ) -> Result<()> {
         let mut work = vec![first];
         while let Some(cleanup) = work.pop() {
-            let leases = self.leases().release(view, &cleanup.id, now, budget).await?;
-            let children = match cleanup.children {
-                Children::Revoke => self.end_children(view, &cleanup.id, budget, &mut work).await?,
-                Children::Orphan => self.free_children(view, &cleanup.id, budget).await?,
-            };
+            let leases = self.leases.release(view, &cleanup.id, now, budget).await?;
+            let children = self.release_children(view, &cleanup, budget, &mut work).await?;
             let cubbyhole = self.empty_cubbyhole(view, &cleanup.cubbyhole_id, budget).await?;
             if !(leases && children && cubbyhole) {
                 Intent::TokenCleanup(cleanup).put(view)?;
@@ -70,10 +67,13 @@ impl Tokens {
         Ok(())
     }
 
+    /// Revokes a token, and deletes its other records at once unless it has had children or leases.
+    /// Reports whether the token existed.
     async fn start(
         &self,
         view: &dyn View,
-        (id, children): (&str, Children),
+        id: &str,
+        children: Children,
         now: Timestamp,
         budget: &mut Budget,
     ) -> Result<bool> {
@@ -111,78 +111,47 @@ impl Tokens {
             view.delete(&child_key(&entry.parent, id))?;
         }
         if let Some((lease_id, lease)) = entry.lease(id) {
-            self.leases().remove(view, &lease_id, &lease)?;
+            self.leases.remove(view, &lease_id, &lease)?;
         }
         self.forget(view, id);
         Ok(TokenCleanup { id: id.to_owned(), cubbyhole_id: entry.cubbyhole_id.clone(), children })
     }
 
-    /// Deletes the children of a token, and adds their remaining records to `work`. Reports whether
-    /// all children are deleted.
-    async fn end_children(
+    /// Revokes or orphans as many children of a revoked token as the budget allows. Adds the
+    /// cleanup of revoked children to `work`. Reports whether no children are left.
+    async fn release_children(
         &self,
         view: &dyn View,
-        parent: &str,
+        parent: &TokenCleanup,
         budget: &mut Budget,
         work: &mut Vec<TokenCleanup>,
     ) -> Result<bool> {
-        let Some((names, more)) = self.children(view, parent, budget).await? else {
-            return Ok(true);
-        };
-        for child in &names {
-            view.delete(&child_key(parent, child))?;
-            if let Some(entry) = self.stored(view, child).await? {
-                work.push(self.remove(view, child, &entry, Children::Revoke)?);
-            }
-        }
-        self.settle(view, parent, more)
-    }
-
-    /// Turns the children of a token into orphan tokens. Reports whether this is complete.
-    async fn free_children(
-        &self,
-        view: &dyn View,
-        parent: &str,
-        budget: &mut Budget,
-    ) -> Result<bool> {
-        let Some((names, more)) = self.children(view, parent, budget).await? else {
-            return Ok(true);
-        };
-        for child in &names {
-            view.delete(&child_key(parent, child))?;
-            if let Some(entry) = self.stored(view, child).await? {
-                self.replace(view, child, &TokenEntry { parent: String::new(), ..entry })?;
-            }
-        }
-        self.settle(view, parent, more)
-    }
-
-    /// Returns the IDs of as many child tokens as the write budget allows, and whether there are
-    /// more. Returns `None` if the parent never had children.
-    async fn children(
-        &self,
-        view: &dyn View,
-        parent: &str,
-        budget: &mut Budget,
-    ) -> Result<Option<(Vec<String>, bool)>> {
-        let marker = children_marker(parent);
+        let marker = children_marker(&parent.id);
         if view.get(&marker).await?.is_none() {
-            return Ok(None);
+            return Ok(true);
         }
         let limit = budget.operations_left(TOKEN_WRITES);
         if limit == 0 {
-            return Ok(Some((Vec::new(), true)));
+            return Ok(false);
         }
         let page = view.list(&format!("{marker}/"), "", limit).await?;
         budget.spend(page.keys.len() * TOKEN_WRITES);
-        Ok(Some((page.keys, page.more)))
-    }
-
-    fn settle(&self, view: &dyn View, parent: &str, more: bool) -> Result<bool> {
-        if !more {
-            view.delete(&children_marker(parent))?;
+        for child in &page.keys {
+            view.delete(&child_key(&parent.id, child))?;
+            let Some(entry) = self.stored(view, child).await? else { continue };
+            match parent.children {
+                Children::Revoke => {
+                    work.push(self.remove(view, child, &entry, Children::Revoke)?)
+                }
+                Children::Orphan => {
+                    self.replace(view, child, &TokenEntry { parent: String::new(), ..entry })?;
+                }
+            }
         }
-        Ok(!more)
+        if !page.more {
+            view.delete(&marker)?;
+        }
+        Ok(!page.more)
     }
 
     /// Deletes the data of a cubbyhole. Reports whether it is empty.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::{Lifetime, TtlLimits, TtlRequest, short};
+use super::{Lifetime, TtlLimits, TtlRequest, short_text};
 use crate::time::after;
 
 const HOUR: u64 = 3600;
@@ -74,6 +74,6 @@ fn durations_are_formatted_without_zeros() {
         (7199, "1h59m59s"),
         (36_000, "10h"),
     ] {
-        assert_eq!(short(Duration::from_secs(seconds)), want);
+        assert_eq!(short_text(Duration::from_secs(seconds)), want);
     }
 }

@@ -67,20 +67,19 @@ pub struct PublicPoint {
 impl Jwts {
     /// Loads the key that signs JWT wrapping tokens, or creates one in a new store.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
-        let unusable = |error: crypto::Error| logical::Error::internal(error);
         if let Some(record) = json::get::<Record>(view, KEY).await? {
             let corrupt = || logical::Error::internal(format!("the entry {KEY} is corrupt"));
             let stored = STANDARD.decode(&record.pkcs8).map_err(|_| corrupt())?;
             let key = SigningKey::from_pkcs8(&Secret::new(stored)).map_err(|_| corrupt())?;
             return Ok(Self { key });
         }
-        let (key, stored) = SigningKey::generate().map_err(unusable)?;
+        let (key, stored) = SigningKey::generate().map_err(logical::Error::internal)?;
         json::put(view, KEY, &Record { pkcs8: STANDARD.encode(stored.expose()) })?;
         Ok(Self { key })
     }
 
     /// Creates the JWT of a wrapping token. `address` is the address of the server.
-    pub(crate) fn around(&self, info: &WrapInfo, address: &str) -> Result<Secret<String>> {
+    pub(crate) fn sign(&self, info: &WrapInfo, address: &str) -> Result<Secret<String>> {
         let iat = info.creation_time.as_second();
         let claims = Claims {
             accessor: info.wrapped_accessor.clone(),
@@ -101,7 +100,7 @@ impl Jwts {
     }
 
     /// Returns the wrapping token in a JWT, or `None` if this server has not signed the JWT.
-    pub(crate) fn inside(&self, jwt: &str) -> Option<Secret<String>> {
+    pub(crate) fn token_in_jwt(&self, jwt: &str) -> Option<Secret<String>> {
         let (signed, signature) = jwt.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         if jwt.len() > TOKEN_BYTES_MAX || header != URL_SAFE_NO_PAD.encode(HEADER) {

@@ -98,7 +98,7 @@ fn unread_http2_response_closes_the_connection() {
             return drop(response);
         }
     }
-    panic!("the connection goes on");
+    panic!("the connection stays open");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use logical::{Operation, Peer, Request, WrapFormat};
 use serde_json::json;
 
 use super::{Method, RequestHead, in_unknown_namespace};
-use crate::{memory::Share, response::HttpResponse};
+use crate::{memory::Reservation, response::HttpResponse};
 
 const PATCH: &str = "content-type: application/merge-patch+json";
 const FORM: &str = "content-type: application/x-www-form-urlencoded; charset=utf-8";
@@ -28,10 +28,10 @@ fn decode(method: &str, path: &str, headers: &[&str], body: &str) -> Result<Requ
     let method = Method::of(&parts.method).unwrap();
     let head = RequestHead { parts: &parts, path, method, peer: Peer::default() };
     head.check_content_type()?;
-    head.request(&body.to_owned().into(), &RequestLimits::DEFAULT, &mut Share::default())
+    head.request(&body.to_owned().into(), &RequestLimits::DEFAULT, &mut Reservation::default())
 }
 
-fn means(method: &str, path: &str, operation: Operation, want: &str) {
+fn check_operation(method: &str, path: &str, operation: Operation, want: &str) {
     let got = decode(method, path, &[PATCH], "{}").unwrap();
     assert_eq!((got.operation, got.path.as_str()), (operation, want), "{method} {path}");
 }
@@ -56,22 +56,22 @@ fn a_deletion_may_have_parameters_in_its_body() {
 
 #[test]
 fn operations_and_paths() {
-    means("GET", "kv/a", Operation::Read, "kv/a");
-    means("GET", "kv/a/", Operation::Read, "kv/a/");
-    means("HEAD", "kv/a", Operation::Header, "kv/a");
-    means("PUT", "kv/a", Operation::Update, "kv/a");
-    means("POST", "kv/a", Operation::Update, "kv/a");
-    means("PATCH", "kv/a", Operation::Patch, "kv/a");
-    means("DELETE", "kv/a/", Operation::Delete, "kv/a/");
-    means("LIST", "kv", Operation::List, "kv/");
-    means("LIST", "kv/", Operation::List, "kv/");
-    means("SCAN", "kv", Operation::Scan, "kv/");
-    means("GET", "kv?list=true", Operation::List, "kv/");
-    means("GET", "kv?list=1", Operation::List, "kv/");
-    means("GET", "kv?list=false", Operation::Read, "kv");
-    means("GET", "kv?scan=T", Operation::Scan, "kv/");
-    means("GET", "kv?help=1", Operation::Help, "kv");
-    means("HELP", "kv", Operation::Help, "kv");
+    check_operation("GET", "kv/a", Operation::Read, "kv/a");
+    check_operation("GET", "kv/a/", Operation::Read, "kv/a/");
+    check_operation("HEAD", "kv/a", Operation::Header, "kv/a");
+    check_operation("PUT", "kv/a", Operation::Update, "kv/a");
+    check_operation("POST", "kv/a", Operation::Update, "kv/a");
+    check_operation("PATCH", "kv/a", Operation::Patch, "kv/a");
+    check_operation("DELETE", "kv/a/", Operation::Delete, "kv/a/");
+    check_operation("LIST", "kv", Operation::List, "kv/");
+    check_operation("LIST", "kv/", Operation::List, "kv/");
+    check_operation("SCAN", "kv", Operation::Scan, "kv/");
+    check_operation("GET", "kv?list=true", Operation::List, "kv/");
+    check_operation("GET", "kv?list=1", Operation::List, "kv/");
+    check_operation("GET", "kv?list=false", Operation::Read, "kv");
+    check_operation("GET", "kv?scan=T", Operation::Scan, "kv/");
+    check_operation("GET", "kv?help=1", Operation::Help, "kv");
+    check_operation("HELP", "kv", Operation::Help, "kv");
     refused("PUT", "kv/", &[], 400, "cannot write to a path ending in '/'");
     refused("GET", "kv?list=zz", &[], 400, "{\"errors\":[]}");
     refused("GET", "kv?list=1&scan=1", &[], 400, "{\"errors\":[]}");

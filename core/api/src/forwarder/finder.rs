@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Forwarder, Link, Target};
 
 /// Time between two heartbeats from a standby to the active node.
-const HEARTBEAT: Duration = Duration::from_secs(2);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum pause between two searches for the active node. It limits the load during a failover.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -35,7 +35,7 @@ pub(super) async fn run(forwarder: Arc<Forwarder>, node: Weak<Node>) {
         forwarder.publish(target);
         if !is_urgent {
             // A request that cannot be forwarded ends this pause.
-            let _ = timeout(HEARTBEAT, forwarder.wake.notified()).await;
+            let _ = timeout(HEARTBEAT_INTERVAL, forwarder.wake.notified()).await;
         }
         sleep(PAUSE).await;
     }
@@ -48,7 +48,7 @@ impl Finder {
             return Target::Unknown;
         };
         if active.cluster_addr.is_empty() {
-            return Target::Closed(active);
+            return Target::ForwardingDisabled(active);
         }
         let Some(link) = self.link_to(node, active).await else { return Target::Unknown };
         let Err(error) = link.send_heartbeat(node).await else {

@@ -1,6 +1,6 @@
 //! A connection to the active node.
 
-use std::{convert::Infallible, error::Error as StdError, io, time::Duration};
+use std::{error::Error as StdError, io, time::Duration};
 
 use bytes::Bytes;
 use cluster::{Channel, SendError};
@@ -42,8 +42,8 @@ pub(crate) enum SendOutcome {
 }
 
 /// Creates a request body from bytes in memory.
-pub(crate) fn complete(body: Bytes) -> RequestBody {
-    Full::new(body).map_err(|never: Infallible| -> BoxError { match never {} }).boxed_unsync()
+pub(crate) fn full_body(body: Bytes) -> RequestBody {
+    Full::new(body).map_err(BoxError::from).boxed_unsync()
 }
 
 impl Link {
@@ -73,7 +73,7 @@ impl Link {
 
     /// Tells the active node that this node is a standby. The error names the setting to check.
     pub(crate) async fn send_heartbeat(&self, node: &Node) -> Result<(), String> {
-        let mut request = Request::new(complete(heartbeat::encode(node.as_ha_node(false))));
+        let mut request = Request::new(full_body(heartbeat::encode(node.as_ha_node(false))));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(heartbeat::PATH);
         let address = self.channel.address();

@@ -12,7 +12,7 @@ const NODE_BYTES: u64 = 64;
 
 /// State of the JSON scanner: the syntax element that it expects next.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Next {
+enum Expected {
     Top,
     FirstEntry,
     Entry,
@@ -25,7 +25,7 @@ enum Next {
     End,
 }
 
-impl Next {
+impl Expected {
     /// Returns the end of the error text for an unexpected character in this state of the JSON
     /// scanner.
     const fn context(self) -> &'static str {
@@ -46,16 +46,16 @@ impl Next {
 /// malformed or exceeds a limit. The syntax of numbers and of `true`, `false` and `null` is left to
 /// the parser.
 pub(super) fn check(text: &[u8], limits: &RequestLimits) -> Result<u64, Error> {
-    let mut scan = Scan { text, at: 0, open: Vec::new(), strings: 0, memory: 0 };
-    let mut next = Next::Top;
+    let mut scan = Scanner { text, at: 0, open: Vec::new(), strings: 0, memory: 0 };
+    let mut next = Expected::Top;
     while let Some(byte) = scan.skip_space() {
         next = scan.step(next, byte)?;
         scan.check_limits(limits)?;
     }
-    if next == Next::End { Ok(scan.memory) } else { Err(undecodable("unexpected EOF")) }
+    if next == Expected::End { Ok(scan.memory) } else { Err(undecodable("unexpected EOF")) }
 }
 
-struct Scan<'a> {
+struct Scanner<'a> {
     text: &'a [u8],
     at: usize,
     /// Stack of the JSON arrays and objects that are open at the scanner's position. `true` means
@@ -65,7 +65,7 @@ struct Scan<'a> {
     memory: u64,
 }
 
-impl Scan<'_> {
+impl Scanner<'_> {
     /// Skips white space and returns the next byte without consuming it.
     fn skip_space(&mut self) -> Option<u8> {
         let rest = self.text.get(self.at..)?;
@@ -74,58 +74,58 @@ impl Scan<'_> {
         rest.get(skip).copied()
     }
 
-    fn step(&mut self, next: Next, byte: u8) -> Result<Next, Error> {
+    fn step(&mut self, next: Expected, byte: u8) -> Result<Expected, Error> {
         match (next, byte) {
-            (Next::FirstEntry | Next::AfterEntry, b']')
-            | (Next::FirstName | Next::AfterMember, b'}') => {
+            (Expected::FirstEntry | Expected::AfterEntry, b']')
+            | (Expected::FirstName | Expected::AfterMember, b'}') => {
                 self.at += 1;
                 self.open.pop();
                 Ok(self.after_value())
             }
-            (Next::AfterEntry, b',') => self.take(Next::Entry),
-            (Next::AfterMember, b',') => self.take(Next::Name),
-            (Next::Colon, b':') => self.take(Next::Member),
-            (Next::FirstName | Next::Name, b'"') => {
+            (Expected::AfterEntry, b',') => self.take(Expected::Entry),
+            (Expected::AfterMember, b',') => self.take(Expected::Name),
+            (Expected::Colon, b':') => self.take(Expected::Member),
+            (Expected::FirstName | Expected::Name, b'"') => {
                 self.string()?;
-                Ok(Next::Colon)
+                Ok(Expected::Colon)
             }
-            (Next::Top | Next::FirstEntry | Next::Entry | Next::Member, _) => {
+            (Expected::Top | Expected::FirstEntry | Expected::Entry | Expected::Member, _) => {
                 self.value(next, byte)
             }
-            _ => Err(misplaced(byte, next)),
+            _ => Err(unexpected_character(byte, next)),
         }
     }
 
-    fn take(&mut self, next: Next) -> Result<Next, Error> {
+    fn take(&mut self, next: Expected) -> Result<Expected, Error> {
         self.at += 1;
         Ok(next)
     }
 
-    fn value(&mut self, next: Next, byte: u8) -> Result<Next, Error> {
+    fn value(&mut self, next: Expected, byte: u8) -> Result<Expected, Error> {
         self.memory += NODE_BYTES;
         match byte {
             b'"' => self.string()?,
             b'{' | b'[' => return self.enter(byte == b'{'),
             b't' | b'f' | b'n' | b'-' | b'0'..=b'9' => self.word(),
-            _ => return Err(misplaced(byte, next)),
+            _ => return Err(unexpected_character(byte, next)),
         }
         Ok(self.after_value())
     }
 
-    fn enter(&mut self, object: bool) -> Result<Next, Error> {
+    fn enter(&mut self, object: bool) -> Result<Expected, Error> {
         self.at += 1;
         self.open.push(object);
         if self.open.len() > JSON_DEPTH_MAX {
-            return Err(refused("exceeded maximum nesting depth"));
+            return Err(too_complex("exceeded maximum nesting depth"));
         }
-        Ok(if object { Next::FirstName } else { Next::FirstEntry })
+        Ok(if object { Expected::FirstName } else { Expected::FirstEntry })
     }
 
-    fn after_value(&self) -> Next {
+    fn after_value(&self) -> Expected {
         match self.open.last() {
-            None => Next::End,
-            Some(true) => Next::AfterMember,
-            Some(false) => Next::AfterEntry,
+            None => Expected::End,
+            Some(true) => Expected::AfterMember,
+            Some(false) => Expected::AfterEntry,
         }
     }
 
@@ -156,20 +156,20 @@ impl Scan<'_> {
 
     fn check_limits(&self, limits: &RequestLimits) -> Result<(), Error> {
         if self.strings > limits.max_request_json_strings {
-            return Err(refused("exceeded maximum number of strings"));
+            return Err(too_complex("exceeded maximum number of strings"));
         }
         if self.memory > limits.max_request_json_memory {
-            return Err(refused("exceeded maximum estimated memory limits"));
+            return Err(too_complex("exceeded maximum estimated memory limits"));
         }
         Ok(())
     }
 }
 
-fn refused(why: &str) -> Error {
+fn too_complex(why: &str) -> Error {
     Error::invalid(format!("refused JSON input due to high complexity: {why}"))
 }
 
-fn misplaced(byte: u8, next: Next) -> Error {
+fn unexpected_character(byte: u8, next: Expected) -> Error {
     let shown = match byte {
         b'\'' => "\\'".to_owned(),
         b'\\' => "\\\\".to_owned(),

@@ -7,7 +7,7 @@ use super::{JSON_DEPTH_MAX, object};
 
 const TARGET: &str = "map[string]interface {}";
 
-fn taken(body: &str, want: serde_json::Value) {
+fn accepted(body: &str, want: serde_json::Value) {
     let got = object(body.as_bytes(), &RequestLimits::DEFAULT, TARGET);
     assert_eq!(serde_json::Value::Object(got.unwrap()), want, "{body}");
 }
@@ -19,7 +19,7 @@ fn refused(body: impl AsRef<[u8]>, want: &str) {
     assert_eq!(got.public, want, "{}", String::from_utf8_lossy(body));
 }
 
-fn complex(body: &str, limits: RequestLimits, want: &str) {
+fn too_complex(body: &str, limits: RequestLimits, want: &str) {
     let got = object(body.as_bytes(), &limits, TARGET).unwrap_err();
     assert_eq!(
         got.public,
@@ -29,12 +29,12 @@ fn complex(body: &str, limits: RequestLimits, want: &str) {
 
 #[test]
 fn json_objects_are_parsed() {
-    taken("", json!({}));
-    taken(" \n", json!({}));
-    taken("null", json!({}));
-    taken("{}", json!({}));
-    taken(r#"{"a":1,"a":2}"#, json!({"a": 2}));
-    taken(
+    accepted("", json!({}));
+    accepted(" \n", json!({}));
+    accepted("null", json!({}));
+    accepted("{}", json!({}));
+    accepted(r#"{"a":1,"a":2}"#, json!({"a": 2}));
+    accepted(
         r#" {"a":{"b":[1,"2",null,true,{"c":"\"}"}]}} "#,
         json!({"a": {"b": [1, "2", null, true, {"c": "\"}"}]}}),
     );
@@ -73,17 +73,17 @@ fn syntax_errors_have_the_texts_of_openbao() {
 fn bodies_over_a_limit_are_rejected() {
     let deep = |n: usize| format!("{{\"a\":{}{}}}", "[".repeat(n - 1), "]".repeat(n - 1));
     assert!(object(deep(JSON_DEPTH_MAX).as_bytes(), &RequestLimits::DEFAULT, TARGET).is_ok());
-    complex(&deep(JSON_DEPTH_MAX + 1), RequestLimits::DEFAULT, "nesting depth");
+    too_complex(&deep(JSON_DEPTH_MAX + 1), RequestLimits::DEFAULT, "nesting depth");
     let few = RequestLimits { max_request_json_strings: 6, ..RequestLimits::DEFAULT };
     let body = |n: usize| {
         let members: Vec<_> = (0..n).map(|i| format!("\"a{i}\":\"b\"")).collect();
         format!("{{{}}}", members.join(","))
     };
     assert!(object(body(3).as_bytes(), &few, TARGET).is_ok());
-    complex(&body(4), few, "number of strings");
+    too_complex(&body(4), few, "number of strings");
     let small = RequestLimits { max_request_json_memory: 2000, ..RequestLimits::DEFAULT };
     assert!(object(br#"{"a":"b"}"#, &small, TARGET).is_ok());
-    complex(&format!("{{\"a\":\"{}\"}}", "x".repeat(3000)), small, "estimated memory limits");
+    too_complex(&format!("{{\"a\":\"{}\"}}", "x".repeat(3000)), small, "estimated memory limits");
     let many = format!("{{\"a\":[{}0]}}", "0,".repeat(100));
-    complex(&many, small, "estimated memory limits");
+    too_complex(&many, small, "estimated memory limits");
 }

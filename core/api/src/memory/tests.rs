@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use config::RequestLimits;
 
-use super::{MemoryBudget, SMALL_REQUEST_BYTES, Share};
+use super::{MemoryBudget, Reservation, SMALL_REQUEST_BYTES};
 
 /// Size of the largest request in bytes. The memory budget is four times as large.
 const LARGEST: u64 = 4 << 20;
@@ -19,20 +19,20 @@ fn memory() -> Arc<MemoryBudget> {
 }
 
 /// Reserves memory for requests of maximum size until the budget refuses one.
-fn fill(memory: &Arc<MemoryBudget>, client: &str) -> Vec<Share> {
+fn fill(memory: &Arc<MemoryBudget>, client: &str) -> Vec<Reservation> {
     let client: IpAddr = client.parse().unwrap();
-    let mut shares = Vec::new();
+    let mut reservations = Vec::new();
     loop {
-        let mut share = memory.share(client);
-        if share.grow(LARGEST).is_err() {
-            return shares;
+        let mut reservation = memory.reservation(client);
+        if reservation.grow(LARGEST).is_err() {
+            return reservations;
         }
-        shares.push(share);
+        reservations.push(reservation);
     }
 }
 
 fn fits(memory: &Arc<MemoryBudget>, client: &str, bytes: u64) -> bool {
-    memory.share(client.parse().unwrap()).grow(bytes).is_ok()
+    memory.reservation(client.parse().unwrap()).grow(bytes).is_ok()
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn one_client_cannot_use_the_whole_budget() {
     assert!(fits(&memory, "192.0.2.2", LARGEST));
     drop(held);
     assert!(fits(&memory, "192.0.2.1", LARGEST));
-    assert!(memory.reserved.lock().by_client.is_empty());
+    assert!(memory.usage.lock().by_client.is_empty());
 }
 
 #[test]

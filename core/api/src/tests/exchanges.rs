@@ -1,20 +1,15 @@
 //! Tests of requests and responses over unencrypted HTTP/1.1.
 
-use config::{ResponseHeaders, StatusPattern};
-
+use config::{MetricsSettings, ResponseHeaders, StatusPattern};
 use crypto::Secret;
 use http::StatusCode;
 use node::{Health, InitResult, Leader, MetricsFormat};
 
-use super::{Fixture, HealthState, ListenerSettings, MetricsSettings, fixture};
+use super::{HealthState, ListenerSettings, active, fixture};
 use crate::{BuildInfo, decode::Method, health::NodeHealth, query::Query, sys_json};
 
 const EMPTY: &str = "{\"errors\":[]}\n";
 const SEALED: &str = "{\"errors\":[\"Vault is sealed\"]}\n";
-
-async fn active() -> Fixture {
-    fixture(HealthState::Active, ListenerSettings::default()).await
-}
 
 #[tokio::test]
 async fn default_headers() {
@@ -130,10 +125,10 @@ async fn uninitialized_node() {
         .check_body("PUT /v1/sys/unseal", r#"{"key":"AAAA"}"#, 400, "Vault is not initialized")
         .await;
     fixture.check_body("PUT /v1/sys/unseal", r#"{"reset":true}"#, 200, "shamir").await;
-    let words = "raft storage is not in use";
-    fixture.check_body("PUT /v1/sys/storage/raft/join", "{}", 400, words).await;
-    let words = "invalid seal configuration: shares must be at least one";
-    fixture.check_body("PUT /v1/sys/init", "", 400, words).await;
+    let reason = "raft storage is not in use";
+    fixture.check_body("PUT /v1/sys/storage/raft/join", "{}", 400, reason).await;
+    let reason = "invalid seal configuration: shares must be at least one";
+    fixture.check_body("PUT /v1/sys/init", "", 400, reason).await;
     fixture.check_body("PUT /v1/sys/init", r#"{"secret_shares":"5"}"#, 400, "of type int").await;
     let one = r#"{"secret_shares":1,"secret_threshold":1}"#;
     fixture.check_body("POST /v1/sys/init", one, 200, "\"root_token\":\"s.").await;
@@ -159,13 +154,13 @@ fn response_of_init() {
 async fn unseal_bodies() {
     let fixture = active().await;
     let missing = "'key' must be specified in request body as JSON, or 'reset' set to true";
-    let rubbish = "'key' must be a valid hex or base64 string";
+    let undecodable = "'key' must be a valid hex or base64 string";
     for (body, status, text) in [
         ("", 400, missing),
         ("{}", 400, missing),
         (r#"{"key":""}"#, 400, missing),
-        (r#"{"key":"!!!"}"#, 400, rubbish),
-        (r#"{"key":"aabbcc"}"#, 400, rubbish),
+        (r#"{"key":"!!!"}"#, 400, undecodable),
+        (r#"{"key":"aabbcc"}"#, 400, undecodable),
         (r#"{"key":"00112233445566778899aabbccddeeff"}"#, 200, "shamir"),
         (r#"{"KEY":"ABEiM0RVZneImaq7zN3u/w=="}"#, 200, "shamir"),
         ("{", 400, "failed to decode JSON input: unexpected EOF"),
@@ -259,9 +254,9 @@ async fn disabled_endpoints_and_open_metrics() {
     open.check_body("GET /v1/sys/generate-root/attempt", "", 200, "generate-root").await;
     open.check_body("GET /v1/sys/metrics", "", 200, "\"operation\":\"read\"").await;
     let settings = ListenerSettings {
-        unauthenticated_metrics: true,
-        rekey_is_off: true,
-        generate_root_is_off: true,
+        metrics: MetricsSettings { unauthenticated: true, ..MetricsSettings::default() },
+        disable_rekey: true,
+        disable_generate_root: true,
         ..ListenerSettings::default()
     };
     let closed = fixture(HealthState::Active, settings).await;
@@ -281,16 +276,16 @@ async fn disabled_endpoints_and_open_metrics() {
 #[tokio::test]
 async fn metrics_only_and_restricted_listeners() {
     let metrics = MetricsSettings {
+        unauthenticated: true,
         only: true,
         path: Some("/metrics".to_owned()),
         ..MetricsSettings::default()
     };
-    let settings =
-        ListenerSettings { metrics, unauthenticated_metrics: true, ..ListenerSettings::default() };
-    let measuring = fixture(HealthState::Active, settings).await;
-    measuring.check("GET /v1/sys/metrics", 200, "Json").await;
-    measuring.check("GET /metrics", 200, "Json").await;
-    measuring.check("GET /v1/sys/health", 404, EMPTY).await;
+    let settings = ListenerSettings { metrics, ..ListenerSettings::default() };
+    let metrics_only = fixture(HealthState::Active, settings).await;
+    metrics_only.check("GET /v1/sys/metrics", 200, "Json").await;
+    metrics_only.check("GET /metrics", 200, "Json").await;
+    metrics_only.check("GET /v1/sys/health", 404, EMPTY).await;
     let metrics = MetricsSettings { disallowed: true, ..MetricsSettings::default() };
     let settings =
         ListenerSettings { metrics, require_request_header: true, ..ListenerSettings::default() };

@@ -7,8 +7,8 @@ use node::Node;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{
-    Fixture, HealthState, Listener, ListenerSettings, SNAPSHOT, SharedState, TEST_TIMEOUT, fixture,
-    fixtures::initialize,
+    Fixture, HealthState, Listener, ListenerSettings, SNAPSHOT, SharedState, TEST_TIMEOUT, active,
+    fixture, fixtures::initialize,
 };
 
 async fn limited(limits: RequestLimits) -> Fixture {
@@ -67,7 +67,7 @@ async fn json_complexity_is_limited() {
 
 #[tokio::test]
 async fn long_request_lines_and_headers() {
-    let fixture = fixture(HealthState::Active, ListenerSettings::default()).await;
+    let fixture = active().await;
     let long = format!("GET /v1/kv/{}", "p".repeat(40_000));
     fixture.check_body(&long, "", 200, "ppp").await;
     // The server closes the connection without reading the rest. This can reset the connection, and
@@ -102,7 +102,12 @@ async fn request_continues_after_the_client_disconnects() {
 
 /// Sends a request, closes its connection during the storage write, and waits until `is_done`
 /// returns true.
-async fn leave_during(fixture: &Fixture, path: &str, body: &str, is_done: impl Fn(&Node) -> bool) {
+async fn disconnect_during_write(
+    fixture: &Fixture,
+    path: &str,
+    body: &str,
+    is_done: impl Fn(&Node) -> bool,
+) {
     fixture.storage.wait_at_next_batch();
     let mut stream = fixture.connect().await;
     let head = format!("PUT /v1/{path} HTTP/1.1\r\nHost: a\r\nContent-Length:");
@@ -124,26 +129,25 @@ async fn leave_during(fixture: &Fixture, path: &str, body: &str, is_done: impl F
 async fn init_and_unseal_continue_after_the_client_disconnects() {
     let uninitialized = || fixture(HealthState::Uninitialized, ListenerSettings::default());
     let init = r#"{"secret_shares":1,"secret_threshold":1}"#;
-    leave_during(&uninitialized().await, "sys/init", init, Node::is_initialized).await;
+    disconnect_during_write(&uninitialized().await, "sys/init", init, Node::is_initialized).await;
     let sealed = uninitialized().await;
     let key = hex::encode(initialize(&sealed.node).await.unseal_keys[0].expose());
     let unseal = format!("{{\"key\":\"{key}\"}}");
     let is_active = |node: &Node| node.health().state == HealthState::Active;
-    leave_during(&sealed, "sys/unseal", &unseal, is_active).await;
+    disconnect_during_write(&sealed, "sys/unseal", &unseal, is_active).await;
 }
 
 #[tokio::test]
 async fn slow_clients_are_disconnected() {
     let short = Some(Duration::from_millis(200));
-    let no_timeouts = HttpTimeouts { read_header: None, read: None, write: None, idle: None };
-    let fixture = timed(HttpTimeouts { read_header: short, ..no_timeouts }).await;
+    let fixture = timed(HttpTimeouts { read_header: short, ..HttpTimeouts::NONE }).await;
     let start = Instant::now();
     assert_eq!(fixture.raw(b"GET /v1/sys/init HTT").await, "");
     assert!(start.elapsed() < Duration::from_secs(3));
-    let fixture = timed(HttpTimeouts { read: short, ..no_timeouts }).await;
+    let fixture = timed(HttpTimeouts { read: short, ..HttpTimeouts::NONE }).await;
     let got = fixture.raw(b"PUT /v1/kv/a HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{").await;
     assert!(got.starts_with("HTTP/1.1 408"), "{got}");
-    let fixture = timed(HttpTimeouts { idle: short, ..no_timeouts }).await;
+    let fixture = timed(HttpTimeouts { idle: short, ..HttpTimeouts::NONE }).await;
     let got = fixture.raw(b"GET /v1/sys/init HTTP/1.1\r\nHost: a\r\n\r\n").await;
     assert!(got.starts_with("HTTP/1.1 200"), "{got}");
 }
@@ -168,7 +172,7 @@ async fn client_address_comes_from_authorized_proxies() {
 
 #[tokio::test]
 async fn unusable_listener_addresses() {
-    let fixture = fixture(HealthState::Active, ListenerSettings::default()).await;
+    let fixture = active().await;
     for (address, want) in [
         (fixture.server.address().to_string(), "another process uses this address"),
         ("203.0.113.1:8200".to_owned(), "to an address of this machine"),
@@ -197,7 +201,7 @@ async fn unix_sockets() {
     let text = bind(Some("nobody")).await.err().unwrap().to_string();
     assert!(text.contains("must be numbers"), "{text}");
     drop(bind(None).await.unwrap());
-    let node = fixture(HealthState::Active, ListenerSettings::default()).await.node;
+    let node = active().await.node;
     let _server = bind(None).await.unwrap().serve(node);
     let mut stream = tokio::net::UnixStream::connect(&path).await.unwrap();
     stream.write_all(b"GET /v1/sys/init HTTP/1.0\r\n\r\n").await.unwrap();
@@ -208,7 +212,7 @@ async fn unix_sockets() {
 
 #[tokio::test]
 async fn shutdown_waits_for_running_requests() {
-    let fixture = fixture(HealthState::Active, ListenerSettings::default()).await;
+    let fixture = active().await;
     let mut stream = fixture.connect().await;
     let mut idle = fixture.connect().await;
     idle.write_all(b"GET /v1/sys/init HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
@@ -227,7 +231,7 @@ async fn shutdown_waits_for_running_requests() {
 
 #[tokio::test]
 async fn shutdown_does_not_wait_for_idle_clients() {
-    let fixture = fixture(HealthState::Active, ListenerSettings::default()).await;
+    let fixture = active().await;
     let _silent = fixture.connect().await;
     let mut half = fixture.connect().await;
     half.write_all(b"GET /v1/sys/init HT").await.unwrap();
@@ -241,7 +245,7 @@ async fn shutdown_does_not_wait_for_idle_clients() {
 
 #[tokio::test]
 async fn half_closed_connection_gets_its_response() {
-    let fixture = fixture(HealthState::Active, ListenerSettings::default()).await;
+    let fixture = active().await;
     let mut stream = fixture.connect().await;
     stream.write_all(b"GET /v1/slow HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     fixture.blocker.wait_until_begun().await;

@@ -136,12 +136,7 @@ async fn large_bodies_do_not_block_small_requests() {
 
 #[tokio::test]
 async fn client_that_does_not_read_is_dropped() {
-    let timeouts = HttpTimeouts {
-        read_header: None,
-        read: None,
-        write: Some(Duration::from_millis(200)),
-        idle: None,
-    };
+    let timeouts = HttpTimeouts { write: Some(Duration::from_millis(200)), ..HttpTimeouts::NONE };
     let fixture = super::fixture(
         HealthState::Active,
         ListenerSettings { timeouts, ..ListenerSettings::default() },

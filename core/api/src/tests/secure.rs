@@ -61,10 +61,9 @@ fn tls(dir: &Path) -> TlsSettings {
 fn client(keys: &Keys, identity: bool) -> reqwest::ClientBuilder {
     let ca = Certificate::from_pem(keys.ca.as_bytes()).unwrap();
     let builder = Client::builder().tls_certs_only([ca]).no_proxy();
-    let identity = identity.then(|| Identity::from_pem(keys.client.as_bytes()).unwrap());
     match identity {
-        Some(identity) => builder.identity(identity),
-        None => builder,
+        true => builder.identity(Identity::from_pem(keys.client.as_bytes()).unwrap()),
+        false => builder,
     }
 }
 
@@ -148,12 +147,7 @@ async fn reloaded_certificates_apply_to_new_connections() {
 #[tokio::test]
 async fn unread_http2_response_closes_the_connection() {
     let keys = keys();
-    let timeouts = HttpTimeouts {
-        read_header: None,
-        read: None,
-        write: Some(Duration::from_millis(200)),
-        idle: None,
-    };
+    let timeouts = HttpTimeouts { write: Some(Duration::from_millis(200)), ..HttpTimeouts::NONE };
     let connections = Arc::new(Connections::default());
     let shared = |shared: &mut SharedState| shared.connections = Arc::clone(&connections);
     let settings = ListenerSettings {

@@ -27,7 +27,7 @@ struct Cluster {
     initialized: InitResult,
 }
 
-/// Starts a node that is sealed or not initialized. It holds requests for `takeover_max`.
+/// Starts a node that is sealed or not initialized. Requests wait for up to `takeover_max`.
 async fn start(storage: &Arc<SlowStorage>, lock: &InmemLock, takeover_max: Duration) -> Fixture {
     let any_port = Address { host: "127.0.0.1".to_owned(), port: 0 };
     let settings =

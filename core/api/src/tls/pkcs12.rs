@@ -26,7 +26,7 @@ pub(super) fn load(
     password: &Password,
     provider: &CryptoProvider,
 ) -> Result<CertifiedKey> {
-    let broken = |why: String| Error::Broken { setting: FILE, path: path.to_owned(), why };
+    let broken = |why: String| Error::InvalidFile { setting: FILE, path: path.to_owned(), why };
     let content = Secret::new(read(FILE, path)?);
     // The client of Azure writes the file as base64 text, unless it is told to decode it.
     let decoded = STANDARD.decode(content.expose().trim_ascii()).map(Secret::new);

@@ -47,6 +47,7 @@ impl EntryFormat {
         auth.text("token_issue_time", &issued.to_string());
     }
 
+    /// Writes the object `auth` for the token that a response contains.
     pub(super) fn issued(&self, out: &mut Vec<u8>, issued: &Auth, display_name: &str) {
         let mut auth = ObjectWriter::begin(out);
         auth.json("client_token", &self.secret(issued.client_token.expose()));

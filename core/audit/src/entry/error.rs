@@ -125,7 +125,7 @@ impl<'t> RequestValues<'t> {
     }
 }
 
-/// Replaces all occurrences of a whole word; upper and lower case are the same.
+/// Replaces all occurrences of a whole word, ignoring the case of ASCII letters.
 fn replace_word<'t>(
     text: Cow<'t, str>,
     word: &str,
@@ -138,7 +138,7 @@ fn replace_word<'t>(
     for (at, _) in lower.match_indices(&word) {
         let end = at + word.len();
         let (Some(before), Some(after)) = (text.get(..at), text.get(end..)) else { continue };
-        if before.ends_with(is_of_word) || after.starts_with(is_of_word) {
+        if before.ends_with(is_word_char) || after.starts_with(is_word_char) {
             continue;
         }
         out.push_str(text.get(shown..at).unwrap_or_default());
@@ -151,7 +151,7 @@ fn replace_word<'t>(
     }
 }
 
-fn is_of_word(c: char) -> bool {
+fn is_word_char(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 

@@ -27,7 +27,7 @@ pub(super) struct PlainText<'a> {
     pub plain: &'a [&'a str],
     /// Names of fields, at any depth, that contain data written by clients. Audit entries hash all
     /// values below these fields.
-    pub written: &'a [&'a str],
+    pub hashed: &'a [&'a str],
     /// Whether the audit entry shows numbers and booleans in plain text, because they are settings
     /// of the server.
     pub numbers: bool,
@@ -49,7 +49,7 @@ impl EntryFormat {
     }
 
     fn member(&self, out: &mut Vec<u8>, name: &str, value: &Value, clear: PlainText<'_>) {
-        match clear.written.contains(&name) {
+        match clear.hashed.contains(&name) {
             true => self.value(out, value, false, PlainText::default()),
             false => self.value(out, value, clear.plain.contains(&name), clear),
         }
@@ -78,7 +78,7 @@ impl EntryFormat {
     }
 
     /// Returns the HMAC of a text as `hmac-sha256:…`.
-    pub(super) fn hash(&self, text: &str) -> String {
+    pub(crate) fn hash(&self, text: &str) -> String {
         format!("hmac-sha256:{}", self.hmac.sign_hex(text.as_bytes()))
     }
 

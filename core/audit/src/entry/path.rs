@@ -34,12 +34,12 @@ const TOKEN_BYTES_MIN: usize = 20;
 
 /// Part of a request path that audit entries must hash.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Hidden<'p> {
+pub(super) enum SensitivePart<'p> {
     Secret(&'p str),
     Accessor(&'p str),
 }
 
-impl<'p> Hidden<'p> {
+impl<'p> SensitivePart<'p> {
     pub(super) const fn text(self) -> &'p str {
         match self {
             Self::Secret(text) | Self::Accessor(text) => text,
@@ -48,7 +48,7 @@ impl<'p> Hidden<'p> {
 }
 
 /// An audited request path in three parts: the start, the secret or accessor to hide, and the rest.
-type Split<'p> = (&'p str, Hidden<'p>, &'p str);
+type Split<'p> = (&'p str, SensitivePart<'p>, &'p str);
 
 /// Reports whether a path belongs to response wrapping, whose data may be secrets of clients.
 pub(super) fn is_wrapping(path: &str) -> bool {
@@ -61,14 +61,14 @@ pub(super) fn split(path: &str) -> Option<Split<'_>> {
         // The path of a list request ends with a slash.
         let (named, slash) = path.split_at(path.trim_end_matches('/').len());
         if let Some((before, token)) = after(named, TOKENS) {
-            return Some((before, Hidden::Secret(token), slash));
+            return Some((before, SensitivePart::Secret(token), slash));
         }
         if let Some((before, accessor)) = after(named, ACCESSORS) {
-            return Some((before, Hidden::Accessor(accessor), slash));
+            return Some((before, SensitivePart::Accessor(accessor), slash));
         }
         if after(named, LEASES).is_some() {
             let (before, random) = named.split_at(named.rfind('/')? + 1);
-            return Some((before, Hidden::Secret(random), slash));
+            return Some((before, SensitivePart::Secret(random), slash));
         }
     }
     // All tokens contain a dot, and few paths do.
@@ -79,7 +79,7 @@ pub(super) fn split(path: &str) -> Option<Split<'_>> {
     for segment in path.split('/') {
         let end = start + segment.len();
         if is_token(segment) {
-            return Some((path.get(..start)?, Hidden::Secret(segment), path.get(end..)?));
+            return Some((path.get(..start)?, SensitivePart::Secret(segment), path.get(end..)?));
         }
         start = end + 1;
     }
@@ -108,7 +108,7 @@ impl EntryFormat {
         while let Some((before, hidden, after)) = split(rest).filter(|_| !self.raw) {
             out.push_str(before);
             match hidden {
-                Hidden::Accessor(accessor) if !self.hmac_accessor => out.push_str(accessor),
+                SensitivePart::Accessor(accessor) if !self.hmac_accessor => out.push_str(accessor),
                 hidden => out.push_str(&self.hash(hidden.text())),
             }
             rest = after;

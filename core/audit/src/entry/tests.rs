@@ -230,7 +230,7 @@ fn permission(line: &Value) -> Result<Vec<String>, Permission<'static>> {
     }
 }
 
-fn remade(device: &str, line: &Value) -> Vec<u8> {
+fn reformat(device: &str, line: &Value) -> Vec<u8> {
     let format = format(device);
     let (request, caller, error) = (request(line), caller(&line["auth"]), error(line));
     let granted = permission(line);
@@ -264,7 +264,7 @@ fn remade(device: &str, line: &Value) -> Vec<u8> {
         },
     };
     let headers = Headers::from([("x-my".to_owned(), true), ("x-plain".to_owned(), false)]);
-    let parts = format.parts(&info, &headers);
+    let parts = format.shared_fields(&info, &headers);
     if line["type"] == "request" {
         return format.request(&info, &parts, error.as_ref(), now());
     }
@@ -288,7 +288,7 @@ fn entries_equal_recorded_ones() {
         for (theirs, ours) in STRICTER.iter().filter(|_| device != "raw") {
             want = want.replace(theirs, ours);
         }
-        let line = remade(device, &parsed["line"]);
+        let line = reformat(device, &parsed["line"]);
         assert_eq!(masked(line, &want), want, "line {n}");
         made += 1;
     }
@@ -298,9 +298,9 @@ fn entries_equal_recorded_ones() {
 #[test]
 fn test_entry_equals_the_recorded_one() {
     let row = CORPUS.lines().next().unwrap();
-    let line: Value = serde_json::from_slice(&EntryFormat::test(now())).unwrap();
+    let line: Value = serde_json::from_slice(&EntryFormat::test_entry(now())).unwrap();
     let want = golden(row).replace("$UUID1", line["request"]["id"].as_str().unwrap());
-    assert_eq!(masked(EntryFormat::test(now()), &want).len(), want.len());
+    assert_eq!(masked(EntryFormat::test_entry(now()), &want).len(), want.len());
     assert_eq!(line["request"]["path"], "sys/audit/test");
 }
 
@@ -310,7 +310,7 @@ fn nested_values_are_hashed() {
     let check = |value: Value, keys: &[&str], want: &str| {
         let keys: Vec<String> = keys.iter().map(|&key| key.to_owned()).collect();
         let mut out = Vec::new();
-        let clear = PlainText { keys: &keys, plain: &["when"], written: &["data"], numbers: false };
+        let clear = PlainText { keys: &keys, plain: &["when"], hashed: &["data"], numbers: false };
         format.data(&mut out, value.as_object().unwrap(), clear);
         out.push(b'\n');
         assert_eq!(masked(out, ""), want);

@@ -9,12 +9,12 @@ use super::*;
 use crate::{DeviceOptions, Permission};
 
 /// Audit device that accepts a limited number of entries.
-struct Limited {
+struct LimitedDevice {
     left: AtomicUsize,
 }
 
 #[async_trait]
-impl Device for Limited {
+impl Device for LimitedDevice {
     async fn write(&self, _entry: &[u8]) -> std::io::Result<()> {
         let left = |left: usize| left.checked_sub(1);
         match self.left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, left) {
@@ -29,7 +29,7 @@ fn broker(limits: &[usize]) -> Broker {
     let opened = |(n, limit): (usize, &usize)| {
         let record = DeviceRecord::new(n.to_string(), &n.to_string(), DeviceOptions::default());
         let format = record.format("salt").unwrap();
-        let device = Arc::new(Limited { left: AtomicUsize::new(*limit) });
+        let device = Arc::new(LimitedDevice { left: AtomicUsize::new(*limit) });
         Arc::new(OpenDevice { record, declared: false, format, device })
     };
     let devices = limits.iter().enumerate().map(opened).collect();

@@ -22,7 +22,7 @@ fn stored(json: &str) -> Vec<u8> {
 }
 
 fn json(ring: &Keyring, persist: SavedCount) -> serde_json::Value {
-    let sealed = ring.sealed(persist).unwrap();
+    let sealed = ring.encrypted(persist).unwrap();
     let opened = entry::Entry::parse(&sealed).unwrap();
     assert_eq!(opened.term, 1);
     let aead = ring.root_key().aead().unwrap();
@@ -30,7 +30,7 @@ fn json(ring: &Keyring, persist: SavedCount) -> serde_json::Value {
 }
 
 #[test]
-fn members() {
+fn json_has_the_fields_of_vault() {
     let ring = Keyring::generate(root(), now()).unwrap();
     let value = json(&ring, SavedCount::Exact);
     assert_eq!(value["MasterKey"], KEY);
@@ -47,15 +47,15 @@ fn members() {
 #[test]
 fn counts() {
     let ring = Keyring::generate(root(), now()).unwrap();
-    assert!(!ring.has_uncounted());
+    assert!(!ring.has_unsaved_count());
     for _ in 0..5 {
         ring.encrypt(b"k", b"v").unwrap();
     }
-    assert!(ring.has_uncounted());
+    assert!(ring.has_unsaved_count());
     assert_eq!(json(&ring, SavedCount::Exact)["Keys"][0]["encryptions"], 5);
     assert_eq!(json(&ring, SavedCount::Estimate)["Keys"][0]["encryptions"], 10);
-    ring.counted(5);
-    assert!(!ring.has_uncounted());
+    ring.mark_saved(5);
+    assert!(!ring.has_unsaved_count());
     ring.encrypt(b"k", b"v").unwrap();
     assert_eq!(json(&ring, SavedCount::Estimate)["Keys"][0]["encryptions"], 7);
     let rotated = ring.rotated(now()).unwrap();
@@ -75,7 +75,7 @@ fn terms() {
     assert_eq!(first.decrypt("a", &old).unwrap(), "old");
     let unknown = Error::UnknownTerm { key: "a".to_owned(), term: 2 };
     assert_eq!(first.decrypt("a", &new), Err(unknown));
-    let reopened = Keyring::open(&root(), KEYRING, &second.sealed(SavedCount::Exact).unwrap());
+    let reopened = Keyring::open(&root(), KEYRING, &second.encrypted(SavedCount::Exact).unwrap());
     assert_eq!(reopened.unwrap().decrypt("a", &new).unwrap(), "new");
 }
 
@@ -83,7 +83,7 @@ fn terms() {
 fn upgrades() {
     let first = Keyring::generate(root(), now()).unwrap();
     let second = first.rotated(now()).unwrap();
-    let (key, sealed) = second.sealed_upgrade(&first).unwrap();
+    let (key, sealed) = second.encrypted_upgrade(&first).unwrap();
     assert_eq!(key, "core/upgrade/1");
     let followed = first.with_upgrade(&key, &sealed).unwrap();
     assert_eq!(followed.info().term, second.info().term);
@@ -97,16 +97,16 @@ fn upgrades() {
 fn another_root_key() {
     let ring = Keyring::generate(root(), now()).unwrap();
     let moved = ring.with_root_key(RootKey::generate());
-    let sealed = moved.sealed(SavedCount::Exact).unwrap();
+    let sealed = moved.encrypted(SavedCount::Exact).unwrap();
     let opened = Keyring::open(&root(), KEYRING, &sealed).map(|_| ());
     assert_eq!(opened, Err(Error::WrongRootKey));
-    let carried = moved.sealed_root_key().unwrap();
+    let carried = moved.encrypted_root_key().unwrap();
     assert_eq!(&ring.open_root_key(&carried).unwrap(), moved.root_key());
     assert!(Keyring::open(moved.root_key(), KEYRING, &sealed).is_ok());
 }
 
 #[test]
-fn refused() {
+fn damaged_keyrings_are_refused() {
     let check = |json: &str, want: &str| {
         let opened = Keyring::open(&root(), KEYRING, &stored(json)).map(|_| ());
         let error = opened.unwrap_err().to_string();

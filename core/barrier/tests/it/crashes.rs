@@ -76,7 +76,7 @@ async fn commits() {
                 check_outcome(&done, new, &context);
                 let journal = crashed.entries();
                 assert!(!journal.keys().any(|key| key.starts_with("core/journal/")), "{context}");
-                still_running(&storage, &barrier, &done, &context).await;
+                check_without_restart(&storage, &barrier, &done, &context).await;
                 storage.power(Power::On);
                 if done.is_ok() && !was_cut(&original, cut(writes)).await {
                     break;
@@ -97,7 +97,7 @@ async fn was_cut(original: &Arc<FlakyStorage>, power: Power) -> bool {
 
 /// Checks that the barrier is consistent and usable after its failed storage works again, without a
 /// restart of the process.
-async fn still_running(
+async fn check_without_restart(
     storage: &Arc<FlakyStorage>,
     barrier: &Barrier,
     done: &Result<(), Error>,
@@ -116,7 +116,7 @@ async fn still_running(
 }
 
 #[tokio::test]
-async fn recovery_itself_is_cut() {
+async fn recovery_survives_a_crash() {
     let original = store(Kind::Plain, 500).await;
     for commit_writes in 0..14 {
         let storage = original.copy();

@@ -11,7 +11,7 @@ use crate::support::{
 };
 
 #[tokio::test]
-async fn once_initialized() {
+async fn a_store_is_initialized_only_once() {
     for kind in KINDS {
         let storage = FlakyStorage::new(kind);
         let store = Store::from(storage.clone());

@@ -103,7 +103,7 @@ impl FlakyStorage {
     }
 
     /// Delays a write if [`hold_next`](Self::hold_next) was called.
-    async fn arrive(&self) {
+    async fn delay_write(&self) {
         tokio::task::yield_now().await;
         if self.holds.swap(false, SeqCst) {
             self.held.notify_one();
@@ -147,7 +147,7 @@ impl FlakyStorage {
             Power::On => false,
             Power::Off | Power::CutAfter(0) => {
                 state.power = Power::Off;
-                return Err(gone());
+                return Err(power_off_error());
             }
             Power::LostAfter(0) => {
                 state.power = Power::Off;
@@ -184,11 +184,11 @@ impl FlakyStorage {
                 }
             });
         }
-        if lost { Err(gone().maybe_applied()) } else { Ok(versions) }
+        if lost { Err(power_off_error().maybe_applied()) } else { Ok(versions) }
     }
 }
 
-fn gone() -> Error {
+fn power_off_error() -> Error {
     Error::new(ErrorKind::Unavailable, "the power is off")
 }
 
@@ -203,7 +203,7 @@ impl Storage for FlakyStorage {
         self.reads.fetch_add(1, SeqCst);
         let state = self.state.lock();
         match state.power {
-            Power::Off => Err(gone()),
+            Power::Off => Err(power_off_error()),
             _ => Ok(state.entries.get(key).cloned().map(Entry::hashed)),
         }
     }
@@ -214,9 +214,8 @@ impl Storage for FlakyStorage {
         let limit = if limit == 0 { 3 } else { limit.min(3) };
         let state = self.state.lock();
         if state.power == Power::Off {
-            return Err(gone());
+            return Err(power_off_error());
         }
-        let mut keys: Vec<String> = Vec::new();
         let below = state.entries.range::<str, _>((Excluded(prefix), Unbounded));
         let mut names: Vec<String> = below
             .take_while(|(key, _)| key.starts_with(prefix))
@@ -226,12 +225,13 @@ impl Storage for FlakyStorage {
             .collect();
         names.sort();
         names.dedup();
-        keys.extend(names.iter().take(limit).cloned());
-        Ok(Page { more: names.len() > keys.len(), keys })
+        let more = names.len() > limit;
+        names.truncate(limit);
+        Ok(Page { keys: names, more })
     }
 
     async fn apply(&self, _: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        self.arrive().await;
+        self.delay_write().await;
         self.capabilities.check_batch(checks, writes)?;
         self.write(checks, writes)
     }

@@ -20,7 +20,7 @@ async fn sees_its_own_writes() {
         let before = storage.reads();
         assert_eq!(t.get("a").await.unwrap().unwrap(), "old");
         assert_eq!(t.get("b").await.unwrap(), None);
-        assert_eq!(storage.reads(), before, "a second read asks nobody");
+        assert_eq!(storage.reads(), before, "a second read does not reach the storage");
         t.put("b", "new");
         t.delete("a");
         assert!(t.has_writes());
@@ -38,7 +38,7 @@ async fn sees_its_own_writes() {
 }
 
 #[tokio::test]
-async fn dropped_is_undone() {
+async fn a_dropped_transaction_writes_nothing() {
     for kind in KINDS {
         let (storage, barrier) = fresh(kind).await;
         let before = storage.entries();
@@ -204,7 +204,7 @@ async fn keys_that_are_refused() {
 }
 
 #[tokio::test]
-async fn too_large() {
+async fn oversized_commits_are_refused() {
     let check = |done: Result<(), Error>, size: usize, limit: usize| {
         let error = done.unwrap_err().to_string();
         assert!(error.ends_with(&format!(": {size}, the limit is {limit}")), "{error}");
@@ -248,7 +248,7 @@ async fn too_large() {
 }
 
 #[tokio::test]
-async fn sealed() {
+async fn a_sealed_barrier_refuses_all_calls() {
     for kind in KINDS {
         let (_, barrier) = fresh(kind).await;
         let t = barrier.begin();

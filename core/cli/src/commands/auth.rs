@@ -113,17 +113,16 @@ fn list(args: &Args) -> Outcome {
 
 fn enable(args: &Args) -> Outcome {
     let kind = args.argument(0).trim();
-    let path = mounts::enabled_at(args, kind);
-    let at = path.trim_end_matches('/');
-    let request = ApiRequest::post(format!("sys/auth/{at}"), mounts::enabling(args, kind));
+    let path = mounts::new_path(args, kind);
+    let request = ApiRequest::post(format!("sys/auth/{path}"), mounts::enable_body(args, kind));
     Session::open(args)?.request(&format!("Error enabling {kind} auth"), &request)?;
-    out::line(&format!("Success! Enabled {kind} auth method at: {path}"));
+    out::line(&format!("Success! Enabled {kind} auth method at: {path}/"));
     Ok(())
 }
 
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
-    let mut body = mounts::tuning(args);
+    let mut body = mounts::tune_body(args);
     let lockout = lockout(args);
     if !lockout.is_empty() {
         body.insert("user_lockout_config".to_owned(), Value::Object(lockout));

@@ -137,43 +137,35 @@ fn send_data(args: &Args, method: Method) -> Outcome {
     }
     let request = ApiRequest::new(method, &path).body(Value::Object(data));
     let reply = Session::open(args)?.request(&format!("Error writing data to {path}"), &request)?;
-    written(args, &path, Secret::of(&reply))
+    print_write_reply(args, &path, &reply)
 }
 
 /// Prints the response to a write request, or a message if the response is empty.
-pub(super) fn written(args: &Args, path: &str, secret: Option<Secret>) -> Outcome {
-    match secret {
-        Some(secret) => show::secret(args, &secret),
-        None => {
-            done(args, &format!("Success! Data written to: {path}"));
-            Ok(())
-        }
-    }
-}
-
-/// Prints a success message. Other formats than the table print nothing.
-fn done(args: &Args, text: &str) {
-    if args.format == Format::Table {
-        out::line(text);
-    }
+pub(super) fn print_write_reply(args: &Args, path: &str, reply: &Reply) -> Outcome {
+    print_reply_or(args, reply, &format!("Success! Data written to: {path}"))
 }
 
 fn delete(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = with_parameters(ApiRequest::delete(&path), args.rest(1))?;
     let reply = Session::open(args)?.request(&format!("Error deleting {path}"), &request)?;
-    deleted(args, &path, &reply)
+    print_delete_reply(args, &path, &reply)
 }
 
 /// Prints the response to a delete request, or a message if the response is empty.
-pub(super) fn deleted(args: &Args, path: &str, reply: &Reply) -> Outcome {
-    match Secret::of(reply) {
-        Some(secret) => show::secret(args, &secret),
-        None => {
-            done(args, &format!("Success! Data deleted (if it existed) at: {path}"));
-            Ok(())
-        }
+pub(super) fn print_delete_reply(args: &Args, path: &str, reply: &Reply) -> Outcome {
+    print_reply_or(args, reply, &format!("Success! Data deleted (if it existed) at: {path}"))
+}
+
+/// Prints a response. If it is empty, prints `message` instead, but only in the table format.
+fn print_reply_or(args: &Args, reply: &Reply, message: &str) -> Outcome {
+    if let Some(secret) = Secret::of(reply) {
+        return show::secret(args, &secret);
     }
+    if args.format == Format::Table {
+        out::line(message);
+    }
+    Ok(())
 }
 
 /// Adds `key=value` arguments to a request as query parameters. A list becomes several parameters

@@ -219,7 +219,7 @@ impl SecretPath {
         }
         let requested = mount.clone().unwrap_or_else(|| path.clone());
         let request = ApiRequest::get(format!("sys/internal/ui/mounts/{requested}"));
-        let reply = session.send_now(&request).and_then(Reply::found);
+        let reply = session.send_preparatory(&request).and_then(Reply::found);
         let reply = reply.map_err(|error| Failure::request("", &error))?;
         let about = reply.as_ref().and_then(Reply::data);
         let member = |name: &str| about.and_then(|data| data.get(name));

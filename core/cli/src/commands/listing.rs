@@ -51,7 +51,7 @@ fn scan(args: &Args) -> Outcome {
 }
 
 /// Sends a list request and prints the names.
-pub(super) fn print(args: &Args, path: &str, request: &ApiRequest, doing: &str) -> Outcome {
-    let reply = Session::open(args)?.find(&format!("Error {doing} {path}"), request)?;
+fn print(args: &Args, path: &str, request: &ApiRequest, action: &str) -> Outcome {
+    let reply = Session::open(args)?.find(&format!("Error {action} {path}"), request)?;
     show::listing(args, path, reply.as_ref().and_then(Secret::of).as_ref())
 }

@@ -39,7 +39,7 @@ pub(super) const COMMANDS: &[Command] = &[
     },
 ];
 
-fn version(_call: &Args) -> Outcome {
+fn version(_args: &Args) -> Outcome {
     out::line(&format!("Strongroom v{}", env!("CARGO_PKG_VERSION")));
     Ok(())
 }

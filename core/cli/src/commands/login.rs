@@ -144,7 +144,8 @@ fn with_token(args: &Args) -> Outcome<Secret> {
     };
     let mut session = Session::open(args)?;
     session.use_token(Some(token.clone()));
-    let reply = session.send_now(&ApiRequest::get("auth/token/lookup-self")).and_then(Reply::check);
+    let request = ApiRequest::get("auth/token/lookup-self");
+    let reply = session.send_preparatory(&request).and_then(Reply::check);
     let context = "Error authenticating: error looking up token";
     let reply = reply.map_err(|error| Failure::request(context, &error))?;
     Ok(Secret::of_auth(auth_of(&token, &show::data(&reply))))
@@ -162,7 +163,7 @@ fn auth_of(token: &Token, looked_up: &Map<String, Value>) -> Map<String, Value> 
     copy("metadata", "meta");
     copy("entity_id", "entity_id");
     copy("lease_duration", "ttl");
-    // The lookup of a root token has no such member.
+    // The lookup of a root token has no field `renewable`.
     let renewable = looked_up.get("renewable").cloned().unwrap_or(Value::Bool(false));
     let mut policies = Vec::new();
     for name in ["policies", "identity_policies"] {

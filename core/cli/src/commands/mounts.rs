@@ -110,7 +110,7 @@ const CONFIG: [&str; 10] = [
 ];
 
 /// Returns the mount settings for a request, from the flags.
-pub(super) fn settings(args: &Args) -> Map<String, Value> {
+fn settings(args: &Args) -> Map<String, Value> {
     let flags = &args.flags;
     let mut config = Map::new();
     for name in ["default-lease-ttl", "max-lease-ttl"] {
@@ -140,7 +140,7 @@ pub(super) fn settings(args: &Args) -> Map<String, Value> {
 }
 
 /// Returns the options for a request, from the flags `-options` and `-version`.
-pub(super) fn options(args: &Args) -> Map<String, Value> {
+fn options(args: &Args) -> Map<String, Value> {
     let pairs = args.flags.pairs("options").into_iter();
     let mut options: Map<String, Value> =
         pairs.map(|(name, value)| (name.to_owned(), Value::from(value))).collect();
@@ -151,7 +151,7 @@ pub(super) fn options(args: &Args) -> Map<String, Value> {
 }
 
 /// Returns the request body that enables a mount of this type.
-pub(super) fn enabling(args: &Args, kind: &str) -> Value {
+pub(super) fn enable_body(args: &Args, kind: &str) -> Value {
     let flags = &args.flags;
     let mut body = Map::new();
     body.insert("type".to_owned(), Value::from(kind));
@@ -165,7 +165,7 @@ pub(super) fn enabling(args: &Args, kind: &str) -> Value {
 }
 
 /// Returns the request body that changes the given settings of a mount.
-pub(super) fn tuning(args: &Args) -> Map<String, Value> {
+pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
     let mut body = settings(args);
     let options = options(args);
     if !options.is_empty() {
@@ -177,10 +177,9 @@ pub(super) fn tuning(args: &Args) -> Map<String, Value> {
     body
 }
 
-/// Returns the path for a new mount, with a slash at the end. The default is its type.
-pub(super) fn enabled_at(args: &Args, kind: &str) -> String {
-    let path = args.flags.text("path").unwrap_or(kind).trim().trim_matches('/');
-    format!("{path}/")
+/// Returns the path for a new mount, without surrounding slashes. The default is its type.
+pub(super) fn new_path<'a>(args: &'a Args, kind: &'a str) -> &'a str {
+    args.flags.text("path").unwrap_or(kind).trim().trim_matches('/')
 }
 
 fn member(flag: &str) -> String {
@@ -262,8 +261,8 @@ fn cell(column: &str, path: &str, mount: &Map<String, Value>) -> String {
     text.unwrap_or_default()
 }
 
-/// Formats a lease time in seconds. The default of the server is `system`; mounts without leases
-/// have none.
+/// Formats a lease time of a mount in seconds. Returns `system` for the server's default, and an
+/// empty text for mounts without leases.
 fn ttl(mount: &Map<String, Value>, value: Option<&Value>) -> String {
     let kind = mount.get("type").and_then(Value::as_str).unwrap_or_default();
     match value.and_then(Value::as_i64) {

@@ -130,14 +130,14 @@ fn print_key_status(args: &Args, state: &Map<String, Value>) {
     let of = |name: &str| state.get(name).map(text::of).unwrap_or_default();
     let rows = [
         ("Key Term", of("term")),
-        ("Install Time", minute(&of("install_time"))),
+        ("Install Time", format_time(&of("install_time"))),
         ("Encryption Count", of("encryptions")),
     ];
     show::output(args, &table::plain_pairs(&rows), &Document::ordered(&only, &order));
 }
 
 /// Formats a time like `22 Nov 26 04:44 UTC`.
-fn minute(text: &str) -> String {
+fn format_time(text: &str) -> String {
     match text.parse::<jiff::Timestamp>() {
         Ok(time) => time.strftime("%d %b %y %H:%M UTC").to_string(),
         Err(_) => text.to_owned(),

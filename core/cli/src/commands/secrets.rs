@@ -89,17 +89,16 @@ fn list(args: &Args) -> Outcome {
 
 fn enable(args: &Args) -> Outcome {
     let kind = args.argument(0).trim();
-    let path = mounts::enabled_at(args, kind);
-    let at = path.trim_end_matches('/');
-    let request = ApiRequest::post(format!("sys/mounts/{at}"), mounts::enabling(args, kind));
+    let path = mounts::new_path(args, kind);
+    let request = ApiRequest::post(format!("sys/mounts/{path}"), mounts::enable_body(args, kind));
     Session::open(args)?.request("Error enabling", &request)?;
-    out::line(&format!("Success! Enabled the {kind} secrets engine at: {path}"));
+    out::line(&format!("Success! Enabled the {kind} secrets engine at: {path}/"));
     Ok(())
 }
 
 fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
-    let body = Value::Object(mounts::tuning(args));
+    let body = Value::Object(mounts::tune_body(args));
     let request = ApiRequest::post(format!("sys/mounts/{path}/tune"), body);
     Session::open(args)?.request(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));

@@ -130,15 +130,19 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     }
     Ok(ServerOptions {
         config,
-        log_level: parsed(args, "log-level", LogLevel::parse)?,
-        log_format: parsed(args, "log-format", LogFormat::parse)?,
+        log_level: parse_flag(args, "log-level", LogLevel::parse)?,
+        log_format: parse_flag(args, "log-format", LogFormat::parse)?,
         log_colours: stderr().is_terminal() && !out::colours_disabled(),
         dev,
     })
 }
 
 /// Parses the value of a flag. The configuration reads the environment variable of the same name.
-fn parsed<T>(args: &Args, flag: &str, parse: fn(&str) -> Result<T, String>) -> Outcome<Option<T>> {
+fn parse_flag<T>(
+    args: &Args,
+    flag: &str,
+    parse: fn(&str) -> Result<T, String>,
+) -> Outcome<Option<T>> {
     let text = args.flags.text(flag).filter(|text| !text.is_empty());
     text.map(parse).transpose().map_err(|problem| Failure::Local(format!("-{flag}: {problem}")))
 }

@@ -108,6 +108,10 @@ fn lines_of_administration() {
     check("lease renew -increment=1h a", Ok("a"));
     check("lease revoke -force -prefix a", Ok("a"));
     check("lease revoke -sync a", Ok("a"));
+}
+
+#[test]
+fn lines_of_operator_commands() {
     check("operator init -n 1 -t 1", Ok(""));
     check("operator init -recovery-shares=1 -recovery-threshold=1 -stored-shares=1", Ok(""));
     check("operator unseal -migrate k", Ok("k"));

@@ -57,11 +57,11 @@ fn long_token(rest: &str) -> Result<(Token<'_>, usize), &'static str> {
         return Ok((Token::Comment(take(length)), length));
     }
     if rest.starts_with('"') {
-        let length = quoted(rest).ok_or("a string is not closed")?;
+        let length = string_length(rest).ok_or("a string is not closed")?;
         return Ok((Token::Text(take(length)), length));
     }
     if rest.starts_with("<<") {
-        let length = here_document(rest).ok_or("a here-document is not closed")?;
+        let length = here_document_length(rest).ok_or("a here-document is not closed")?;
         return Ok((Token::Text(take(length)), length));
     }
     let ends = |c: char| c.is_whitespace() || "{}[],=:\"#".contains(c);
@@ -70,14 +70,14 @@ fn long_token(rest: &str) -> Result<(Token<'_>, usize), &'static str> {
 }
 
 /// Returns the length of a string with its quotes, or `None` if it does not end on its line.
-fn quoted(rest: &str) -> Option<usize> {
+fn string_length(rest: &str) -> Option<usize> {
     let mut escaped = false;
-    for (place, letter) in rest.char_indices().skip(1) {
+    for (index, letter) in rest.char_indices().skip(1) {
         match letter {
             '\n' => return None,
             _ if escaped => escaped = false,
             '\\' => escaped = true,
-            '"' => return Some(place + 1),
+            '"' => return Some(index + 1),
             _ => {}
         }
     }
@@ -85,7 +85,7 @@ fn quoted(rest: &str) -> Option<usize> {
 }
 
 /// Returns the length of a here-document with its end marker, or `None` if the marker is missing.
-fn here_document(rest: &str) -> Option<usize> {
+fn here_document_length(rest: &str) -> Option<usize> {
     let mut lines = rest.split_inclusive('\n');
     let first = lines.next()?;
     let end = first.trim_start_matches('<').trim_start_matches('-').trim();

@@ -50,14 +50,7 @@ impl Document {
 
     /// Converts the document to a JSON value, in which object members are sorted by name.
     pub(crate) fn value(&self) -> Value {
-        match self {
-            Self::Leaf(value) => value.clone(),
-            Self::Members(members) => {
-                let members = members.iter().map(|(name, of)| (name.clone(), of.value()));
-                Value::Object(members.collect())
-            }
-            Self::List(items) => items.iter().map(Self::value).collect(),
-        }
+        serde_json::to_value(self).unwrap_or_default()
     }
 }
 

@@ -115,18 +115,15 @@ impl Secret {
 
     /// Returns the whole response, with its members in the order of Vault.
     pub(crate) fn document(&self) -> Document {
-        let of = |name: &str, default: Value| {
-            let value = self.envelope.get(name).cloned().unwrap_or(default);
-            (name.to_owned(), Document::Leaf(value))
-        };
-        let mut members = vec![
-            of("request_id", json!("")),
-            of("lease_id", json!("")),
-            of("lease_duration", json!(0)),
-            of("renewable", json!(false)),
-            of("data", Value::Null),
-            of("warnings", Value::Null),
+        let order = [
+            ("request_id", json!("")),
+            ("lease_id", json!("")),
+            ("lease_duration", json!(0)),
+            ("renewable", json!(false)),
+            ("data", Value::Null),
+            ("warnings", Value::Null),
         ];
+        let mut members = with_defaults(&self.envelope, order);
         if let Some(auth) = self.auth() {
             members.push(("auth".to_owned(), auth_document(auth)));
         }
@@ -203,7 +200,7 @@ fn wrap_document(wrap: &Map<String, Value>) -> Document {
         ("creation_path", json!("")),
         ("wrapped_accessor", json!("")),
     ];
-    filled(wrap, order.into_iter())
+    Document::Members(with_defaults(wrap, order))
 }
 
 fn auth_document(auth: &Map<String, Value>) -> Document {
@@ -220,17 +217,17 @@ fn auth_document(auth: &Map<String, Value>) -> Document {
         ("renewable", json!(false)),
         ("mfa_requirement", Value::Null),
     ];
-    filled(auth, order.into_iter())
+    Document::Members(with_defaults(auth, order))
 }
 
-/// Returns an object with these members in this order, and the given default for a missing one.
-fn filled(
+/// Returns the fields of an object that `order` names. A missing field gets its default value.
+fn with_defaults(
     object: &Map<String, Value>,
-    order: impl Iterator<Item = (&'static str, Value)>,
-) -> Document {
+    order: impl IntoIterator<Item = (&'static str, Value)>,
+) -> Vec<(String, Document)> {
     let member = |(name, default): (&str, Value)| {
         let value = object.get(name).cloned().unwrap_or(default);
         (name.to_owned(), Document::Leaf(value))
     };
-    Document::Members(order.map(member).collect())
+    order.into_iter().map(member).collect()
 }

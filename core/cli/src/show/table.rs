@@ -27,13 +27,13 @@ pub(crate) fn with_header(header: &[&str], rows: impl IntoIterator<Item = Vec<St
 fn plain(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
     let widest = |column: usize| {
-        rows.iter().filter_map(|row| row.get(column)).map(|cell| width(shown(cell))).max()
+        rows.iter().filter_map(|row| row.get(column)).map(|cell| width(cell_text(cell))).max()
     };
     let widths: Vec<usize> = (0..columns).map(|column| widest(column).unwrap_or(0)).collect();
     let lines = rows.iter().map(|row| {
         let last = row.len().saturating_sub(1);
         let cells = row.iter().zip(&widths).enumerate().map(|(column, (cell, widest))| {
-            let cell = shown(cell);
+            let cell = cell_text(cell);
             // Lines have no trailing spaces.
             let spaces = if column == last { 0 } else { widest - width(cell) + GAP };
             format!("{cell}{}", " ".repeat(spaces))
@@ -58,7 +58,7 @@ pub(crate) fn heading_width<'a>(keys: impl Iterator<Item = &'a str>) -> usize {
     keys.map(width).max().unwrap_or_default() + GAP + width("Value")
 }
 
-fn shown(cell: &str) -> &str {
+fn cell_text(cell: &str) -> &str {
     // Values such as certificates end with a line end, which would break the table.
     let cell = cell.trim();
     if cell.is_empty() { "n/a" } else { cell }

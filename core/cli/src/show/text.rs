@@ -35,8 +35,8 @@ pub(crate) fn quoted(value: Option<&Value>) -> String {
     format!("[{}]", names.join(" "))
 }
 
-/// Formats the value of a response field. A whole number is a duration if the name of the member
-/// says so.
+/// Formats the value of a response field. A whole number is formatted as a duration if the field
+/// has a name such as `ttl` or `token_period`.
 pub(crate) fn member(name: &str, value: &Value) -> String {
     let ends = |word: &str| name == word || name.ends_with(&format!("_{word}"));
     let is_duration = ["ttl", "period", "duration"].into_iter().any(ends)

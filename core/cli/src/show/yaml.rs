@@ -11,7 +11,7 @@ const NOT_TEXTS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "fals
 
 /// Formats a value in block style, with a line end.
 pub(crate) fn write(value: &Value) -> String {
-    if !filled(value) {
+    if !has_children(value) {
         return format!("{}\n", scalar(value));
     }
     let mut text = String::new();
@@ -42,12 +42,11 @@ fn block(text: &mut String, value: &Value, indent: usize) {
             for value in values {
                 begin(text);
                 text.push('-');
-                match value {
-                    _ if !filled(value) => line(text, value),
-                    _ => {
-                        text.push(' ');
-                        block(text, value, indent + 2);
-                    }
+                if has_children(value) {
+                    text.push(' ');
+                    block(text, value, indent + 2);
+                } else {
+                    line(text, value);
                 }
             }
         }
@@ -57,7 +56,7 @@ fn block(text: &mut String, value: &Value, indent: usize) {
 
 /// Appends the value of a YAML field after its name.
 fn member(text: &mut String, value: &Value, indent: usize) {
-    if !filled(value) {
+    if !has_children(value) {
         line(text, value);
         return;
     }
@@ -68,7 +67,7 @@ fn member(text: &mut String, value: &Value, indent: usize) {
     block(text, value, indent);
 }
 
-fn filled(value: &Value) -> bool {
+fn has_children(value: &Value) -> bool {
     match value {
         Value::Object(members) => !members.is_empty(),
         Value::Array(values) => !values.is_empty(),
@@ -85,7 +84,7 @@ fn line(text: &mut String, value: &Value) {
 fn scalar(value: &Value) -> String {
     match value {
         Value::String(text) => string(text),
-        // An empty object or list is written as in JSON, and so are all others.
+        // Null, booleans, numbers, and empty objects and lists look the same as in JSON.
         other => other.to_string(),
     }
 }

@@ -16,7 +16,7 @@ use crate::{ApiRequest, ClientSettings, Error, Transfer};
 
 /// Starts a server that sends one of the given responses per connection. Returns its address and a
 /// channel with the requests that it received.
-fn canned(answers: &[&str]) -> std::io::Result<(String, Receiver<String>)> {
+fn start_server(answers: &[&str]) -> std::io::Result<(String, Receiver<String>)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let base = format!("http://{}", listener.local_addr()?);
     let answers: Vec<String> = answers.iter().map(|a| a.replace("$BASE", &base)).collect();
@@ -68,7 +68,7 @@ fn client(base: &str) -> Result<Client, Error> {
 /// Sends one request to a test server. Checks the result and the request lines that the server
 /// received.
 async fn check(request: ApiRequest, answers: &[&str], expected: &str, seen: &[&str]) {
-    let (base, received) = canned(answers).expect("a port is free");
+    let (base, received) = start_server(answers).expect("a port is free");
     let reply = client(&base).expect("the settings are good").send(&request).await;
     let ended = match reply.and_then(crate::Reply::check) {
         Ok(reply) => reply.status.as_u16().to_string(),
@@ -123,7 +123,7 @@ async fn redirects_are_followed() {
 async fn redirected_requests_keep_token_and_body() {
     let there = answer("307 Temporary Redirect", "location: $BASE/v1/y\r\n", "");
     let ok = answer("200 OK", "", "{}");
-    let (base, received) = canned(&[&there, &ok]).expect("a port is free");
+    let (base, received) = start_server(&[&there, &ok]).expect("a port is free");
     let client = client(&base).expect("the settings are good");
     let reply = client.write("x", &json!({"a": 1})).await.expect("it is answered");
     assert_eq!(reply.url, format!("{base}/v1/y"));
@@ -138,7 +138,7 @@ async fn redirected_requests_keep_token_and_body() {
 async fn files_are_sent_and_received() -> Result<(), Box<dyn std::error::Error>> {
     let there = answer("307 Temporary Redirect", "location: $BASE/v1/y\r\n", "");
     let refused = answer("400 Bad Request", "", "{}");
-    let (base, received) = canned(&[&there, &refused, &answer("200 OK", "", "content")])?;
+    let (base, received) = start_server(&[&there, &refused, &answer("200 OK", "", "content")])?;
     let client = client(&base)?;
     let mut file = tempfile::tempfile()?;
     file.write_all(b"{archive}")?;

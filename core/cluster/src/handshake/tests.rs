@@ -47,7 +47,7 @@ async fn accept_one(listener: &TcpListener, secret: &ClusterSecret) -> Result<St
 
 /// Tries a cluster handshake with a server that handles one connection with `serve`. Returns the
 /// client's error.
-async fn refused<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError {
+async fn connect_error<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError {
     let (listener, address) = bind().await;
     let server = async { serve(listener.accept().await.unwrap().0).await };
     let node = secret(1);
@@ -58,7 +58,7 @@ async fn refused<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> ConnectError 
 }
 
 /// Lets a client connect to a node, and returns the error of the node.
-async fn turned_away<F: Future>(client: impl FnOnce(TcpStream) -> F) -> AcceptError {
+async fn accept_error<F: Future>(client: impl FnOnce(TcpStream) -> F) -> AcceptError {
     let (listener, address) = bind().await;
     let client = async { client(TcpStream::connect(address).await.unwrap()).await };
     let node = secret(1);
@@ -108,7 +108,7 @@ async fn a_relay_between_two_tls_sessions_is_refused() {
         let _ = copy_bidirectional(&mut client, &mut node).await;
     };
     let node = secret(1);
-    let (client, server) = join!(refused(relay), accept_one(&listener, &node));
+    let (client, server) = join!(connect_error(relay), accept_one(&listener, &node));
     assert!(matches!(client, ConnectError::OtherCluster { .. }), "{client:?}");
     assert!(matches!(server, Err(AcceptError::OtherCluster { .. })), "{server:?}");
 }
@@ -116,7 +116,7 @@ async fn a_relay_between_two_tls_sessions_is_refused() {
 #[tokio::test]
 async fn a_client_that_returns_the_proof_of_the_server_is_refused() {
     let attacker = secret(9);
-    let error = turned_away(async |tcp| {
+    let error = accept_error(async |tcp| {
         let mut tls = attacker.key.connector.connect(name(), tcp).await.unwrap();
         let mut proof = [0; 32];
         tls.read_exact(&mut proof).await.unwrap();
@@ -129,18 +129,18 @@ async fn a_client_that_returns_the_proof_of_the_server_is_refused() {
 }
 
 #[tokio::test]
-async fn silent_peers_are_given_up() {
+async fn silent_peers_time_out() {
     let (listener, address) = bind().await;
     let node = secret(1);
     let connected = connect(&address, &node, SHORT).await;
-    assert!(matches!(connected, Err(ConnectError::Silent { .. })), "{connected:?}");
+    assert!(matches!(connected, Err(ConnectError::Timeout { .. })), "{connected:?}");
 
     let _silent = TcpStream::connect(&address).await.unwrap();
     let accepted = accept_within(SHORT, &listener, &node).await;
     // The first client has closed its connection.
     assert!(matches!(accepted, Err(AcceptError::Closed { .. })), "{accepted:?}");
     let accepted = accept_within(SHORT, &listener, &node).await;
-    assert!(matches!(accepted, Err(AcceptError::Silent { .. })), "{accepted:?}");
+    assert!(matches!(accepted, Err(AcceptError::Timeout { .. })), "{accepted:?}");
 }
 
 /// Returns the TLS configuration of an API listener.
@@ -168,9 +168,9 @@ fn api_client(protocols: Vec<Vec<u8>>) -> Arc<ClientConfig> {
 }
 
 #[tokio::test]
-async fn clients_that_are_not_nodes_are_turned_away() {
+async fn clients_that_are_not_nodes_are_refused() {
     let request = b"GET /v1/sys/health HTTP/1.1\r\nHost: node\r\n\r\n";
-    let error = turned_away(async |mut tcp: TcpStream| {
+    let error = accept_error(async |mut tcp: TcpStream| {
         tcp.write_all(request).await.unwrap();
         tcp.read(&mut [0; 4096]).await
     });
@@ -180,17 +180,17 @@ async fn clients_that_are_not_nodes_are_turned_away() {
     // A browser, and a program that names no protocol.
     for protocols in [vec![b"h2".to_vec()], Vec::new()] {
         let connector = TlsConnector::from(api_client(protocols));
-        let error = turned_away(async |tcp| connector.connect(name(), tcp).await).await;
+        let error = accept_error(async |tcp| connector.connect(name(), tcp).await).await;
         assert!(matches!(error, AcceptError::NoNode { .. }), "{error:?}");
     }
 
-    let error = turned_away(async |tcp| drop(tcp)).await;
+    let error = accept_error(async |tcp| drop(tcp)).await;
     assert!(matches!(error, AcceptError::Closed { .. }), "{error:?}");
 }
 
 #[tokio::test]
 async fn errors_name_a_port_that_is_not_a_cluster_port() {
-    let error = refused(async |mut tcp: TcpStream| {
+    let error = connect_error(async |mut tcp: TcpStream| {
         let _ = tcp.read(&mut [0; 4096]).await;
         tcp.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await
     });
@@ -198,7 +198,7 @@ async fn errors_name_a_port_that_is_not_a_cluster_port() {
     assert!(matches!(error, ConnectError::NoTls { .. }), "{error:?}");
 
     // A listener of the API with TLS.
-    let error = refused(async |tcp| TlsAcceptor::from(api_server()).accept(tcp).await).await;
+    let error = connect_error(async |tcp| TlsAcceptor::from(api_server()).accept(tcp).await).await;
     assert!(matches!(error, ConnectError::OtherProtocol { .. }), "{error:?}");
 
     let (listener, address) = bind().await;

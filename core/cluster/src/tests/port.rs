@@ -90,10 +90,10 @@ async fn silent_clients_do_not_keep_nodes_out() {
 }
 
 /// Test service that keeps all connections from other nodes open.
-struct Patient;
+struct KeepOpenService;
 
 #[async_trait]
-impl PeerService for Patient {
+impl PeerService for KeepOpenService {
     async fn serve(&self, _connection: Connection) {
         pending().await
     }
@@ -102,7 +102,7 @@ impl PeerService for Patient {
 #[tokio::test]
 async fn the_number_of_connections_for_the_storage_is_limited() {
     let mut node = TestNode::start().await;
-    let fingerprint = node.serve(Arc::new(Patient));
+    let fingerprint = node.serve(Arc::new(KeepOpenService));
     let mut open = Vec::new();
     let error = loop {
         open.push(node.connect(&node.address, &fingerprint).await.unwrap());

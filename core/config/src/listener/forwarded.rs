@@ -11,7 +11,7 @@ pub struct ForwardedFor {
     pub authorized: Vec<IpNet>,
     /// Number of addresses to skip at the end of the header `X-Forwarded-For`.
     pub hop_skips: u64,
-    /// Whether a request from a trusted proxy is refused if it has no `X-Forwarded-For` header.
+    /// Whether a request is refused if it has no `X-Forwarded-For` header.
     pub reject_not_present: bool,
     /// Whether a request with `X-Forwarded-For` is refused if it does not come from a trusted
     /// proxy.

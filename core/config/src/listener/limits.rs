@@ -9,7 +9,8 @@ use crate::{error::Result, section::Section};
 pub struct RequestLimits {
     /// Maximum size of a request body in bytes.
     pub max_request_size: u64,
-    /// Maximum time from the first byte of the request to the last byte of the response.
+    /// Maximum time that a client waits while the node handles its request. After it, the client
+    /// gets an error, but the request continues.
     pub max_request_duration: Duration,
     /// Maximum memory for the parsed JSON body, in estimated bytes.
     pub max_request_json_memory: u64,
@@ -22,12 +23,17 @@ pub struct RequestLimits {
 pub struct HttpTimeouts {
     /// Timeout for receiving the request line and the headers.
     pub read_header: Option<Duration>,
-    /// Timeout for receiving the whole request.
+    /// Timeout for receiving the body of a request.
     pub read: Option<Duration>,
     /// Timeout for the client to accept the next part of a response.
     pub write: Option<Duration>,
     /// Maximum idle time between two requests on the same connection.
     pub idle: Option<Duration>,
+}
+
+impl HttpTimeouts {
+    /// Settings for connections without any timeout.
+    pub const NONE: Self = Self { read_header: None, read: None, write: None, idle: None };
 }
 
 impl RequestLimits {

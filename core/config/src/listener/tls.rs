@@ -20,8 +20,8 @@ pub struct TlsSettings {
     pub cipher_suites: Vec<String>,
     /// Whether the listener ignores, requests or requires TLS client certificates.
     pub client_certificates: ClientCertificates,
-    /// PEM file with the certificate authorities for client certificates. Default: those of the
-    /// system.
+    /// PEM file with the certificate authorities for client certificates. Without this file, the
+    /// listener requests no client certificates.
     pub client_ca_file: Option<PathBuf>,
     /// Interval between checks for new certificate files. `None` means no checks.
     pub auto_reload: Option<Duration>,
@@ -81,7 +81,7 @@ pub enum TlsVersion {
 pub enum ClientCertificates {
     /// Clients send no TLS certificate.
     Ignored,
-    /// Clients may send a TLS certificate. The listener does not verify it; the auth method does.
+    /// Clients may send a TLS certificate. The listener verifies it against `client_ca_file`.
     Requested,
     /// Clients must send a valid TLS certificate.
     Required,
@@ -89,7 +89,7 @@ pub enum ClientCertificates {
 
 /// Minimum interval between checks for new certificate files.
 const RELOAD_MIN: Duration = Duration::from_secs(5);
-const RELOAD: Duration = Duration::from_secs(30);
+const RELOAD_DEFAULT: Duration = Duration::from_secs(30);
 
 /// Reads the `tls_*` settings. Returns `None` if TLS is disabled.
 pub(super) fn read(section: &mut Section<'_>) -> Result<Option<TlsSettings>> {
@@ -101,7 +101,7 @@ pub(super) fn read(section: &mut Section<'_>) -> Result<Option<TlsSettings>> {
     let client_certificates = client_certificates(section)?;
     let client_ca_file = section.text("tls_client_ca_file")?.map(PathBuf::from);
     let reload = section.flag("tls_auto_reload")?.unwrap_or(false);
-    let interval = section.duration("tls_auto_reload_interval")?.unwrap_or(RELOAD);
+    let interval = section.duration("tls_auto_reload_interval")?.unwrap_or(RELOAD_DEFAULT);
     if disabled {
         return Ok(None);
     }

@@ -26,19 +26,19 @@ impl Recipient {
             SignedPublicKey::from_bytes(key)
                 .map_err(|_| Error::PgpKey("it is not a binary PGP public key"))?;
         let now = Timestamp::now();
-        if details.revocation_signatures.iter().any(|by| by.verify_key(&primary).is_ok()) {
+        if details.revocation_signatures.iter().any(|sig| sig.verify_key(&primary).is_ok()) {
             return Err(Error::PgpKey("it is revoked"));
         }
-        let certified = |by: &&Signature| by.is_certification();
-        let own = details.users.iter().flat_map(|user| {
+        let certified = |sig: &&Signature| sig.is_certification();
+        let self_signatures = details.users.iter().flat_map(|user| {
             let signatures = user.signatures.iter().filter(certified);
-            signatures.filter(|by| {
-                by.verify_certification(&primary, pgp::types::Tag::UserId, &user.id).is_ok()
+            signatures.filter(|sig| {
+                sig.verify_certification(&primary, pgp::types::Tag::UserId, &user.id).is_ok()
             })
         });
-        let own = own
-            .chain(details.direct_signatures.iter().filter(|by| by.verify_key(&primary).is_ok()));
-        if newest(own).is_some_and(|by| is_expired(&primary, by, now)) {
+        let self_signatures = self_signatures
+            .chain(details.direct_signatures.iter().filter(|sig| sig.verify_key(&primary).is_ok()));
+        if newest(self_signatures).is_some_and(|sig| is_expired(&primary, sig, now)) {
             return Err(Error::PgpKey("it has expired"));
         }
         let usable = public_subkeys.into_iter().filter(|subkey| can_encrypt(&primary, subkey, now));
@@ -67,15 +67,15 @@ impl Recipient {
 /// expired.
 fn can_encrypt(primary: &PublicKey, subkey: &SignedPublicSubKey, now: Timestamp) -> bool {
     let signed = |kind| {
-        let signatures = subkey.signatures.iter().filter(move |by| by.typ() == Some(kind));
-        signatures.filter(|by| by.verify_subkey_binding(primary, &subkey.key).is_ok())
+        let signatures = subkey.signatures.iter().filter(move |sig| sig.typ() == Some(kind));
+        signatures.filter(|sig| sig.verify_subkey_binding(primary, &subkey.key).is_ok())
     };
     let is_revoked = signed(SignatureType::SubkeyRevocation).next().is_some();
     let Some(binding) = newest(signed(SignatureType::SubkeyBinding)) else { return false };
     let flags = binding.key_flags();
-    let is_meant_to = flags.encrypt_comms() || flags.encrypt_storage();
+    let allows_encryption = flags.encrypt_comms() || flags.encrypt_storage();
     let is_expired = is_expired(&subkey.key, binding, now);
-    is_meant_to && subkey.key.algorithm().can_encrypt() && !is_revoked && !is_expired
+    allows_encryption && subkey.key.algorithm().can_encrypt() && !is_revoked && !is_expired
 }
 
 fn newest<'s>(signatures: impl Iterator<Item = &'s Signature>) -> Option<&'s Signature> {

@@ -16,7 +16,7 @@ pub(super) const PREFIX: &str = "kv1/";
 
 /// Stored entry of a KV version 1 secret.
 #[derive(Deserialize, Serialize)]
-pub(super) struct Stored<D> {
+pub(super) struct StoredSecret<D> {
     /// Time at which the secret was written. Used after an upgrade to version 2.
     #[serde(with = "crate::time::required")]
     pub(super) written: Timestamp,
@@ -43,15 +43,15 @@ pub(super) fn key(path: &str) -> String {
 }
 
 async fn exists(target: WriteTarget<'_>) -> Result<bool> {
-    let Some(path) = path::named(target.path)? else { return Ok(false) };
+    let Some(path) = path::secret(target.path)? else { return Ok(false) };
     Ok(target.view.get(&key(path)).await?.is_some())
 }
 
 async fn read(call: Call<'_>) -> Result<Response> {
-    let Some(path) = path::named(call.path)? else { return Ok(Response::none()) };
+    let Some(path) = path::secret(call.path)? else { return Ok(Response::none()) };
     let key = key(path);
     let Some(value) = call.view.get(&key).await? else { return Ok(Response::none()) };
-    let data = entry::decode::<Stored<Data>>(&key, &value)?.data;
+    let data = entry::decode::<StoredSecret<Data>>(&key, &value)?.data;
     let ttl = lease_ttl(&data).unwrap_or(call.mount.default_ttl);
     let lease = Some(LeaseTerms { ttl, ..LeaseTerms::default() });
     Ok(Response { lease, ..Response::data(data) })
@@ -71,12 +71,12 @@ async fn write(call: Call<'_>) -> Result<Response> {
         return Err(Error::invalid("missing data fields"));
     }
     let key = key(path);
-    call.view.put(&key, entry::encode(&key, &Stored { written: call.now, data })?)?;
+    call.view.put(&key, entry::encode(&key, &StoredSecret { written: call.now, data })?)?;
     Ok(Response::none())
 }
 
 async fn delete(call: Call<'_>) -> Result<Response> {
-    if let Some(path) = path::named(call.path)? {
+    if let Some(path) = path::secret(call.path)? {
         call.view.delete(&key(path))?;
     }
     Ok(Response::none())

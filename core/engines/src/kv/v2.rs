@@ -28,14 +28,14 @@ pub use crate::kv::v2::custom::{
 use crate::kv::v2::store::Store;
 
 /// Engine of a KV version 2 mount.
-pub struct Kv2 {
+pub(super) struct Kv2 {
     table: Table<Store>,
     store: Store,
 }
 
 impl Kv2 {
     /// Creates the KV version 2 engine.
-    pub fn new() -> Self {
+    pub(super) fn new() -> Self {
         let paths = vec![
             config::path(),
             data::path(),
@@ -47,13 +47,7 @@ impl Kv2 {
             subkeys::path(),
             path_unknown(),
         ];
-        Self { table: Table::new(paths), store: Store::new() }
-    }
-}
-
-impl Default for Kv2 {
-    fn default() -> Self {
-        Self::new()
+        Self { table: Table::new(paths), store: Store::default() }
     }
 }
 
@@ -69,7 +63,7 @@ impl Backend for Kv2 {
     }
 
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
-        self.table.exists(&self.store, target).await.map_err(unprefixed)
+        self.table.exists(&self.store, target).await.map_err(strip_validation_prefix)
     }
 
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
@@ -103,7 +97,7 @@ fn is_root(path: &str) -> bool {
 
 /// Removes the prefix `Field validation failed: ` from an error, because clients do not expect it
 /// from an existence check.
-fn unprefixed(mut error: Error) -> Error {
+fn strip_validation_prefix(mut error: Error) -> Error {
     if let Some(text) = error.public.strip_prefix("Field validation failed: ") {
         error.public = text.to_owned().into();
     }

@@ -1,6 +1,6 @@
 //! Tests of valid and invalid paths.
 
-use super::{PATH_BYTES_MAX, folder, named, writable};
+use super::{PATH_BYTES_MAX, folder, secret, writable};
 
 fn check(path: &str, secret: Option<&str>, below: Option<&str>) {
     assert_eq!(writable(path).ok(), secret, "{path:?} as a secret");
@@ -34,7 +34,7 @@ fn path_length_is_limited() {
 
 #[test]
 fn folder_paths_name_no_secret() {
-    assert_eq!(named("a/").ok(), Some(None));
-    assert_eq!(named("").ok(), Some(None));
-    assert!(named("a//b").is_err());
+    assert_eq!(secret("a/").ok(), Some(None));
+    assert_eq!(secret("").ok(), Some(None));
+    assert!(secret("a//b").is_err());
 }

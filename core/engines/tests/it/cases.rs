@@ -19,16 +19,16 @@ async fn check(
     want: Value,
 ) {
     let (operation, path, data) = request;
-    let seen = mount.send(operation, path, data).await;
-    assert_eq!(seen.status, status, "{operation:?} {path}: {:?}", seen.body);
-    let body = seen.body.unwrap_or_default();
+    let reply = mount.send(operation, path, data).await;
+    assert_eq!(reply.status, status, "{operation:?} {path}: {:?}", reply.body);
+    let body = reply.body.unwrap_or_default();
     let got = body.pointer(at).unwrap_or(&Value::Null);
     assert_eq!(*got, want, "{operation:?} {path} at {at}");
 }
 
 async fn write(mount: &Mount, path: &str, data: Value) {
-    let seen = mount.send(Update, path, data).await;
-    assert!(seen.status < 300, "{path}: {seen:?}");
+    let reply = mount.send(Update, path, data).await;
+    assert!(reply.status < 300, "{path}: {reply:?}");
 }
 
 #[tokio::test]

@@ -57,7 +57,7 @@ impl Mount {
     ) -> Reply {
         let data = data.as_object().cloned().unwrap_or_default();
         let (result, operation) = self.call(cubbyhole_id, operation, path, data).await;
-        seen(result, operation)
+        to_reply(result, operation)
     }
 
     /// Runs the periodic work of the engine, and then carries out its intents.
@@ -88,7 +88,7 @@ impl Mount {
         let request = request(operation, &path, data);
         let mount =
             MountInfo { default_ttl: Duration::from_secs(2_764_800), ..MountInfo::default() };
-        let grant = granted(&request);
+        let grant = grant(&request);
         let caller = Caller { policies: self.policies.clone(), ..caller(cubbyhole_id) };
         let mut call = Call {
             request: &request,
@@ -118,7 +118,7 @@ impl Mount {
 }
 
 /// Authorizes a test request as if its path needed no token, and returns the grant.
-fn granted(request: &Request) -> Grant {
+fn grant(request: &Request) -> Grant {
     let access_request = AccessRequest {
         path: &request.path,
         capability: Capability::Read,
@@ -163,7 +163,7 @@ fn caller(cubbyhole_id: &str) -> Caller {
     }
 }
 
-fn seen(result: Result<Response>, operation: Operation) -> Reply {
+fn to_reply(result: Result<Response>, operation: Operation) -> Reply {
     let response = match result {
         Ok(response) => response,
         Err(error) => {
@@ -175,11 +175,11 @@ fn seen(result: Result<Response>, operation: Operation) -> Reply {
         assert!(raw.body.is_empty(), "these engines have raw answers without a body only");
         return Reply { status: raw.status, body: None };
     }
-    let asks = matches!(operation, Operation::Read | Operation::List | Operation::Scan);
+    let reads = matches!(operation, Operation::Read | Operation::List | Operation::Scan);
     let no_keys = operation == Operation::List
         && response.warnings.is_empty()
         && response.data.as_ref().is_none_or(|data| !data.contains_key("keys"));
-    if no_keys || (response.is_empty() && asks) {
+    if no_keys || (response.is_empty() && reads) {
         return Reply { status: 404, body: Some(json!({"errors": []})) };
     }
     if response.is_empty() {

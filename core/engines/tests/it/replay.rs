@@ -35,7 +35,7 @@ const DEVIATIONS: &[(&str, u32, u16, &str)] = &[
 ];
 
 /// Recorded calls whose error text differs from OpenBao's.
-const OTHER_WORDS: &[(&str, u32)] = &[("kv2", 73)];
+const OTHER_ERROR_TEXTS: &[(&str, u32)] = &[("kv2", 73)];
 
 #[derive(Deserialize)]
 struct Line {
@@ -63,8 +63,8 @@ async fn replay(topic: &str, text: &str, mut server: Server) {
             continue;
         }
         server.prepare(topic, line.n).await;
-        let seen = server.send(&line).await;
-        compare(topic, &line, seen);
+        let reply = server.send(&line).await;
+        compare(topic, &line, reply);
         ran += 1;
     }
     let skipped: usize =
@@ -126,8 +126,8 @@ impl Server {
 
     async fn write(&self, mount: &str, path: &str, data: Value) {
         let mount = self.mounts.get(mount).expect("a mount");
-        let seen = mount.send(Operation::Update, path, data).await;
-        assert!(seen.status < 300, "writing {path}: {seen:?}");
+        let reply = mount.send(Operation::Update, path, data).await;
+        assert!(reply.status < 300, "writing {path}: {reply:?}");
     }
 
     async fn send(&self, line: &Line) -> Reply {
@@ -164,40 +164,40 @@ impl Server {
     }
 }
 
-fn compare(topic: &str, line: &Line, seen: Reply) {
+fn compare(topic: &str, line: &Line, reply: Reply) {
     let at = format!("{topic} {}: {}", line.n, line.note);
     if let Some((.., status, _)) = DEVIATIONS.iter().find(|d| (d.0, d.1) == (topic, line.n)) {
-        assert_eq!(seen.status, *status, "{at}");
+        assert_eq!(reply.status, *status, "{at}");
         return;
     }
-    assert_eq!(seen.status, line.status, "{at}: {:?}", seen.body);
+    assert_eq!(reply.status, line.status, "{at}: {:?}", reply.body);
     if line.response_empty {
         // A response to HEAD never has a body.
-        assert!(seen.body.is_none() || line.method == "HEAD", "{at}: {:?}", seen.body);
+        assert!(reply.body.is_none() || line.method == "HEAD", "{at}: {:?}", reply.body);
         return;
     }
-    let got = seen.body.unwrap_or_else(|| panic!("{at}: there is no body"));
+    let got = reply.body.unwrap_or_else(|| panic!("{at}: there is no body"));
     if let Some(errors) = line.response.get("errors") {
-        if !OTHER_WORDS.contains(&(topic, line.n)) {
+        if !OTHER_ERROR_TEXTS.contains(&(topic, line.n)) {
             assert_eq!(got.get("errors"), Some(errors), "{at}");
         }
         return;
     }
     for member in ["data", "warnings", "lease_duration"] {
         let (want, got) = (&line.response[member], &got[member]);
-        assert!(fits(want, got), "{at}: {member}: want {want}, got {got}");
+        assert!(matches(want, got), "{at}: {member}: want {want}, got {got}");
     }
 }
 
 /// Compares a response with the recorded one. `$TIME` stands for any time.
-fn fits(want: &Value, got: &Value) -> bool {
+fn matches(want: &Value, got: &Value) -> bool {
     match (want, got) {
         (Value::String(want), Value::String(got)) if want == "$TIME" => {
             got.parse::<Timestamp>().is_ok()
         }
         (Value::Object(want), Value::Object(got)) => {
             want.len() == got.len()
-                && want.iter().all(|(name, w)| got.get(name).is_some_and(|g| fits(w, g)))
+                && want.iter().all(|(name, w)| got.get(name).is_some_and(|g| matches(w, g)))
         }
         // The recording contains only the numbers of some versions.
         (Value::Array(want), Value::Object(got)) => {
@@ -240,7 +240,7 @@ async fn recorded_cubbyhole_requests_get_the_same_responses() {
 
 #[test]
 fn placeholders_match_recorded_values() {
-    assert!(fits(&json!({"a": "$TIME"}), &json!({"a": "2026-01-02T03:04:05.5Z"})));
-    assert!(!fits(&json!({"a": "$TIME"}), &json!({"a": ""})));
-    assert!(!fits(&json!({"a": 1}), &json!({"a": 1, "b": 2})));
+    assert!(matches(&json!({"a": "$TIME"}), &json!({"a": "2026-01-02T03:04:05.5Z"})));
+    assert!(!matches(&json!({"a": "$TIME"}), &json!({"a": ""})));
+    assert!(!matches(&json!({"a": 1}), &json!({"a": 1, "b": 2})));
 }

@@ -8,16 +8,16 @@ use crate::mount::Mount;
 async fn mount(paths: impl IntoIterator<Item = String>) -> Mount {
     let mut mount = Mount::kv("1");
     for path in paths {
-        let seen = mount.send(Update, &path, json!({"was": path})).await;
-        assert_eq!(seen.status, 204);
+        let reply = mount.send(Update, &path, json!({"was": path})).await;
+        assert_eq!(reply.status, 204);
     }
     mount.engine = Mount::kv("2").engine;
     mount
 }
 
 async fn check(mount: &Mount, path: &str, want: serde_json::Value) {
-    let seen = mount.send(Read, &format!("data/{path}"), json!({})).await;
-    let body = seen.body.unwrap_or_default();
+    let reply = mount.send(Read, &format!("data/{path}"), json!({})).await;
+    let body = reply.body.unwrap_or_default();
     assert_eq!(body["data"]["data"], want, "{path}");
 }
 
@@ -63,8 +63,8 @@ async fn a_secret_is_visible_while_it_is_converted() {
             let mut mount = mount(["a".to_owned()]).await;
             mount.memory.take_reads();
             mount.memory.yield_after = Some(reads);
-            let (seen, ()) = tokio::join!(mount.send(operation, path, json!({})), mount.work());
-            assert_eq!(seen.status, 200, "{path}, converted after {reads} reads");
+            let (reply, ()) = tokio::join!(mount.send(operation, path, json!({})), mount.work());
+            assert_eq!(reply.status, 200, "{path}, converted after {reads} reads");
         }
     }
 }

@@ -9,9 +9,9 @@ const LONG: Duration = Duration::from_secs(30);
 
 #[tokio::test]
 async fn a_lease_ends_at_its_deadline() {
-    let lease = LeaderLease::new(Start::now(), SHORT);
-    lease.extend(Start::now(), 3 * SHORT);
-    let start = Start::now();
+    let lease = LeaderLease::new(CallStart::now(), SHORT);
+    lease.extend(CallStart::now(), 3 * SHORT);
+    let start = CallStart::now();
     timeout(LONG, lease.ended()).await.unwrap();
     assert!(start.elapsed() > 2 * SHORT, "{:?}", start.elapsed());
     assert_eq!(lease.state(), LeaderLeaseState::Ended);
@@ -20,7 +20,7 @@ async fn a_lease_ends_at_its_deadline() {
 #[tokio::test]
 async fn any_lease_can_be_ended() {
     for granted in [LONG, Duration::ZERO, Duration::MAX] {
-        let lease = LeaderLease::new(Start::now(), granted);
+        let lease = LeaderLease::new(CallStart::now(), granted);
         assert!(timeout(SHORT, lease.ended()).await.is_err(), "{granted:?}");
         let end = async {
             sleep(SHORT).await;

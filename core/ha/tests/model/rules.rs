@@ -17,7 +17,7 @@ fn bounds() -> Bounds {
 }
 
 /// Explores the HA model without deliberate bugs, and asserts that there is no counterexample.
-fn is_safe(grant: u8) {
+fn assert_safe(grant: u8) {
     let Search { states, counterexample } =
         Model { grant, bounds: bounds(), mistake: None }.search();
     println!("all rules, granted time {grant}: {states} states");
@@ -27,7 +27,7 @@ fn is_safe(grant: u8) {
 }
 
 /// Explores the HA model with one protocol rule dropped, and expects a counterexample.
-fn is_caught(grant: u8, mistake: Mistake) {
+fn assert_counterexample(grant: u8, mistake: Mistake) {
     let model = Model { grant, bounds: bounds(), mistake: Some(mistake) };
     let Search { states, counterexample } = model.search();
     match counterexample {
@@ -38,80 +38,80 @@ fn is_caught(grant: u8, mistake: Mistake) {
 
 #[test]
 fn the_rules_are_safe() {
-    is_safe(GRANT);
+    assert_safe(GRANT);
 }
 
 #[test]
 fn the_rules_are_safe_with_a_lock_that_grants_no_time() {
-    is_safe(0);
+    assert_safe(0);
 }
 
 #[test]
 fn the_deadline_counts_from_the_start_of_the_call() {
-    is_caught(GRANT, Mistake::DeadlineFromAnswer);
+    assert_counterexample(GRANT, Mistake::DeadlineFromAnswer);
 }
 
 #[test]
 fn a_node_checks_its_deadline_before_it_claims() {
-    is_caught(GRANT, Mistake::ClaimAfterDeadline);
+    assert_counterexample(GRANT, Mistake::ClaimAfterDeadline);
 }
 
 #[test]
 fn a_node_stops_answering_before_it_releases_the_lock() {
-    is_caught(GRANT, Mistake::ReleaseWhileActive);
+    assert_counterexample(GRANT, Mistake::ReleaseWhileActive);
 }
 
 #[test]
 fn each_acquisition_has_its_own_owner_id() {
-    is_caught(GRANT, Mistake::SharedOwnerId);
+    assert_counterexample(GRANT, Mistake::SharedOwnerId);
 }
 
 #[test]
 fn state_is_loaded_after_the_claim() {
-    is_caught(GRANT, Mistake::LoadBeforeClaim);
+    assert_counterexample(GRANT, Mistake::LoadBeforeClaim);
 }
 
 #[test]
 fn each_commit_checks_the_claim() {
-    is_caught(GRANT, Mistake::ClaimUnchecked);
+    assert_counterexample(GRANT, Mistake::ClaimUnchecked);
 }
 
 #[test]
 fn a_commit_checks_the_claim_and_writes_at_one_instant() {
-    is_caught(GRANT, Mistake::CheckBeforeWrite);
+    assert_counterexample(GRANT, Mistake::CheckBeforeWrite);
 }
 
 #[test]
 fn the_lock_excludes_others_for_the_granted_time() {
-    is_caught(GRANT, Mistake::LockFreedEarly);
+    assert_counterexample(GRANT, Mistake::LockFreedEarly);
 }
 
 #[test]
 fn acquiring_the_lock_again_is_a_new_activation() {
-    is_caught(GRANT, Mistake::ActivationKept);
+    assert_counterexample(GRANT, Mistake::ActivationKept);
 }
 
 #[test]
 fn an_unknown_outcome_needs_a_new_claim() {
-    is_caught(GRANT, Mistake::ClaimKept);
+    assert_counterexample(GRANT, Mistake::ClaimKept);
 }
 
 #[test]
 fn after_an_unknown_outcome_a_node_replaces_only_its_own_claim() {
-    is_caught(GRANT, Mistake::AnyClaimReplaced);
+    assert_counterexample(GRANT, Mistake::AnyClaimReplaced);
 }
 
 #[test]
 fn a_slow_read_does_not_fill_the_cache_of_a_later_activation() {
-    is_caught(GRANT, Mistake::CacheShared);
+    assert_counterexample(GRANT, Mistake::CacheShared);
 }
 
 #[test]
 fn a_request_ends_with_its_activation() {
-    is_caught(GRANT, Mistake::RequestKept);
+    assert_counterexample(GRANT, Mistake::RequestKept);
 }
 
 #[test]
-fn without_granted_time_each_answer_needs_a_look_into_the_store() {
-    is_caught(0, Mistake::AnswerWithoutLook);
+fn without_granted_time_each_answer_needs_a_check_of_the_claim() {
+    assert_counterexample(0, Mistake::AnswerWithoutCheck);
 }

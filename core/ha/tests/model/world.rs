@@ -69,7 +69,7 @@ pub(crate) enum Mistake {
     RequestKept,
     /// Deliberate bug: a node answers a read from memory without checking its stored fencing token or
     /// the deadline of its HA lock.
-    AnswerWithoutLook,
+    AnswerWithoutCheck,
 }
 
 /// Complete state of the HA model at one moment.
@@ -86,8 +86,8 @@ struct World {
     a: Node,
     b: Node,
     messages: Messages,
-    used: Used,
-    wrong: Option<Wrong>,
+    used: EventCounts,
+    violation: Option<Violation>,
 }
 
 /// The HA lock as its service sees it. An expired lock keeps its owner until another one acquires
@@ -198,7 +198,7 @@ type Messages = [Option<Message>; MESSAGES_MAX];
 
 /// Numbers of writes, reads and renewals so far in the HA model. [`Bounds`] limits them.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-struct Used {
+struct EventCounts {
     writes: u8,
     reads: u8,
     renewals: u8,
@@ -206,7 +206,7 @@ struct Used {
 
 /// A consistency violation in the HA model, which no client may ever see.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Wrong {
+enum Violation {
     StaleRead,
     LostUpdate,
 }

@@ -56,23 +56,20 @@ fn escape(cursor: &mut Cursor<'_>) -> Result<char> {
         Some('t') => '\t',
         Some('v') => '\u{b}',
         Some(same @ ('\\' | '"')) => same,
-        Some('x') => return numbered(cursor, 16, 2),
-        Some('u') => return numbered(cursor, 16, 4),
-        Some('U') => return numbered(cursor, 16, 8),
-        Some('0'..='7') => return octal(cursor),
+        Some('x') => return hexadecimal(cursor, 2),
+        Some('u') => return hexadecimal(cursor, 4),
+        Some('U') => return hexadecimal(cursor, 8),
+        Some('0'..='7') => return code_point(cursor, 8, 3),
         Some(_) | None => return Err(cursor.error(Cause::Escape)),
     };
     cursor.bump();
     Ok(plain)
 }
 
-fn numbered(cursor: &mut Cursor<'_>, radix: u32, digits: u32) -> Result<char> {
+/// Reads an escape sequence from its letter, which is followed by `digits` hexadecimal digits.
+fn hexadecimal(cursor: &mut Cursor<'_>, digits: u32) -> Result<char> {
     cursor.bump();
-    code_point(cursor, radix, digits)
-}
-
-fn octal(cursor: &mut Cursor<'_>) -> Result<char> {
-    code_point(cursor, 8, 3)
+    code_point(cursor, 16, digits)
 }
 
 fn code_point(cursor: &mut Cursor<'_>, radix: u32, digits: u32) -> Result<char> {

@@ -3,7 +3,7 @@
 use logical::testing::Memory;
 
 use super::*;
-use crate::table::tests::fresh;
+use crate::table::tests::new_table;
 
 #[tokio::test]
 async fn data_is_deleted_in_several_transactions() {
@@ -27,7 +27,7 @@ async fn data_is_deleted_in_several_transactions() {
 
 #[tokio::test]
 async fn a_removed_mount_is_known_until_its_data_is_deleted() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     let kind = crate::EnableRequest { kind: "kv".to_owned(), ..crate::EnableRequest::default() };
     table.enable(&store, MountClass::Secret, "kv", kind).await.unwrap();
     store.commit();

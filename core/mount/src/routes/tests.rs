@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::{MountRecord, SystemTtls, Unsupported};
+use crate::{MountRecord, SystemTtls, UnsupportedBackend};
 
 fn routes(paths: &[&str]) -> Routes {
     let system = SystemTtls { default: Duration::from_secs(1), max: Duration::from_secs(1) };
@@ -13,7 +13,7 @@ fn routes(paths: &[&str]) -> Routes {
             None => (MountClass::Secret, *path),
         };
         let record = MountRecord::new(class, path, "kv");
-        Arc::new(Mount::new(record, class, None, Arc::new(Unsupported), system))
+        Arc::new(Mount::new(record, class, None, Arc::new(UnsupportedBackend), system))
     };
     Routes::new(paths.iter().map(mount).collect(), 0)
 }

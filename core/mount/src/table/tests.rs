@@ -5,15 +5,15 @@ use std::time::Duration;
 use logical::{LeaseCall, testing::Memory};
 
 use super::*;
-use crate::{BackendType, EnableRequest, IssuedTokens, MountConfig, Scope, Unsupported};
+use crate::{BackendType, EnableRequest, IssuedTokens, MountConfig, Scope, UnsupportedBackend};
 
 fn kind(name: &'static str, class: MountClass) -> BackendType {
-    BackendType::new(name, class, "v1", Box::new(|_| Ok(Arc::new(Unsupported))))
+    BackendType::new(name, class, "v1", Box::new(|_| Ok(Arc::new(UnsupportedBackend))))
 }
 
 fn open_kv(record: &MountRecord) -> Result<Arc<dyn logical::Backend>> {
     match record.option("version") {
-        "" | "1" | "2" => Ok(Arc::new(Unsupported)),
+        "" | "1" | "2" => Ok(Arc::new(UnsupportedBackend)),
         _ => Err(Error::invalid("nil backend of type \"kv\" returned from factory")),
     }
 }
@@ -36,7 +36,7 @@ pub(crate) fn catalog() -> Arc<BackendCatalog> {
 }
 
 /// Returns an empty store and its loaded mount table, with the default lease times.
-pub(crate) async fn fresh() -> (Memory, MountTable) {
+pub(crate) async fn new_table() -> (Memory, MountTable) {
     let store = Memory::default();
     let month = Duration::from_secs(2_764_800);
     let table = MountTable::new(SystemTtls { default: month, max: month });
@@ -68,7 +68,7 @@ async fn enable(
 
 #[tokio::test]
 async fn a_fresh_store_gets_the_built_in_mounts() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     let paths = |class| -> Vec<String> {
         table.list(class).iter().map(|mount| mount.path().to_owned()).collect()
     };
@@ -85,7 +85,7 @@ async fn a_fresh_store_gets_the_built_in_mounts() {
 
 #[tokio::test]
 async fn enabling_checks_path_and_type() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     let check = async |class, path: &str, kind: &str, want: &str| {
         assert_eq!(
             enable(&store, &table, class, path, enable_request(kind)).await,
@@ -126,7 +126,7 @@ async fn enabling_checks_path_and_type() {
 
 #[tokio::test]
 async fn enabling_checks_the_settings() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     let check = async |config: MountConfig, options: &[(&str, &str)], want: &str| {
         let options = options.iter().map(|&(k, v)| (k.to_owned(), v.to_owned())).collect();
         let request =
@@ -167,7 +167,7 @@ async fn enabling_checks_the_settings() {
 
 #[tokio::test]
 async fn disabling_deletes_the_data_of_a_mount() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     enable(&store, &table, MountClass::Secret, "kv", enable_request("kv")).await;
     let prefix = table.at("kv").unwrap().data_prefix().to_owned();
     for n in 0..700 {
@@ -197,7 +197,7 @@ async fn disabling_deletes_the_data_of_a_mount() {
 
 #[tokio::test]
 async fn mounts_survive_a_restart() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     enable(&store, &table, MountClass::Secret, "kv", enable_request("kv-v2")).await;
     enable(&store, &table, MountClass::Auth, "up", enable_request("userpass")).await;
     let again = MountTable::new(table.system_ttls());
@@ -215,7 +215,7 @@ async fn mounts_survive_a_restart() {
 
 #[tokio::test]
 async fn requests_of_a_missing_backend_return_the_reason() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     enable(&store, &table, MountClass::Secret, "t", enable_request("transit")).await;
     let again = MountTable::new(table.system_ttls());
     again.load(&store, Arc::new(BackendCatalog::default())).await.unwrap();
@@ -231,7 +231,7 @@ async fn requests_of_a_missing_backend_return_the_reason() {
 
 #[tokio::test]
 async fn concurrent_changes_conflict() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     table.enable(&store, MountClass::Secret, "one", enable_request("kv")).await.unwrap();
     // The first change is committed, but its callback has not run yet.
     let error = table
@@ -246,7 +246,7 @@ async fn concurrent_changes_conflict() {
 
 #[tokio::test]
 async fn backends_see_only_their_part_of_the_storage() {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     enable(&store, &table, MountClass::Secret, "kv", enable_request("kv")).await;
     for (path, whole) in [("kv", false), ("cubbyhole", false), ("sys", true)] {
         let mount = table.at(path).unwrap();

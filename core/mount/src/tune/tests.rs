@@ -5,7 +5,7 @@ use logical::testing::Memory;
 use super::*;
 use crate::{
     EnableRequest,
-    table::tests::{fresh, text},
+    table::tests::{new_table, text},
 };
 
 fn tune() -> TuneRequest {
@@ -17,7 +17,7 @@ fn options(pairs: &[(&str, &str)]) -> Option<BTreeMap<String, String>> {
 }
 
 async fn mounts() -> (Memory, MountTable) {
-    let (store, table) = fresh().await;
+    let (store, table) = new_table().await;
     for (class, path, kind) in [
         (MountClass::Secret, "kv1", "kv"),
         (MountClass::Auth, "up", "userpass"),

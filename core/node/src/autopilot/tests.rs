@@ -1,4 +1,4 @@
-//! Tests of the decisions about members.
+//! Tests of the decisions of autopilot about cluster members.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ fn a_new_member_gets_a_vote_when_this_is_safe() {
     let voter = |id| member(id, "voter", true, 100);
     let new = |id, age| member(id, "new", true, age);
     let promote = |id| Some((id, MemberChange::Promote));
-    // A second voter alone would have to work, too.
+    // With only two voters, the failure of either one would stop the cluster.
     check(&[leader(), new("b", 5)], &config, None);
     check(&[leader(), new("b", 10)], &config, promote("b"));
     check(&[leader(), new("b", 5), new("c", 0)], &config, promote("b"));

@@ -18,12 +18,12 @@ const WRITE: Operation = Operation::Update;
 const INVALID: &str = "wrapping token is not valid or does not exist";
 
 /// A test server with an audit file.
-struct Audited {
+struct AuditedServer {
     server: Server,
     folder: TempDir,
 }
 
-impl Audited {
+impl AuditedServer {
     async fn start() -> Self {
         let (server, folder) = (Server::start().await, tempfile::tempdir().unwrap());
         server.write("sys/mounts/kv", json!({"type": "kv"})).await;
@@ -87,7 +87,7 @@ impl Audited {
 
 #[tokio::test]
 async fn invalid_wrapping_tokens_are_audited() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let nothing = json!({"token": "nosuch"});
     for path in ["sys/wrapping/unwrap", "sys/wrapping/lookup", "sys/wrapping/rewrap"] {
         let error = audited.server.send(TestRequest::new(WRITE, path).with(nothing.clone())).await;
@@ -110,7 +110,7 @@ async fn invalid_wrapping_tokens_are_audited() {
 /// Checks that audit entries contain no secrets, not even in numbers, paths or error texts.
 #[tokio::test]
 async fn audit_entries_contain_no_secrets() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, _) = audited.limited().await;
     let write = async |path: &str, data: Value| {
         let _ = audited.server.send(TestRequest::new(WRITE, path).with(data)).await;
@@ -134,7 +134,7 @@ async fn audit_entries_contain_no_secrets() {
 
 #[tokio::test]
 async fn an_invalid_wrapping_token_does_not_count_as_a_use() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, _) = audited.limited().await;
     let request = TestRequest { token: &token, ..TestRequest::new(WRITE, "sys/wrapping/unwrap") };
     audited.server.check(request.with(json!({"token": "nosuch"})), Err(Code::InvalidRequest)).await;
@@ -144,7 +144,7 @@ async fn an_invalid_wrapping_token_does_not_count_as_a_use() {
 
 #[tokio::test]
 async fn concurrent_unwraps_are_both_audited() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, entry) = audited.wrapped().await;
     audited.server.storage.delete_before_next_batch(entry);
     let request = TestRequest { token: &token, ..TestRequest::new(WRITE, "sys/wrapping/unwrap") };
@@ -165,7 +165,7 @@ async fn concurrent_unwraps_are_both_audited() {
 
 #[tokio::test]
 async fn requests_with_too_many_conflicts_are_audited() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     audited.server.storage.conflict();
     audited
         .server
@@ -180,7 +180,7 @@ async fn requests_with_too_many_conflicts_are_audited() {
 
 #[tokio::test]
 async fn a_failure_to_count_a_token_use_is_audited() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, _) = audited.limited().await;
     audited.server.storage.time_out_next();
     // The handler rejects this request, because it does not ask for response wrapping.
@@ -193,7 +193,7 @@ async fn a_failure_to_count_a_token_use_is_audited() {
 
 #[tokio::test]
 async fn the_response_entry_has_the_latest_decision() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, entry) = audited.limited().await;
     audited.server.storage.delete_before_next_batch(entry);
     let request =
@@ -211,7 +211,7 @@ async fn the_response_entry_has_the_latest_decision() {
 
 #[tokio::test]
 async fn sealing_counts_the_use_of_its_token() {
-    let audited = Audited::start().await;
+    let audited = AuditedServer::start().await;
     let (token, _) = audited.limited().await;
     let seal = TestRequest { token: &token, ..TestRequest::new(WRITE, "sys/seal") };
     audited.server.check(seal, Ok(("", json!({})))).await;

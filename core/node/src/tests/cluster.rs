@@ -187,7 +187,7 @@ async fn a_deposed_node_neither_writes_nor_answers() {
     let cluster = Cluster::start(true).await;
     let deposed = cluster.first.active();
     cluster.first.check(read(), Ok(("/k", json!("old")))).await;
-    // The service forgets the owner, which a lock that promises nothing may do at any time.
+    // The lock service forgets the owner. A lock that guarantees no time may always do this.
     cluster.first_lock.service.forget_owners();
     until_active(&cluster.second).await;
     cluster.second.write("kv/a", json!({"k": "new"})).await;

@@ -15,7 +15,7 @@ use crypto::{Aead, Hmac, Secret};
 use logical::{Code, Namespace, Operation, Peer, Request, Result};
 use parking_lot::Mutex;
 use plugin_api::{Candidate, ClusteredStorage, Op, Provider, Settings};
-use seal::{Auto, ConfiguredSeal, Protection, StaticProvider, WrapMode};
+use seal::{AutoSeal, ConfiguredSeal, Protection, StaticProvider, WrapMode};
 use serde_json::{Value, json};
 
 use crate::{
@@ -138,7 +138,7 @@ async fn static_seal() -> Protection {
     let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value));
     let settings = Settings::new(settings.collect::<BTreeMap<_, _>>());
     let opened = StaticProvider::new(Arc::new(|_| None)).open(settings).await.unwrap();
-    let auto = Auto::new("static", opened.seal.unwrap(), WrapMode::Direct);
+    let auto = AutoSeal::new("static", opened.seal.unwrap(), WrapMode::Direct);
     Protection::auto(auto)
 }
 

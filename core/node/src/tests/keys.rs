@@ -12,7 +12,7 @@ use async_trait::async_trait;
 use crypto::Secret;
 use logical::Operation;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Storage};
-use seal::{Auto, Protection, WrapMode};
+use seal::{AutoSeal, Protection, WrapMode};
 use serde_json::json;
 
 use crate::{
@@ -131,7 +131,7 @@ async fn stored_keys_are_rewrapped_in_the_background() {
     let storage = Arc::new(FlakyStorage::default());
     let kms = Arc::new(Kms { storage: storage.clone(), version: AtomicUsize::new(1) });
     let start = async || {
-        let auto = Auto::new("kms", kms.clone(), WrapMode::Direct);
+        let auto = AutoSeal::new("kms", kms.clone(), WrapMode::Direct);
         let protection = Protection::auto(auto);
         Server::node_with(storage.clone(), protection, Vec::new()).await
     };

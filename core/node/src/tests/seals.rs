@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
 use logical::{Code, Operation};
 use plugin_api::{Provider, Settings};
-use seal::{Auto, Protection, StaticProvider, WrapMode};
+use seal::{AutoSeal, Protection, StaticProvider, WrapMode};
 use serde_json::json;
 use storage::InmemLock;
 
@@ -23,7 +23,7 @@ async fn static_seal() -> Protection {
     let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value));
     let settings = Settings::new(settings.collect::<BTreeMap<_, _>>());
     let opened = StaticProvider::new(Arc::new(|_| None)).open(settings).await.unwrap();
-    Protection::auto(Auto::new("static", opened.seal.unwrap(), WrapMode::Direct))
+    Protection::auto(AutoSeal::new("static", opened.seal.unwrap(), WrapMode::Direct))
 }
 
 /// Starts another node on the storage of a server.

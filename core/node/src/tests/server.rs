@@ -273,7 +273,7 @@ impl FlakyStorage {
         self.times_out.store(true, Ordering::SeqCst);
     }
 
-    /// The storage becomes unreachable after the next timeout or rejected batch.
+    /// Makes the storage unreachable after the next timeout or rejected batch.
     pub(super) fn disconnect_after_fault(&self) {
         self.disconnects.store(true, Ordering::SeqCst);
     }

@@ -30,10 +30,10 @@ struct SingleNode {
 
 /// A request body that was received completely.
 #[derive(Debug)]
-struct Received(Arc<File>);
+struct CompleteUpload(Arc<File>);
 
 #[async_trait]
-impl Upload for Received {
+impl Upload for CompleteUpload {
     async fn file(&self) -> Result<Arc<File>> {
         Ok(Arc::clone(&self.0))
     }
@@ -72,7 +72,7 @@ impl SingleNode {
     async fn send(&self, operation: Operation, path: &str, content: Content) -> Result<Response> {
         let (data, upload) = match content {
             Content::Data(data) => (data.as_object().cloned().unwrap(), None),
-            Content::Archive(archive) => (Default::default(), Some(Received(archive))),
+            Content::Archive(archive) => (Default::default(), Some(CompleteUpload(archive))),
         };
         let request = Request {
             id: crypto::random::uuid(),

@@ -47,7 +47,8 @@ async fn a_panic_in_one_revocation_does_not_block_other_leases() {
     assert_eq!(leases(&server).await, names[1..2]);
 }
 
-/// Every commit fails with a conflict, as if another server had claimed the storage.
+/// Checks that a background worker pauses if every commit fails with a conflict, as if another
+/// server had claimed the storage.
 #[tokio::test]
 async fn rejected_writes_are_retried_with_pauses() {
     let server = Server::start().await;

@@ -21,8 +21,12 @@ enum Segment {
 
 /// Sort key of a policy path pattern. Of the patterns that match a path, only the greatest applies.
 ///
-/// The fields are the position of the first wildcard, whether the pattern has no `*` at the end,
-/// the number of `+` segments (fewer are greater), the length, and the text.
+/// The fields are compared in this order:
+///
+/// 1. the position of the first wildcard,
+/// 2. whether the pattern has no `*` at the end,
+/// 3. the number of `+` segments, where fewer are greater,
+/// 4. the length, and then the text.
 pub(super) type Priority<'a> = (usize, bool, Reverse<usize>, usize, &'a str);
 
 /// Returns the priority of the pattern `prefix*`.

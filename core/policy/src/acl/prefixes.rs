@@ -20,9 +20,8 @@ impl Prefixes {
     /// Returns the longest entry that is a prefix of a path.
     ///
     /// A prefix of the path never sorts after the path. So a binary search finds the last entry
-    /// that does not sort after the path. If this entry is no prefix, every prefix in the list is
-    /// at most as long as the part that the entry and the path have in common. The search continues
-    /// with that part.
+    /// that does not sort after the path. If this entry is no prefix, the search continues with the
+    /// part that the entry and the path have in common. No longer prefix can be in the list.
     pub(super) fn longest(&self, path: &str) -> Option<(&str, &Permissions)> {
         let path = path.as_bytes();
         let mut end = path.len();

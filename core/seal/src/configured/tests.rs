@@ -7,15 +7,15 @@ use plugin_api::Seal;
 
 use super::{Configuration, ConfiguredSeal};
 use crate::{
-    Auto, SealConfig, SealName, Split, WrapMode,
+    AutoSeal, SealConfig, SealName, Split, WrapMode,
     records::{Record, Records},
 };
 
 /// A seal provider that is never called.
-struct Unused;
+struct UnusedProvider;
 
 #[async_trait::async_trait]
-impl Seal for Unused {
+impl Seal for UnusedProvider {
     async fn status(&self, _: plugin_api::Op) -> plugin_api::Result<plugin_api::SealStatus> {
         unreachable!()
     }
@@ -44,7 +44,7 @@ fn configuration(seals: &[&str]) -> Configuration {
     let seal = |text: &&str| {
         let mut parts = text.split(':');
         let name = SealName::new(parts.next().unwrap()).unwrap();
-        let auto = Auto::new(parts.next().unwrap(), Arc::new(Unused), WrapMode::Direct);
+        let auto = AutoSeal::new(parts.next().unwrap(), Arc::new(UnusedProvider), WrapMode::Direct);
         ConfiguredSeal { name, is_disabled: parts.next().is_some(), ..ConfiguredSeal::auto(auto) }
     };
     Configuration::new(seals.iter().map(seal).collect())

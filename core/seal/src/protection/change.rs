@@ -78,7 +78,7 @@ impl Protection {
         if is_used || draft.records.find(&name).is_ok() {
             return Err(Error::NameInUse(name));
         }
-        let kek = shamir::fresh_kek();
+        let kek = shamir::generate_key();
         let shares = split.issue(&kek)?;
         let config = SealConfig { name: Some(name), ..SealConfig::new(SHAMIR, &split) };
         draft.add_shamir(config, kek, &transaction.root_key()?)?;
@@ -86,8 +86,9 @@ impl Protection {
         Ok(shares)
     }
 
-    /// Removes a Shamir seal. If it is the main seal, the next [`maintain`](Self::maintain) puts the
-    /// preferred seal of the configuration in its place, and its unseal keys become recovery keys.
+    /// Removes a Shamir seal. If it is the main seal, the next [`maintain`](Self::maintain) puts
+    /// the preferred seal of the configuration in its place. The old unseal keys then become
+    /// recovery keys.
     pub async fn remove_shamir(
         &self,
         storage: &dyn Storage,
@@ -99,7 +100,7 @@ impl Protection {
         let record = draft.records.find(name)?;
         let is_main = draft.records.is_main(record);
         if !record.is_shamir() {
-            return Err(Error::Configured(name.clone()));
+            return Err(Error::NotShamir(name.clone()));
         }
         if is_main {
             if !draft.keys.contains_key(name) {
@@ -131,7 +132,7 @@ impl Protection {
 
     /// Returns a callback that caches new seal records after their commit, and logs which seals
     /// were added or removed.
-    pub(super) fn installer(&self, before: Records, records: Records) -> Callback {
+    pub(super) fn commit_callback(&self, before: Records, records: Records) -> Callback {
         let (state, changed) = (Arc::clone(&self.state), Arc::clone(&self.changed));
         Box::new(move || {
             let lacks = |records: &Records, seal: &Record| records.find(&seal.name()).is_err();

@@ -10,7 +10,7 @@ use prost::Message;
 
 use super::Protection;
 use crate::{
-    Auto, BlobInfo, Error, Result, SealConfig, SealName,
+    AutoSeal, BlobInfo, Error, Result, SealConfig, SealName,
     configured::Configuration,
     records::{RECOVERY_KEY, Record, Records, Recovery},
     seal_key, stored,
@@ -87,7 +87,7 @@ impl<'t> Draft<'t> {
             let provider =
                 seals.owner(&self.records, record).and_then(|seal| seal.provider.as_ref());
             blobs.push(match (self.keys.get(&record.name()), provider) {
-                (Some(key), _) => (self.encrypted(record, key, root_key)?, None),
+                (Some(key), _) => (self.encrypt_root_key(record, key, root_key)?, None),
                 (None, Some(provider)) => provider.protect(root_key, false).await?,
                 (None, None) => return Err(Error::InvalidKey),
             });
@@ -126,13 +126,14 @@ impl<'t> Draft<'t> {
         root_key: &RootKey,
     ) -> Result<()> {
         let record = Record { config, root_key: Bytes::new(), becomes_main: false };
-        let root_key = self.encrypted(&record, &key, root_key)?.encode_to_vec().into();
+        let root_key = self.encrypt_root_key(&record, &key, root_key)?.encode_to_vec().into();
         self.keys.insert(record.name(), key);
         self.records.others.push(Record { root_key, ..record });
         Ok(())
     }
 
-    fn encrypted(
+    /// Encrypts the root key for a seal with the key of this seal, without a call of its KMS.
+    fn encrypt_root_key(
         &self,
         record: &Record,
         key: &Secret<Vec<u8>>,
@@ -152,7 +153,7 @@ impl<'t> Draft<'t> {
         &mut self,
         config: SealConfig,
         key: &Secret<Vec<u8>>,
-        provider: Option<&Auto>,
+        provider: Option<&AutoSeal>,
     ) -> Result<()> {
         let main = &self.records.main;
         let wrapped = match (self.keys.get(&main.name()), provider) {
@@ -208,7 +209,7 @@ impl<'t> Draft<'t> {
     /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more.
     pub(super) async fn recovery_key(
         &self,
-        provider: Option<&Auto>,
+        provider: Option<&AutoSeal>,
     ) -> Result<Option<Secret<Vec<u8>>>> {
         let Some(recovery) = &self.records.recovery else { return Ok(None) };
         let Some(stored) = &recovery.key else { return Ok(None) };
@@ -291,7 +292,7 @@ impl<'t> Draft<'t> {
         }
         // A commit without writes checks nothing, so unchanged records may be outdated by then.
         if !changed.is_empty() {
-            transaction.on_commit(protection.installer(before, records));
+            transaction.on_commit(protection.commit_callback(before, records));
         }
         match root_key {
             Some(root_key) => transaction.change_root_key(root_key, changed),

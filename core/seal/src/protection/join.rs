@@ -12,8 +12,8 @@ use futures_util::{StreamExt, stream::FuturesUnordered};
 use prost::Message;
 use tokio::time::timeout;
 
-use super::{Protection, open::HEAD_START};
-use crate::{Auto, BlobInfo, Error, Result, SealConfig, records::Records, shamir};
+use super::{Protection, open::SLOW_SEAL_WAIT};
+use crate::{AutoSeal, BlobInfo, Error, Result, SealConfig, records::Records, shamir};
 
 /// Name that errors use for a seal-wrapped secret: a join challenge or a snapshot's checksums.
 const CHALLENGE: &str = "challenge";
@@ -46,7 +46,7 @@ impl Protection {
             providers.iter().map(|provider| provider.wrap(secret)).collect();
         let mut failure = Error::NotAuto;
         loop {
-            match timeout(HEAD_START, running.next()).await {
+            match timeout(SLOW_SEAL_WAIT, running.next()).await {
                 Ok(Some(Ok(blob))) => blobs.push(blob),
                 Ok(Some(Err(error))) => failure = error,
                 Err(_) if blobs.is_empty() => {}
@@ -93,7 +93,7 @@ impl Protection {
 
     /// Returns the providers of the enabled seals, and the provider of the main seal even if it is
     /// disabled.
-    fn wrapping_providers(&self) -> Vec<Auto> {
+    fn wrapping_providers(&self) -> Vec<AutoSeal> {
         let seals = self.configuration();
         let main = self.records().and_then(|records| seals.main(&records));
         let all = seals.enabled().chain(main.filter(|main| main.is_disabled));

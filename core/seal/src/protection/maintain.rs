@@ -7,7 +7,7 @@ use prost::Message;
 
 use super::{Protection, draft::Draft};
 use crate::{
-    Auto, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
+    AutoSeal, ConfiguredSeal, Error, Result, SealConfig, SealName, Split,
     configured::Configuration,
     records::{ROOT_KEY, Record, Records},
 };
@@ -17,7 +17,7 @@ use crate::{
 const RETIRED_ROOT_KEY: &str = "core/retired-root-key";
 
 /// Result of updating the seal records with [`Protection::maintain`].
-pub struct Maintained {
+pub struct MaintenanceOutcome {
     /// Seals that could not be updated or removed. Their records are unchanged.
     pub failures: Vec<(SealName, Error)>,
     /// Step that the caller must take after it commits the updated seal records.
@@ -52,7 +52,7 @@ impl Protection {
         storage: &dyn Storage,
         transaction: &Transaction,
         entered: Option<&Secret<Vec<u8>>>,
-    ) -> Result<Maintained> {
+    ) -> Result<MaintenanceOutcome> {
         let seals = self.configuration();
         let root_key = transaction.root_key()?;
         let mut draft = Draft::read(storage, transaction).await?;
@@ -87,7 +87,7 @@ impl Protection {
             false => NextStep::Wait,
         };
         draft.save(self, None)?;
-        Ok(Maintained { failures, next })
+        Ok(MaintenanceOutcome { failures, next })
     }
 
     /// Checks that a KMS returns the root key from these records, unless the main seal is a Shamir
@@ -153,7 +153,7 @@ impl Draft<'_> {
         &mut self,
         seals: &Configuration,
         seal: &ConfiguredSeal,
-        provider: &Auto,
+        provider: &AutoSeal,
         root_key: &RootKey,
     ) -> Result<()> {
         let has_others = seals.enabled().count() > 1 || !self.records.others.is_empty();
@@ -162,17 +162,7 @@ impl Draft<'_> {
         let becomes_main = found.is_some_and(|record| record.becomes_main);
         let needs_envelope = has_others || !is_main;
         if let Some(record) = found {
-            let has_key = self.keys.contains_key(&record.name());
-            let has_name = record.name() == seal.name;
-            let has_verifier =
-                self.records.recovery.as_ref().is_none_or(|it| it.config.verifier.is_some());
-            let status = provider.status().await?;
-            if status.healthy
-                && record.blob()?.key_id() == status.key_id
-                && (has_key || !needs_envelope)
-                && (has_verifier || !is_main)
-                && has_name
-            {
+            if self.is_up_to_date(record, seal, provider, needs_envelope).await? {
                 return Ok(());
             }
         } else if self.records.find(&seal.name).is_ok() {
@@ -200,6 +190,26 @@ impl Draft<'_> {
             self.set_recovery_key(recovery.config.clone(), &key, Some(provider)).await?;
         }
         Ok(())
+    }
+
+    /// Reports whether a seal's record needs no renewal. Its KMS must be healthy, and must still
+    /// use the key that wrapped the record.
+    async fn is_up_to_date(
+        &self,
+        record: &Record,
+        seal: &ConfiguredSeal,
+        provider: &AutoSeal,
+        needs_envelope: bool,
+    ) -> Result<bool> {
+        let has_key = self.keys.contains_key(&record.name());
+        let has_verifier =
+            self.records.recovery.as_ref().is_none_or(|it| it.config.verifier.is_some());
+        let status = provider.status().await?;
+        Ok(status.healthy
+            && record.blob()?.key_id() == status.key_id
+            && (has_key || !needs_envelope)
+            && (has_verifier || !self.records.is_main(record))
+            && record.name() == seal.name)
     }
 
     /// Marks the preferred seal as the next main seal. If it is a Shamir seal, the recovery keys

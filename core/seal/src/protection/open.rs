@@ -9,17 +9,18 @@ use tokio::time::timeout;
 
 use super::Protection;
 use crate::{
-    Auto, Error, Result, Unsealed,
+    AutoSeal, Error, Result, UnsealedKeys,
     records::{ROOT_KEY, Record, Records},
-    shamir, stored,
+    stored,
 };
 
-/// Time after which the next seal is tried, although the previous one has not answered yet.
-pub(super) const HEAD_START: Duration = Duration::from_secs(2);
+/// Time after which a slow seal no longer delays the others. An unseal then tries the next seal,
+/// and [`Protection::wrap`] returns the copies that it has.
+pub(super) const SLOW_SEAL_WAIT: Duration = Duration::from_secs(2);
 
 impl Protection {
     /// Unseals with the first provider that returns the root key.
-    pub async fn auto_unseal(&self, storage: &dyn Storage) -> Result<Unsealed> {
+    pub async fn auto_unseal(&self, storage: &dyn Storage) -> Result<UnsealedKeys> {
         self.open(&Records::require(storage).await?).await
     }
 
@@ -28,16 +29,15 @@ impl Protection {
         &self,
         storage: &dyn Storage,
         kek: Secret<Vec<u8>>,
-    ) -> Result<Unsealed> {
+    ) -> Result<UnsealedKeys> {
         let records = Records::require(storage).await?;
-        let secret = shamir::unwrap(&kek, ROOT_KEY, &records.main.root_key)?;
-        let root_key = stored::decode(ROOT_KEY, &secret)?;
-        Ok(Unsealed { root_key, seal_key: Some(kek), entered: None })
+        let root_key = records.main.open_shamir(&kek)?;
+        Ok(UnsealedKeys { root_key, seal_key: Some(kek), entered: None })
     }
 
     /// Unwraps the root key with the first enabled seal provider that succeeds. Tries the providers
     /// in order. If one is slow, the next one starts in parallel.
-    pub(super) async fn open(&self, records: &Records) -> Result<Unsealed> {
+    pub(super) async fn open(&self, records: &Records) -> Result<UnsealedKeys> {
         let seals = self.configuration();
         let mut waiting = seals.enabled().filter_map(|seal| {
             // The main record may belong to any seal of its type if the stanzas have new names.
@@ -53,7 +53,7 @@ impl Protection {
                 None if running.is_empty() => break,
                 None => {}
             }
-            match timeout(HEAD_START, running.next()).await {
+            match timeout(SLOW_SEAL_WAIT, running.next()).await {
                 Ok(Some((_, Ok(unsealed)))) => return Ok(unsealed),
                 Ok(Some((seal, Err(error)))) => {
                     tracing::debug!(%seal, %error, "this seal cannot unseal the server");
@@ -69,13 +69,17 @@ impl Protection {
     }
 
     /// Unseals with the provider of the main seal, even if it is disabled.
-    pub(super) async fn open_main(&self, records: &Records) -> Result<Unsealed> {
+    pub(super) async fn open_main(&self, records: &Records) -> Result<UnsealedKeys> {
         open_record(records, &self.main_provider(records)?, &records.main).await
     }
 }
 
-async fn open_record(records: &Records, provider: &Auto, record: &Record) -> Result<Unsealed> {
+async fn open_record(
+    records: &Records,
+    provider: &AutoSeal,
+    record: &Record,
+) -> Result<UnsealedKeys> {
     let (secret, data_key) = provider.unwrap_blob(&record.blob()?).await?;
     let seal_key = data_key.filter(|_| records.is_main(record));
-    Ok(Unsealed { root_key: stored::decode(ROOT_KEY, &secret)?, seal_key, entered: None })
+    Ok(UnsealedKeys { root_key: stored::decode(ROOT_KEY, &secret)?, seal_key, entered: None })
 }

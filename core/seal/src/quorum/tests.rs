@@ -15,7 +15,7 @@ fn quorum_collects_distinct_shares() {
     assert_eq!(quorum.progress().nonce, "");
     assert!(matches!(quorum.enter_key(share(1)), Ok(ShareOutcome::Incomplete)));
     let first = quorum.progress();
-    assert_eq!((first.given, first.nonce.len()), (1, 36));
+    assert_eq!((first.entered, first.nonce.len()), (1, 36));
     assert!(matches!(quorum.enter_key(share(1)), Ok(ShareOutcome::Repeated)));
     assert_eq!(quorum.enter_key(Secret::new(vec![1; 15])).err(), Some(Error::KeyTooShort(16)));
     assert_eq!(quorum.enter_key(Secret::new(vec![1; 34])).err(), Some(Error::KeyTooLong(33)));

@@ -3,35 +3,35 @@
 use std::sync::Arc;
 
 use crypto::Secret;
-use seal::{Auto, ConfiguredSeal, Error, Protection, WrapMode};
+use seal::{AutoSeal, ConfiguredSeal, Error, Protection, WrapMode};
 
 use crate::{
     flaky::Kind,
     kms::Kms,
-    opened::Opened,
+    opened::OpenStore,
     support::{recovery, secret},
 };
 
 /// Returns a seal without a data key, so that only the KMS can decrypt the recovery key.
 fn direct(kms: &Arc<Kms>) -> ConfiguredSeal {
-    ConfiguredSeal::auto(Auto::new("kms", kms.clone(), WrapMode::Direct))
+    ConfiguredSeal::auto(AutoSeal::new("kms", kms.clone(), WrapMode::Direct))
 }
 
-async fn auto_store(kms: &Arc<Kms>) -> (Opened, Vec<Secret<Vec<u8>>>) {
+async fn auto_store(kms: &Arc<Kms>) -> (OpenStore, Vec<Secret<Vec<u8>>>) {
     let protection = Protection::new(vec![direct(kms)]);
-    let (opened, made) = Opened::initialize(Kind::Checked, protection, &recovery(1, 1)).await;
+    let (opened, made) = OpenStore::initialize(Kind::Checked, protection, &recovery(1, 1)).await;
     opened.settle(None).await.unwrap();
     (opened, made.recovery_keys)
 }
 
-fn copy_entry(key: &str, from: &Opened, to: &Opened) {
+fn copy_entry(key: &str, from: &OpenStore, to: &OpenStore) {
     to.storage.set(key, from.storage.raw(key).unwrap());
 }
 
 #[tokio::test]
 async fn forged_unseal_keys_authorize_nothing() {
     let store =
-        async || Opened::initialize(Kind::Checked, Protection::shamir(), &secret(1, 1)).await;
+        async || OpenStore::initialize(Kind::Checked, Protection::shamir(), &secret(1, 1)).await;
     let ((victim, _), (attacker, forged)) = (store().await, store().await);
     copy_entry("core/hsm/barrier-unseal-keys", &attacker, &victim);
     assert_eq!(victim.verify(&forged.unseal_keys).await, Err(Error::InvalidKey));

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use crypto::{Secret, aead::NONCE_BYTES};
 use plugin_api::Storage;
-use seal::{Auto, BlobInfo, Error, Protection, WrapMode, open_envelope, seal_envelope};
+use seal::{AutoSeal, BlobInfo, Error, Protection, WrapMode, open_envelope, seal_envelope};
 use serde_json::Value;
 
 use crate::{
@@ -99,7 +99,7 @@ async fn blobs_of_earlier_versions_are_unwrapped() {
         assert_eq!(unsealed.root_key.expose(), [7; 32]);
     };
     let provider = provider(&[("a", KEY_A)]).await;
-    let auto = |wrapping| Protection::auto(Auto::new("static", provider.clone(), wrapping));
+    let auto = |wrapping| Protection::auto(AutoSeal::new("static", provider.clone(), wrapping));
     // `WrapMode` affects new blobs only.
     for wrapping in [WrapMode::Direct, WrapMode::Envelope] {
         check(auto(wrapping), "static", DIRECT).await;

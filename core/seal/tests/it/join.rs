@@ -18,7 +18,7 @@ async fn unseal_keys_are_verified_before_the_data_arrives() {
     assert_eq!(enter(a), Err(Error::NotInitialized));
     joining.adopt(member.config().unwrap()).unwrap();
     assert_eq!(enter(a), Ok(None));
-    assert_eq!(joining.progress().given, 1);
+    assert_eq!(joining.progress().entered, 1);
     let wrong = Secret::new([[8; 32].as_slice(), &[77]].concat());
     assert_eq!(enter(&wrong), Err(Error::InvalidKey));
     assert_eq!(enter(c), Ok(None));

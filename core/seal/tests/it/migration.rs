@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use crypto::Secret;
 use plugin_api::Storage;
-use seal::{ConfiguredSeal, InitParams, Protection, UnsealOutcome, Unsealed};
+use seal::{ConfiguredSeal, InitParams, Protection, UnsealOutcome, UnsealedKeys};
 
 use crate::{
     flaky::{FlakyStorage, KINDS, Kind, Power},
     kms::Kms,
-    opened::{Opened, configured},
+    opened::{OpenStore, configured},
     support::{recovery, secret},
 };
 
@@ -50,7 +50,7 @@ async fn unseal(
     storage: &FlakyStorage,
     protection: &Protection,
     keys: &[Secret<Vec<u8>>],
-) -> seal::Result<Unsealed> {
+) -> seal::Result<UnsealedKeys> {
     protection.load(storage).await?;
     if !protection.providers().is_empty()
         && let Ok(unsealed) = protection.auto_unseal(storage).await
@@ -72,16 +72,16 @@ async fn restart(
     storage: &FlakyStorage,
     protection: Protection,
     keys: &[Secret<Vec<u8>>],
-) -> seal::Result<(Opened, Option<Secret<Vec<u8>>>)> {
+) -> seal::Result<(OpenStore, Option<Secret<Vec<u8>>>)> {
     let storage = storage.copy();
     let unsealed = unseal(&storage, &protection, keys).await?;
     let entered = unsealed.entered.clone();
-    Ok((Opened::open(storage, protection, unsealed).await?, entered))
+    Ok((OpenStore::open(storage, protection, unsealed).await?, entered))
 }
 
 async fn migrate(kind: Kind, old: &Seals, new: &Seals) {
     let seals = Protection::new(vec![old.configured()]);
-    let (original, made) = Opened::initialize(kind, seals, &old.params()).await;
+    let (original, made) = OpenStore::initialize(kind, seals, &old.params()).await;
     original.settle(None).await.unwrap();
     let keys = [made.unseal_keys, made.recovery_keys].concat();
     for cut in 0.. {

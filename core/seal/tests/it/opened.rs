@@ -6,8 +6,9 @@ use barrier::Barrier;
 use crypto::{RootKey, Secret};
 use plugin_api::{Seal, Storage};
 use seal::{
-    Auto, ConfiguredSeal, InitParams, Initialized, KeyChange, Maintained, NewKeys, NextStep,
-    Protection, Rekey, RekeyRequest, RekeyTarget, SealName, Unsealed, WrapMode, store_seal_key,
+    AutoSeal, ConfiguredSeal, InitParams, InitialKeys, KeyChange, MaintenanceOutcome, NewKeys,
+    NextStep, Protection, Rekey, RekeyRequest, RekeyTarget, SealName, UnsealedKeys, WrapMode,
+    store_seal_key,
 };
 
 use crate::{
@@ -15,18 +16,18 @@ use crate::{
     support::split,
 };
 
-pub(crate) struct Opened {
+pub(crate) struct OpenStore {
     pub(crate) storage: Arc<FlakyStorage>,
     pub(crate) protection: Protection,
     pub(crate) barrier: Barrier,
 }
 
-impl Opened {
+impl OpenStore {
     pub(crate) async fn initialize(
         kind: Kind,
         protection: Protection,
         params: &InitParams,
-    ) -> (Self, Initialized) {
+    ) -> (Self, InitialKeys) {
         let storage = FlakyStorage::new(kind);
         let made = protection.prepare(params).await.unwrap();
         let records = made.records.clone();
@@ -42,7 +43,7 @@ impl Opened {
     pub(crate) async fn open(
         storage: Arc<FlakyStorage>,
         protection: Protection,
-        unsealed: Unsealed,
+        unsealed: UnsealedKeys,
     ) -> barrier::Result<Self> {
         let barrier = Barrier::open(storage.clone(), &unsealed.root_key).await?;
         // The barrier may have completed an interrupted commit.
@@ -125,7 +126,7 @@ impl Opened {
     pub(crate) async fn maintain(
         &self,
         entered: Option<&Secret<Vec<u8>>>,
-    ) -> seal::Result<Maintained> {
+    ) -> seal::Result<MaintenanceOutcome> {
         let transaction = self.barrier.begin();
         let maintained = self.protection.maintain(self.storage(), &transaction, entered).await?;
         transaction.commit().await?;
@@ -157,6 +158,6 @@ impl Opened {
 
 /// Returns a configured KMS seal with this name and provider.
 pub(crate) fn configured(name: &str, provider: &Arc<impl Seal + 'static>) -> ConfiguredSeal {
-    let auto = Auto::new("kms", provider.clone(), WrapMode::Envelope);
+    let auto = AutoSeal::new("kms", provider.clone(), WrapMode::Envelope);
     ConfiguredSeal { name: SealName::new(name).unwrap(), ..ConfiguredSeal::auto(auto) }
 }

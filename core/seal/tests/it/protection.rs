@@ -63,7 +63,7 @@ async fn wrong_shares_do_not_unseal() {
         else {
             panic!("one share is not enough")
         };
-        assert_eq!((progress.given, progress.nonce.len()), (1, 36));
+        assert_eq!((progress.entered, progress.nonce.len()), (1, 36));
     }
     protection.reset();
     assert_eq!(protection.progress(), seal::QuorumProgress::default());
@@ -79,11 +79,11 @@ async fn new_configuration_discards_entered_keys() {
     protection.enter_key(&storage, None, made.unseal_keys[0].clone()).await.unwrap();
     // Loading the configuration again keeps the entered keys.
     protection.load(&storage).await.unwrap();
-    assert_eq!(protection.progress().given, 1);
+    assert_eq!(protection.progress().entered, 1);
     let more = protection.prepare(&secret(5, 4)).await.unwrap();
     write(&storage, &more.records).await;
     protection.load(&storage).await.unwrap();
-    assert_eq!(protection.progress().given, 0, "old shares are of no use");
+    assert_eq!(protection.progress().entered, 0, "old shares are of no use");
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn providers_unseal_in_both_wrap_modes() {
         assert_eq!(unsealed.root_key, made.root_key);
         let wrong = enter_keys(&restarted, &storage, &[key(KEY_A), key(KEY_B)]).await.err();
         assert_eq!(wrong, Some(Error::RecoveryMismatch));
-        assert_eq!(restarted.progress().given, 0);
+        assert_eq!(restarted.progress().entered, 0);
         assert!(restarted.providers()[0].1.probe().await.unwrap().healthy);
     }
 }

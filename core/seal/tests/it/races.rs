@@ -10,7 +10,7 @@ use tokio::task::yield_now;
 use crate::{
     flaky::{KINDS, Kind},
     kms::Kms,
-    opened::{Opened, configured},
+    opened::{OpenStore, configured},
     support::{enter_keys, secret, split},
 };
 
@@ -21,22 +21,22 @@ fn seals(kms: &Arc<Kms>) -> Vec<ConfiguredSeal> {
 }
 
 /// Initializes a store with unseal keys and a KMS.
-async fn first_node(kind: Kind) -> (Opened, Arc<Kms>, Keys) {
+async fn first_node(kind: Kind) -> (OpenStore, Arc<Kms>, Keys) {
     let kms = Kms::new();
-    let (opened, made) = Opened::initialize(kind, Protection::shamir(), &secret(3, 2)).await;
+    let (opened, made) = OpenStore::initialize(kind, Protection::shamir(), &secret(3, 2)).await;
     opened.protection.configure(seals(&kms));
     opened.settle(None).await.unwrap();
     (opened, kms, made.unseal_keys)
 }
 
 /// Opens another barrier on the storage of a node.
-async fn second_node(first: &Opened, kms: &Arc<Kms>) -> Opened {
+async fn second_node(first: &OpenStore, kms: &Arc<Kms>) -> OpenStore {
     let protection = Protection::new(seals(kms));
     let unsealed = protection.auto_unseal(first.storage()).await.unwrap();
-    Opened::open(first.storage.clone(), protection, unsealed).await.unwrap()
+    OpenStore::open(first.storage.clone(), protection, unsealed).await.unwrap()
 }
 
-async fn assert_both_seals_open(opened: &Opened, kms: &Arc<Kms>, keys: &Keys) {
+async fn assert_both_seals_open(opened: &OpenStore, kms: &Arc<Kms>, keys: &Keys) {
     let restarted = opened.restart(Protection::new(seals(kms))).await.unwrap();
     let unsealed = enter_keys(&restarted.protection, restarted.storage(), keys).await.unwrap();
     Barrier::open(restarted.storage.copy(), &unsealed.root_key).await.unwrap();

@@ -9,7 +9,7 @@ use storage::Inmem;
 
 use crate::{
     flaky::{FlakyStorage, KINDS, Kind, Power, now},
-    opened::Opened,
+    opened::OpenStore,
     support::{KEY_A, KEY_B, auto, enter_keys, initialize, key, recovery, secret, split},
 };
 
@@ -25,7 +25,7 @@ fn verified(shares: i64, threshold: i64) -> RekeyRequest {
 
 /// Enters `keys` to authorize a rekey, and returns the new keys. `keys` must reach the threshold
 /// exactly.
-async fn authorize(rekey: &mut Rekey, opened: &Opened, keys: &[Key]) -> NewKeys {
+async fn authorize(rekey: &mut Rekey, opened: &OpenStore, keys: &[Key]) -> NewKeys {
     let nonce = rekey.status().nonce;
     for (entered, key) in keys.iter().enumerate() {
         assert_eq!(rekey.status().progress, entered);
@@ -53,7 +53,7 @@ fn verify(rekey: &mut Rekey, keys: &[Key]) -> KeyChange {
 #[tokio::test]
 async fn present_keys_create_new_ones() {
     let shamir = Protection::shamir();
-    let (opened, made) = Opened::initialize(Kind::Checked, shamir, &secret(5, 3)).await;
+    let (opened, made) = OpenStore::initialize(Kind::Checked, shamir, &secret(5, 3)).await;
     let (protection, storage) = (&opened.protection, opened.storage());
     let old = &made.unseal_keys;
     let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &request(2, 2)).unwrap();
@@ -99,7 +99,7 @@ async fn present_keys_create_new_ones() {
 #[tokio::test]
 async fn verified_keys_take_effect_after_the_verification() {
     let shamir = Protection::shamir();
-    let (opened, made) = Opened::initialize(Kind::Checked, shamir, &secret(1, 1)).await;
+    let (opened, made) = OpenStore::initialize(Kind::Checked, shamir, &secret(1, 1)).await;
     let protection = &opened.protection;
     let old = &made.unseal_keys;
     let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &verified(3, 2)).unwrap();
@@ -130,7 +130,7 @@ async fn verified_keys_take_effect_after_the_verification() {
 #[tokio::test]
 async fn auto_unseal_has_recovery_keys_and_a_root_key() {
     let seal = auto(&[("a", KEY_A)], WrapMode::Direct).await;
-    let (opened, made) = Opened::initialize(Kind::Checked, seal, &recovery(3, 2)).await;
+    let (opened, made) = OpenStore::initialize(Kind::Checked, seal, &recovery(3, 2)).await;
     let (protection, storage) = (&opened.protection, opened.storage());
     let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &request(5, 3)).unwrap();
     let status = rekey.status();
@@ -154,7 +154,7 @@ async fn auto_unseal_has_recovery_keys_and_a_root_key() {
 #[tokio::test]
 async fn first_recovery_keys_need_no_present_ones() {
     let seal = auto(&[("a", KEY_A)], WrapMode::Direct).await;
-    let (opened, _) = Opened::initialize(Kind::Checked, seal, &recovery(0, 0)).await;
+    let (opened, _) = OpenStore::initialize(Kind::Checked, seal, &recovery(0, 0)).await;
     let refused = Rekey::begin(&opened.protection, RekeyTarget::Recovery, &request(3, 2)).err();
     assert_eq!(refused, Some(Error::NoRecoveryKey));
     let (mut rekey, new) = Rekey::create_recovery_keys(&verified(3, 2)).unwrap();
@@ -193,7 +193,7 @@ async fn invalid_requests_are_refused() {
 }
 
 /// Unseals a copy of the storage, as a server does after a crash.
-async fn restarted(storage: &FlakyStorage, keys: &[Key]) -> Result<Opened, Error> {
+async fn restarted(storage: &FlakyStorage, keys: &[Key]) -> Result<OpenStore, Error> {
     let (storage, protection) = (storage.copy(), Protection::shamir());
     protection.load(storage.as_ref()).await?;
     let threshold = protection.config().unwrap().threshold;
@@ -201,7 +201,7 @@ async fn restarted(storage: &FlakyStorage, keys: &[Key]) -> Result<Opened, Error
         Some(keys) => enter_keys(&protection, storage.as_ref(), keys).await?,
         None => return Err(Error::InvalidKey),
     };
-    Ok(Opened::open(storage, protection, unsealed).await?)
+    Ok(OpenStore::open(storage, protection, unsealed).await?)
 }
 
 /// Checks that after a crash at any write of a rekey, either the old or the new unseal keys open
@@ -209,12 +209,13 @@ async fn restarted(storage: &FlakyStorage, keys: &[Key]) -> Result<Opened, Error
 #[tokio::test]
 async fn crashes() {
     for kind in KINDS {
-        let (original, made) = Opened::initialize(kind, Protection::shamir(), &secret(5, 3)).await;
+        let (original, made) =
+            OpenStore::initialize(kind, Protection::shamir(), &secret(5, 3)).await;
         let old = made.unseal_keys;
         for power in [Power::CutAfter, Power::LostAfter].iter().flat_map(|cut| (0..12).map(cut)) {
             let context = format!("{kind:?} {power:?}");
             let opened = restarted(&original.storage, &old).await.unwrap();
-            let Opened { storage, protection, barrier } = &opened;
+            let OpenStore { storage, protection, barrier } = &opened;
             let mut rekey = Rekey::begin(protection, RekeyTarget::Root, &verified(4, 2)).unwrap();
             let new = authorize(&mut rekey, &opened, &old[2..]).await.shares;
             let change = verify(&mut rekey, &new);
@@ -246,10 +247,10 @@ async fn a_rewrap_never_undoes_a_new_root_key() {
         auto(&[("b", KEY_B), ("a", KEY_A)], WrapMode::Envelope).await,
     ];
     let [first, second] = seals;
-    let (first, _) = Opened::initialize(Kind::Checked, first, &recovery(1, 1)).await;
+    let (first, _) = OpenStore::initialize(Kind::Checked, first, &recovery(1, 1)).await;
     second.load(first.storage()).await.unwrap();
     let barrier = first.barrier.clone();
-    let second = Opened { storage: first.storage.clone(), protection: second, barrier };
+    let second = OpenStore { storage: first.storage.clone(), protection: second, barrier };
     let (mut lost, nodes) = (0, [first, second]);
     for round in 0..100 {
         let (one, other) = (&nodes[round % 2], &nodes[(round + 1) % 2]);

@@ -10,7 +10,7 @@ use seal::{ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget, 
 use crate::{
     flaky::{KINDS, Kind, Power},
     kms::Kms,
-    opened::{Opened, configured},
+    opened::{OpenStore, configured},
     support::{enter_keys, recovery, secret, split},
 };
 
@@ -23,16 +23,16 @@ fn protection(seals: &[(&str, &Arc<Kms>)]) -> Protection {
 }
 
 /// Initializes a store with two seals.
-async fn two_seals(kind: Kind) -> (Opened, [Arc<Kms>; 2], Vec<Secret<Vec<u8>>>) {
+async fn two_seals(kind: Kind) -> (OpenStore, [Arc<Kms>; 2], Vec<Secret<Vec<u8>>>) {
     let [a, b] = [Kms::new(), Kms::new()];
     let seals = protection(&[("a", &a), ("b", &b)]);
-    let (opened, made) = Opened::initialize(kind, seals, &recovery(3, 2)).await;
+    let (opened, made) = OpenStore::initialize(kind, seals, &recovery(3, 2)).await;
     assert!(opened.settle(None).await.unwrap().is_empty());
     assert_eq!(opened.names(), ["a", "b"]);
     (opened, [a, b], made.recovery_keys)
 }
 
-async fn add_emergency_seal(opened: &Opened) -> Vec<Secret<Vec<u8>>> {
+async fn add_emergency_seal(opened: &OpenStore) -> Vec<Secret<Vec<u8>>> {
     let transaction = opened.barrier.begin();
     let storage = opened.storage();
     let added =
@@ -43,10 +43,10 @@ async fn add_emergency_seal(opened: &Opened) -> Vec<Secret<Vec<u8>>> {
 
 /// Restarts the server, and unseals it with the keys of the emergency seal.
 async fn restart_with_keys(
-    opened: &Opened,
+    opened: &OpenStore,
     protection: Protection,
     keys: &[Secret<Vec<u8>>],
-) -> Opened {
+) -> OpenStore {
     let storage = opened.storage.copy();
     protection.load(storage.as_ref()).await.unwrap();
     let seal = name("emergency");
@@ -57,7 +57,7 @@ async fn restart_with_keys(
             unsealed = Some(keys);
         }
     }
-    Opened::open(storage, protection, unsealed.unwrap()).await.unwrap()
+    OpenStore::open(storage, protection, unsealed.unwrap()).await.unwrap()
 }
 
 #[tokio::test]
@@ -148,14 +148,14 @@ async fn the_configuration_adds_and_removes_seals() {
 async fn an_old_configuration_removes_no_new_seal() {
     let [a, b] = [Kms::new(), Kms::new()];
     let (opened, _) =
-        Opened::initialize(Kind::Checked, protection(&[("a", &a)]), &recovery(1, 1)).await;
+        OpenStore::initialize(Kind::Checked, protection(&[("a", &a)]), &recovery(1, 1)).await;
     let old = protection(&[("a", &a)]);
     old.load(opened.storage()).await.unwrap();
     opened.protection.configure(vec![configured("b", &b)]);
     opened.protection.load(opened.storage()).await.unwrap();
     opened.settle(None).await.unwrap();
     assert_eq!(opened.names(), ["b"]);
-    let old = Opened { protection: old, ..opened };
+    let old = OpenStore { protection: old, ..opened };
     old.settle(None).await.unwrap();
     assert_eq!(old.names(), ["b", "a"]);
     old.restart(protection(&[("b", &b)])).await.unwrap();
@@ -168,7 +168,7 @@ async fn an_emergency_seal_replaces_a_lost_kms() {
     for kind in KINDS {
         let [lost, new] = [Kms::new(), Kms::new()];
         let (opened, made) =
-            Opened::initialize(kind, protection(&[("kms", &lost)]), &recovery(3, 2)).await;
+            OpenStore::initialize(kind, protection(&[("kms", &lost)]), &recovery(3, 2)).await;
         opened.settle(None).await.unwrap();
         lost.set_down(true);
         // The server is still unsealed, so operators can create the seal even now.
@@ -200,7 +200,7 @@ async fn an_emergency_seal_replaces_a_lost_kms() {
 async fn wrong_names_are_refused() {
     let kms = Kms::new();
     let (opened, _) =
-        Opened::initialize(Kind::Checked, protection(&[("kms", &kms)]), &recovery(1, 1)).await;
+        OpenStore::initialize(Kind::Checked, protection(&[("kms", &kms)]), &recovery(1, 1)).await;
     add_emergency_seal(&opened).await;
     let (protection, storage) = (&opened.protection, opened.storage());
     for used in ["kms", "emergency"] {
@@ -210,10 +210,10 @@ async fn wrong_names_are_refused() {
     }
     let key = || Secret::new(vec![7; 33]);
     let entered = protection.enter_key(storage, Some(&name("other")), key()).await;
-    assert_eq!(entered.err(), Some(Error::Unknown(name("other"))));
+    assert_eq!(entered.err(), Some(Error::UnknownSeal(name("other"))));
     let transaction = opened.barrier.begin();
     let removed = protection.remove_shamir(storage, &transaction, &name("kms")).await;
-    assert_eq!(removed, Err(Error::Configured(name("kms"))));
+    assert_eq!(removed, Err(Error::NotShamir(name("kms"))));
     // The name of a Shamir seal cannot get another meaning.
     protection.configure(vec![configured("kms", &kms), configured("emergency", &kms)]);
     protection.load(storage).await.unwrap();
@@ -251,7 +251,7 @@ async fn new_unseal_keys_change_no_other_seal() {
     let kms = Kms::new();
     let seals = || vec![ConfiguredSeal::shamir(), configured("kms", &kms)];
     let (opened, made) =
-        Opened::initialize(Kind::Checked, Protection::shamir(), &secret(1, 1)).await;
+        OpenStore::initialize(Kind::Checked, Protection::shamir(), &secret(1, 1)).await;
     opened.protection.configure(seals());
     opened.settle(None).await.unwrap();
     assert_eq!(opened.names(), ["shamir", "kms"]);

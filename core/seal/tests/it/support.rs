@@ -7,8 +7,8 @@ use bytes::Bytes;
 use crypto::{RootKey, Secret};
 use plugin_api::{Op, Provider, Seal, Settings, Storage, Write};
 use seal::{
-    Auto, InitParams, Initialized, Protection, SplitRequest, StaticProvider, UnsealOutcome,
-    Unsealed, WrapMode,
+    AutoSeal, InitParams, InitialKeys, Protection, SplitRequest, StaticProvider, UnsealOutcome,
+    UnsealedKeys, WrapMode,
 };
 use storage::Inmem;
 
@@ -45,7 +45,7 @@ pub(crate) async fn initialize(
     protection: &Protection,
     storage: &Inmem,
     params: &InitParams,
-) -> seal::Result<Initialized> {
+) -> seal::Result<InitialKeys> {
     let made = protection.prepare(params).await?;
     write(storage, &made.records).await;
     protection.load(storage).await?;
@@ -64,7 +64,7 @@ pub(crate) async fn provider(keys: &[(&str, &str)]) -> Arc<dyn Seal> {
 }
 
 pub(crate) async fn auto(keys: &[(&str, &str)], wrapping: WrapMode) -> Protection {
-    Protection::auto(Auto::new("static", provider(keys).await, wrapping))
+    Protection::auto(AutoSeal::new("static", provider(keys).await, wrapping))
 }
 
 pub(crate) fn split(shares: i64, threshold: i64) -> SplitRequest {
@@ -84,11 +84,11 @@ pub(crate) async fn enter_keys(
     protection: &Protection,
     storage: &dyn Storage,
     keys: &[Secret<Vec<u8>>],
-) -> seal::Result<Unsealed> {
+) -> seal::Result<UnsealedKeys> {
     for (before, key) in keys.iter().enumerate() {
-        assert_eq!(protection.progress().given, before);
+        assert_eq!(protection.progress().entered, before);
         match protection.enter_key(storage, None, key.clone()).await? {
-            UnsealOutcome::Progress(progress) => assert_eq!(progress.given, before + 1),
+            UnsealOutcome::Progress(progress) => assert_eq!(progress.entered, before + 1),
             UnsealOutcome::Unsealed(unsealed) => return Ok(unsealed),
         }
     }

@@ -23,8 +23,8 @@ use tempfile::TempDir;
 
 use crate::{
     error::{Error, Result},
-    listeners,
     options::DevTls,
+    process,
 };
 
 const VALID_DAYS: i64 = 365;
@@ -94,10 +94,10 @@ impl Certificate {
 fn names(address: &str) -> Vec<String> {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-    let is_everywhere = host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
+    let is_unspecified = host.parse::<IpAddr>().is_ok_and(|address| address.is_unspecified());
     let mut names: Vec<String> = ["localhost", "127.0.0.1", "::1"].map(str::to_owned).into();
-    names.extend((!is_everywhere && !host.is_empty()).then_some(host));
-    names.extend(listeners::hostname().filter(|name| is_dns_name(name)));
+    names.extend((!is_unspecified && !host.is_empty()).then_some(host));
+    names.extend(Some(process::hostname()).filter(|name| is_dns_name(name)));
     names.sort();
     names.dedup();
     names
@@ -131,11 +131,11 @@ fn params(names: Vec<String>, title: &str) -> Result<CertificateParams, rcgen::E
     // Valid from yesterday on, because a client's clock may be behind.
     let from = today.saturating_sub(Span::new().days(1));
     let until = today.saturating_add(Span::new().days(VALID_DAYS));
-    let moment = |day: Date| {
+    let midnight = |day: Date| {
         date_time_ymd(day.year().into(), day.month().unsigned_abs(), day.day().unsigned_abs())
     };
-    params.not_before = moment(from);
-    params.not_after = moment(until);
+    params.not_before = midnight(from);
+    params.not_after = midnight(until);
     Ok(params)
 }
 

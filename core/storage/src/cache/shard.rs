@@ -20,7 +20,7 @@ use plugin_api::Entry;
 const ENTRY_BYTES: usize = 200;
 /// Time during which a write with an unknown outcome may still take effect. It is longer than the
 /// deadline of any call.
-const DOUBT: Duration = Duration::from_secs(120);
+const LATE_WRITE_WINDOW: Duration = Duration::from_secs(120);
 /// Minimum number of writes that the cache tracks in [`State::writes`] before it removes old ones.
 const WRITES_SWEEP: usize = 256;
 
@@ -34,20 +34,20 @@ pub(super) struct Shard {
 /// Result of a lookup in the storage cache. A hit may be `None`: the key is known to be missing.
 pub(super) enum Lookup {
     Hit(Option<Entry>),
-    Miss(Ticket),
+    Miss(ShardVersion),
 }
 
 /// Version of a cache shard at the start of a storage read. The result is cached only if the
 /// version is unchanged.
 #[derive(Clone, Copy, Eq, PartialEq)]
-pub(super) struct Ticket(u64);
+pub(super) struct ShardVersion(u64);
 
 /// Outcome of a storage write, which decides what the cache keeps for its key.
 pub(super) enum Outcome {
     /// The write succeeded, so the storage has this value.
     Written(Entry),
     /// Outcome of a storage write after which the key's value must not be cached.
-    Gone,
+    Uncacheable,
     /// The outcome of the storage write is unknown. It may still take effect.
     Unknown,
 }
@@ -81,7 +81,7 @@ struct Writes {
     /// Whether the cache cannot know a key's final value, because writes overlapped or another node
     /// changed the key.
     overlapped: bool,
-    doubt_until: Option<Instant>,
+    uncertain_until: Option<Instant>,
 }
 
 // === impl Shard ===
@@ -98,15 +98,21 @@ impl Shard {
                 slot.used.store(true, Ordering::Relaxed);
                 Lookup::Hit(slot.entry.clone())
             }
-            None => Lookup::Miss(Ticket(state.version)),
+            None => Lookup::Miss(ShardVersion(state.version)),
         }
     }
 
     /// Caches the result of a storage read, unless the cache shard has changed since the read
     /// began.
-    pub(super) fn install(&self, hash: u64, key: &str, entry: Option<Entry>, ticket: Ticket) {
+    pub(super) fn install(
+        &self,
+        hash: u64,
+        key: &str,
+        entry: Option<Entry>,
+        version: ShardVersion,
+    ) {
         let mut state = self.state.write();
-        if Ticket(state.version) == ticket && !state.is_being_written(hash) {
+        if ShardVersion(state.version) == version && !state.is_being_written(hash) {
             self.insert(&mut state, hash, key, entry);
         }
     }
@@ -116,12 +122,12 @@ impl Shard {
         state.version += 1;
         state.remove(hash, key);
         if state.writes.len() >= state.sweep_at {
-            state.writes.retain(|_, writes| writes.matter());
+            state.writes.retain(|_, writes| writes.may_take_effect());
             // The threshold doubles, so that the cost per write stays constant.
             state.sweep_at = WRITES_SWEEP.max(state.writes.len() * 2);
         }
         let writes = state.writes.entry(hash).or_default();
-        writes.overlapped |= writes.matter();
+        writes.overlapped |= writes.may_take_effect();
         writes.under_way += 1;
     }
 
@@ -134,9 +140,9 @@ impl Shard {
         writes.under_way = writes.under_way.saturating_sub(1);
         let alone = !writes.overlapped;
         if matches!(outcome, Outcome::Unknown) {
-            writes.doubt_until = Some(Instant::now() + DOUBT);
+            writes.uncertain_until = Some(Instant::now() + LATE_WRITE_WINDOW);
         }
-        if !writes.matter() {
+        if !writes.may_take_effect() {
             state.writes.remove(&hash);
         }
         if let (Outcome::Written(entry), true) = (outcome, alone) {
@@ -201,7 +207,7 @@ impl State {
     fn is_being_written(&mut self, hash: u64) -> bool {
         match self.writes.get(&hash) {
             None => false,
-            Some(writes) if writes.matter() => true,
+            Some(writes) if writes.may_take_effect() => true,
             Some(_) => {
                 self.writes.remove(&hash);
                 false
@@ -274,7 +280,7 @@ impl Slot {
 
 impl Writes {
     /// Reports whether any write of the storage key may still take effect.
-    fn matter(&self) -> bool {
-        self.under_way > 0 || self.doubt_until.is_some_and(|until| Instant::now() < until)
+    fn may_take_effect(&self) -> bool {
+        self.under_way > 0 || self.uncertain_until.is_some_and(|until| Instant::now() < until)
     }
 }

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use plugin_api::{
     Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write,
 };
-use tokio::sync::Semaphore;
+use tokio::{sync::Semaphore, task::JoinHandle};
 
 use crate::{Cache, CacheOptions, Inmem};
 
@@ -102,6 +102,18 @@ async fn put(storage: &dyn Storage, key: &str, value: &str) -> Result<()> {
     storage.put(op(), key, Bytes::copy_from_slice(value.as_bytes())).await.map(drop)
 }
 
+/// Reads the key `k` in a new task.
+fn spawn_get(cache: &Arc<Cache>) -> JoinHandle<Result<Option<Entry>>> {
+    let cache = cache.clone();
+    tokio::spawn(async move { cache.get(op(), "k").await })
+}
+
+/// Writes the key `k` in a new task.
+fn spawn_put(cache: &Arc<Cache>, value: &'static str) -> JoinHandle<Result<()>> {
+    let cache = cache.clone();
+    tokio::spawn(async move { put(&*cache, "k", value).await })
+}
+
 /// Reads `key`, and checks its value and the total number of reads of the storage.
 async fn check(cache: &Cache, probe: &Probe, key: &str, want: Option<&str>, gets: usize) {
     let entry = cache.get(op(), key).await.unwrap();
@@ -164,15 +176,9 @@ async fn a_read_that_overlaps_a_write_is_not_cached() {
     let cache = cached(&probe);
     put(&probe.inmem, "k", "old").await.unwrap();
     probe.hold();
-    let reader = tokio::spawn({
-        let cache = cache.clone();
-        async move { cache.get(op(), "k").await }
-    });
+    let reader = spawn_get(&cache);
     settle().await;
-    let writer = tokio::spawn({
-        let cache = cache.clone();
-        async move { put(&*cache, "k", "new").await }
-    });
+    let writer = spawn_put(&cache, "new");
     settle().await;
     probe.release(2);
     assert_eq!(reader.await.unwrap().unwrap().unwrap().value, "old");
@@ -186,17 +192,10 @@ async fn a_read_during_a_write_is_not_cached() {
     let cache = cached(&probe);
     put(&*cache, "k", "old").await.unwrap();
     probe.hold();
-    let writer = tokio::spawn({
-        let cache = cache.clone();
-        async move { put(&*cache, "k", "new").await }
-    });
+    let writer = spawn_put(&cache, "new");
     settle().await;
     for gets in 1..4 {
-        probe.release(0);
-        let reader = tokio::spawn({
-            let cache = cache.clone();
-            async move { cache.get(op(), "k").await }
-        });
+        let reader = spawn_get(&cache);
         settle().await;
         assert_eq!(probe.gets(), gets, "every read during the write goes to the storage");
         reader.abort();
@@ -212,13 +211,7 @@ async fn overlapping_writes_are_not_cached() {
     let probe = Probe::new();
     let cache = cached(&probe);
     probe.hold();
-    let writers: Vec<_> = ["1", "2"]
-        .into_iter()
-        .map(|value| {
-            let cache = cache.clone();
-            tokio::spawn(async move { put(&*cache, "k", value).await })
-        })
-        .collect();
+    let writers = ["1", "2"].map(|value| spawn_put(&cache, value));
     settle().await;
     *probe.held.lock() = false;
     probe.release(2);
@@ -246,10 +239,7 @@ async fn a_cancelled_write_leaves_the_key_uncached() {
     let probe = Probe::new();
     let cache = cached(&probe);
     probe.hold();
-    let writer = tokio::spawn({
-        let cache = cache.clone();
-        async move { put(&*cache, "k", "1").await }
-    });
+    let writer = spawn_put(&cache, "1");
     settle().await;
     writer.abort();
     assert!(writer.await.unwrap_err().is_cancelled());

@@ -54,18 +54,18 @@ impl Storage for Probe {
 
 /// A group commit layer whose test storage is still writing the key `first`, so that all further
 /// batches wait.
-struct Busy {
+struct BusyLayer {
     probe: Arc<Probe>,
     layer: Arc<GroupCommit>,
     first: JoinHandle<Result<Vec<Version>>>,
 }
 
-impl Busy {
-    async fn new(patience: Duration) -> Self {
-        Self::with_limits(patience, Inmem::new().capabilities()).await
+impl BusyLayer {
+    async fn new(slow_call_wait: Duration) -> Self {
+        Self::with_limits(slow_call_wait, Inmem::new().capabilities()).await
     }
 
-    async fn with_limits(patience: Duration, capabilities: Capabilities) -> Self {
+    async fn with_limits(slow_call_wait: Duration, capabilities: Capabilities) -> Self {
         let probe = Arc::new(Probe {
             inmem: Inmem::new(),
             capabilities,
@@ -73,7 +73,7 @@ impl Busy {
             permits: Semaphore::new(0),
             errors: Mutex::default(),
         });
-        let layer = Arc::new(GroupCommit::with_patience(probe.clone(), patience));
+        let layer = Arc::new(GroupCommit::with_slow_call_wait(probe.clone(), slow_call_wait));
         let first = start(&layer, &[], &[put("first")]).await;
         Self { probe, layer, first }
     }
@@ -121,7 +121,7 @@ async fn error(call: JoinHandle<Result<Vec<Version>>>) -> Error {
 
 #[tokio::test]
 async fn waiting_batches_are_written_together() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let one = busy.start(&[absent("claim")], &[put("a"), put("b")]).await;
     let two = busy.start(&[absent("claim")], &[Write::Delete("c".to_owned()), put("d")]).await;
     let probe = busy.probe.clone();
@@ -134,7 +134,7 @@ async fn waiting_batches_are_written_together() {
 
 #[tokio::test]
 async fn a_conflict_fails_only_the_batches_with_the_failed_check() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let stale = Check::VersionIs("changed".to_owned(), Version::from(99));
     let fine = busy.start(&[absent("claim")], &[put("a")]).await;
     let failed = busy.start(&[absent("claim"), absent("x"), stale.clone()], &[put("b")]).await;
@@ -149,7 +149,7 @@ async fn a_conflict_fails_only_the_batches_with_the_failed_check() {
 
 #[tokio::test]
 async fn the_last_write_of_a_key_counts() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let one = busy.start(&[], &[put("marker"), put("a")]).await;
     let two = busy.start(&[], &[put("marker"), put("b")]).await;
     assert_eq!(busy.finish().await, [["marker", "a", "marker", "b"]]);
@@ -160,7 +160,7 @@ async fn the_last_write_of_a_key_counts() {
 
 #[tokio::test]
 async fn a_check_of_a_written_key_is_decided_after_the_write() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let creates = busy.start(&[absent("claim"), absent("a")], &[put("a")]).await;
     let too_late = busy.start(&[absent("claim"), absent("a")], &[put("b")]).await;
     let unknown = busy.start(&[absent("x"), absent("a")], &[put("c")]).await;
@@ -174,7 +174,7 @@ async fn a_check_of_a_written_key_is_decided_after_the_write() {
 
 #[tokio::test]
 async fn a_lost_race_for_a_key_needs_no_call() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let mut calls = Vec::new();
     for _ in 0..20 {
         calls.push(busy.start(&[absent("claim"), absent("a")], &[put("a")]).await);
@@ -188,7 +188,7 @@ async fn a_lost_race_for_a_key_needs_no_call() {
 
 #[tokio::test]
 async fn an_unknown_outcome_is_unknown_for_the_whole_group() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let lost = Error::new(ErrorKind::Unavailable, "connection lost").maybe_applied();
     busy.probe.errors.lock().extend([None, Some(lost.clone())]);
     let calls = [busy.start(&[], &[put("a")]).await, busy.start(&[], &[put("b")]).await];
@@ -202,7 +202,7 @@ async fn an_unknown_outcome_is_unknown_for_the_whole_group() {
 
 #[tokio::test]
 async fn a_refused_batch_does_not_fail_the_others() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let mut calls = Vec::new();
     for key in ["a", "b", "c", "refused", "d", "e"] {
         calls.push((key, busy.start(&[], &[put(key)]).await));
@@ -216,7 +216,7 @@ async fn a_refused_batch_does_not_fail_the_others() {
 
 #[tokio::test]
 async fn a_caller_that_gives_up_affects_no_other() {
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let gone = busy.start(&[], &[put("gone")]).await;
     let stays = busy.start(&[], &[put("stays")]).await;
     gone.abort();
@@ -225,7 +225,7 @@ async fn a_caller_that_gives_up_affects_no_other() {
     stays.await.unwrap().unwrap();
 
     // The batch of this caller is being written.
-    let busy = Busy::new(LONG).await;
+    let busy = BusyLayer::new(LONG).await;
     let waiting = busy.start(&[], &[put("a")]).await;
     busy.first.abort();
     busy.probe.permits.add_permits(1);
@@ -235,7 +235,7 @@ async fn a_caller_that_gives_up_affects_no_other() {
 #[tokio::test]
 async fn groups_respect_the_limits_of_the_storage() {
     let busy =
-        Busy::with_limits(LONG, Capabilities::basic().with_batches(3, 20).with_checks()).await;
+        BusyLayer::with_limits(LONG, Capabilities::basic().with_batches(3, 20).with_checks()).await;
     for keys in [["a", "b"], ["c", "d"]] {
         busy.start(&[], &keys.map(put)).await;
     }
@@ -248,7 +248,7 @@ async fn groups_respect_the_limits_of_the_storage() {
     assert_eq!(busy.finish().await, expected);
 
     // Without atomic batches, no batch waits.
-    let busy = Busy::with_limits(LONG, Capabilities::basic()).await;
+    let busy = BusyLayer::with_limits(LONG, Capabilities::basic()).await;
     busy.start(&[], &[put("a")]).await;
     busy.start(&[], &[put("b")]).await;
     assert_eq!(busy.probe.calls.lock().len(), 3);
@@ -256,7 +256,7 @@ async fn groups_respect_the_limits_of_the_storage() {
 
 #[tokio::test]
 async fn a_slow_call_does_not_stop_the_others() {
-    let busy = Busy::new(Duration::from_millis(1)).await;
+    let busy = BusyLayer::new(Duration::from_millis(1)).await;
     let second = busy.start(&[], &[put("a")]).await;
     while busy.probe.calls.lock().len() < 2 {
         tokio::task::yield_now().await;

@@ -11,10 +11,10 @@ use plugin_api::{
 use super::Limits;
 
 /// A storage whose calls never return.
-struct Silent(Capabilities);
+struct HangingStorage(Capabilities);
 
 #[async_trait]
-impl Storage for Silent {
+impl Storage for HangingStorage {
     fn capabilities(&self) -> Capabilities {
         self.0
     }
@@ -32,9 +32,9 @@ impl Storage for Silent {
     }
 }
 
-fn silent(parallel: usize) -> Limits {
+fn hanging_storage(parallel: usize) -> Limits {
     let capabilities = Capabilities::basic().with_entry_limits(8, 4).with_batches(2, 10);
-    Limits::new(Arc::new(Silent(capabilities)), parallel)
+    Limits::new(Arc::new(HangingStorage(capabilities)), parallel)
 }
 
 fn soon() -> Op {
@@ -54,7 +54,7 @@ fn put(key: &str, value: &'static [u8]) -> Write {
 #[tokio::test]
 async fn oversized_calls_do_not_reach_the_storage() {
     use ErrorKind::{InvalidArgument, TooLarge, Unsupported};
-    let limits = silent(1);
+    let limits = hanging_storage(1);
     let op = soon();
     check(limits.get(op, "").await, InvalidArgument, false);
     check(limits.get(op, "123456789").await, TooLarge, false);
@@ -73,7 +73,7 @@ async fn oversized_calls_do_not_reach_the_storage() {
 #[tokio::test]
 async fn calls_end_at_their_deadline() {
     use ErrorKind::Timeout;
-    let limits = silent(1);
+    let limits = hanging_storage(1);
     check(limits.get(soon(), "k").await, Timeout, false);
     check(limits.list(soon(), "", "", 0).await, Timeout, false);
     check(limits.put(soon(), "k", Bytes::new()).await, Timeout, true);
@@ -84,7 +84,7 @@ async fn calls_end_at_their_deadline() {
 
 #[tokio::test]
 async fn calls_wait_for_a_permit_until_their_deadline() {
-    let limits = Arc::new(silent(1));
+    let limits = Arc::new(hanging_storage(1));
     let holder = tokio::spawn({
         let limits = limits.clone();
         async move { limits.get(Op::within(Duration::from_secs(60)), "k").await }

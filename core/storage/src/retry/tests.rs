@@ -12,12 +12,12 @@ use plugin_api::{
 use super::{RETRIES_MAX, Retry};
 
 /// A storage whose first calls fail with these errors.
-struct Failing {
+struct FailingStorage {
     errors: Mutex<VecDeque<Error>>,
     calls: Mutex<u32>,
 }
 
-impl Failing {
+impl FailingStorage {
     fn next(&self) -> Result<()> {
         *self.calls.lock() += 1;
         self.errors.lock().pop_front().map_or(Ok(()), Err)
@@ -25,7 +25,7 @@ impl Failing {
 }
 
 #[async_trait]
-impl Storage for Failing {
+impl Storage for FailingStorage {
     fn capabilities(&self) -> Capabilities {
         Capabilities::basic().with_batches(10, 1_000).with_checks()
     }
@@ -47,7 +47,7 @@ impl Storage for Failing {
 async fn check(errors: &[Error], budget: Duration, calls: u32, ok: bool) {
     for call in ["get", "list", "put", "delete", "apply"] {
         let errors_left = Mutex::new(errors.iter().cloned().collect());
-        let failing = Arc::new(Failing { errors: errors_left, calls: Mutex::new(0) });
+        let failing = Arc::new(FailingStorage { errors: errors_left, calls: Mutex::new(0) });
         let retry = Retry::new(failing.clone());
         let op = Op::within(budget);
         let result = match call {
@@ -78,9 +78,9 @@ async fn retryable_errors_are_repeated() {
 }
 
 #[tokio::test]
-async fn retries_end_at_their_limit_and_at_the_deadline() {
+async fn retries_end_at_their_limit() {
     let away = Error::new(ErrorKind::Unavailable, "away");
-    let failing = Arc::new(Failing {
+    let failing = Arc::new(FailingStorage {
         errors: Mutex::new(std::iter::repeat_n(away, 100).collect()),
         calls: Mutex::new(0),
     });

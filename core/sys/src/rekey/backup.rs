@@ -27,7 +27,7 @@ pub(super) fn paths() -> Vec<Path<Services>> {
     patterns.map(path).into()
 }
 
-const fn entry(target: RekeyTarget) -> &'static str {
+const fn storage_key(target: RekeyTarget) -> &'static str {
     match target {
         RekeyTarget::Root => "core/unseal-keys-backup",
         RekeyTarget::Recovery => "core/recovery-keys-backup",
@@ -47,11 +47,11 @@ pub(super) fn store(
         keys.entry(fingerprint).or_default().push(hex::encode(share.expose()));
     }
     let backup = json!({ "nonce": status.nonce, "keys": keys });
-    view.put(entry(target), backup.to_string().into())
+    view.put(storage_key(target), backup.to_string().into())
 }
 
 async fn read(call: Call<'_>) -> Result<Response> {
-    let stored = call.view.get(entry(target(call.path))).await?;
+    let stored = call.view.get(storage_key(target(call.path))).await?;
     let stored = stored.ok_or_else(|| Error::invalid("no backed-up keys found"))?;
     let mut backup: Data = serde_json::from_slice(&stored).map_err(Error::internal)?;
     let keys = backup.get("keys").map(in_base64).unwrap_or_default();
@@ -73,6 +73,6 @@ fn in_base64(value: &Value) -> Value {
 }
 
 fn delete(call: &Call<'_>) -> Result<Response> {
-    call.view.delete(entry(target(call.path)))?;
+    call.view.delete(storage_key(target(call.path)))?;
     Ok(Response::none())
 }

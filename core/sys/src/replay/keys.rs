@@ -1,6 +1,6 @@
 //! Tests of the endpoints that need the consent of the key holders.
 
-use logical::{Data, Operation};
+use logical::Operation;
 use serde_json::{Value, json};
 
 use super::{
@@ -14,9 +14,7 @@ const DELETE: Operation = Operation::Delete;
 
 /// Sends a request without a token. Returns the status, and the data or the errors.
 async fn send(server: &Server, operation: Operation, path: &str, data: Value) -> (u16, Value) {
-    let data = data.as_object().cloned().unwrap_or_default();
-    let sent = TestRequest { operation, path: path.to_owned(), token: None, data };
-    let (status, got) = server.send(sent).await;
+    let (status, got) = server.send(TestRequest::new(operation, path, data)).await;
     let name = if status < 300 { "data" } else { "errors" };
     (status, got[name].clone())
 }
@@ -50,8 +48,7 @@ async fn the_paths_of_key_holders_need_no_token() {
     ] {
         let path = format!("sys/{path}");
         assert_eq!(send(&server, READ, &path, json!({})).await.0, without_token, "{path}");
-        let token = Some(server.names["$ROOT"].clone());
-        let sent = TestRequest { operation: READ, path: path.clone(), token, data: Data::new() };
+        let sent = server.as_root(READ, &path, json!({}));
         assert_eq!(server.send(sent).await.0, with_token, "{path}");
     }
 }

@@ -13,7 +13,7 @@ use logical::{
 };
 use mount::{
     BackendCatalog, BackendType, MountClass, MountTable, Scope, SystemTtls, TransactionView,
-    Unsupported,
+    UnsupportedBackend,
 };
 use plugin_api::{Candidate, NodeIdentity, Storage};
 use policy::{AccessRequest, Capability, Grant};
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 
 use crate::{
     Control, HaNode, MetricsFormat, NodeConnection, SealAccess, Services, StorageCluster, Sys,
-    SysSettings,
+    SysSettings, mount_info::object,
 };
 
 /// Version of built-in backends in the recorded responses.
@@ -50,6 +50,13 @@ pub(super) struct TestRequest {
     pub data: Data,
 }
 
+impl TestRequest {
+    /// Creates a request without a token.
+    pub(super) fn new(operation: Operation, path: &str, data: Value) -> Self {
+        Self { operation, path: path.to_owned(), token: None, data: object(data) }
+    }
+}
+
 impl Server {
     /// Starts a server with a root token and the given audit devices.
     pub(super) async fn start(declared: &[DeclaredDevice]) -> Self {
@@ -57,7 +64,7 @@ impl Server {
         let protection = Arc::new(Protection::shamir());
         let secret = SplitRequest { shares: 2, threshold: 2, ..SplitRequest::default() };
         let params = InitParams { secret, ..InitParams::default() };
-        let seal::Initialized { root_key, records, unseal_keys, seal_key, .. } =
+        let seal::InitialKeys { root_key, records, unseal_keys, seal_key, .. } =
             protection.prepare(&params).await.unwrap();
         let now = Timestamp::now();
         let barrier = Barrier::initialize_with(Arc::clone(&storage), &root_key, records, now);
@@ -75,8 +82,8 @@ impl Server {
         let transaction = barrier.begin();
         store_seal_key(&transaction, seal_key.unwrap());
         let view = TransactionView(&transaction);
-        let blobs = Arc::new(barrier.clone());
-        let access = Access::open(&view, lookup, blobs, Timestamp::now()).await.unwrap();
+        let cipher = Arc::new(barrier.clone());
+        let access = Access::open(&view, lookup, cipher, Timestamp::now()).await.unwrap();
         audit.load(&view, declared).await.unwrap();
         let control = Arc::new(TestNode { seal: SealAccess { protection, storage } });
         let services = Services::new(&mounts, &access, audit, barrier.clone(), control);
@@ -93,20 +100,18 @@ impl Server {
     /// Sends a request to the test server. Returns the HTTP status and the JSON body.
     pub(super) async fn send(&self, sent: TestRequest) -> (u16, Value) {
         let operation = sent.operation;
-        let transaction = self.barrier.begin();
-        let result = match self.handle(&TransactionView(&transaction), sent).await {
-            Ok(response) => transaction.commit().await.map_err(mount::translate).map(|()| response),
-            Err(error) => Err(error),
-        };
-        to_http(operation, result)
+        to_http(operation, self.execute(sent).await)
+    }
+
+    /// Creates a request with the root token.
+    pub(super) fn as_root(&self, operation: Operation, path: &str, data: Value) -> TestRequest {
+        let token = Some(self.names["$ROOT"].clone());
+        TestRequest { token, ..TestRequest::new(operation, path, data) }
     }
 
     /// Sends a request that creates a token. Returns the token and its accessor.
     pub(super) async fn issue(&self, sent: TestRequest) -> (String, String) {
-        let transaction = self.barrier.begin();
-        let response = self.handle(&TransactionView(&transaction), sent).await.unwrap();
-        transaction.commit().await.unwrap();
-        let auth = response.auth.unwrap();
+        let auth = self.execute(sent).await.unwrap().auth.unwrap();
         (auth.client_token.expose().clone(), auth.accessor)
     }
 
@@ -125,14 +130,16 @@ impl Server {
 
     /// Moves a wrapped response to a new token, and returns this token.
     pub(super) async fn rewrap(&self, token: &str) -> String {
-        let data = json!({ "token": token }).as_object().unwrap().clone();
-        let root = Some(self.names["$ROOT"].clone());
-        let path = "sys/wrapping/rewrap".to_owned();
-        let sent = TestRequest { operation: Operation::Update, path, token: root, data };
+        let sent = self.as_root(Operation::Update, "sys/wrapping/rewrap", json!({"token": token}));
+        self.execute(sent).await.unwrap().wrap_info.unwrap().token.expose().clone()
+    }
+
+    /// Handles a request and commits its transaction.
+    async fn execute(&self, sent: TestRequest) -> Result<Response> {
         let transaction = self.barrier.begin();
-        let response = self.handle(&TransactionView(&transaction), sent).await.unwrap();
-        transaction.commit().await.unwrap();
-        response.wrap_info.unwrap().token.expose().clone()
+        let response = self.handle(&TransactionView(&transaction), sent).await?;
+        transaction.commit().await.map_err(mount::translate)?;
+        Ok(response)
     }
 
     async fn handle(&self, view: &dyn View, sent: TestRequest) -> Result<Response> {
@@ -258,11 +265,11 @@ fn status(code: Code) -> u16 {
 
 fn catalog(sys: Arc<Sys>, tokens: Arc<dyn Backend>) -> BackendCatalog {
     let simple = |name, class| {
-        BackendType::new(name, class, VERSION, Box::new(|_| Ok(Arc::new(Unsupported))))
+        BackendType::new(name, class, VERSION, Box::new(|_| Ok(Arc::new(UnsupportedBackend))))
     };
     let kv = |record: &mount::MountRecord| -> Result<Arc<dyn Backend>> {
         match record.option("version") {
-            "" | "1" | "2" => Ok(Arc::new(Unsupported)),
+            "" | "1" | "2" => Ok(Arc::new(UnsupportedBackend)),
             _ => Err(Error::invalid("nil backend of type \"kv\" returned from factory")),
         }
     };

@@ -26,7 +26,7 @@ const GOLDEN_RSA: &str = concat!(
 );
 
 /// Factory that opens the seal for the conformance suite.
-struct Keys {
+struct HsmFactory {
     hsm: SoftHsm,
     /// Label of the current HSM key.
     label: Mutex<String>,
@@ -35,7 +35,7 @@ struct Keys {
 }
 
 #[async_trait]
-impl Factory for Keys {
+impl Factory for HsmFactory {
     async fn open(&self) -> Result<Arc<dyn Seal>> {
         let label = self.label.lock().clone();
         self.hsm.open(&[("key_label", &label), RSA_HASH]).await
@@ -78,7 +78,7 @@ impl Factory for Keys {
     }
 }
 
-impl Environment for Keys {
+impl Environment for HsmFactory {
     fn secrets(&self) -> Vec<String> {
         vec![PIN.to_owned()]
     }
@@ -91,7 +91,7 @@ async fn conforms(hsm: SoftHsm, label: &str, binds_aad: bool, blob: Blob) {
         aad: b"aad".to_vec(),
         plaintext: b"a golden secret".to_vec(),
     };
-    let report = all(&Keys { hsm, label: Mutex::new(label.into()), binds_aad, golden }).await;
+    let report = all(&HsmFactory { hsm, label: Mutex::new(label.into()), binds_aad, golden }).await;
     println!("{report}");
     report.assert_ok();
 }

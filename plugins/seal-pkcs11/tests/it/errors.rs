@@ -27,7 +27,7 @@ fn a_wrong_pin_is_tried_once() {
         let error = seal.random(op(), 1).await.unwrap_err();
         assert_eq!((error.kind, error.retryable), (ErrorKind::Unauthenticated, false));
         assert!(error.message.contains("refused the PIN"), "{error}");
-        // The PIN would be right now.
+        // After this change, the token would accept the refused PIN.
         hsm.change(|session| {
             session.set_pin(&AuthPin::from(PIN), &AuthPin::from(WRONG)).unwrap();
         });

@@ -1,7 +1,7 @@
 //! Tests secrets that are longer than an RSA key can encrypt.
 
 use plugin_api::{ErrorKind, Secret};
-use seal::{Auto, BlobInfo, Protection, SealConfig, Split, WrapMode};
+use seal::{AutoSeal, BlobInfo, Protection, SealConfig, Split, WrapMode};
 
 use crate::softhsm::{RSA, op, with_hsm};
 
@@ -14,7 +14,7 @@ fn a_secret_that_is_too_long_for_the_key_gets_an_envelope() {
         let seal = hsm.open(&RSA).await.unwrap();
         let long = Secret::new(SECRET.to_vec());
         assert_eq!(seal.wrap(op(), &long, b"").await.unwrap_err().kind, ErrorKind::TooLarge);
-        let auto = Auto::new("pkcs11", seal, WrapMode::Direct);
+        let auto = AutoSeal::new("pkcs11", seal, WrapMode::Direct);
         let protection = Protection::auto(auto);
         let one = Split { shares: 1, threshold: 1, pgp_keys: Vec::new() };
         protection.adopt(SealConfig::new("pkcs11", &one)).unwrap();

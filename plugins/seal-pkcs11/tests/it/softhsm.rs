@@ -95,7 +95,7 @@ impl SoftHsm {
         softhsm(&[source, &target].concat());
     }
 
-    /// Opens the seal with these settings. They replace the usual ones.
+    /// Opens the seal with these settings. They override the library, token and PIN of the tests.
     pub(crate) async fn open(&self, settings: &[(&str, &str)]) -> Result<Arc<dyn Seal>> {
         let usual = [("lib", LIBRARY), ("token_label", TOKEN), ("pin", PIN)];
         let settings = usual.iter().chain(settings);

@@ -12,7 +12,7 @@ use std::{
 
 use bench::{
     Args, Error, HttpTarget, LoadOutcome, Result,
-    process::{Running, STATIC_SEAL, free_address, pinned},
+    process::{STATIC_SEAL, ServerProcess, free_address, pinned},
     report::{LoadReport, Row},
     target::secret,
     tls,
@@ -23,7 +23,8 @@ use serde_json::{Value, json};
 const SERVER_CORE: usize = 0;
 const LOAD_CORE: usize = 1;
 const INMEM: &str = "storage \"inmem\" {}\n";
-const KEYS: &str = "100";
+/// Number of secrets that a load test reads or writes in turn.
+const KEYS: usize = 100;
 /// Size of a secret's value, in bytes.
 const VALUE: usize = 500;
 /// Number of measurement rounds per second of a load test. The speed of a virtual machine changes
@@ -70,10 +71,10 @@ struct Bench {
     report: LoadReport,
 }
 
-/// An unsealed server with secrets to read.
-struct Prepared {
+/// A server under test, with a token and with secrets to read.
+struct TestServer {
     label: &'static str,
-    running: Running,
+    process: ServerProcess,
     token: String,
 }
 
@@ -86,7 +87,7 @@ impl Bench {
             let server = self.prepare(label, binary, INMEM, secure).await?;
             if !secure {
                 let name = format!("{label}: resident memory, idle");
-                self.report.figures.push((name, server.running.resident()?, "MiB"));
+                self.report.figures.push((name, server.process.resident()?, "MiB"));
             }
             servers.push(server);
         }
@@ -126,21 +127,21 @@ impl Bench {
         binary: &Path,
         storage: &str,
         secure: bool,
-    ) -> Result<Prepared> {
-        let (running, _) = self.start(binary, storage, secure).await?;
+    ) -> Result<TestServer> {
+        let (process, _) = self.start(binary, storage, secure).await?;
         let shares = json!({"secret_shares": 1, "secret_threshold": 1}).to_string();
-        let made = running.json("PUT", "/v1/sys/init", "", &shares).await?;
+        let made = process.json("PUT", "/v1/sys/init", "", &shares).await?;
         let key = made.pointer("/keys/0").and_then(Value::as_str).unwrap_or_default();
         let key = json!({ "key": key }).to_string();
-        running.json("PUT", "/v1/sys/unseal", "", &key).await?;
-        running.wait_active().await?;
+        process.json("PUT", "/v1/sys/unseal", "", &key).await?;
+        process.wait_active().await?;
         let token = made.get("root_token").and_then(Value::as_str).unwrap_or_default().to_owned();
         let mount = json!({"type": "kv", "options": {"version": "2"}}).to_string();
-        running.request("POST", "/v1/sys/mounts/kv", &token, &mount).await?;
-        for n in 0..100 {
-            running.request("PUT", &format!("/v1/kv/data/k{n}"), &token, &secret(VALUE)).await?;
+        process.request("POST", "/v1/sys/mounts/kv", &token, &mount).await?;
+        for n in 0..KEYS {
+            process.request("PUT", &format!("/v1/kv/data/k{n}"), &token, &secret(VALUE)).await?;
         }
-        Ok(Prepared { label, running, token })
+        Ok(TestServer { label, process, token })
     }
 
     /// Starts a server. Also returns its configuration file, with which it can be started again.
@@ -149,7 +150,7 @@ impl Bench {
         binary: &Path,
         storage: &str,
         secure: bool,
-    ) -> Result<(Running, PathBuf)> {
+    ) -> Result<(ServerProcess, PathBuf)> {
         let address = free_address()?;
         let folder = self.folder.display();
         let tls = if secure {
@@ -166,48 +167,52 @@ impl Bench {
         );
         let file = self.folder.join(format!("{}.hcl", address.port()));
         fs::write(&file, config).map_err(Error::io("writing a configuration"))?;
-        let target =
-            HttpTarget::new(&address.to_string(), secure.then(|| self.folder.join("cert.pem")))?;
-        Ok((self.again(binary, &file, target).await?, file))
+        let target = HttpTarget { address, ca: secure.then(|| self.folder.join("cert.pem")) };
+        Ok((self.launch(binary, &file, target).await?, file))
     }
 
-    async fn again(&self, binary: &Path, config: &Path, target: HttpTarget) -> Result<Running> {
+    async fn launch(
+        &self,
+        binary: &Path,
+        config: &Path,
+        target: HttpTarget,
+    ) -> Result<ServerProcess> {
         let mut command = pinned(SERVER_CORE, binary);
         command.arg("server").arg(format!("-config={}", config.display()));
-        Running::start(command, target, &config.with_extension("log")).await
+        ServerProcess::start(command, target, &config.with_extension("log")).await
     }
 
     /// Benchmarks servers against a minimal HTTP server, which only repeats a response recorded
     /// from the first server.
     async fn compare_with_bare(
         &mut self,
-        servers: &[Prepared],
+        servers: &[TestServer],
         load: &str,
         method: &str,
     ) -> Result<()> {
         let Some(server) = servers.first() else { return Ok(()) };
         let body = if method == "PUT" { secret(VALUE) } else { String::new() };
-        let answer = server.running.request(method, "/v1/kv/data/k0", &server.token, &body).await?;
+        let answer = server.process.request(method, "/v1/kv/data/k0", &server.token, &body).await?;
         let file = self.folder.join("answer");
         fs::write(&file, answer).map_err(Error::io("writing an answer"))?;
         let address = free_address()?;
         let mut command = pinned(SERVER_CORE, &self.programs.join("bare"));
         command.args(["--address", &address.to_string()]).arg("--body").arg(&file);
-        if server.running.target.ca.is_some() {
+        if server.process.target.ca.is_some() {
             command.arg("--cert").arg(self.folder.join("cert.pem"));
             command.arg("--key").arg(self.folder.join("key.pem"));
         }
-        let target = HttpTarget::new(&address.to_string(), server.running.target.ca.clone())?;
-        let running = Running::start(command, target, &self.folder.join("bare.log")).await?;
-        let bare = Prepared { label: "bare", running, token: server.token.clone() };
+        let target = HttpTarget { address, ca: server.process.target.ca.clone() };
+        let process = ServerProcess::start(command, target, &self.folder.join("bare.log")).await?;
+        let bare = TestServer { label: "bare", process, token: server.token.clone() };
         self.compare(&std::iter::once(&bare).chain(servers).collect::<Vec<_>>(), load, method).await
     }
 
     /// Sends the same load to the servers in turns. The first server is the baseline.
-    async fn compare(&mut self, servers: &[&Prepared], load: &str, method: &str) -> Result<()> {
+    async fn compare(&mut self, servers: &[&TestServer], load: &str, method: &str) -> Result<()> {
         let mut measured = Vec::new();
         for server in servers {
-            measured.push((server, server.running.processor_time()?, Vec::new()));
+            measured.push((server, server.process.processor_time()?, Vec::new()));
         }
         for _ in 0..self.seconds * ROUNDS_PER_SECOND {
             for (server, _, rounds) in &mut measured {
@@ -219,34 +224,34 @@ impl Bench {
             let rates: f64 = rounds.iter().map(|round| round.per_second).sum();
             // The warm-up of each round also uses processor time, and adds a tenth.
             let responses = rates / f64::from(ROUNDS_PER_SECOND) * 1.1;
-            let processor = (server.running.processor_time()? - before) * 1e6 / responses;
+            let processor = (server.process.processor_time()? - before) * 1e6 / responses;
             rows.push(Row { name: format!("{}, {load}", server.label), rounds, processor });
         }
         self.report.comparisons.push(rows);
         Ok(())
     }
 
-    async fn round(&self, server: &Prepared, method: &str) -> Result<LoadOutcome> {
+    async fn round(&self, server: &TestServer, method: &str) -> Result<LoadOutcome> {
         let seconds = 1.0 / f64::from(ROUNDS_PER_SECOND);
         let mut command = pinned(LOAD_CORE, &self.programs.join("load"));
         command
-            .args(["--address", &server.running.target.address.to_string()])
-            .args(["--method", method, "--path", "/v1/kv/data/k{n}", "--keys", KEYS])
+            .args(["--address", &server.process.target.address.to_string()])
+            .args(["--method", method, "--path", "/v1/kv/data/k{n}", "--keys", &KEYS.to_string()])
             .args(["--token", &server.token, "--seconds", &seconds.to_string()])
             .args(["--connections", &self.connections]);
         if method == "PUT" {
             command.args(["--body", &secret(VALUE)]);
         }
-        if let Some(ca) = &server.running.target.ca {
+        if let Some(ca) = &server.process.target.ca {
             command.arg("--ca").arg(ca);
         }
-        outcome(command).await
+        run_load(command).await
     }
 
-    async fn audit(&self, server: &Prepared) -> Result<()> {
+    async fn audit(&self, server: &TestServer) -> Result<()> {
         let path = self.folder.join(format!("{}-audit.log", server.label));
         let device = json!({"type": "file", "options": {"file_path": path}}).to_string();
-        server.running.request("PUT", "/v1/sys/audit/file", &server.token, &device).await?;
+        server.process.request("PUT", "/v1/sys/audit/file", &server.token, &device).await?;
         Ok(())
     }
 
@@ -254,23 +259,23 @@ impl Bench {
     async fn start_time(&mut self, label: &str, binary: &Path) -> Result<()> {
         let data = self.folder.join(format!("{label}-data"));
         let storage = format!("storage \"file\" {{ path = {data:?} }}\n{STATIC_SEAL}");
-        let (running, config) = self.start(binary, &storage, false).await?;
-        running.json("PUT", "/v1/sys/init", "", "{}").await?;
-        running.wait_active().await?;
-        let target = running.target.clone();
-        drop(running);
+        let (process, config) = self.start(binary, &storage, false).await?;
+        process.json("PUT", "/v1/sys/init", "", "{}").await?;
+        process.wait_active().await?;
+        let target = process.target.clone();
+        drop(process);
         let start = Instant::now();
-        let running = self.again(binary, &config, target).await?;
-        running.wait_active().await?;
+        let process = self.launch(binary, &config, target).await?;
+        process.wait_active().await?;
         let millis = start.elapsed().as_secs_f64() * 1000.0;
         self.report.figures.push((format!("{label}: start to unsealed"), millis, "ms"));
         Ok(())
     }
 }
 
-async fn outcome(mut command: Command) -> Result<LoadOutcome> {
-    let running = tokio::task::spawn_blocking(move || command.output());
-    let output = running.await.map_err(|error| Error::Unexpected(error.to_string()))?;
+async fn run_load(mut command: Command) -> Result<LoadOutcome> {
+    let task = tokio::task::spawn_blocking(move || command.output());
+    let output = task.await.map_err(Error::unexpected)?;
     let output = output.map_err(Error::io("starting the load"))?;
     serde_json::from_slice(&output.stdout).map_err(|_| {
         Error::Unexpected(format!(

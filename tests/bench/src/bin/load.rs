@@ -25,7 +25,7 @@ fn main() -> Result<()> {
     let load = load(&Args::parse(&OPTIONS)?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let outcome = runtime.map_err(Error::io("starting"))?.block_on(load.run())?;
-    let line = serde_json::to_string(&outcome).map_err(|e| Error::Unexpected(e.to_string()))?;
+    let line = serde_json::to_string(&outcome).map_err(Error::unexpected)?;
     writeln!(std::io::stdout(), "{line}").map_err(Error::io("writing"))
 }
 

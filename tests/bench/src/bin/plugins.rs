@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bench::{Args, Error, Result};
+use bench::{Args, Error, Result, process::resident};
 use bytes::Bytes;
 use plugin_api::{Op, Provider, Settings, Storage, digest};
 use plugin_host::{PluginLimits, PluginSpec, ProviderKind, load};
@@ -42,24 +42,24 @@ fn main() -> Result<()> {
     let runtime = runtime.map_err(Error::io("starting"))?;
     let work = runtime.spawn(async move { run(&args).await });
     let done = runtime.block_on(work);
-    done.map_err(|error| Error::Unexpected(error.to_string()))?
+    done.map_err(Error::unexpected)?
 }
 
 async fn run(args: &Args) -> Result<()> {
-    let rounds: u32 = args.text("rounds").and_then(|text| text.parse().ok()).unwrap_or(20);
+    let rounds: u32 = args.number("rounds", 20)?;
     let (library, component) = (args.required("library")?, args.required("component")?);
-    let native = load(&spec(Path::new(library))?).map_err(unexpected)?;
+    let native = load(&spec(Path::new(library))?).map_err(Error::unexpected)?;
     let mut loading = Vec::new();
     for _ in 0..5 {
         let start = Instant::now();
-        load(&spec(Path::new(component))?).map_err(unexpected)?;
+        load(&spec(Path::new(component))?).map_err(Error::unexpected)?;
         loading.push(start.elapsed());
     }
-    let wasm = load(&spec(Path::new(component))?).map_err(unexpected)?;
+    let wasm = load(&spec(Path::new(component))?).map_err(Error::unexpected)?;
     let mut forms = [
-        form("bundled", opened(&storage_rust_mem::Plugin).await?).await?,
-        form("native", opened(native.provider.as_ref()).await?).await?,
-        form("WASM", opened(wasm.provider.as_ref()).await?).await?,
+        form("bundled", open_storage(&storage_rust_mem::Plugin).await?).await?,
+        form("native", open_storage(native.provider.as_ref()).await?).await?,
+        form("WASM", open_storage(wasm.provider.as_ref()).await?).await?,
     ];
     for round in 0..=rounds {
         for form in &mut forms {
@@ -89,15 +89,15 @@ fn spec(path: &Path) -> Result<PluginSpec> {
     })
 }
 
-async fn opened(provider: &dyn Provider) -> Result<Arc<dyn Storage>> {
-    let opened = provider.open(Settings::new(BTreeMap::new())).await.map_err(unexpected)?;
+async fn open_storage(provider: &dyn Provider) -> Result<Arc<dyn Storage>> {
+    let opened = provider.open(Settings::new(BTreeMap::new())).await.map_err(Error::unexpected)?;
     opened.storage.ok_or_else(|| Error::Unexpected("the plugin is not a storage".to_owned()))
 }
 
 async fn form(name: &'static str, storage: Arc<dyn Storage>) -> Result<Form> {
     for number in 0..100 {
         let value = Bytes::from(vec![7; VALUE]);
-        storage.put(op(), &key(number), value).await.map_err(unexpected)?;
+        storage.put(op(), &key(number), value).await.map_err(Error::unexpected)?;
     }
     Ok(Form { name, storage, rounds: Vec::new() })
 }
@@ -108,7 +108,7 @@ async fn measure(storage: &dyn Storage) -> Result<Duration> {
     let op = op();
     let start = Instant::now();
     for key in keys.iter().cycle().take(CALLS as usize) {
-        let entry = storage.get(op, key).await.map_err(unexpected)?;
+        let entry = storage.get(op, key).await.map_err(Error::unexpected)?;
         if entry.map(|entry| entry.value.len()) != Some(VALUE) {
             return Err(Error::Unexpected(format!("{key}: the storage returned another value")));
         }
@@ -119,40 +119,30 @@ async fn measure(storage: &dyn Storage) -> Result<Duration> {
 /// Returns the resident memory per plugin instance after one call, in MiB.
 async fn memory(provider: &dyn Provider) -> Result<f64> {
     let mut all = Vec::with_capacity(INSTANCES);
-    let before = resident()?;
+    let before = resident(std::process::id())?;
     for _ in 0..INSTANCES {
-        let storage = opened(provider).await?;
-        storage.get(op(), "a").await.map_err(unexpected)?;
+        let storage = open_storage(provider).await?;
+        storage.get(op(), "a").await.map_err(Error::unexpected)?;
         all.push(storage);
     }
-    let after = resident()?;
+    let after = resident(std::process::id())?;
     for storage in all {
-        storage.close().await.map_err(unexpected)?;
+        storage.close().await.map_err(Error::unexpected)?;
     }
     Ok((after - before) / INSTANCES as f64)
-}
-
-/// Returns the resident memory of this process, in MiB.
-fn resident() -> Result<f64> {
-    let status = fs::read_to_string("/proc/self/status").map_err(Error::io("reading /proc"))?;
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let number = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
-    let number = number.ok_or_else(|| Error::Unexpected("/proc has no VmRSS".to_owned()))?;
-    Ok(number / 1024.0)
 }
 
 fn show(forms: &[Form], loading: Duration, memory: f64) -> Result<()> {
     use std::io::Write as _;
     let mut out = std::io::stdout().lock();
-    let nanoseconds = |time: Duration| time.as_nanos();
     let bundled = forms.first().map(|form| best(&form.rounds)).unwrap_or_default();
     let mut text = String::from(
         "\n| get of 1 KiB | ns/call, best round | median round | over bundled |\n|---|--:|--:|--:|\n",
     );
     for form in forms {
         let (best, median) = (best(&form.rounds), median(&form.rounds));
-        let over = nanoseconds(best.saturating_sub(bundled));
-        let (best, median) = (nanoseconds(best), nanoseconds(median));
+        let over = best.saturating_sub(bundled).as_nanos();
+        let (best, median) = (best.as_nanos(), median.as_nanos());
         text.push_str(&format!("| {} | {best} | {median} | {over} |\n", form.name));
     }
     let loading = loading.as_secs_f64() * 1_000.0;
@@ -179,8 +169,4 @@ fn key(number: u32) -> String {
 
 fn op() -> Op {
     Op::within(Duration::from_secs(600))
-}
-
-fn unexpected(error: impl std::fmt::Display) -> Error {
-    Error::Unexpected(error.to_string())
 }

@@ -61,8 +61,8 @@ async fn an_allowed_audit_device_stays_in_its_folder() {
     assert_eq!(mode & 0o111, 0, "{mode:o}");
 }
 
-/// CVE-2026-93333 (HCSEC-2026-57): the prefix of an audit device was written as it was given, so
-/// that whoever may create devices could write records of things that never happened.
+/// CVE-2026-93333 (HCSEC-2026-57): the prefix of an audit device was written as it was given. So a
+/// user who may create devices could forge audit records.
 #[tokio::test]
 async fn an_audit_device_takes_no_prefix() {
     let (server, root, _keys) = TestServer::unsealed(WITH_DEVICES).await;
@@ -177,8 +177,8 @@ async fn an_audit_log_hashes_values_of_every_type() {
 }
 
 /// CVE-2025-4166 (HCSEC-2025-09), CVE-2025-52893 (GHSA-8f5r-8cmq-7fmq), CVE-2026-115358
-/// (GHSA-8xxq-mq9m-xmhw): the error about a value of a wrong type repeated the value, and so wrote
-/// it to the log of the server and to audit logs.
+/// (GHSA-8xxq-mq9m-xmhw): the error about a value of a wrong type repeated the value. So the value
+/// appeared in the log of the server and to audit logs.
 #[tokio::test]
 async fn logs_do_not_repeat_malformed_values() {
     let shared = Shared::get().await;

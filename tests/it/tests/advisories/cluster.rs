@@ -12,7 +12,7 @@ use tokio::{
 use super::raw;
 use crate::{
     cluster::{nodes::Cluster, raft::RaftSettings},
-    support::{TestServer, free_address},
+    support::{TestServer, cluster_listener, free_address},
 };
 
 const SECRET: &str = "text-that-must-stay-secret";
@@ -43,7 +43,7 @@ async fn a_joining_node_sends_no_credential_of_its_environment() {
     let names = ["STRONGROOM_TOKEN", "VAULT_TOKEN", "AWS_ACCESS_KEY_ID", "AWS_SESSION_TOKEN"];
     let variables = names.map(|name| (name, SECRET.to_owned())).into();
     let storage = r#"storage "raft" { path = "{folder}/data" }"#;
-    let listener = format!(" cluster_address = \"{}\"\n", free_address());
+    let listener = cluster_listener();
     let server = TestServer::launch_at(free_address(), storage, &listener, variables);
     server.ready().await;
     let attacker = TcpListener::bind("127.0.0.1:0").await.unwrap();

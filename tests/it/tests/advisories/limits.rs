@@ -1,11 +1,11 @@
-//! Requests that cost the server far more than their sender.
+//! Denial-of-service attacks: requests that cost the server far more than they cost the client.
 
 use std::time::{Duration, Instant};
 
 use super::{Shared, raw, raw_bytes};
 
 /// Time limit for refusing a request that exceeds a limit, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REFUSAL_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Checks that a request body over the size limit is refused before it arrives.
 ///
@@ -20,7 +20,7 @@ async fn a_body_over_the_limit_is_refused_before_it_arrives() {
         let head = format!("{line} HTTP/1.1\r\nHost: a\r\nContent-Length: 99999999999\r\n\r\n");
         let reply = raw_bytes(&shared.server, head.as_bytes()).await;
         assert_eq!(reply.status, 413, "{line}: {reply:?}");
-        assert!(start.elapsed() < PATIENCE, "{line} took {:?}", start.elapsed());
+        assert!(start.elapsed() < REFUSAL_TIME_MAX, "{line} took {:?}", start.elapsed());
     }
 }
 
@@ -46,7 +46,7 @@ async fn json_that_needs_much_memory_is_refused() {
             let start = Instant::now();
             let reply = raw(&shared.server, &format!("PUT /v1/{path} HTTP/1.1"), &body).await;
             assert_eq!(reply.status, 400, "{name} to {path}: {reply:?}");
-            assert!(start.elapsed() < PATIENCE, "{name} took {:?}", start.elapsed());
+            assert!(start.elapsed() < REFUSAL_TIME_MAX, "{name} took {:?}", start.elapsed());
         }
     }
     assert!(shared.root.read("auth/token/lookup-self").await.unwrap().is_some());

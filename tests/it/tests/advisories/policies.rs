@@ -1,4 +1,4 @@
-//! Ways around a policy that denies.
+//! Attacks that try to bypass the deny rules of policies.
 
 use serde_json::json;
 
@@ -112,7 +112,7 @@ async fn a_denied_name_is_denied_in_any_spelling() {
     "#;
     let token = shared.token_with("policy-writer", policy).await;
     let body = r#"{"policy": "path \"*\" { capabilities = [\"sudo\"] }"}"#;
-    // The last one begins with the Kelvin sign, whose lower case is the letter k.
+    // The last name begins with the Kelvin sign, whose lower case is the letter k.
     for name in ["keeper", "KEEPER", "Keeper", "%4beeper", "keeper/", "%E2%84%AAeeper"] {
         for folder in ["sys/policies/acl", "sys/policy"] {
             for (method, body) in [("GET", ""), ("PUT", body), ("DELETE", "")] {
@@ -236,7 +236,7 @@ async fn a_path_with_dots_does_not_leave_its_folder() {
             format!("DELETE /v1/climbed/data/{way}"),
             format!("DELETE /v1/climbed/metadata/{way}"),
         ] {
-            // Some of these are names like any other, below the folder of the user.
+            // Some of these paths are valid names below the user's folder.
             let reply = shared.send(&token, &line, "").await;
             assert!(reply.status < 500, "{line}: {reply:?}");
             assert!(!reply.text.contains("top-secret"), "{line}: {reply:?}");

@@ -1,4 +1,4 @@
-//! Endpoints that give or take more than they should, and those that must not exist.
+//! Attacks through endpoints that reveal or accept too much, or that must not exist.
 
 use std::{
     fs::{self, File},
@@ -83,7 +83,7 @@ async fn keys_that_cannot_be_audited_are_withheld() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("audit");
     assert!(Command::new("mkfifo").arg(&path).status().unwrap().success());
-    // With both rights, this call does not wait for the server.
+    // Opening a pipe for both reading and writing does not wait for the server.
     let open = || BufReader::new(File::options().read(true).write(true).open(&path).unwrap());
     let mut log = open();
     let device = format!("audit \"file\" \"a\" {{ options {{ file_path = {path:?} }} }}\n");

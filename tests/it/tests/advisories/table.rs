@@ -1,4 +1,4 @@
-//! Keeps `README.md` in step with the tests.
+//! Checks that the table of advisories in `README.md` matches the tests.
 
 use std::collections::BTreeSet;
 

@@ -10,10 +10,10 @@ use futures_util::future::join_all;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
-use super::{kms::Kms, recovery};
+use super::kms::Kms;
 use crate::{
     life::certificate,
-    support::{TestServer, free_address},
+    support::{TestServer, free_address, one_recovery_key},
 };
 
 const NODES: usize = 3;
@@ -38,12 +38,12 @@ async fn check(kms: &Kms) {
     for node in &nodes {
         node.ready().await;
     }
-    let keys = nodes[0].client(None).init(&recovery()).await.unwrap();
+    let keys = nodes[0].client(None).init(&one_recovery_key()).await.unwrap();
     assert_eq!((keys.keys.len(), keys.recovery_keys.len()), (0, 1));
-    unsealed(&nodes).await;
+    wait_until_unsealed(&nodes).await;
 
     restart(&mut nodes);
-    unsealed(&nodes).await;
+    wait_until_unsealed(&nodes).await;
 
     kms.link.down();
     restart(&mut nodes);
@@ -53,7 +53,7 @@ async fn check(kms: &Kms) {
     sleep(OUTAGE).await;
     kms.link.pass();
     let start = Instant::now();
-    unsealed(&nodes).await;
+    wait_until_unsealed(&nodes).await;
     println!("one node is active {:.0?} after the end of the outage", start.elapsed());
 }
 
@@ -104,7 +104,7 @@ fn restart(nodes: &mut [TestServer]) {
 }
 
 /// Waits until all nodes are unsealed, and one of them is active.
-async fn unsealed(nodes: &[TestServer]) {
+async fn wait_until_unsealed(nodes: &[TestServer]) {
     let is_unsealed =
         async |client: &Client| client.seal_status().await.is_ok_and(|status| !status.sealed);
     join_all(nodes.iter().map(|node| node.until("unseal itself", &is_unsealed))).await;

@@ -3,8 +3,8 @@
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
 
-use super::{kms::Kms, recovery};
-use crate::support::{FILE, TestServer, free_address};
+use super::kms::Kms;
+use crate::support::{FILE, TestServer, free_address, one_recovery_key};
 
 const SECRET: &str = "canary-client-secret-3f7a";
 
@@ -19,7 +19,7 @@ async fn each_fault_of_a_kms_is_logged_with_its_cause() {
     let text = format!("{FILE}{seal}");
     let server = TestServer::launch_at(free_address(), &text, "", kms.variables.clone());
     server.ready().await;
-    let keys = server.client(None).init(&recovery()).await.unwrap();
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
     server.active().await;
     let root = server.client(Some(&keys.root_token));
 
@@ -40,12 +40,12 @@ async fn each_fault_of_a_kms_is_logged_with_its_cause() {
         ("PATCH", disabled(true), disabled(false), "not allowed on a disabled key"),
     ] {
         kms.change(method, &begin);
-        works(&server, false, cause).await;
+        wait_for_health(&server, false, cause).await;
         kms.change(method, &end);
-        works(&server, true, cause).await;
+        wait_for_health(&server, true, cause).await;
     }
     kms.link.down();
-    works(&server, false, "vault-kv-0000-autounseal").await;
+    wait_for_health(&server, false, "vault-kv-0000-autounseal").await;
     // The server continues to work.
     let health = root.health().await.unwrap();
     assert_eq!(health.status.as_u16(), 200);
@@ -55,7 +55,7 @@ async fn each_fault_of_a_kms_is_logged_with_its_cause() {
         assert!(metrics.contains(name), "{name}\n{metrics}");
     }
     kms.link.pass();
-    works(&server, true, "the end").await;
+    wait_for_health(&server, true, "the end").await;
 
     let sanitized = root.send(&ApiRequest::get("sys/config/state/sanitized")).await.unwrap().text;
     assert!(sanitized.contains("azurekeyvault") && !sanitized.contains(SECRET), "{sanitized}");
@@ -64,8 +64,8 @@ async fn each_fault_of_a_kms_is_logged_with_its_cause() {
 
 /// Waits until the server reports whether its seal works, and until the log tells the same. For a
 /// fault, the log must name the seal, the key and the cause.
-async fn works(server: &TestServer, is_expected: bool, cause: &str) {
-    let expected = if is_expected {
+async fn wait_for_health(server: &TestServer, is_healthy: bool, cause: &str) {
+    let expected = if is_healthy {
         vec!["works again"]
     } else {
         vec!["does not work", "key \"vault-kv-0000-autounseal\"", cause]
@@ -77,7 +77,7 @@ async fn works(server: &TestServer, is_expected: bool, cause: &str) {
         let log = server.log();
         let line = log.lines().rfind(|line| line.contains("the seal \"azurekeyvault\""));
         let line = line.unwrap_or_default();
-        status["healthy"] == is_expected && expected.iter().all(|text| line.contains(text))
+        status["healthy"] == is_healthy && expected.iter().all(|text| line.contains(text))
     };
     server.until(&format!("report {expected:?} ({cause})"), reports).await;
 }

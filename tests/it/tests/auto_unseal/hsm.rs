@@ -4,8 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use tempfile::TempDir;
 
-use super::recovery;
-use crate::support::{FILE, TestServer, Variables, free_address};
+use crate::support::{FILE, TestServer, Variables, free_address, one_recovery_key};
 
 const TOKEN: &str = "token of the tests";
 const PIN: &str = "the-pin-of-the-tests";
@@ -26,7 +25,7 @@ async fn a_server_unseals_itself_with_an_hsm() {
     let text = format!("{FILE}{STANZA}");
     let mut server = TestServer::launch_at(free_address(), &text, "", variables);
     server.ready().await;
-    server.client(None).init(&recovery()).await.unwrap();
+    server.client(None).init(&one_recovery_key()).await.unwrap();
     server.active().await;
     // SoftHSM writes to its token at each login. A kill at this moment would destroy the token.
     server.restart().await;

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf};
 use serde_json::json;
 
 use super::{Case, Terminal, fails, ok};
-use crate::support::{TestServer, free_address};
+use crate::support::{TestServer, cluster_listener};
 
 const STORAGE: &str = "storage \"raft\" {\n path = \"{folder}/data\"\n node_id = \"node-1\"\n}\n";
 
@@ -34,14 +34,16 @@ const COMMANDS: &[Case] = &[
 
 #[tokio::test]
 async fn operators_manage_members_and_snapshots() {
-    let listener = || format!(" cluster_address = \"{}\"\n", free_address());
-    let (server, root, keys) = TestServer::unsealed_with_listener(STORAGE, &listener()).await;
+    let (server, root, keys) =
+        TestServer::unsealed_with_listener(STORAGE, &cluster_listener()).await;
     let terminal = Terminal::new(&server.url(), &keys.root_token);
     terminal.check(COMMANDS);
 
-    // Another cluster accepts the snapshot only with force, and then needs the keys of the first one.
+    // Another cluster accepts the snapshot only with force, and then needs the keys of the first
+    // cluster.
     let archive = terminal.home.path().join("a.snap").display().to_string();
-    let (other, _root, others) = TestServer::unsealed_with_listener(STORAGE, &listener()).await;
+    let (other, _root, others) =
+        TestServer::unsealed_with_listener(STORAGE, &cluster_listener()).await;
     let at_other = Terminal::new(&other.url(), &others.root_token);
     let refused = at_other.run(&format!("operator raft snapshot restore {archive}"), "");
     let reason = String::from_utf8_lossy(&refused.stderr).into_owned();

@@ -4,12 +4,12 @@ use std::{
     fs,
     io::{BufRead, BufReader},
     net::TcpListener,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
 use super::{Terminal, fails, ok};
-use crate::support::{binary, free_address};
+use crate::support::{KillOnDrop, binary, free_address};
 
 const LISTENER: &str = "listener \"tcp\" { address = \"127.0.0.1:0\" tls_disable = true }\n";
 /// Timeout for responses of the server.
@@ -17,14 +17,14 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Checks that the server refuses a configuration with a single error message that contains these
 /// texts.
-fn refused(config: &str, pieces: &[&str]) {
+fn refused(config: &str, fragments: &[&str]) {
     let terminal = Terminal::new("http://127.0.0.1:9", "");
-    fs::write(terminal.home.path().join("c.hcl"), terminal.filled(config)).unwrap();
+    fs::write(terminal.home.path().join("c.hcl"), terminal.expand(config)).unwrap();
     let output = terminal.run("server -config={home}/c.hcl", "");
     let error = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{config}\n{error}");
     assert_eq!(error.lines().count(), 1, "{config}\n{error}");
-    assert_eq!(terminal.mismatch(&error, pieces), None, "{config}\n{error}");
+    assert_eq!(terminal.mismatch(&error, fragments), None, "{config}\n{error}");
 }
 
 #[test]
@@ -77,8 +77,9 @@ fn an_invalid_command_line_is_one_error_line() {
     let terminal = Terminal::new("http://127.0.0.1:9", "");
     let output = terminal.run(&dev, "");
     assert_eq!(output.status.code(), Some(1));
-    let pieces = ["-dev-listen-address: another process uses 127.0.0.1:", "give another address"];
-    assert_eq!(terminal.mismatch(&String::from_utf8_lossy(&output.stderr), &pieces), None);
+    let fragments =
+        ["-dev-listen-address: another process uses 127.0.0.1:", "give another address"];
+    assert_eq!(terminal.mismatch(&String::from_utf8_lossy(&output.stderr), &fragments), None);
     terminal.check(&[
         fails(1, "server", &["A configuration is needed: -config=FILE"]),
         fails(1, "server x", &["Too many arguments"]),
@@ -102,16 +103,6 @@ fn an_invalid_command_line_is_one_error_line() {
     ]);
 }
 
-/// Process that is killed when the test ends.
-struct KilledOnDrop(Child);
-
-impl Drop for KilledOnDrop {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[test]
 fn a_dev_server_with_tls_prints_its_authority() {
     let free = free_address();
@@ -120,7 +111,7 @@ fn a_dev_server_with_tls_prints_its_authority() {
     command.env_clear().env("HOME", terminal.home.path()).env("TMPDIR", terminal.home.path());
     command.args(["server", "-dev-tls", "-dev-root-token-id=root", "-log-level=error"]);
     command.arg(format!("-dev-listen-address={free}")).stdout(Stdio::piped());
-    let mut server = KilledOnDrop(command.spawn().unwrap());
+    let mut server = KillOnDrop(command.spawn().unwrap());
     let printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
     let line = printed.map(Result::unwrap).find(|line| line.contains("STRONGROOM_CACERT"));
     let line = line.expect("the server prints it");

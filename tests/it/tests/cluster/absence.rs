@@ -40,7 +40,7 @@ async fn a_node_gets_a_snapshot_after_a_long_absence() {
         cluster.pause(start, "the first log entries are not deleted").await;
     }
 
-    cluster.revive(absent).await;
+    cluster.restart(absent).await;
     // From now on, the returned node must confirm each write.
     cluster.kill(other);
     let (start, last) = (Instant::now(), json!({"data": {"value": "last"}}));

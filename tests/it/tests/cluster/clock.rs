@@ -30,9 +30,9 @@ async fn a_cluster_starts_after_a_year() {
         ]);
     }
     for number in ALL {
-        cluster.revive(number).await;
+        cluster.restart(number).await;
     }
-    cluster.answers().await;
+    cluster.wait_until_serving().await;
 
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     for node in cluster.nodes() {
@@ -49,6 +49,6 @@ async fn a_cluster_starts_after_a_year() {
     let new = cluster.step_down().await;
     cluster[new].root.write("kv/data/a", &json!({"data": {"value": "new"}})).await.unwrap();
     cluster.all_vote().await;
-    // A process that is killed leaves shared memory of this library behind.
+    // SIGKILL would leave the shared memory of libfaketime behind.
     cluster.end("TERM", &ALL);
 }

@@ -64,7 +64,7 @@ impl Fault {
             Self::Kill => {
                 cluster.kill(active);
                 cluster.active_except(active).await;
-                cluster.revive(active).await;
+                cluster.restart(active).await;
             }
             Self::Pause => {
                 cluster[active].server.suspend().await;
@@ -85,6 +85,6 @@ impl Fault {
                 cluster.reconnect();
             }
         }
-        cluster.answers().await;
+        cluster.wait_until_serving().await;
     }
 }

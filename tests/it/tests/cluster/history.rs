@@ -2,7 +2,7 @@
 //!
 //! Each write of a secret gets the next version number, and a deletion hides the newest version. So
 //! the states of a secret have a known order: version 1, version 1 deleted, version 2, and so on.
-//! A history is linearizable if no operation has seen a state before one that an earlier operation
+//! A history is linearizable if no operation has seen an older state than an earlier operation
 //! has seen. This check takes little time, however long the history is.
 
 use std::{collections::BTreeMap, fmt};
@@ -116,7 +116,7 @@ fn states_before(events: &[Event]) -> Vec<State> {
         let seen = match events[number].outcome {
             Outcome::Read { version, value: None } if version > 0 => 2 * version + 1,
             Outcome::Read { version, .. } | Outcome::Written { version, .. } => 2 * version,
-            // The version that was the newest one at the begin is now deleted or replaced.
+            // The version that was the newest one at the start is now deleted or replaced.
             Outcome::Deleted if before[number] > 0 => before[number] | 1,
             _ => 0,
         };

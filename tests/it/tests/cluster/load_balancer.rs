@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
@@ -19,7 +19,7 @@ use super::{
     nodes::{Cluster, NODES},
     store::StoreKind,
 };
-use crate::support::free_address;
+use crate::support::{KillOnDrop, free_address};
 
 /// Load balancer health check for clients that may use any unsealed node.
 const ANY_NODE: &str = "/v1/sys/health?standbyok=true";
@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// A load balancer with an address for each probe. Dropping it ends its process.
 pub(crate) struct LoadBalancer {
-    process: Child,
+    _process: KillOnDrop,
     /// Temporary folder with the load balancer's configuration.
     _folder: TempDir,
     /// Load balancer address that leads to any unsealed node.
@@ -66,14 +66,7 @@ impl LoadBalancer {
         command.args(["-db", "-q", "-f"]).arg(&file).stdout(Stdio::null()).stderr(Stdio::null());
         let process =
             command.spawn().expect("haproxy is missing; install it with `tests/run tools`");
-        Self { process, _folder: folder, any_node, active_node }
-    }
-}
-
-impl Drop for LoadBalancer {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        Self { _process: KillOnDrop(process), _folder: folder, any_node, active_node }
     }
 }
 
@@ -111,8 +104,8 @@ async fn check(mut cluster: Cluster) {
         let before = count.load(SeqCst);
         cluster.kill(number);
         cluster.active_except(number).await;
-        cluster.revive(number).await;
-        cluster.answers().await;
+        cluster.restart(number).await;
+        cluster.wait_until_serving().await;
         reach_active_node(&active_node).await;
         assert!(count.load(SeqCst) > before || !using.is_finished());
     }

@@ -1,5 +1,5 @@
-//! Test of a Raft cluster that has lost the majority of its nodes for good. An operator recovers it with
-//! the file `peers.json`.
+//! Test of a Raft cluster that has lost the majority of its nodes for good. An operator recovers
+//! it with the file `peers.json`.
 
 use std::{fs, time::Instant};
 
@@ -28,7 +28,7 @@ async fn the_last_node_continues_with_the_file_of_an_operator() {
     assert!(log.contains("peers.json: the cluster has no member \"nobody\""), "{log}");
 
     fs::write(&file, peers.to_string()).unwrap();
-    cluster.revive(last).await;
+    cluster.restart(last).await;
     assert_eq!(cluster.active().await, last);
     let found = cluster[last].root.read("kv/data/a").await.unwrap().unwrap();
     assert_eq!(found.data().unwrap()["data"]["value"], "kept");
@@ -47,5 +47,5 @@ async fn the_last_node_continues_with_the_file_of_an_operator() {
         cluster.unseal(number).await;
     }
     cluster.all_vote().await;
-    cluster.answers().await;
+    cluster.wait_until_serving().await;
 }

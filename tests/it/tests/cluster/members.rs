@@ -49,7 +49,7 @@ async fn no_write_is_lost_with_a_member_of_etcd() {
     is_stopped.store(true, SeqCst);
     let written: Vec<String> = clients.join_all().await.into_iter().flatten().collect();
     assert!(written.len() >= WRITES * cluster.stores.len());
-    cluster.answers().await;
+    cluster.wait_until_serving().await;
     for path in written {
         let found = cluster[0].root.read(&path).await.unwrap();
         assert!(found.is_some(), "the acknowledged write of {path} is lost");

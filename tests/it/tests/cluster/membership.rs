@@ -41,7 +41,7 @@ async fn all_nodes_are_replaced_while_clients_use_the_cluster() {
         }
         cluster.unseal(number).await;
         cluster.all_vote().await;
-        cluster.answers().await;
+        cluster.wait_until_serving().await;
         workload.survive("a replacement").await;
     }
     workload.finish().await;

@@ -37,9 +37,9 @@ async fn a_node_without_the_others_is_not_active() {
             sleep(REQUEST_TIME).await;
         }
         for number in others {
-            cluster.revive(number).await;
+            cluster.restart(number).await;
         }
-        cluster.answers().await;
+        cluster.wait_until_serving().await;
         for node in cluster.nodes() {
             let found = node.root.read("kv/data/a").await.unwrap().unwrap();
             assert_eq!(found.data().unwrap()["data"]["value"], "kept");

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use super::store::{Store, StoreKind};
-use crate::support::{TestServer, free_address};
+use crate::support::{TestServer, create_token, free_address};
 
 /// Usual number of nodes in a cluster.
 pub(crate) const NODES: usize = 3;
@@ -47,7 +47,7 @@ pub(crate) enum Health {
     Active,
     /// The node is a standby or sealed.
     Passive,
-    Silent,
+    Unreachable,
 }
 
 impl Cluster {
@@ -164,7 +164,7 @@ impl Cluster {
     }
 
     /// Waits until all nodes answer a request, each by itself or through the active node.
-    pub(crate) async fn answers(&self) {
+    pub(crate) async fn wait_until_serving(&self) {
         let start = Instant::now();
         for node in &self.nodes {
             while node.root.read("sys/mounts").await.is_err() {
@@ -189,7 +189,7 @@ impl Cluster {
     }
 
     /// Starts a node's process again after its end, and unseals it.
-    pub(crate) async fn revive(&mut self, number: usize) {
+    pub(crate) async fn restart(&mut self, number: usize) {
         self[number].server.start_again().await;
         self.unseal(number).await;
     }
@@ -205,7 +205,7 @@ impl Cluster {
             let all: Vec<usize> = (0..self.nodes.len()).collect();
             self.end("KILL", &all);
             for number in all {
-                self.revive(number).await;
+                self.restart(number).await;
             }
         }
     }
@@ -239,7 +239,7 @@ impl Node {
         match timeout(HEALTH_TIMEOUT, self.root.health()).await {
             Ok(Ok(reply)) if reply.status.as_u16() == 200 => Health::Active,
             Ok(Ok(_)) => Health::Passive,
-            Ok(Err(_)) | Err(_) => Health::Silent,
+            Ok(Err(_)) | Err(_) => Health::Unreachable,
         }
     }
 
@@ -250,8 +250,7 @@ impl Node {
 
     /// Creates a token at this node.
     pub(crate) async fn create_token(&self, parameters: Value) -> String {
-        let reply = self.root.write("auth/token/create", &parameters).await.unwrap();
-        reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned()
+        create_token(&self.root, parameters).await
     }
 }
 

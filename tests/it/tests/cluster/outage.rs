@@ -22,5 +22,5 @@ async fn a_node_is_active_soon_after_an_outage_of_etcd() {
     let start = Instant::now();
     cluster.active().await;
     assert!(start.elapsed() < TAKEOVER_MAX, "{:?}", start.elapsed());
-    cluster.answers().await;
+    cluster.wait_until_serving().await;
 }

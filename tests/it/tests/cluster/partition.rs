@@ -44,7 +44,7 @@ async fn an_isolated_active_node_stops_and_another_one_takes_over() {
     cluster.reconnect();
     let late = late.await.unwrap();
     assert!(late.is_err(), "the write of an isolated node was acknowledged");
-    cluster.answers().await;
+    cluster.wait_until_serving().await;
     for node in cluster.nodes() {
         let secret = node.root.read("kv/data/a").await.unwrap().unwrap();
         let secret = secret.data().unwrap();
@@ -65,7 +65,7 @@ async fn an_isolated_standby_does_not_disturb_the_active_node() {
         sleep(ISOLATED).await;
         assert_ne!(cluster[standby].health().await, Health::Active);
         cluster.reconnect();
-        cluster.answers().await;
+        cluster.wait_until_serving().await;
         // An election begins another activation.
         if before.is_some() && active_since(&cluster[active].root).await == before {
             return;

@@ -61,7 +61,7 @@ async fn a_request_of_an_earlier_activation_writes_nothing() {
 
     // The request must not end the second activation either.
     assert_eq!(cluster[first].health().await, Health::Active);
-    cluster.revive(third).await;
+    cluster.restart(third).await;
     for node in cluster.nodes() {
         let secret = node.root.read("kv/data/a").await.unwrap().unwrap();
         let secret = secret.data().unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::store::{Store, StoreKind};
-use crate::support::{TestServer, free_address};
+use crate::support::{TestServer, cluster_listener};
 
 /// Time between the start of the server and the start of its storage server.
 const DELAY: Duration = Duration::from_secs(2);
@@ -20,7 +20,7 @@ async fn a_server_waits_for_its_store() {
             sleep(DELAY).await;
             store.start_again().await;
         };
-        let listener = format!(" cluster_address = \"{}\"\n", free_address());
+        let listener = cluster_listener();
         let (server, ()) = tokio::join!(TestServer::with_listener(&text, &listener), late);
         assert!(!server.client(None).seal_status().await.unwrap().initialized);
     }

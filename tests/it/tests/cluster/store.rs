@@ -24,8 +24,8 @@ pub(crate) enum StoreKind {
     Postgresql,
 }
 
-/// A running store, or a member of an etcd cluster, with its data in a temporary folder. Dropping it
-/// ends its process.
+/// A running store, or a member of an etcd cluster, with its data in a temporary folder. Dropping
+/// it ends its process.
 pub(crate) struct Store {
     kind: StoreKind,
     folder: TempDir,

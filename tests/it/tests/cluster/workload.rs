@@ -88,8 +88,8 @@ impl Workload {
         workload
     }
 
-    /// Reports whether a test must cause more faults. It causes at least `faults`, and continues for
-    /// `time`, or for the number of seconds in `STRONGROOM_CLUSTER_SECONDS`.
+    /// Reports whether a test must cause more faults. It causes at least `faults`, and continues
+    /// for `time`, or for the number of seconds in `STRONGROOM_CLUSTER_SECONDS`.
     pub(crate) fn needs_faults(&self, faults: usize, time: Duration) -> bool {
         let seconds = std::env::var("STRONGROOM_CLUSTER_SECONDS");
         let time = seconds.map_or(time, |seconds| Duration::from_secs(seconds.parse().unwrap()));

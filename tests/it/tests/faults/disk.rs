@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{holds, mount::Disk, mount_kv, read, write};
+use super::{assert_value, mount::Disk, mount_kv, read, write};
 use crate::support::{FILE, TestServer};
 
 /// Mount option that makes a test file system just large enough for a journal and a small store.
@@ -32,18 +32,18 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
             assert!((500..600).contains(&status), "{path}: {status}");
         }
         assert!(server.log().contains("no space is left for"), "{}", server.log_tail());
-        holds(&root, "kv/before", "1").await;
+        assert_value(&root, "kv/before", "1").await;
         nothing_is_stored(&server, &root).await;
         filler.remove();
         let after = format!("kv/after-{round}");
         assert_eq!(write(&root, &after, json!({"n": "3"})).await, 204);
-        holds(&root, &after, "3").await;
+        assert_value(&root, &after, "3").await;
         nothing_is_stored(&server, &root).await;
     }
     server.restart().await;
     server.unseal(&keys).await;
     for (path, n) in [("kv/before", "1"), ("kv/after-0", "3"), ("kv/after-1", "3")] {
-        holds(&root, path, n).await;
+        assert_value(&root, path, n).await;
     }
     nothing_is_stored(&server, &root).await;
 }
@@ -133,7 +133,7 @@ async fn requests_without_audit_entry_are_refused() {
     );
 
     filler.remove();
-    holds(&root, "kv/a", "1").await;
+    assert_value(&root, "kv/a", "1").await;
     assert_eq!(read(&root, "kv/b").await.0, 404);
     assert_eq!(write(&root, "kv/b", json!({"n": "3"})).await, 204);
     at_most_one_entry_is_incomplete(&disk);

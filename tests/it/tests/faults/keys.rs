@@ -7,13 +7,13 @@ use super::write;
 use crate::support::{FILE, TestServer};
 
 /// Wrong unseal keys with the format of a share: 32 bytes and the x coordinate, in hexadecimal.
-const WRONG: [&str; 3] = [
+const WRONG_KEYS: [&str; 3] = [
     "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f01",
     "202122232425262728292a2b2c2d2e2f303132333435363738393a3b3c3d3e3f02",
     "404142434445464748494a4b4c4d4e4f505152535455565758595a5b5c5d5e5f03",
 ];
 
-async fn sealed() -> (TestServer, Client, InitResult) {
+async fn start_sealed() -> (TestServer, Client, InitResult) {
     let server = TestServer::with_config(FILE).await;
     let client = server.client(None);
     let keys = client.init(&InitRequest::shamir(5, 3)).await.unwrap();
@@ -40,19 +40,19 @@ async fn fails(client: &Client, keys: &[&str]) {
 
 #[tokio::test]
 async fn wrong_keys_leave_no_progress() {
-    let (server, client, keys) = sealed().await;
+    let (server, client, keys) = start_sealed().await;
     let right: Vec<_> = keys.keys.iter().map(String::as_str).collect();
-    fails(&client, &WRONG).await;
-    fails(&client, &[right[0], right[1], WRONG[2]]).await;
-    fails(&client, &[WRONG[0], right[1], right[2]]).await;
+    fails(&client, &WRONG_KEYS).await;
+    fails(&client, &[right[0], right[1], WRONG_KEYS[2]]).await;
+    fails(&client, &[WRONG_KEYS[0], right[1], right[2]]).await;
     server.unseal(&keys).await;
     let log = server.log();
-    assert!(!right.iter().chain(&WRONG).any(|key| log.contains(key)), "a key is in the log");
+    assert!(!right.iter().chain(&WRONG_KEYS).any(|key| log.contains(key)), "a key is in the log");
 }
 
 #[tokio::test]
 async fn invalid_keys_do_not_count() {
-    let (server, client, keys) = sealed().await;
+    let (server, client, keys) = start_sealed().await;
     let first = client.unseal(&keys.keys[0]).await.unwrap();
     for key in ["", "zz", "00", "!", &"ab".repeat(100)] {
         assert_eq!(write(&client, "sys/unseal", json!({ "key": key })).await, 400, "{key:?}");
@@ -69,7 +69,7 @@ async fn invalid_keys_do_not_count() {
 
 #[tokio::test]
 async fn nobody_initializes_twice() {
-    let (server, client, keys) = sealed().await;
+    let (server, client, keys) = start_sealed().await;
     let body = json!({"secret_shares": 1, "secret_threshold": 1});
     assert_eq!(write(&client, "sys/init", body.clone()).await, 400);
     server.unseal(&keys).await;

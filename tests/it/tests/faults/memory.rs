@@ -23,7 +23,7 @@ const OVERLAP: usize = 128;
 const PAGE: usize = 4096;
 
 /// Searches the server's memory for named byte strings, and returns the names of those found.
-fn found<'n>(server: &TestServer, wanted: &[(&'n str, Vec<u8>)]) -> Vec<&'n str> {
+fn search_memory<'n>(server: &TestServer, wanted: &[(&'n str, Vec<u8>)]) -> Vec<&'n str> {
     let open = |name| File::open(server.process().join(name)).unwrap();
     let (memory, pages) = (open("mem"), open("pagemap"));
     let mut found = Vec::new();
@@ -64,7 +64,7 @@ fn is_used(pages: &File, start: u64, length: usize) -> bool {
 }
 
 /// Returns the encodings in which an unseal key may be in memory.
-fn forms(keys: &InitResult) -> Vec<(&'static str, Vec<u8>)> {
+fn encodings(keys: &InitResult) -> Vec<(&'static str, Vec<u8>)> {
     vec![
         ("key in hex", keys.keys[0].clone().into_bytes()),
         ("key in base64", keys.keys_base64[0].clone().into_bytes()),
@@ -74,17 +74,16 @@ fn forms(keys: &InitResult) -> Vec<(&'static str, Vec<u8>)> {
 
 async fn keeps_no_key(server: &TestServer, client: &Client) {
     let keys = client.init(&InitRequest::shamir(1, 1)).await.unwrap();
-    let mut wanted = forms(&keys);
+    let mut wanted = encodings(&keys);
     wanted.push(("root token", keys.root_token.clone().into_bytes()));
     // An HTTP/2 connection, with its buffers, ends a few seconds after its last request.
     let gone = async |when: &str, wanted: &[(&str, Vec<u8>)]| {
-        server
-            .until(&format!("forget the keys {when}"), async |_| found(server, wanted).is_empty())
-            .await;
+        let what = format!("forget the keys {when}");
+        server.until(&what, async |_| search_memory(server, wanted).is_empty()).await;
     };
     gone("after init", &wanted).await;
     server.unseal(&keys).await;
-    let wanted = forms(&keys);
+    let wanted = encodings(&keys);
     gone("after unseal", &wanted).await;
     let root = server.client(Some(&keys.root_token));
     assert_eq!(super::write(&root, "sys/seal", serde_json::json!({})).await, 204);

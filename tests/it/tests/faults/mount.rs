@@ -10,7 +10,7 @@ use std::{
 use tempfile::TempDir;
 
 /// Bytes per write when a file system is filled.
-const PIECE: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 
 /// An in-memory file system in a temporary folder. It is unmounted on drop.
 pub(super) struct Disk {
@@ -59,12 +59,12 @@ impl Disk {
     pub(super) fn fill(&self) -> Filler {
         let path = self.path().join("filler");
         let mut file = fs::File::create(&path).unwrap();
-        let mut piece = vec![0; PIECE];
-        while !piece.is_empty() {
-            match file.write_all(&piece) {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while !chunk.is_empty() {
+            match file.write_all(&chunk) {
                 Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
-                    piece.truncate(piece.len() / 2);
+                    chunk.truncate(chunk.len() / 2);
                 }
                 Err(error) => panic!("{error}"),
             }

@@ -5,8 +5,8 @@ use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 use client::{ApiRequest, Client};
 use serde_json::json;
 
-use super::{holds, mount::Disk, mount_kv, read, write};
-use crate::support::{RAFT, TestServer, free_address};
+use super::{assert_value, mount::Disk, mount_kv, read, write};
+use crate::support::{RAFT, TestServer, cluster_listener};
 
 /// Size of the test file system, which holds the files of the Raft storage and its reserve of 128
 /// MiB.
@@ -15,15 +15,12 @@ const DISK: &str = "size=224m";
 const SECRETS: usize = 40;
 const SECRET_BYTES: usize = 100 << 10;
 
-fn listener() -> String {
-    format!(" cluster_address = \"{}\"\n", free_address())
-}
-
 #[tokio::test]
 async fn a_full_disk_refuses_writes_and_serves_reads() {
     let Some(disk) = Disk::mount(DISK) else { return };
     let config = format!("storage \"raft\" {{ path = \"{}/data\" }}\n", disk.path().display());
-    let (mut server, root, keys) = TestServer::unsealed_with_listener(&config, &listener()).await;
+    let (mut server, root, keys) =
+        TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
     mount_kv(&root).await;
     for number in 0..SECRETS {
         let secret = json!({"n": "x".repeat(SECRET_BYTES)});
@@ -38,7 +35,7 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
             })
             .await;
         is_refused(&root).await;
-        holds(&root, "kv/before", "1").await;
+        assert_value(&root, "kv/before", "1").await;
         assert_eq!(read(&root, "kv/during").await.0, 404);
         filler.remove();
         let after = format!("kv/after-{round}");
@@ -47,7 +44,7 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
                 write(&root, &after, json!({"n": "3"})).await == 204
             })
             .await;
-        holds(&root, &after, "3").await;
+        assert_value(&root, &after, "3").await;
     }
     // A node writes an entry when it becomes active, so it waits for free space.
     let filler = disk.fill();
@@ -57,7 +54,7 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
     filler.remove();
     server.active().await;
     for (path, n) in [("kv/before", "1"), ("kv/after-0", "3"), ("kv/after-1", "3")] {
-        holds(&root, path, n).await;
+        assert_value(&root, path, n).await;
     }
     assert_eq!(read(&root, "kv/during").await.0, 404);
 }
@@ -71,7 +68,8 @@ async fn is_refused(root: &Client) {
 
 #[tokio::test]
 async fn a_damaged_log_stops_the_server_with_the_remedy() {
-    let (mut server, root, _keys) = TestServer::unsealed_with_listener(RAFT, &listener()).await;
+    let (mut server, root, _keys) =
+        TestServer::unsealed_with_listener(RAFT, &cluster_listener()).await;
     mount_kv(&root).await;
     assert!(server.stop().success());
     let mut files: Vec<PathBuf> = fs::read_dir(server.folder().join("data/raft/log"))
@@ -91,7 +89,8 @@ async fn a_damaged_log_stops_the_server_with_the_remedy() {
 
 #[tokio::test]
 async fn a_damaged_database_stops_the_server_with_the_remedy() {
-    let (mut server, root, _keys) = TestServer::unsealed_with_listener(RAFT, &listener()).await;
+    let (mut server, root, _keys) =
+        TestServer::unsealed_with_listener(RAFT, &cluster_listener()).await;
     mount_kv(&root).await;
     assert!(server.stop().success());
     let file = server.folder().join("data/raft/state.redb");

@@ -35,7 +35,7 @@ impl Fixture {
     }
 
     /// Sends `METHOD path` with a body, and checks the status and a part of the response.
-    async fn check(&self, line: &str, body: &str, status: u16, piece: &str) {
+    async fn check(&self, line: &str, body: &str, status: u16, fragment: &str) {
         let head = format!(
             "{line} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: {}\r\n\
              X-Vault-Token: {}\r\n\r\n",
@@ -48,7 +48,7 @@ impl Fixture {
             answer.starts_with(&format!("HTTP/1.1 {status} ")),
             "{line} {shown}: {status}\n{answer}"
         );
-        assert!(answer.contains(piece), "{line} {shown}: {piece:?}\n{answer}");
+        assert!(answer.contains(fragment), "{line} {shown}: {fragment:?}\n{answer}");
     }
 
     /// Checks that nothing was stored below `prefix`, and that the server works.
@@ -64,7 +64,7 @@ impl Fixture {
 async fn invalid_json_bodies() {
     let fixture = Fixture::new().await;
     let eof = "failed to decode JSON input: unexpected EOF";
-    for (body, piece) in [
+    for (body, fragment) in [
         ("{", eof),
         ("{\"data\":", eof),
         ("{\"data\":{\"a\":\"b\"}", eof),
@@ -80,7 +80,7 @@ async fn invalid_json_bodies() {
         ("1e999999", "cannot unmarshal number"),
         ("rubbish", "failed to decode JSON input"),
     ] {
-        fixture.check("PUT /v1/secret/data/a", body, 400, piece).await;
+        fixture.check("PUT /v1/secret/data/a", body, 400, fragment).await;
         fixture.check("PUT /v1/sys/unseal", body, 400, "errors").await;
     }
     fixture.unchanged("secret/metadata").await;
@@ -89,7 +89,7 @@ async fn invalid_json_bodies() {
 #[tokio::test]
 async fn values_of_the_wrong_type() {
     let fixture = Fixture::new().await;
-    for (path, body, piece) in [
+    for (path, body, fragment) in [
         ("secret/data/a", r#"{"data":"text"}"#, "field \\\"data\\\""),
         ("secret/data/a", r#"{"data":[1]}"#, "field \\\"data\\\""),
         ("secret/data/a", r#"{"data":{},"options":{"cas":"x"}}"#, "check-and-set"),
@@ -105,7 +105,7 @@ async fn values_of_the_wrong_type() {
         ("sys/unseal", r#"{"key":5}"#, "errors"),
         ("sys/unseal", r#"{"key":"no key"}"#, "must be a valid hex or base64 string"),
     ] {
-        fixture.check(&format!("PUT /v1/{path}"), body, 400, piece).await;
+        fixture.check(&format!("PUT /v1/{path}"), body, 400, fragment).await;
     }
     fixture.unchanged("secret/metadata").await;
 }

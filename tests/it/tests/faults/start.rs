@@ -27,16 +27,16 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Starts a server with this configuration, and with a listener if it has none. Checks that the
 /// server refuses it with a single error message that contains these texts. `{home}` stands for a
 /// temporary folder.
-pub(super) fn refused(config: &str, pieces: &[&str]) {
-    refused_in(&TempDir::new().unwrap(), config, pieces);
+pub(super) fn refused(config: &str, fragments: &[&str]) {
+    refused_in(&TempDir::new().unwrap(), config, fragments);
 }
 
 /// Checks that the server refuses a configuration, like [`refused`], in an existing folder.
-fn refused_in(home: &TempDir, config: &str, pieces: &[&str]) {
+fn refused_in(home: &TempDir, config: &str, fragments: &[&str]) {
     let listener = if config.contains("listener") { "" } else { LISTENER };
-    let filled = |text: &str| text.replace("{home}", &home.path().display().to_string());
+    let expand = |text: &str| text.replace("{home}", &home.path().display().to_string());
     let file = home.path().join("c.hcl");
-    fs::write(&file, filled(config) + listener).unwrap();
+    fs::write(&file, expand(config) + listener).unwrap();
     let mut child = serve(&file)
         .env_clear()
         .stdin(Stdio::null())
@@ -60,11 +60,11 @@ fn refused_in(home: &TempDir, config: &str, pieces: &[&str]) {
     assert_eq!(output.status.code(), Some(1), "{config}\n{stderr}");
     assert_eq!(stderr.lines().count(), 1, "{config}\n{stderr}");
     let mut rest: &str = &stderr;
-    for piece in pieces {
-        let piece = filled(piece);
-        let behind = rest.split_once(&piece).map(|(_, behind)| behind);
-        rest =
-            behind.unwrap_or_else(|| panic!("{piece:?} is not in its place\n{config}\n{stderr}"));
+    for fragment in fragments {
+        let fragment = expand(fragment);
+        let behind = rest.split_once(&fragment).map(|(_, behind)| behind);
+        rest = behind
+            .unwrap_or_else(|| panic!("{fragment:?} is not in its place\n{config}\n{stderr}"));
     }
 }
 
@@ -161,7 +161,7 @@ fn invalid_certificates_are_reported() {
     ] {
         fs::write(home.path().join(name), content).unwrap();
     }
-    for (cert, key, problem, deed) in [
+    for (cert, key, problem, remedy) in [
         ("missing", "one.key", "cannot read tls_cert_file \"{home}/missing\"", "check the path"),
         ("one.crt", "missing", "cannot read tls_key_file \"{home}/missing\"", "check the path"),
         ("", "one.key", "cannot read tls_cert_file \"{home}/\"", "check the path"),
@@ -179,7 +179,7 @@ fn invalid_certificates_are_reported() {
             "{INMEM}listener \"tcp\" {{\n address = \"127.0.0.1:0\"\n \
              tls_cert_file = \"{{home}}/{cert}\"\n tls_key_file = \"{{home}}/{key}\"\n}}\n"
         );
-        refused_in(&home, &config, &["{home}/c.hcl:2: listener: ", problem, deed]);
+        refused_in(&home, &config, &["{home}/c.hcl:2: listener: ", problem, remedy]);
     }
 }
 
@@ -188,9 +188,8 @@ async fn a_second_server_on_a_store_is_refused_and_the_first_goes_on() {
     let (mut server, root, _keys) = TestServer::unsealed(FILE).await;
     let store = format!("{}/data", server.folder().display());
     let config = format!("storage \"file\" {{ path = \"{store}\" }}\n");
-    let pieces = [&format!("c.hcl:1: storage \"file\": the folder {store} is in use"), "stop that"];
-    let pieces: Vec<&str> = pieces.iter().map(AsRef::as_ref).collect();
-    refused(&config, &pieces);
+    let problem = format!("c.hcl:1: storage \"file\": the folder {store} is in use");
+    refused(&config, &[&problem, "stop that"]);
     super::mount_kv(&root).await;
     assert!(server.stop().success());
     let next = TestServer::with_config(&config).await;

@@ -6,11 +6,11 @@ use client::{Client, InitResult};
 use serde_json::{Value, json};
 
 use super::{
-    holds, mount_kv, read,
+    assert_value, mount_kv, read,
     tree::{ALL_DAMAGE, Damage, entries, entry, key_of},
     write,
 };
-use crate::support::{FILE, TestServer};
+use crate::support::{FILE, TestServer, create_token};
 
 /// Configuration without cache, so that each read uses the files.
 const UNCACHED: &str = "disable_cache = true\nstorage \"file\" { path = \"{folder}/data\" }\n";
@@ -18,7 +18,7 @@ const UNCACHED: &str = "disable_cache = true\nstorage \"file\" { path = \"{folde
 /// Key of the storage entry whose damage looks like wrong unseal keys.
 const STORED_KEYS: &str = "core/hsm/barrier-unseal-keys";
 
-async fn filled(config: &str) -> (TestServer, Client, InitResult) {
+async fn start_with_secrets(config: &str) -> (TestServer, Client, InitResult) {
     let (server, root, keys) = TestServer::unsealed(config).await;
     mount_kv(&root).await;
     for name in ["damaged", "sound"] {
@@ -33,7 +33,7 @@ fn store(server: &TestServer) -> PathBuf {
 
 #[tokio::test]
 async fn a_damaged_entry_is_an_error_with_its_name() {
-    let (server, root, _keys) = filled(UNCACHED).await;
+    let (server, root, _keys) = start_with_secrets(UNCACHED).await;
     let path = entry(&store(&server), "damaged");
     for damage in ALL_DAMAGE {
         let before = damage.apply(&path);
@@ -42,31 +42,31 @@ async fn a_damaged_entry_is_an_error_with_its_name() {
         assert_eq!((status, data.get("n")), (500, None), "{damage:?}");
         let now = server.log().matches("/damaged\" is corrupt").count();
         assert!(now > lines, "{damage:?}\n{}", server.log_tail());
-        holds(&root, "kv/sound", "sound").await;
+        assert_value(&root, "kv/sound", "sound").await;
         assert_eq!(root.list("kv").await.unwrap(), ["damaged", "sound"]);
         fs::write(&path, before).unwrap();
-        holds(&root, "kv/damaged", "damaged").await;
+        assert_value(&root, "kv/damaged", "damaged").await;
     }
     // A damaged entry can be deleted and written again.
     Damage::BitFlip.apply(&path);
     root.delete("kv/damaged").await.unwrap();
     assert_eq!(read(&root, "kv/damaged").await.0, 404);
     assert_eq!(write(&root, "kv/damaged", json!({"n": "new"})).await, 204);
-    holds(&root, "kv/damaged", "new").await;
+    assert_value(&root, "kv/damaged", "new").await;
 }
 
 #[tokio::test]
 async fn an_entry_copied_to_another_key_is_refused() {
-    let (server, root, _keys) = filled(UNCACHED).await;
+    let (server, root, _keys) = start_with_secrets(UNCACHED).await;
     let (one, other) = (entry(&store(&server), "damaged"), entry(&store(&server), "sound"));
     fs::copy(other, one).unwrap();
     assert_eq!(read(&root, "kv/damaged").await.0, 500);
-    holds(&root, "kv/sound", "sound").await;
+    assert_value(&root, "kv/sound", "sound").await;
 }
 
 #[tokio::test]
 async fn a_damaged_keyring_is_refused_and_can_be_restored() {
-    let (mut server, root, keys) = filled(FILE).await;
+    let (mut server, root, keys) = start_with_secrets(FILE).await;
     let path = entry(&store(&server), "keyring");
     for damage in ALL_DAMAGE {
         assert!(server.stop().success());
@@ -91,16 +91,14 @@ async fn a_damaged_keyring_is_refused_and_can_be_restored() {
         fs::write(&path, before).unwrap();
         server.start_again().await;
         server.unseal(&keys).await;
-        holds(&root, "kv/sound", "sound").await;
+        assert_value(&root, "kv/sound", "sound").await;
     }
 }
 
 #[tokio::test]
 async fn damaged_entries_never_cause_wrong_responses() {
-    let (mut server, root, keys) = filled(UNCACHED).await;
-    let body = json!({"policies": ["default"], "ttl": "1h"});
-    let made = root.write("auth/token/create", &body).await.unwrap();
-    let token = made.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned();
+    let (mut server, root, keys) = start_with_secrets(UNCACHED).await;
+    let token = create_token(&root, json!({"policies": ["default"], "ttl": "1h"})).await;
     let user = server.client(Some(&token));
     assert!(server.stop().success());
     let all = entries(&store(&server));
@@ -122,9 +120,9 @@ async fn damaged_entries_never_cause_wrong_responses() {
         let messages: Vec<_> = server.log().lines().skip(lines).map(str::to_owned).collect();
         let is_named = opened || messages.join("\n").contains(&key) || key == STORED_KEYS;
         assert!(is_named, "{key}: {messages:?}");
-        let is_of_people =
+        let is_user_data =
             ["logical/", "sys/token/id", "sys/expire"].iter().any(|part| key.starts_with(part));
-        assert!(opened || !is_of_people, "{key}: {messages:?}");
+        assert!(opened || !is_user_data, "{key}: {messages:?}");
         // The server may have rewritten or deleted the entry. Then it needs no repair.
         if path.exists() && damage.is_unchanged(path, &before) {
             fs::write(path, before).unwrap();
@@ -132,8 +130,8 @@ async fn damaged_entries_never_cause_wrong_responses() {
     }
     server.start_again().await;
     server.unseal(&keys).await;
-    holds(&root, "kv/sound", "sound").await;
-    holds(&root, "kv/damaged", "damaged").await;
+    assert_value(&root, "kv/sound", "sound").await;
+    assert_value(&root, "kv/damaged", "damaged").await;
 }
 
 /// Makes requests, whose responses must be correct or errors. Returns whether the server could be

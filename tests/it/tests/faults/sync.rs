@@ -6,7 +6,7 @@ use std::{fs, os::unix::fs::symlink};
 use client::ApiRequest;
 use serde_json::json;
 
-use super::{holds, mount_kv, tree::entry, write};
+use super::{assert_value, mount_kv, tree::entry, write};
 use crate::support::{FILE, TestServer};
 
 /// Size of a test secret, in bytes. Eight of them exceed the size of the journal.
@@ -36,16 +36,16 @@ async fn a_failed_sync_ends_the_server() {
     assert!((3..8).contains(&kept.len()), "{} writes\n{}", kept.len(), server.log_tail());
     let log = server.log();
     let last = log.lines().last().unwrap();
-    for piece in ["storage is damaged", "could not sync", "_damaged", "start the server"] {
-        assert!(last.contains(piece), "{piece}: {last}");
+    for fragment in ["storage is damaged", "could not sync", "_damaged", "start the server"] {
+        assert!(last.contains(fragment), "{fragment}: {last}");
     }
     assert!(log.contains("stopping"), "it did not end in order\n{log}");
 
     server.start_again().await;
     server.unseal(&keys).await;
-    holds(&root, "kv/damaged", "1").await;
+    assert_value(&root, "kv/damaged", "1").await;
     for (path, value) in &kept {
-        holds(&root, path, value).await;
+        assert_value(&root, path, value).await;
     }
     assert_eq!(write(&root, "kv/later", json!({"n": "1"})).await, 204);
 }

@@ -11,7 +11,7 @@ use crate::support::TestServer;
 const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY: &str = "/////////////////////////////////////////w8=";
 
-async fn started() -> (TestServer, Client, InitResult) {
+async fn start_server() -> (TestServer, Client, InitResult) {
     let config = format!(
         "storage \"file\" {{ path = \"{{folder}}/data\" }}\n\
          seal \"static\" {{\n current_key_id = \"first\"\n current_key = \"{KEY}\"\n}}\n"
@@ -33,7 +33,7 @@ async fn started() -> (TestServer, Client, InitResult) {
 
 #[tokio::test]
 async fn a_server_with_an_auto_seal_unseals_itself() {
-    let (mut server, root, _keys) = started().await;
+    let (mut server, root, _keys) = start_server().await;
     for _ in 0..2 {
         server.restart().await;
         server.active().await;
@@ -46,7 +46,7 @@ async fn a_server_with_an_auto_seal_unseals_itself() {
 
 #[tokio::test]
 async fn a_server_that_was_sealed_by_hand_stays_sealed() {
-    let (mut server, root, keys) = started().await;
+    let (mut server, root, keys) = start_server().await;
     root.write("sys/seal", &json!({})).await.unwrap();
     server.reload().await;
     for _ in 0..20 {
@@ -65,7 +65,7 @@ async fn a_server_that_was_sealed_by_hand_stays_sealed() {
 
 #[tokio::test]
 async fn a_server_with_a_wrong_static_key_stays_sealed() {
-    let (mut server, root, _keys) = started().await;
+    let (mut server, root, _keys) = start_server().await;
     let right = fs::read_to_string(server.config()).unwrap();
     fs::write(server.config(), right.replace(KEY, OTHER_KEY)).unwrap();
     server.restart().await;

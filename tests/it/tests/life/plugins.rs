@@ -81,11 +81,6 @@ fn with_library(file: &Path, sha256: &str) -> String {
     )
 }
 
-async fn read_data(root: &Client, path: &str) -> Value {
-    let reply = root.read(path).await.unwrap().unwrap_or_else(|| panic!("{path}: nothing"));
-    reply.data().cloned().unwrap()
-}
-
 #[tokio::test]
 async fn a_server_runs_on_a_storage_in_each_form() {
     let files = TempDir::new().unwrap();
@@ -100,8 +95,8 @@ async fn a_server_runs_on_a_storage_in_each_form() {
         mount_kv(&root).await;
         root.write("kv/a", &json!({"n": 1})).await.unwrap();
         assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
-        let all = read_data(&root, "sys/plugins/runtime").await;
-        let shown = read_data(&root, &format!("sys/plugins/runtime/{name}")).await;
+        let all = data(&root, "sys/plugins/runtime").await;
+        let shown = data(&root, &format!("sys/plugins/runtime/{name}")).await;
         assert_eq!(all["plugins"].as_array().unwrap().len(), 1, "{all}");
         let is = |pointer: &str, want: Value| {
             assert_eq!(shown.pointer(pointer), Some(&want), "{pointer} in {shown:#}");
@@ -185,7 +180,7 @@ async fn a_plugin_is_exchanged_while_the_server_serves() {
     let config = fs::read_to_string(server.config()).unwrap();
     fs::write(server.config(), config.replace(&old, &new)).unwrap();
     server.reload().await;
-    let shown = read_data(&root, "sys/plugins/runtime/filestore").await;
+    let shown = data(&root, "sys/plugins/runtime/filestore").await;
     assert_eq!((&shown["generation"], &shown["sha256"]), (&json!(2), &json!(new)), "{shown:#}");
     assert!(server.log().contains("plugin replaced by its new version"), "{}", server.log());
     assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
@@ -194,7 +189,7 @@ async fn a_plugin_is_exchanged_while_the_server_serves() {
     // The digest does not match, so the old plugin remains and the error is reported.
     fs::write(server.config(), config.replace(&old, &"0".repeat(64))).unwrap();
     server.reload().await;
-    let shown = read_data(&root, "sys/plugins/runtime/filestore").await;
+    let shown = data(&root, "sys/plugins/runtime/filestore").await;
     assert_eq!((&shown["generation"], &shown["sha256"]), (&json!(2), &json!(new)));
     assert!(shown["reload_error"].as_str().unwrap().contains("sha256"), "{shown:#}");
     assert_eq!(data(&root, "kv/b").await, json!({"n": 2}));
@@ -261,6 +256,6 @@ async fn a_server_runs_on_postgresql_as_a_library() {
     server.restart().await;
     server.unseal(&keys).await;
     assert_eq!(data(&root, "kv/a").await, json!({"n": 1}));
-    let shown = read_data(&root, "sys/plugins/runtime/postgresql").await;
+    let shown = data(&root, "sys/plugins/runtime/postgresql").await;
     assert_eq!(shown["loader"], "native", "{shown:#}");
 }

@@ -89,7 +89,7 @@ async fn an_audit_file_that_was_moved_away_is_made_anew() {
 }
 
 /// Sends plain HTTP to a TLS listener, which logs that at the level `debug`.
-async fn speaks_clear_text(server: &TestServer) {
+async fn send_plain_http(server: &TestServer) {
     let mut stream = TcpStream::connect(server.address()).await.unwrap();
     stream.write_all(b"GET /v1/sys/health HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     let mut answer = String::new();
@@ -105,12 +105,12 @@ async fn the_log_level_is_read_again() {
     let server = TestServer::secured(folder, &format!("{FILE}log_level = \"info\"\n")).await;
     let keys = server.client(None).init(&InitRequest::shamir(1, 1)).await.unwrap();
     server.unseal(&keys).await;
-    speaks_clear_text(&server).await;
+    send_plain_http(&server).await;
     assert!(!server.log().contains(LINE));
     let config = fs::read_to_string(server.config()).unwrap();
     fs::write(server.config(), config.replace("\"info\"", "\"debug\"")).unwrap();
     server.reload().await;
-    speaks_clear_text(&server).await;
+    send_plain_http(&server).await;
     server.logged(LINE).await;
     // An invalid file changes nothing.
     fs::write(server.config(), config.replace("\"info\"", "\"loud\"")).unwrap();

@@ -5,7 +5,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{certificate, data, mount_kv, restart, status, token, unseal};
+use super::{certificate, create_token, data, mount_kv, restart, status, unseal};
 use crate::support::{FILE, TestServer};
 
 const POLICY: &str = "path \"kv/data/app\" { capabilities = [\"read\"] }";
@@ -29,7 +29,7 @@ async fn everything_is_there_after_a_restart() {
     }
     root.write("cubbyhole/mine", &json!({"a": "b"})).await.unwrap();
     root.write("sys/policies/acl/reader", &json!({ "policy": POLICY })).await.unwrap();
-    let reader = token(&root, json!({"policies": ["reader"], "ttl": "1h"})).await;
+    let reader = create_token(&root, json!({"policies": ["reader"], "ttl": "1h"})).await;
     let reader_client = server.client(Some(&reader));
     let before = data(&reader_client, "auth/token/lookup-self").await;
     let mounts = data(&root, "sys/mounts").await;

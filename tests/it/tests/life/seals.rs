@@ -2,11 +2,11 @@
 
 use std::{fs, process::Command};
 
-use client::{Client, InitRequest};
+use client::Client;
 use serde_json::{Value, json};
 
 use super::{data, mount_kv};
-use crate::support::{FILE, TestServer, binary};
+use crate::support::{FILE, TestServer, binary, one_recovery_key};
 
 /// Returns the stanza of a static seal, whose key consists of this digit.
 fn stanza(name: &str, digit: char, settings: &str) -> String {
@@ -18,7 +18,7 @@ fn stanza(name: &str, digit: char, settings: &str) -> String {
 }
 
 /// A test server whose seal configuration changes.
-struct SealedServer {
+struct Fixture {
     server: TestServer,
     root: Client,
     token: String,
@@ -26,7 +26,7 @@ struct SealedServer {
     rest: String,
 }
 
-impl SealedServer {
+impl Fixture {
     fn configure(&self, seals: &[String]) {
         fs::write(self.server.config(), format!("{}{}", seals.concat(), self.rest)).unwrap();
     }
@@ -63,18 +63,13 @@ impl SealedServer {
 async fn seals_are_added_replaced_and_migrated() {
     let first = stanza("first", '1', "");
     let server = TestServer::with_config(&format!("{first}{FILE}")).await;
-    let recovery = InitRequest {
-        recovery_shares: Some(1),
-        recovery_threshold: Some(1),
-        ..InitRequest::default()
-    };
-    let keys = server.client(None).init(&recovery).await.unwrap();
+    let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
     server.active().await;
     let root = server.client(Some(&keys.root_token));
     mount_kv(&root).await;
     root.write("kv/a", &json!({"n": 1})).await.unwrap();
     let rest = fs::read_to_string(server.config()).unwrap().replace(&first, "");
-    let mut server = SealedServer { server, root, token: keys.root_token, rest };
+    let mut server = Fixture { server, root, token: keys.root_token, rest };
     let create = ["operator", "seals", "create", "-n=1", "-t=1", "-format=json", "emergency"];
     let created = server.run(&create);
     let emergency = created["data"]["keys_base64"][0].as_str().unwrap().to_owned();

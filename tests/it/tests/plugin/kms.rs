@@ -2,14 +2,17 @@
 
 use std::{
     io::{BufRead as _, BufReader},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
-use crate::{plugin::projects::Projects, support::repository};
+use crate::{
+    plugin::projects::Projects,
+    support::{KillOnDrop, repository},
+};
 
 /// A running test KMS for seal plugins. The process is killed on drop.
 pub(super) struct Kms {
-    process: Child,
+    _process: KillOnDrop,
     /// URL of the test KMS, such as `http://127.0.0.1:PORT`.
     pub(super) address: String,
 }
@@ -24,14 +27,7 @@ impl Kms {
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.trim().rsplit(' ').next().unwrap().to_owned();
         assert!(address.starts_with("http://127.0.0.1:"), "{line}");
-        Self { process, address }
-    }
-}
-
-impl Drop for Kms {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        Self { _process: KillOnDrop(process), address }
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) struct Projects {
 }
 
 /// Result of a finished `strongroom plugin` command.
-pub(super) struct Finished {
+pub(super) struct CommandOutput {
     pub(super) code: i32,
     pub(super) out: String,
     pub(super) err: String,
@@ -34,11 +34,11 @@ impl Projects {
     }
 
     /// Runs `strongroom plugin …` in the temporary folder for plugin projects.
-    pub(super) fn plugin(&self, line: &str) -> Finished {
+    pub(super) fn plugin(&self, line: &str) -> CommandOutput {
         self.run(line, |_| ())
     }
 
-    pub(super) fn run(&self, line: &str, more: impl FnOnce(&mut Command)) -> Finished {
+    pub(super) fn run(&self, line: &str, more: impl FnOnce(&mut Command)) -> CommandOutput {
         let mut command = Command::new(binary());
         command.arg("plugin").args(line.split_whitespace()).current_dir(self.folder.path());
         // All runs share one target folder, so that dependencies are built once.
@@ -46,7 +46,7 @@ impl Projects {
         command.env_remove("STRONGROOM_SDK");
         more(&mut command);
         let Output { status, stdout, stderr } = command.output().unwrap();
-        Finished {
+        CommandOutput {
             code: status.code().unwrap(),
             out: String::from_utf8(stdout).unwrap(),
             err: String::from_utf8(stderr).unwrap(),
@@ -70,7 +70,7 @@ impl Projects {
     }
 
     /// Runs `strongroom plugin …` with the tools of a language in `PATH`.
-    pub(super) fn with_tools(&self, line: &str, lang: Lang) -> Finished {
+    pub(super) fn with_tools(&self, line: &str, lang: Lang) -> CommandOutput {
         self.run(line, |command| {
             if let Some(folder) = lang.tool().as_deref().and_then(Path::parent) {
                 let path = std::env::var("PATH").unwrap_or_default();
@@ -80,7 +80,7 @@ impl Projects {
     }
 
     /// Creates a plugin project and builds it.
-    pub(super) fn build(&self, kind: &str, lang: Lang) -> Built {
+    pub(super) fn build(&self, kind: &str, lang: Lang) -> BuiltPlugin {
         let (name, word) = (format!("{}-{kind}", lang.word()), lang.word());
         let sdk = repository().display().to_string();
         self.plugin(&format!("new -kind={kind} -lang={word} -sdk={sdk} {name}")).exits(0);
@@ -97,12 +97,12 @@ impl Projects {
         let (sha256, stanza) = (text("sha256"), text("stanza"));
         assert_eq!(sha256.len(), 64);
         assert!(stanza.contains(&sha256));
-        Built { name, path: text("path"), stanza }
+        BuiltPlugin { name, path: text("path"), stanza }
     }
 }
 
 /// Output of `plugin build`.
-pub(super) struct Built {
+pub(super) struct BuiltPlugin {
     pub(super) name: String,
     pub(super) path: String,
     pub(super) stanza: String,
@@ -174,7 +174,7 @@ fn target() -> PathBuf {
     own.ancestors().nth(3).unwrap().join("plugins")
 }
 
-impl Finished {
+impl CommandOutput {
     #[track_caller]
     pub(super) fn exits(self, code: i32) -> Self {
         assert_eq!(self.code, code, "{}\n{}", self.out, self.err);

@@ -60,7 +60,7 @@ fn unread_leases_are_retried_last() {
         let id = timers.next_unread().unwrap();
         assert_eq!(&*id, name);
         if readable {
-            timers.absorb(&id, TimerState::At(at(10)));
+            timers.mark_read(&id, TimerState::At(at(10)));
         }
     }
     assert_eq!(timers.next_unread(), None);

@@ -37,14 +37,14 @@ fn part(jwt: &str, number: usize) -> Value {
 #[tokio::test]
 async fn jwt_has_the_claims_of_openbao() -> Result<()> {
     let jwts = jwts(&Store::default()).await?;
-    let jwt = jwts.around(&info("inner"), "https://a:8200")?;
+    let jwt = jwts.sign(&info("inner"), "https://a:8200")?;
     assert_eq!(part(jwt.expose(), 0), json!({"alg": "ES512", "typ": "JWT"}));
     let want = json!({
         "accessor": "inner", "addr": "https://a:8200", "exp": 1_700_000_060,
         "iat": 1_700_000_000, "jti": "s.wrapping", "type": "wrapping",
     });
     assert_eq!(part(jwt.expose(), 1), want);
-    let bare = jwts.around(&info(""), "")?;
+    let bare = jwts.sign(&info(""), "")?;
     assert_eq!(part(bare.expose(), 1).get("accessor"), None);
     Ok(())
 }
@@ -53,19 +53,20 @@ async fn jwt_has_the_claims_of_openbao() -> Result<()> {
 async fn foreign_and_altered_jwts_are_rejected() -> Result<()> {
     let store = Store::default();
     let ours = jwts(&store).await?;
-    let jwt = ours.around(&info(""), "")?.expose().clone();
-    let inside = |jwts: &Jwts, jwt: &str| jwts.inside(jwt).map(|token| token.expose().clone());
+    let jwt = ours.sign(&info(""), "")?.expose().clone();
+    let inside =
+        |jwts: &Jwts, jwt: &str| jwts.token_in_jwt(jwt).map(|token| token.expose().clone());
     let token = Some("s.wrapping".to_owned());
     assert_eq!(inside(&ours, &jwt), token);
     // The signing key belongs to the store, so a restarted server accepts the JWT.
     assert_eq!(inside(&jwts(&store).await?, &jwt), token);
     assert_eq!(inside(&jwts(&Store::default()).await?, &jwt), None);
-    let other = ours.around(&WrapInfo { token: Secret::new("s.x".to_owned()), ..info("") }, "")?;
+    let other = ours.sign(&WrapInfo { token: Secret::new("s.x".to_owned()), ..info("") }, "")?;
     let (claims, signature) = (other.expose().rsplit_once('.'), jwt.rsplit_once('.'));
     let mixed = claims.zip(signature).map(|((claims, _), (_, s))| format!("{claims}.{s}"));
     let none = URL_SAFE_NO_PAD.encode(r#"{"alg":"none","typ":"JWT"}"#);
     let unsigned = jwt.split('.').nth(1).map(|claims| format!("{none}.{claims}."));
-    for bent in [
+    for altered in [
         mixed.unwrap_or_default(),
         unsigned.unwrap_or_default(),
         format!("{jwt}x"),
@@ -76,7 +77,7 @@ async fn foreign_and_altered_jwts_are_rejected() -> Result<()> {
         String::new(),
         format!("{jwt}{}", "A".repeat(crate::token::TOKEN_BYTES_MAX)),
     ] {
-        assert_eq!(inside(&ours, &bent), None, "{bent}");
+        assert_eq!(inside(&ours, &altered), None, "{altered}");
     }
     Ok(())
 }

@@ -1,12 +1,12 @@
 //! Tests of hidden parts of paths.
 
-use super::{Hidden, split};
+use super::{SensitivePart, split};
 
 const TOKEN: &str = "hvs.CAESIJ7mM0b-4X2aQ9vWkD1n";
 
 #[test]
 fn tokens_and_accessors_are_hidden() {
-    let check = |path: &str, want: Option<Hidden<'_>>| {
+    let check = |path: &str, want: Option<SensitivePart<'_>>| {
         let found = split(path);
         assert_eq!(found.map(|(_, hidden, _)| hidden), want, "{path}");
         let whole = found.map(|(before, hidden, rest)| format!("{before}{}{rest}", hidden.text()));
@@ -14,20 +14,20 @@ fn tokens_and_accessors_are_hidden() {
     };
     for endpoint in ["lookup", "renew", "revoke", "revoke-orphan"] {
         // Operators can create tokens with a chosen ID, which may be any word.
-        check(&format!("auth/token/{endpoint}/root"), Some(Hidden::Secret("root")));
-        check(&format!("auth/token/{endpoint}/{TOKEN}/"), Some(Hidden::Secret(TOKEN)));
+        check(&format!("auth/token/{endpoint}/root"), Some(SensitivePart::Secret("root")));
+        check(&format!("auth/token/{endpoint}/{TOKEN}/"), Some(SensitivePart::Secret(TOKEN)));
         check(&format!("auth/token/{endpoint}"), None);
     }
-    check("auth/token/revoke-accessor/a1", Some(Hidden::Accessor("a1")));
-    check("sys/wrapping/unwrap/eyJh.b.c", Some(Hidden::Secret("eyJh.b.c")));
-    check("sys/leases/renew/db/creds/app/x1", Some(Hidden::Secret("x1")));
-    check("sys/revoke/db/creds/app/x1/", Some(Hidden::Secret("x1")));
+    check("auth/token/revoke-accessor/a1", Some(SensitivePart::Accessor("a1")));
+    check("sys/wrapping/unwrap/eyJh.b.c", Some(SensitivePart::Secret("eyJh.b.c")));
+    check("sys/leases/renew/db/creds/app/x1", Some(SensitivePart::Secret("x1")));
+    check("sys/revoke/db/creds/app/x1/", Some(SensitivePart::Secret("x1")));
     check("sys/revoke/", None);
     check("sys/leases/revoke-prefix/db/creds", None);
     check("auth/token/lookup-self", None);
     check("kv/data/a.b/s.short", None);
-    check(&format!("kv/data/{TOKEN}/x"), Some(Hidden::Secret(TOKEN)));
-    check(&format!("nosuch/{TOKEN}"), Some(Hidden::Secret(TOKEN)));
+    check(&format!("kv/data/{TOKEN}/x"), Some(SensitivePart::Secret(TOKEN)));
+    check(&format!("nosuch/{TOKEN}"), Some(SensitivePart::Secret(TOKEN)));
 }
 
 #[test]

@@ -8,14 +8,14 @@ use crate::{
     command::{Arguments, Command},
     commands::{
         generic,
-        kv::{MOUNT, SecretPath, expect_secret, print_members, print_path, write::writing},
+        kv::{MOUNT, SecretPath, expect_secret, print_members, print_path, write::write_context},
     },
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::Globals,
     out,
     session::Session,
-    show::{self, Format, Secret},
+    show::{self, Format},
 };
 
 const SETTINGS: &[Flag] = &[
@@ -151,8 +151,8 @@ fn change(args: &Args, method: Method) -> Outcome {
     let session = Session::open(args)?;
     let path = path(args, &session)?;
     let request = ApiRequest::new(method, &path).body(Value::Object(settings(args)));
-    let reply = session.request(&writing(&path), &request)?;
-    generic::written(args, &path, Secret::of(&reply))
+    let reply = session.request(&write_context(&path), &request)?;
+    generic::print_write_reply(args, &path, &reply)
 }
 
 fn settings(args: &Args) -> Map<String, Value> {
@@ -179,5 +179,5 @@ fn delete(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let path = path(args, &session)?;
     let reply = session.request(&format!("Error deleting {path}"), &ApiRequest::delete(&path))?;
-    generic::deleted(args, &path, &reply)
+    generic::print_delete_reply(args, &path, &reply)
 }

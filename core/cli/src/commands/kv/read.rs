@@ -67,12 +67,12 @@ pub(super) fn scan(args: &Args) -> Outcome {
     names(args, "scanning", |path| ApiRequest::scan(path))
 }
 
-fn names(args: &Args, doing: &str, request: impl Fn(&str) -> ApiRequest) -> Outcome {
+fn names(args: &Args, action: &str, request: impl Fn(&str) -> ApiRequest) -> Outcome {
     let session = Session::open(args)?;
     let path = SecretPath::find(args, &session)?.api("metadata");
-    let reply = session.find(&format!("Error {doing} {path}"), &request(&path))?;
+    let reply = session.find(&format!("Error {action} {path}"), &request(&path))?;
     let secret = reply.as_ref().and_then(Secret::of);
-    // Without names, the response contains only a warning.
+    // A response that lists no names contains only a warning.
     let secret = secret.filter(|secret| secret.data().get("keys").is_some_and(Value::is_array));
     show::listing(args, &path, secret.as_ref())
 }

@@ -10,12 +10,11 @@ use crate::{
         generic,
         kv::{
             SecretPath,
-            write::{pre_read, versioned, writing},
+            write::{pre_read, write_body, write_context},
         },
     },
     failure::{Failure, Outcome},
     session::Session,
-    show::Secret,
 };
 
 pub(super) fn delete(args: &Args) -> Outcome {
@@ -29,7 +28,7 @@ pub(super) fn delete(args: &Args) -> Outcome {
         ApiRequest::put(secret_path.api("delete"), json!({ "versions": versions }))
     };
     let reply = session.request(&format!("Error deleting {path}"), &request)?;
-    generic::deleted(args, &path, &reply)
+    generic::print_delete_reply(args, &path, &reply)
 }
 
 pub(super) fn undelete(args: &Args) -> Outcome {
@@ -52,8 +51,8 @@ fn change(args: &Args, operation: &str) -> Outcome {
     require_versions(&secret_path, operation)?;
     let path = secret_path.api(operation);
     let request = ApiRequest::put(&path, json!({ "versions": versions }));
-    let reply = session.request(&writing(&path), &request)?;
-    generic::written(args, &path, Secret::of(&reply))
+    let reply = session.request(&write_context(&path), &request)?;
+    generic::print_write_reply(args, &path, &reply)
 }
 
 pub(super) fn rollback(args: &Args) -> Outcome {
@@ -74,9 +73,9 @@ pub(super) fn rollback(args: &Args) -> Outcome {
             "Version {version} at {path} was deleted or destroyed; there is nothing to roll back to"
         )));
     };
-    let request = ApiRequest::put(&path, versioned(data, current.cloned()));
-    let reply = session.request(&writing(&path), &request)?;
-    generic::written(args, &path, Secret::of(&reply))
+    let request = ApiRequest::put(&path, write_body(data, current.cloned()));
+    let reply = session.request(&write_context(&path), &request)?;
+    generic::print_write_reply(args, &path, &reply)
 }
 
 fn require_versions(secret_path: &SecretPath, operation: &str) -> Outcome {

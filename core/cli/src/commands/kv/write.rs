@@ -20,9 +20,10 @@ pub(super) fn put(args: &Args) -> Outcome {
     let session = Session::open(args)?;
     let secret_path = SecretPath::find(args, &session)?;
     let path = secret_path.api("data");
-    let body = if secret_path.versioned { versioned(data, cas(args)) } else { Value::Object(data) };
-    let reply = session.request(&writing(&path), &ApiRequest::put(&path, body))?;
-    written(args, &path, &reply)
+    let body =
+        if secret_path.versioned { write_body(data, cas(args)) } else { Value::Object(data) };
+    let reply = session.request(&write_context(&path), &ApiRequest::put(&path, body))?;
+    print_write_reply(args, &path, &reply)
 }
 
 pub(super) fn patch(args: &Args) -> Outcome {
@@ -41,20 +42,20 @@ pub(super) fn patch(args: &Args) -> Outcome {
     let reply = match args.flags.text("method") {
         Some("rw") => read_and_write(args, &session, &path, changes)?,
         Some("patch") => merge(args, &session, &path, &changes)?
-            .map_err(|error| Failure::request(&writing(&path), &error))?,
+            .map_err(|error| Failure::request(&write_context(&path), &error))?,
         None => match merge(args, &session, &path, &changes)? {
             Ok(reply) => reply,
-            Err(error) if may_not_merge(error.status()) => {
+            Err(error) if is_patch_refused(error.status()) => {
                 read_and_write(args, &session, &path, changes)?
             }
-            Err(error) => return Err(Failure::request(&writing(&path), &error)),
+            Err(error) => return Err(Failure::request(&write_context(&path), &error)),
         },
         Some(other) => {
             let text = format!("Unsupported method provided to -method flag: {other}");
             return Err(Failure::Local(text));
         }
     };
-    written(args, &path, &reply)
+    print_write_reply(args, &path, &reply)
 }
 
 /// Sends the changes of a KV secret to the server, which merges them.
@@ -64,13 +65,13 @@ fn merge(
     path: &str,
     changes: &Map<String, Value>,
 ) -> Outcome<Result<Reply, client::Error>> {
-    let request = ApiRequest::patch(path, versioned(changes.clone(), cas(args)));
+    let request = ApiRequest::patch(path, write_body(changes.clone(), cas(args)));
     Ok(session.send(&request)?.and_then(Reply::check))
 }
 
 /// Reports whether the server refuses to patch a KV secret. Older servers do not support it, and
 /// older policies do not allow it.
-fn may_not_merge(status: Option<StatusCode>) -> bool {
+fn is_patch_refused(status: Option<StatusCode>) -> bool {
     matches!(status, Some(StatusCode::METHOD_NOT_ALLOWED | StatusCode::FORBIDDEN))
 }
 
@@ -95,11 +96,11 @@ fn read_and_write(
     }
     let version = current.data().get("metadata").and_then(|metadata| metadata.get("version"));
     let cas = cas(args).or_else(|| version.cloned());
-    session.request(&writing(path), &ApiRequest::put(path, versioned(data, cas)))
+    session.request(&write_context(path), &ApiRequest::put(path, write_body(data, cas)))
 }
 
 /// Returns the request body for writing a KV version 2 secret.
-pub(super) fn versioned(data: Map<String, Value>, cas: Option<Value>) -> Value {
+pub(super) fn write_body(data: Map<String, Value>, cas: Option<Value>) -> Value {
     let options = match cas {
         Some(cas) => json!({ "cas": cas }),
         None => json!({}),
@@ -108,7 +109,7 @@ pub(super) fn versioned(data: Map<String, Value>, cas: Option<Value>) -> Value {
 }
 
 /// Returns the beginning of the message for a failed write request.
-pub(super) fn writing(path: &str) -> String {
+pub(super) fn write_context(path: &str) -> String {
     format!("Error writing data to {path}")
 }
 
@@ -124,9 +125,9 @@ fn data(args: &Args) -> Outcome<Map<String, Value>> {
     pairs::parse(args.rest(1))
 }
 
-fn written(args: &Args, path: &str, reply: &Reply) -> Outcome {
+fn print_write_reply(args: &Args, path: &str, reply: &Reply) -> Outcome {
     let Some(secret) = Secret::of(reply) else {
-        return generic::written(args, path, None);
+        return generic::print_write_reply(args, path, reply);
     };
     if args.field().is_some() || args.format != Format::Table || secret.wrap_info().is_some() {
         return show::secret(args, &secret);
@@ -140,7 +141,7 @@ fn written(args: &Args, path: &str, reply: &Reply) -> Outcome {
 /// Reads the secret from which a command creates the next version.
 pub(super) fn pre_read(session: &Session, request: &ApiRequest) -> Outcome<Secret> {
     let context = format!("Error doing pre-read at {}", request.path);
-    let reply = session.send_now(request).and_then(Reply::found);
+    let reply = session.send_preparatory(request).and_then(Reply::found);
     let reply = reply.map_err(|error| Failure::request(&context, &error))?;
     expect_secret(reply.as_ref(), &request.path)
 }

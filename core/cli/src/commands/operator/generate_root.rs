@@ -138,7 +138,7 @@ fn print(args: &Args, state: &Members) {
         ("OTP Length", of("otp_length")),
     ];
     let rows = rows.into_iter().filter(|(name, value)| {
-        // The other values are only known at some stages.
+        // Omits values that are not known at this stage.
         *name == "Nonce" || !matches!(value.as_str(), "" | "0")
     });
     let table = table::plain_pairs(&rows.collect::<Vec<_>>());

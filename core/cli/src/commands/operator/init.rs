@@ -1,7 +1,7 @@
 //! `operator init`: initializes a new server and prints its keys.
 
 use client::{ApiRequest, InitRequest, InitResult, Reply};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{
     pgp_key,
@@ -68,7 +68,8 @@ fn init(args: &Args) -> Outcome {
     if args.flags.is("status") {
         return status(args, &session);
     }
-    let state = session.send_now(&ApiRequest::get("sys/seal-status")).and_then(Reply::check);
+    let state =
+        session.send_preparatory(&ApiRequest::get("sys/seal-status")).and_then(Reply::check);
     let state = state.map_err(|error| Failure::request("Error initializing", &error))?;
     let recovery = state.member("recovery_seal").and_then(Value::as_bool).unwrap_or_default();
     let request = init_request(args, recovery)?;
@@ -168,8 +169,5 @@ fn document(result: &InitResult, request: &InitRequest) -> Document {
         ("recovery_keys_threshold", json!(request.recovery_threshold.unwrap_or(0))),
         ("root_token", json!(result.root_token)),
     ];
-    let order = members.each_ref().map(|(name, _)| *name);
-    let members: Map<String, Value> =
-        members.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    Document::ordered(&members, &order)
+    Document::Members(members.map(|(name, value)| (name.to_owned(), Document::Leaf(value))).into())
 }

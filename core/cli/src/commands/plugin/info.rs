@@ -63,7 +63,7 @@ fn info(args: &Args) -> Outcome {
     let members = show::members(&info);
     let text = |value: &Value| match value {
         Value::String(text) => text.clone(),
-        Value::Array(list) => shortened(list),
+        Value::Array(list) => list_cell(list),
         other => other.to_string(),
     };
     let rows = ORDER.iter().filter_map(|name| Some((name, text(members.get(*name)?))));
@@ -76,7 +76,7 @@ fn info(args: &Args) -> Outcome {
 }
 
 /// Formats a list for a cell of a table.
-fn shortened(list: &[Value]) -> String {
+fn list_cell(list: &[Value]) -> String {
     let shown: Vec<&str> = list.iter().filter_map(Value::as_str).take(ELEMENTS_SHOWN).collect();
     match list.len().saturating_sub(ELEMENTS_SHOWN) {
         0 => shown.join(", "),

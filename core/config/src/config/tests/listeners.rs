@@ -2,15 +2,19 @@
 
 use super::*;
 
+/// Returns a listener stanza with a certificate and these further keys.
+fn tls_listener(keys: &str) -> String {
+    format!("listener \"tcp\" {{ tls_cert_file = \"c\" tls_key_file = \"k\" {keys} }}")
+}
+
 #[test]
 fn tls_keys_are_parsed() {
-    const KEYS: &str = "tls_cert_file = \"c\" tls_key_file = \"k\"";
     for off in ["true", "1", "\"true\"", "\"1\""] {
         let text = format!("listener \"tcp\" {{ tls_disable = {off} }}");
         check(&text, |config| config.listeners[0].tls.is_none(), true);
     }
     for on in ["", "tls_disable = 0", "tls_disable = \"0\"", "tls_disable = false"] {
-        let text = format!("listener \"tcp\" {{ {on} {KEYS} }}");
+        let text = tls_listener(on);
         let files = CertificateFiles::Pem { cert_file: "c".into(), key_file: "k".into() };
         check(&text, |config| config.listeners[0].tls.clone().unwrap().certificate, files);
     }
@@ -19,13 +23,8 @@ fn tls_keys_are_parsed() {
         CertificateFiles::Pkcs12 { file: "f".into(), password: Password("secret".to_owned()) };
     assert!(!format!("{files:?}").contains("secret"));
     check(pkcs12, |config| config.listeners[0].tls.clone().unwrap().certificate, files);
-    let with = |keys: &str| format!("listener \"tcp\" {{ {KEYS} {keys} }}");
-    refuses(
-        &with("tls_pkcs12_file = \"f\""),
-        "c.hcl:1: tls_pkcs12_file: cannot be set together with tls_cert_file or tls_key_file",
-    );
     check(
-        &with(
+        &tls_listener(
             "tls_min_version = \"tls13\" tls_auto_reload = true tls_auto_reload_interval = \"1s\"",
         ),
         |config| {
@@ -35,9 +34,17 @@ fn tls_keys_are_parsed() {
         (TlsVersion::Tls13, Some(seconds(5)), ClientCertificates::Requested),
     );
     check(
-        &with("tls_require_and_verify_client_cert = true"),
+        &tls_listener("tls_require_and_verify_client_cert = true"),
         |config| config.listeners[0].tls.clone().unwrap().client_certificates,
         ClientCertificates::Required,
+    );
+}
+
+#[test]
+fn invalid_tls_keys_are_rejected() {
+    refuses(
+        &tls_listener("tls_pkcs12_file = \"f\""),
+        "c.hcl:1: tls_pkcs12_file: cannot be set together with tls_cert_file or tls_key_file",
     );
     refuses(
         "listener \"tcp\" {}",
@@ -48,15 +55,15 @@ fn tls_keys_are_parsed() {
         "c.hcl:1: listener: TLS is on, but tls_key_file is not set: set tls_cert_file and tls_key_file, or tls_disable = true",
     );
     refuses(
-        &with("tls_min_version = \"tls11\""),
+        &tls_listener("tls_min_version = \"tls11\""),
         "c.hcl:1: tls_min_version: tls11 is insecure and not supported; write tls12 or tls13",
     );
     refuses(
-        &with("tls_min_version = \"tls13\" tls_max_version = \"tls12\""),
+        &tls_listener("tls_min_version = \"tls13\" tls_max_version = \"tls12\""),
         "c.hcl:1: tls_min_version: must not be newer than tls_max_version",
     );
     refuses(
-        &with("tls_require_and_verify_client_cert = true tls_disable_client_certs = true"),
+        &tls_listener("tls_require_and_verify_client_cert = true tls_disable_client_certs = true"),
         "c.hcl:1: tls_require_and_verify_client_cert: cannot be set together with tls_disable_client_certs",
     );
 }
@@ -80,10 +87,10 @@ fn listener_keys_are_parsed() {
     );
     check_listener(
         "telemetry { unauthenticated_metrics_access = true }",
-        |it| it.unauthenticated_metrics,
+        |it| it.metrics.unauthenticated,
         true,
     );
-    check_listener("role = \"metrics_only\"", |it| it.metrics_only, true);
+    check_listener("role = \"metrics_only\"", |it| it.metrics.only, true);
     check(
         &format!("default_max_request_duration = \"7s\" {}", plain_listener("")),
         |config| config.listeners[0].limits.max_request_duration,
@@ -97,6 +104,10 @@ fn listener_keys_are_parsed() {
         },
         (PathBuf::from("/run/s.sock"), Some(0o660)),
     );
+}
+
+#[test]
+fn invalid_listener_keys_are_rejected() {
     let invalid =
         |keys: &str, want: &str| refuses(&plain_listener(keys), &format!("c.hcl:1: {want}"));
     invalid(

@@ -40,16 +40,21 @@ fn joining_a_raft_cluster() {
     assert!(error.starts_with("leader_api_addr: the https:// is missing"), "{error}");
 }
 
+fn check_error(keys: &str, want: &str) {
+    let error = load_whole("c.hcl", &raft(keys)).unwrap_err();
+    assert_eq!(error, format!("c.hcl:1: {want}"), "{keys}");
+}
+
 #[test]
-fn invalid_retry_join_blocks_are_rejected() {
-    let check = |keys: &str, want: &str| {
-        let error = load_whole("c.hcl", &raft(keys)).unwrap_err();
-        assert_eq!(error, format!("c.hcl:1: {want}"), "{keys}");
-    };
-    check(
+fn a_non_voter_needs_a_retry_join_block() {
+    check_error(
         "retry_join_as_non_voter = true",
         "retry_join_as_non_voter: has no effect without a retry_join block: add one, or remove this key",
     );
+}
+
+#[test]
+fn invalid_retry_join_blocks_are_rejected() {
     for (keys, want) in [
         (
             "",
@@ -91,7 +96,7 @@ fn invalid_retry_join_blocks_are_rejected() {
         ),
         ("auto_join = \"a\" b = 1", "b: is not known in a retry_join block; remove it"),
     ] {
-        check(&format!("retry_join {{ {keys} }}"), want);
+        check_error(&format!("retry_join {{ {keys} }}"), want);
     }
 }
 

@@ -22,7 +22,7 @@ const REMOVED_MAX: usize = 64;
 
 /// Maximum number of secrets that one transaction converts to KV version 2. Each needs two checks
 /// and two writes.
-const REWRITTEN_MAX: usize = 50;
+const CONVERTED_MAX: usize = 50;
 
 /// Stored description of background work of a KV mount.
 #[derive(Deserialize, Serialize)]
@@ -71,16 +71,16 @@ pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Resul
             remove(view, &path, versions)
         }
         Intent::Upgrade => {
-            rewrite(store, view).await?;
+            convert_batch(store, view).await?;
             upgrade(store, view).await
         }
     }
 }
 
 /// Converts one batch of secrets from KV version 1 to version 2.
-async fn rewrite(store: &Store, view: &dyn View) -> Result<()> {
-    let mut unconverted = Walk::new(view, v1::PREFIX).with_page_size(REWRITTEN_MAX);
-    for path in unconverted.take(REWRITTEN_MAX).await? {
+async fn convert_batch(store: &Store, view: &dyn View) -> Result<()> {
+    let mut unconverted = Walk::new(view, v1::PREFIX).with_page_size(CONVERTED_MAX);
+    for path in unconverted.take(CONVERTED_MAX).await? {
         let Some(record) = store.load::<Box<RawValue>>(view, &path).await? else { continue };
         match record.is_version_1() {
             true => store.save(view, &path, &record)?,

@@ -64,7 +64,7 @@ pub(super) fn path<B>() -> Path<B> {
 }
 
 /// Converts `max_versions` to 32 bits. A negative number wraps around, as in OpenBao.
-pub(super) fn wrapped(number: i64) -> u32 {
+pub(super) fn wrap_to_u32(number: i64) -> u32 {
     u32::try_from(number.rem_euclid(1 << 32)).unwrap_or(u32::MAX)
 }
 
@@ -83,7 +83,7 @@ async fn read(call: Call<'_>) -> Result<Response> {
 async fn write(call: Call<'_>, fields: Fields) -> Result<Response> {
     let before = Config::load(call.view).await?;
     let config = Config {
-        max_versions: fields.int("max_versions").map_or(before.max_versions, wrapped),
+        max_versions: fields.int("max_versions").map_or(before.max_versions, wrap_to_u32),
         cas_required: fields.bool("cas_required").unwrap_or(before.cas_required),
         metadata_cas_required: fields
             .bool("metadata_cas_required")

@@ -19,7 +19,7 @@ pub(super) fn parse(given: &Data) -> Result<BTreeMap<String, String>> {
         .map_err(|why| Error::invalid(format!("custom_metadata validation failed: {why}")))?;
     let Value::Object(members) = converted else { return Ok(BTreeMap::new()) };
     if members.len() > CUSTOM_METADATA_KEYS_MAX {
-        return Err(refused(format!(
+        return Err(validation_error(format!(
             "payload must contain at most {CUSTOM_METADATA_KEYS_MAX} keys, provided {}",
             members.len()
         )));
@@ -35,14 +35,14 @@ pub(super) fn parse(given: &Data) -> Result<BTreeMap<String, String>> {
 
 fn check(key: &str, value: &str) -> Result<()> {
     if key.is_empty() || key.len() > CUSTOM_METADATA_KEY_BYTES_MAX {
-        return Err(refused(format!(
+        return Err(validation_error(format!(
             "length of key \"{key}\" is {} but must be 0 < len(key) <= \
              {CUSTOM_METADATA_KEY_BYTES_MAX}",
             key.len()
         )));
     }
     if value.is_empty() || value.len() > CUSTOM_METADATA_VALUE_BYTES_MAX {
-        return Err(refused(format!(
+        return Err(validation_error(format!(
             "length of value for key \"{key}\" is {} but must be 0 < len(value) <= \
              {CUSTOM_METADATA_VALUE_BYTES_MAX}",
             value.len()
@@ -51,6 +51,6 @@ fn check(key: &str, value: &str) -> Result<()> {
     Ok(())
 }
 
-fn refused(why: String) -> Error {
+fn validation_error(why: String) -> Error {
     Error::listed(Code::InvalidRequest, format!("custom_metadata validation failed: {why}"))
 }

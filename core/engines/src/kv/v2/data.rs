@@ -42,8 +42,8 @@ pub(super) fn path() -> Path<Store> {
 
 /// Reports whether the secret has a record, even without versions.
 pub(super) async fn exists(store: &Store, target: WriteTarget<'_>, fields: Fields) -> Result<bool> {
-    let Some(path) = path::named(fields.str("path"))? else { return Ok(false) };
-    store.holds(target.view, path).await
+    let Some(path) = path::secret(fields.str("path"))? else { return Ok(false) };
+    store.exists(target.view, path).await
 }
 
 /// Returns the requested secret version; 0 means the current one.
@@ -52,7 +52,7 @@ pub(super) fn requested_version(fields: &Fields) -> u64 {
 }
 
 /// Returns a response that tells the audit log which fields contain no secrets.
-pub(super) fn answer(data: Data) -> Response {
+pub(super) fn response(data: Data) -> Response {
     let audit_plain = &[
         "cas_required",
         "created_time",
@@ -75,12 +75,12 @@ pub(super) fn nothing_to_patch() -> Response {
 }
 
 /// Returns the response to a write of a KV secret: the metadata of its current version.
-fn written<D>(record: &Record<D>) -> Response {
-    answer(record.version(record.current))
+fn write_response<D>(record: &Record<D>) -> Response {
+    response(record.version(record.current))
 }
 
 /// Returns the secret of a write request.
-fn given(call: &Call<'_>, fields: &Fields) -> Result<Box<RawValue>> {
+fn request_secret(call: &Call<'_>, fields: &Fields) -> Result<Box<RawValue>> {
     match fields.map("data") {
         Some(data) => entry::raw("data", data),
         // A secret may be `null`, but `Fields` omits null values.
@@ -90,7 +90,7 @@ fn given(call: &Call<'_>, fields: &Fields) -> Result<Box<RawValue>> {
 }
 
 async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let Some(path) = path::named(fields.str("path"))? else { return Ok(Response::none()) };
+    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
     let Some(found) = store.find(&call, path, requested_version(&fields)).await? else {
         return Ok(Response::none());
     };
@@ -98,19 +98,19 @@ async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response>
     let mut data = Data::new();
     data.insert("data".to_owned(), found.secret.unwrap_or_default());
     data.insert("metadata".to_owned(), found.version.into());
-    Ok(answer(data).with_outcome(outcome))
+    Ok(response(data).with_outcome(outcome))
 }
 
 async fn write(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
     let path = path::writable(fields.str("path"))?;
-    let data = given(&call, &fields)?;
+    let data = request_secret(&call, &fields)?;
     let cas = cas::expected(&fields)?;
     let config = Config::load(call.view).await?;
     let record = store.load(call.view, path).await?;
     let mut record = record.unwrap_or_else(|| Record::new(call.now));
     cas::check(cas, &config, &record)?;
     add_version(store, &call, path, &mut record, data, &config)?;
-    Ok(written(&record))
+    Ok(write_response(&record))
 }
 
 /// Creates a new version of a secret by merging the request's data into the current version.
@@ -127,7 +127,7 @@ async fn patch(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response
     };
     cas::check(cas, &config, &record)?;
     if gone {
-        return Ok(written(&record).with_outcome(Outcome::NotFound));
+        return Ok(write_response(&record).with_outcome(Outcome::NotFound));
     }
     let before: Option<Data> = entry::decode(path, record.data.get().as_bytes())?;
     let mut after =
@@ -135,7 +135,7 @@ async fn patch(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response
     merge(&mut after, change);
     let after = entry::raw(path, &after)?;
     add_version(store, &call, path, &mut record, after, &config)?;
-    Ok(written(&record))
+    Ok(write_response(&record))
 }
 
 /// Writes a new version of a secret.

@@ -57,7 +57,7 @@ pub(super) async fn delete_current(
     call: Call<'_>,
     fields: Fields,
 ) -> Result<Response> {
-    let Some(path) = path::named(fields.str("path"))? else { return Ok(Response::none()) };
+    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
     if let Some(mut record) = store.load(call.view, path).await? {
         let current = record.current;
         mark(&mut record, current, &call, true);

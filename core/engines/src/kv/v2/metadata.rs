@@ -8,7 +8,7 @@ use serde_json::{Value, value::RawValue};
 use crate::{
     kv::v2::{
         background, cas,
-        config::{Config, wrapped},
+        config::{Config, wrap_to_u32},
         custom, data, listing,
         merge::merge,
         record::Record,
@@ -68,10 +68,13 @@ impl Change {
     /// Parses the settings of a secret that metadata writes and patches treat in the same way.
     fn of(fields: &Fields) -> Result<Self> {
         Ok(Self {
-            max_versions: fields.int("max_versions").map(wrapped),
+            max_versions: fields.int("max_versions").map(wrap_to_u32),
             cas_required: fields.bool("cas_required"),
             metadata_cas_required: fields.bool("metadata_cas_required"),
-            delete_version_after: fields.seconds("delete_version_after").map(age).transpose()?,
+            delete_version_after: fields
+                .seconds("delete_version_after")
+                .map(non_negative)
+                .transpose()?,
             custom_metadata: None,
         })
     }
@@ -136,7 +139,7 @@ impl Change {
 }
 
 /// Converts `delete_version_after` of a secret, which must not be negative.
-fn age(seconds: i64) -> Result<u64> {
+fn non_negative(seconds: i64) -> Result<u64> {
     u64::try_from(seconds).map_err(|_| {
         Error::invalid(format!(
             "error converting input for field \"delete_version_after\": cannot provide negative \
@@ -146,10 +149,10 @@ fn age(seconds: i64) -> Result<u64> {
 }
 
 async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let Some(path) = path::named(fields.str("path"))? else { return Ok(Response::none()) };
+    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
     let record = store.load::<serde::de::IgnoredAny>(call.view, path).await?;
     let Some(record) = record else { return Ok(Response::none()) };
-    Ok(data::answer(record.metadata()))
+    Ok(data::response(record.metadata()))
 }
 
 async fn write(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
@@ -184,7 +187,7 @@ async fn patch(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response
 }
 
 async fn delete(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    if let Some(path) = path::named(fields.str("path"))? {
+    if let Some(path) = path::secret(fields.str("path"))? {
         let versions = store.remove(call.view, path).await?;
         background::remove(call.view, path, versions)?;
     }

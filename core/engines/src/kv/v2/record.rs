@@ -146,7 +146,7 @@ impl Record<Box<RawValue>> {
 
 impl<D> Record<D> {
     /// Converts a KV version 1 entry to a KV version 2 record with one version of the secret.
-    pub(super) fn from_version_1(stored: v1::Stored<D>) -> Self {
+    pub(super) fn from_version_1(stored: v1::StoredSecret<D>) -> Self {
         let written = stored.written;
         let first = Version { created: written, deletion: None, destroyed: false };
         Self {

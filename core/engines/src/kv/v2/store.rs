@@ -36,17 +36,13 @@ pub(super) struct Store {
 }
 
 /// A version of a secret.
-pub(super) struct Found {
+pub(super) struct SecretVersion {
     pub(super) version: Data,
     /// Data of the secret version; `None` if it is deleted or destroyed.
     pub(super) secret: Option<Value>,
 }
 
 impl Store {
-    pub(super) fn new() -> Self {
-        Self::default()
-    }
-
     /// Loads the record of a secret.
     pub(super) async fn load<D: DeserializeOwned>(
         &self,
@@ -65,7 +61,7 @@ impl Store {
     }
 
     /// Reports whether a secret has a stored record, in the format of KV version 1 or 2.
-    pub(super) async fn holds(&self, view: &dyn View, path: &str) -> Result<bool> {
+    pub(super) async fn exists(&self, view: &dyn View, path: &str) -> Result<bool> {
         Ok(self.version_1(view, path).await?.is_some() || view.get(&key(path)).await?.is_some())
     }
 
@@ -104,14 +100,14 @@ impl Store {
         call: &Call<'_>,
         path: &str,
         number: u64,
-    ) -> Result<Option<Found>> {
+    ) -> Result<Option<SecretVersion>> {
         if number == 0 {
             // Fast path for the most common request: one storage read, parsed once.
             let Some(record) = self.load::<Value>(call.view, path).await? else { return Ok(None) };
             let number = record.current;
             let Some(version) = record.versions.get(&number) else { return Ok(None) };
             let (gone, version) = (version.is_gone(call.now), record.version(number));
-            return Ok(Some(Found { version, secret: (!gone).then_some(record.data) }));
+            return Ok(Some(SecretVersion { version, secret: (!gone).then_some(record.data) }));
         }
         let Some(record) = self.load::<Box<RawValue>>(call.view, path).await? else {
             return Ok(None);
@@ -122,9 +118,9 @@ impl Store {
             false if number == record.current => {
                 Some(entry::decode(&key(path), record.data.get().as_bytes())?)
             }
-            false => Some(older(call.view, version_key(path, number)).await?),
+            false => Some(read_older(call.view, version_key(path, number)).await?),
         };
-        Ok(Some(Found { version: record.version(number), secret }))
+        Ok(Some(SecretVersion { version: record.version(number), secret }))
     }
 
     /// Lists the names in a folder of KV secrets.
@@ -166,7 +162,8 @@ impl Store {
     }
 }
 
-async fn older(view: &dyn View, key: String) -> Result<Value> {
+/// Reads the data of a version that is not the current one.
+async fn read_older(view: &dyn View, key: String) -> Result<Value> {
     match view.get(&key).await? {
         Some(value) => entry::decode(&key, &value),
         None => Err(Error::Missing { key }.into()),

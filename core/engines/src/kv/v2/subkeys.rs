@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{
     kv::v2::{
-        data::{answer, requested_version},
+        data::{requested_version, response},
         store::Store,
     },
     path,
@@ -25,7 +25,7 @@ pub(super) fn path() -> Path<Store> {
 }
 
 async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let Some(path) = path::named(fields.str("path"))? else { return Ok(Response::none()) };
+    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
     let Some(found) = store.find(&call, path, requested_version(&fields)).await? else {
         return Ok(Response::none());
     };
@@ -42,7 +42,7 @@ async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response>
         ("metadata".to_owned(), found.version.into()),
         ("subkeys".to_owned(), subkeys),
     ]);
-    Ok(answer(data).with_outcome(outcome))
+    Ok(response(data).with_outcome(outcome))
 }
 
 /// Replaces all JSON values except objects with null. Objects nested deeper than `levels` become

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{Id, Name, Wrong};
+use super::{Id, Name, Violation};
 
 /// A step from one state of the HA model to the next.
 #[derive(Clone, Copy, Debug)]
@@ -44,14 +44,14 @@ pub(super) enum CommitReply {
 /// The steps of the HA model that lead to a wrong result.
 pub(crate) struct History {
     pub(super) steps: Vec<Step>,
-    pub(super) wrong: Wrong,
+    pub(super) violation: Violation,
 }
 
 impl fmt::Display for History {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.wrong {
-            Wrong::StaleRead => "a client reads an old value",
-            Wrong::LostUpdate => "a commit overwrites a value that its node has not seen",
+        f.write_str(match self.violation {
+            Violation::StaleRead => "a client reads an old value",
+            Violation::LostUpdate => "a commit overwrites a value that its node has not seen",
         })?;
         for (index, step) in self.steps.iter().enumerate() {
             write!(f, "\n{:4}. {step}.", index + 1)?;
@@ -61,6 +61,7 @@ impl fmt::Display for History {
 }
 
 impl fmt::Display for Step {
+    #[expect(clippy::too_many_lines, reason = "a table with one sentence for each step")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = |claim: &Option<Id>| claim.map_or("none".to_owned(), |claim| claim.to_string());
         match self {

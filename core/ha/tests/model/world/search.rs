@@ -16,12 +16,12 @@ pub(crate) struct Search {
 }
 
 /// All HA model states found so far, in order of discovery, each with the index of its predecessor.
-type Found = IndexMap<World, usize, BuildHasherDefault<FxHasher>>;
+type VisitedStates = IndexMap<World, usize, BuildHasherDefault<FxHasher>>;
 
 impl Model {
     /// Visits every state that the steps of the model can reach. Ends at the first wrong result.
     pub(crate) fn search(&self) -> Search {
-        let mut found = Found::default();
+        let mut found = VisitedStates::default();
         found.insert(World::default(), 0);
         let mut current = 0;
         while let Some((&world, _)) = found.get_index(current) {
@@ -29,7 +29,7 @@ impl Model {
                 let entry = found.entry(next);
                 let index = entry.index();
                 entry.or_insert(current);
-                if next.wrong.is_some() {
+                if next.violation.is_some() {
                     let history = self.history(&found, index);
                     return Search { states: found.len(), counterexample: Some(history) };
                 }
@@ -40,9 +40,9 @@ impl Model {
     }
 
     /// Returns the steps that lead from the HA model's first state to the state with this index.
-    fn history(&self, found: &Found, mut index: usize) -> History {
+    fn history(&self, found: &VisitedStates, mut index: usize) -> History {
         let mut steps = Vec::new();
-        let wrong = found.get_index(index).unwrap().0.wrong;
+        let violation = found.get_index(index).unwrap().0.violation;
         while index != 0 {
             let (after, &before) = found.get_index(index).unwrap();
             let (world, _) = found.get_index(before).unwrap();
@@ -51,6 +51,6 @@ impl Model {
             index = before;
         }
         steps.reverse();
-        History { steps, wrong: wrong.unwrap() }
+        History { steps, violation: violation.unwrap() }
     }
 }

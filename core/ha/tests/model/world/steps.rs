@@ -4,7 +4,7 @@
 //! a lock counts from the start of the call, so a call that takes effect at once is the worst case.
 
 use super::{
-    Id, Lock, Message, Mistake, Model, Name, Node, Phase, Read, World, Wrong,
+    Id, Lock, Message, Mistake, Model, Name, Node, Phase, Read, Violation, World,
     history::{CommitReply, Step},
 };
 
@@ -234,11 +234,11 @@ impl Steps<'_> {
             0 => self.world.claim == Some(self.claim_of(name)),
             _ => self.is_before_deadline(name),
         };
-        if is_current || self.has(Mistake::AnswerWithoutLook) {
+        if is_current || self.has(Mistake::AnswerWithoutCheck) {
             self.add(Step::AnswerRead { node: name, value: read.value }, |world| {
                 world.node_mut(name).read = None;
                 world.seen = world.seen.max(read.value);
-                world.wrong = read.is_old.then_some(Wrong::StaleRead);
+                world.violation = read.is_old.then_some(Violation::StaleRead);
             });
         }
     }
@@ -329,7 +329,7 @@ impl Steps<'_> {
         };
         for &answer in answers {
             self.take(message, Step::CommitTakesEffect { claim, value, answer }, |world| {
-                world.wrong = (based_on != world.value).then_some(Wrong::LostUpdate);
+                world.violation = (based_on != world.value).then_some(Violation::LostUpdate);
                 world.value = value;
                 if answer == CommitReply::Arrives {
                     world.seen = value;

@@ -11,7 +11,7 @@ use std::{
 
 use bench::{
     Error, HttpTarget, Result,
-    process::{Running, STATIC_SEAL, free_address},
+    process::{STATIC_SEAL, ServerProcess, free_address},
     tls,
 };
 use serde_json::Value;
@@ -24,7 +24,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 /// A cluster of servers with a KV engine of version 2 at `kv/`. The servers unseal themselves.
 pub(crate) struct Cluster {
     /// All nodes of the benchmark cluster. After [`Cluster::settle`], the first one is active.
-    pub(crate) nodes: Vec<Running>,
+    pub(crate) nodes: Vec<ServerProcess>,
     /// Root token of the benchmark cluster.
     pub(crate) token: String,
     binary: PathBuf,
@@ -37,15 +37,15 @@ pub(crate) struct Cluster {
 }
 
 /// Returns a command whose process ends with the thread that has started it.
-pub(crate) fn tethered(program: impl AsRef<OsStr>) -> Command {
+pub(crate) fn child_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new("setpriv");
     command.arg("--pdeathsig=KILL").arg(program);
     command
 }
 
 impl Cluster {
-    /// Starts `count` nodes. Without a stanza, they use the storage `raft`. `is_secure` says whether
-    /// clients use TLS, which only a single node can.
+    /// Starts `count` nodes. Without a stanza, they use the storage `raft`. `is_secure` says
+    /// whether clients use TLS. That works only with a single node.
     pub(crate) async fn start(
         binary: &Path,
         stanza: Option<String>,
@@ -82,11 +82,11 @@ impl Cluster {
         let file = self.folder.path().join(format!("{name}.hcl"));
         let config = self.config(&name, address, free_address()?);
         fs::write(&file, config).map_err(Error::io("writing a configuration"))?;
-        let mut command = tethered(&self.binary);
+        let mut command = child_command(&self.binary);
         command.arg("server").arg(format!("-config={}", file.display()));
         let ca = self.is_secure.then(|| self.folder.path().join("cert.pem"));
         let log = file.with_extension("log");
-        self.nodes.push(Running::start(command, HttpTarget { address, ca }, &log).await?);
+        self.nodes.push(ServerProcess::start(command, HttpTarget { address, ca }, &log).await?);
         Ok(())
     }
 
@@ -99,7 +99,7 @@ impl Cluster {
             ("http", "tls_disable = true".to_owned())
         };
         let raft = || {
-            let join = |first: &Running| {
+            let join = |first: &ServerProcess| {
                 let leader = first.target.address;
                 format!(" retry_join {{\n  leader_api_addr = \"{scheme}://{leader}\"\n }}\n")
             };
@@ -150,7 +150,7 @@ impl Cluster {
         Ok(members.into_iter().flatten().filter(votes).count() == self.nodes.len())
     }
 
-    pub(crate) fn active(&self) -> Result<&Running> {
+    pub(crate) fn active(&self) -> Result<&ServerProcess> {
         self.nodes.first().ok_or_else(|| Error::Unexpected("the cluster has no node".to_owned()))
     }
 

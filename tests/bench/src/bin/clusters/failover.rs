@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use bench::{
     Error, HttpConnection, HttpTarget, Latencies, LoadOutcome, Result,
-    process::{Running, Signal},
+    process::{ServerProcess, Signal},
     target::{request, secret},
 };
 use tokio::{task::JoinSet, time::sleep};
@@ -45,7 +45,7 @@ impl Fault {
         Duration::from_secs(if matches!(self, Self::StepDown) { 6 } else { 1 })
     }
 
-    async fn cause(self, node: &mut Running, token: &str) -> Result<()> {
+    async fn cause(self, node: &mut ServerProcess, token: &str) -> Result<()> {
         match self {
             Self::Kill => node.end(Signal::KILL),
             Self::Stop => node.signal(Signal::STOP),
@@ -58,7 +58,7 @@ impl Fault {
         }
     }
 
-    async fn repair(self, node: &mut Running) -> Result<()> {
+    async fn repair(self, node: &mut ServerProcess) -> Result<()> {
         match self {
             Self::Kill => node.restart().await,
             Self::Stop => node.signal(Signal::CONT),
@@ -93,7 +93,7 @@ pub(crate) async fn measure(
 ///
 /// A standby may forward a write to the failed node and get no response. So new writes follow at
 /// short intervals, each to another secret.
-async fn first_write(nodes: &[Running], token: &str) -> Result<()> {
+async fn first_write(nodes: &[ServerProcess], token: &str) -> Result<()> {
     let start = Instant::now();
     let mut attempts = JoinSet::new();
     let mut round = 0;

@@ -1,5 +1,7 @@
 //! Starts clusters of servers, and measures throughput, latencies, memory and failovers. Compares
-//! the results with those of the bare stores and of the disk in the same run.
+//! the results with those of the bare stores and of the disk in the same run. A `Plan` holds the
+//! options of a run, and a `Cluster` its server processes. Start with `one_node.rs` and
+//! `three_nodes.rs`.
 //!
 //! `clusters --binary target/packaged/strongroom [--storages raft,etcd,postgresql] [--parts
 //! node,forwarding,writes,failovers] [--seconds 5] [--runs 10] [--entries 0]`
@@ -54,7 +56,7 @@ fn contains(names: &str, name: &str) -> bool {
 fn main() -> Result<()> {
     let args = Args::parse(&["binary", "storages", "parts", "seconds", "runs", "entries"])?;
     // All processes must be started by the main thread, because they end with the thread that has
-    // started them (see `cluster::tethered`).
+    // started them (see `cluster::child_command`).
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(Error::io("starting"))?.block_on(async {
         tokio::select! {

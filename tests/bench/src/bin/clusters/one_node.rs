@@ -63,8 +63,8 @@ pub(crate) async fn run_with_entries(plan: &Plan) -> Result<()> {
     print_value(&format!("{name}: start of a second node to its vote"), &time, "≤ 60 s")
 }
 
-/// Measures the memory of a node, and the time from the start of its process until it is active,
-/// after a regular stop and after a crash.
+/// Measures the memory of a node, and the time from the start of its process until it is active.
+/// The start follows a regular stop once, and a crash once.
 async fn memory_and_start(cluster: &mut Cluster, name: &str, targets: [&str; 2]) -> Result<()> {
     let [memory_target, start_target] = targets;
     for node in &mut cluster.nodes {

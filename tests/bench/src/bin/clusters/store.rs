@@ -4,11 +4,11 @@ use std::{path::Path, process::Command};
 
 use bench::{
     Error, HttpTarget, Result,
-    process::{Running, Signal, free_address},
+    process::{ServerProcess, Signal, free_address},
 };
 use tempfile::TempDir;
 
-use crate::{cluster::tethered, postgresql};
+use crate::{cluster::child_command, postgresql};
 
 #[derive(Clone, Copy)]
 pub(crate) enum StoreKind {
@@ -20,7 +20,7 @@ pub(crate) enum StoreKind {
 pub(crate) struct Store {
     pub(crate) kind: StoreKind,
     /// The members of an etcd cluster, or the server of PostgreSQL.
-    members: Vec<Running>,
+    members: Vec<ServerProcess>,
     _folder: TempDir,
 }
 
@@ -56,7 +56,7 @@ impl Store {
 
     /// Returns the URL of each etcd member, or of the PostgreSQL server.
     pub(crate) fn urls(&self) -> Vec<String> {
-        let url = |member: &Running| match self.kind {
+        let url = |member: &ServerProcess| match self.kind {
             StoreKind::Etcd => format!("http://{}", member.target.address),
             StoreKind::Postgresql => {
                 format!("postgres://postgres@{}/postgres", member.target.address)
@@ -76,7 +76,7 @@ impl Drop for Store {
     }
 }
 
-async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<Running>> {
+async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<ServerProcess>> {
     let mut addresses = Vec::new();
     for number in 0..count {
         addresses.push((format!("member-{number}"), free_address()?, free_address()?));
@@ -85,7 +85,7 @@ async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<Running>> {
         addresses.iter().map(|(name, _, peer)| format!("{name}=http://{peer}")).collect();
     let mut members = Vec::new();
     for (name, client, peer) in addresses {
-        let mut command = tethered("etcd");
+        let mut command = child_command("etcd");
         command.arg(format!("--name={name}"));
         command.arg(format!("--data-dir={}", folder.join(&name).display()));
         command.arg(format!("--listen-client-urls=http://{client}"));
@@ -94,18 +94,18 @@ async fn start_etcd(folder: &Path, count: usize) -> Result<Vec<Running>> {
         command.arg(format!("--initial-advertise-peer-urls=http://{peer}"));
         command.arg(format!("--initial-cluster={}", cluster.join(",")));
         let log = folder.join(format!("{name}.log"));
-        members
-            .push(Running::start(command, HttpTarget { address: client, ca: None }, &log).await?);
+        let target = HttpTarget { address: client, ca: None };
+        members.push(ServerProcess::start(command, target, &log).await?);
     }
     Ok(members)
 }
 
-async fn start_postgresql(folder: &Path) -> Result<Running> {
+async fn start_postgresql(folder: &Path) -> Result<ServerProcess> {
     postgresql::create(folder, &["--username=postgres", "--auth=trust"])
         .map_err(Error::io("creating a database"))?;
     let address = free_address()?;
     let mut server =
         postgresql::server(folder, address.port()).map_err(Error::io("starting PostgreSQL"))?;
     server.args(["-c", "max_connections=300"]);
-    Running::start(server, HttpTarget { address, ca: None }, &folder.join("log")).await
+    ServerProcess::start(server, HttpTarget { address, ca: None }, &folder.join("log")).await
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use bench::{
     Error, HttpConnection, Load, LoadOutcome, Result,
-    process::Running,
+    process::ServerProcess,
     target::{request, secret},
 };
 use tokio::task::JoinSet;
@@ -20,38 +20,38 @@ impl Cluster {
     /// Measures how a node reads secrets (`GET`) or writes them (`PUT`).
     pub(crate) async fn secrets(
         &self,
-        node: &Running,
+        node: &ServerProcess,
         method: &str,
         connections: usize,
         duration: Duration,
     ) -> Result<LoadOutcome> {
         let body = if method == "PUT" { secret(VALUE) } else { String::new() };
-        let one = |n| request(method, &format!("/v1/kv/data/s{n}"), &self.token, &body);
-        let requests = (0..SECRETS).map(one).collect();
+        let make_request = |n| request(method, &format!("/v1/kv/data/s{n}"), &self.token, &body);
+        let requests = (0..SECRETS).map(make_request).collect();
         load(node, requests, connections, duration).await
     }
 
     /// Writes the KV secrets that the read benchmark needs.
     pub(crate) async fn fill_secrets(&self) -> Result<()> {
         let (token, body) = (self.token.clone(), secret(VALUE));
-        let one = move |n| request("PUT", &format!("/v1/kv/data/s{n}"), &token, &body);
-        self.fill(SECRETS, one).await
+        let make_request = move |n| request("PUT", &format!("/v1/kv/data/s{n}"), &token, &body);
+        self.fill(SECRETS, make_request).await
     }
 
-    /// Sends `count` requests to the active node, on several connections. `one` returns the request
-    /// with a number.
-    pub(crate) async fn fill<F>(&self, count: usize, one: F) -> Result<()>
+    /// Sends `count` requests to the active node, on several connections. `make_request` creates
+    /// the request for each number below `count`.
+    pub(crate) async fn fill<F>(&self, count: usize, make_request: F) -> Result<()>
     where
         F: Fn(usize) -> Vec<u8> + Send + Sync + 'static,
     {
-        let one = Arc::new(one);
+        let make_request = Arc::new(make_request);
         let mut tasks = JoinSet::new();
         for first in 0..FILLERS {
-            let (target, one) = (self.active()?.target.clone(), Arc::clone(&one));
+            let (target, make_request) = (self.active()?.target.clone(), Arc::clone(&make_request));
             tasks.spawn(async move {
                 let mut connection = HttpConnection::open(&target).await?;
                 for number in (first..count).step_by(FILLERS) {
-                    let status = connection.status(&one(number)).await?;
+                    let status = connection.status(&make_request(number)).await?;
                     if !matches!(status, 200 | 204) {
                         let problem = format!("filling the storage returned status {status}");
                         return Err(Error::Unexpected(problem));
@@ -69,7 +69,7 @@ impl Cluster {
 
 /// Measures a node's throughput and latency for these requests.
 pub(crate) async fn load(
-    node: &Running,
+    node: &ServerProcess,
     requests: Vec<Vec<u8>>,
     connections: usize,
     duration: Duration,

@@ -14,7 +14,7 @@ const ORDER: [&str; 5] = ["nonce", "started", "t", "n", "progress"];
 /// Prints the progress of a rekey.
 pub(super) fn status(args: &Args, state: &Members) {
     let of = |name| text::of_member(state, name);
-    // While new keys are entered, their threshold is the required number.
+    // The status of a verification has no field `required`. It needs `t` of the new keys.
     let required = if state.contains_key("required") { "required" } else { "t" };
     let mut rows = vec![("Nonce", of("nonce")), ("Started", of("started"))];
     if is(state, "started") {
