@@ -1,12 +1,13 @@
 //! Parsers for durations (`90s`, `1h30m`, `7d`, `3600`), sizes (`32MiB`, `1 gb`, `1048576`) and
 //! booleans.
 //!
-//! All crates use these parsers, so that one text means the same in the configuration, in a policy,
-//! in a request and on the command line.
+//! The parsers come from `plugin-api`, so providers use them, too. One text therefore means the
+//! same in the configuration, in policies, in requests and on the command line.
 
 use std::time::Duration;
 
 use plugin_api::duration::{DurationError, SECONDS_MAX};
+pub use plugin_api::units::boolean;
 
 use crate::Value;
 
@@ -62,36 +63,9 @@ pub fn duration_of(value: &Value) -> Result<Duration, UnitError> {
     }
 }
 
-/// Parses a size in bytes. `kb`, `mb`, `gb` and `tb` are powers of 1000; `kib`, `mib`, `gib` and
-/// `tib` are powers of 1024.
+/// Parses a size in the notation of [`plugin_api::units::size`].
 pub fn size(text: &str) -> Result<u64, UnitError> {
-    let invalid = || UnitError::Size(text.to_owned());
-    let lower = text.trim().to_ascii_lowercase();
-    let end = lower.find(|c: char| !c.is_ascii_digit()).unwrap_or(lower.len());
-    let (digits, unit) = lower.split_at(end);
-    let count: u64 = digits.parse().map_err(|_| invalid())?;
-    let unit: u64 = match unit.trim() {
-        "" | "b" => 1,
-        "k" | "kb" => 1_000,
-        "kib" => 1 << 10,
-        "m" | "mb" => 1_000_000,
-        "mib" => 1 << 20,
-        "g" | "gb" => 1_000_000_000,
-        "gib" => 1 << 30,
-        "t" | "tb" => 1_000_000_000_000,
-        "tib" => 1 << 40,
-        _ => return Err(invalid()),
-    };
-    count.checked_mul(unit).ok_or_else(invalid)
-}
-
-/// Parses a boolean in the notations that Go accepts.
-pub fn boolean(text: &str) -> Option<bool> {
-    match text {
-        "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
-        "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
-        _ => None,
-    }
+    plugin_api::units::size(text).ok_or_else(|| UnitError::Size(text.to_owned()))
 }
 
 #[cfg(test)]

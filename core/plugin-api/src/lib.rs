@@ -27,6 +27,7 @@ pub mod secret;
 pub mod settings;
 pub mod storage;
 pub mod transport;
+pub mod units;
 pub mod walk;
 #[cfg(all(feature = "wasm", target_family = "wasm"))]
 pub mod wasm;

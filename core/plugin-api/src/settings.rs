@@ -1,8 +1,8 @@
 //! The settings that a provider receives from its stanza.
 
-use std::{collections::BTreeMap, fs, sync::Arc};
+use std::{collections::BTreeMap, fs, str::FromStr, sync::Arc};
 
-use crate::{Error, ErrorKind, Result, Secret};
+use crate::{Error, ErrorKind, Result, Secret, units};
 
 /// Function that returns an environment variable by its name.
 pub type EnvironmentLookup = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
@@ -41,9 +41,7 @@ impl Settings {
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Option<Secret<String>>> {
         let Some(value) = self.take_filled(name).map(Secret::new) else { return Ok(None) };
-        let invalid = |problem: String| {
-            Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" names {problem}"))
-        };
+        let invalid = |source: String| invalid_setting(name, &format!("names {source}"));
         let text = if let Some(variable) = value.expose().strip_prefix("env://") {
             let text = environment(variable).filter(|text| !text.is_empty());
             text.ok_or_else(|| invalid(format!("the variable {variable}, which is not set")))?
@@ -59,26 +57,45 @@ impl Settings {
 
     /// Removes a mandatory provider setting and returns its value.
     pub fn require(&mut self, name: &str) -> Result<String> {
-        self.take(name).ok_or_else(|| {
-            Error::new(
-                ErrorKind::ConfigInvalid,
-                format!("the setting \"{name}\" is missing; set it"),
-            )
-        })
+        self.take(name).ok_or_else(|| invalid_setting(name, "is missing; set it"))
     }
 
-    /// Removes a Boolean provider setting and returns its value. Valid values are `true`, `false`,
-    /// `1` and `0`.
+    /// Removes a provider setting and parses its value. `expected` describes the valid values for
+    /// the error, and completes "the setting must be …".
+    pub fn take_parsed<T>(
+        &mut self,
+        name: &str,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<Option<T>> {
+        let Some(text) = self.take(name) else { return Ok(None) };
+        let invalid = || invalid_setting(name, &format!("must be {expected}, not \"{text}\""));
+        parse(&text).map(Some).ok_or_else(invalid)
+    }
+
+    /// Removes a Boolean provider setting and returns its value.
     pub fn take_bool(&mut self, name: &str) -> Result<Option<bool>> {
-        match self.take(name).as_deref() {
-            None => Ok(None),
-            Some("true" | "1") => Ok(Some(true)),
-            Some("false" | "0") => Ok(Some(false)),
-            Some(other) => Err(Error::new(
-                ErrorKind::ConfigInvalid,
-                format!("the setting \"{name}\" must be true or false, not \"{other}\""),
-            )),
-        }
+        self.take_parsed(name, "true or false", units::boolean)
+    }
+
+    /// Removes a provider setting that is a whole number, and returns its value.
+    pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>> {
+        self.take_parsed(name, "a whole number", |text| text.parse().ok())
+    }
+
+    /// Removes a provider setting that is a size, and returns its value in bytes.
+    pub fn take_size(&mut self, name: &str) -> Result<Option<usize>> {
+        let parse = |text: &str| units::size(text)?.try_into().ok();
+        self.take_parsed(name, "a size, such as 1048576 or \"1MiB\"", parse)
+    }
+
+    /// Removes the settings that a provider accepts but ignores. `ignored` contains their names,
+    /// each with the reason. Returns a warning for the log for each one that is set.
+    #[must_use]
+    pub fn take_without_effect(&mut self, ignored: &[(&str, &str)]) -> Vec<String> {
+        let set = ignored.iter().filter(|(name, _)| self.take(name).is_some());
+        set.map(|(name, reason)| format!("the setting \"{name}\" has no effect: {reason}"))
+            .collect()
     }
 
     /// Returns the names and values of the provider's remaining settings.
@@ -90,10 +107,29 @@ impl Settings {
     pub fn finish(self) -> Result<()> {
         match self.values.keys().next() {
             None => Ok(()),
-            Some(name) => Err(Error::new(
-                ErrorKind::ConfigInvalid,
-                format!("the setting \"{name}\" is not known here; remove it"),
-            )),
+            Some(name) => invalid(name, "is not known here; remove it"),
         }
+    }
+}
+
+/// Fails because of a provider setting. `problem` completes "the setting NAME …".
+pub fn invalid<T>(name: &str, problem: &str) -> Result<T> {
+    Err(invalid_setting(name, problem))
+}
+
+fn invalid_setting(name: &str, problem: &str) -> Error {
+    Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Settings;
+
+    #[test]
+    fn settings_without_effect_cause_a_warning() {
+        let mut settings = Settings::new([("a".to_owned(), "1".to_owned())].into());
+        let warnings = settings.take_without_effect(&[("a", "it is fixed"), ("b", "it is unset")]);
+        assert_eq!(warnings, ["the setting \"a\" has no effect: it is fixed"]);
+        settings.finish().unwrap();
     }
 }

@@ -181,11 +181,8 @@ fn list(text: &str) -> Vec<String> {
 }
 
 fn boolean(values: &mut Values, name: &str) -> Result<bool, String> {
-    match values.remove(name).as_deref() {
-        None | Some("false") => Ok(false),
-        Some("true") => Ok(true),
-        Some(_) => Err(format!("the setting \"{name}\" must be true or false")),
-    }
+    let value = values.remove(name).map_or(Some(false), |text| units::boolean(&text));
+    value.ok_or_else(|| format!("the setting \"{name}\" must be true or false"))
 }
 
 fn digest(text: &str) -> Result<[u8; 32], String> {

@@ -1,9 +1,12 @@
 //! The settings of the stanza `seal "awskms" { … }`. They have the names that Vault uses.
 
-use plugin_api::{Error, ErrorKind, Result, Secret, Settings};
+use plugin_api::{Result, Secret, Settings, settings::invalid};
 
 #[cfg(test)]
 mod tests;
+
+/// Settings of Vault that are accepted without effect, with the reason.
+const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always needs a key")];
 
 /// The settings of the `awskms` seal.
 #[derive(Debug, Eq, PartialEq)]
@@ -48,8 +51,9 @@ impl Config {
         mut settings: Settings,
         environment: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self> {
-        // A seal always needs a key, so this setting of Vault has no effect.
-        settings.take_bool("key_not_required")?;
+        for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+            tracing::warn!("seal \"awskms\": {warning}");
+        }
         let Some(key_id) = settings.take_filled("kms_key_id") else {
             return invalid("kms_key_id", "is missing; set it to the ID, ARN or alias of the key");
         };
@@ -104,8 +108,4 @@ fn role(settings: &mut Settings) -> Result<Option<Role>> {
         (None, Some(_)) => invalid("role_arn", "is missing; set it, or remove the session name"),
         (None, None) => Ok(None),
     }
-}
-
-fn invalid<T>(name: &str, problem: &str) -> Result<T> {
-    Err(Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}")))
 }

@@ -3,12 +3,15 @@
 
 use std::path::PathBuf;
 
-use plugin_api::{Error, ErrorKind, Result, Secret, Settings};
+use plugin_api::{Result, Secret, Settings, settings::invalid};
 
 use crate::cloud::Cloud;
 
 #[cfg(test)]
 mod tests;
+
+/// Settings of Vault that are accepted without effect, with the reason.
+const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always needs a key")];
 
 /// The settings of the `azurekeyvault` seal.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -105,10 +108,8 @@ impl Config {
         if !domain.bytes().all(|b| b.is_ascii_alphanumeric() || b"-.:".contains(&b)) {
             return invalid("resource", "must be a domain, such as \"managedhsm.azure.net\"");
         }
-        if source.take("key_not_required")?.is_some() {
-            tracing::warn!(
-                "seal \"azurekeyvault\": the setting \"key_not_required\" has no effect"
-            );
+        for warning in source.settings.take_without_effect(&WITHOUT_EFFECT) {
+            tracing::warn!("seal \"azurekeyvault\": {warning}");
         }
         let config = Self {
             vault_url: format!("https://{vault_name}.{domain}"),
@@ -239,8 +240,4 @@ impl Source<'_> {
         let ca_file = ca_file.map(PathBuf::from);
         Ok(Network { ca_file, proxy, no_proxy, identity_endpoint })
     }
-}
-
-fn invalid<T>(name: &str, problem: &str) -> Result<T> {
-    Err(Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}")))
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use plugin_api::{Error, ErrorKind, Result, Settings};
+use plugin_api::{Result, Settings, settings::invalid};
 
 use crate::{
     key::KeyName,
@@ -12,6 +12,13 @@ use crate::{
 
 #[cfg(test)]
 mod tests;
+
+/// Settings of Vault that are accepted without effect, with the reason.
+const WITHOUT_EFFECT: [(&str, &str); 3] = [
+    ("force_rw_session", "the seal always opens read-write sessions"),
+    ("max_parallel", "the seal sends one request at a time"),
+    ("rsa_encrypt_local", "\"disable_software_encryption\" decides where RSA keys encrypt"),
+];
 
 /// The settings of the `pkcs11` seal.
 #[derive(Debug)]
@@ -68,11 +75,9 @@ impl Config {
 /// Removes the PKCS#11 settings that only Vault has. Fails if a setting asks for behavior that this
 /// provider does not support.
 fn check_settings_of_vault(settings: &mut Settings) -> Result<()> {
-    // The provider always opens read-write sessions, sends one request at a time, and encrypts with
-    // RSA keys outside of the HSM unless disable_software_encryption is set.
-    settings.take_bool("force_rw_session")?;
-    settings.take("max_parallel");
-    settings.take_bool("rsa_encrypt_local")?;
+    for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+        tracing::warn!("seal \"pkcs11\": {warning}");
+    }
     if settings.take_bool("generate_key")? == Some(true) {
         let problem = "must not be true, because the server creates no keys in an HSM; create the \
                        key with the tools of the HSM";
@@ -122,8 +127,4 @@ fn parsed<T>(
         Some(parsed) => Ok(Some(parsed)),
         None => invalid(name, &format!("must be {valid}, not \"{value}\"")),
     }
-}
-
-fn invalid<T>(name: &str, problem: &str) -> Result<T> {
-    Err(Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}")))
 }

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use plugin_api::{Error, ErrorKind, Result, Secret, Settings, duration};
+use plugin_api::{Result, Secret, Settings, duration, settings::invalid};
 
 /// Address of etcd if none is set.
 const ADDRESS: &str = "http://127.0.0.1:2379";
@@ -70,10 +70,8 @@ impl Config {
                 "must be \"v3\", because newer versions of etcd have no other",
             );
         }
-        for (name, reason) in WITHOUT_EFFECT {
-            if settings.take(name).is_some() {
-                tracing::warn!("storage \"etcd\": the setting \"{name}\" has no effect: {reason}");
-            }
+        for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+            tracing::warn!("storage \"etcd\": {warning}");
         }
         let tls = Tls::from_settings(&mut settings)?;
         let scheme = if tls == Tls::default() { "http" } else { "https" };
@@ -86,8 +84,9 @@ impl Config {
             tls,
             request_timeout: take_duration(&mut settings, "request_timeout")?
                 .unwrap_or(Duration::from_secs(5)),
-            max_txn_ops: take_number(&mut settings, "max_txn_ops")?.unwrap_or(TXN_OPS_MAX),
-            max_request_bytes: take_number(&mut settings, "max_request_bytes")?
+            max_txn_ops: settings.take_number("max_txn_ops")?.unwrap_or(TXN_OPS_MAX),
+            max_request_bytes: settings
+                .take_size("max_request_bytes")?
                 .unwrap_or(REQUEST_BYTES_MAX),
         };
         settings.finish()?;
@@ -103,8 +102,7 @@ impl Config {
 
 impl Tls {
     fn from_settings(settings: &mut Settings) -> Result<Self> {
-        let mut file =
-            |name| settings.take(name).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let mut file = |name| settings.take_filled(name).map(PathBuf::from);
         let ca_file = file("tls_ca_file");
         let identity = match (file("tls_cert_file"), file("tls_key_file")) {
             (Some(certificate), Some(key)) => Some((certificate, key)),
@@ -114,10 +112,6 @@ impl Tls {
         };
         Ok(Self { ca_file, identity })
     }
-}
-
-fn invalid<T>(name: &str, problem: &str) -> Result<T> {
-    Err(Error::new(ErrorKind::ConfigInvalid, format!("the setting \"{name}\" {problem}")))
 }
 
 /// Splits a list of etcd addresses. An address without a scheme gets the given one.
@@ -140,8 +134,7 @@ fn endpoints(address: &str, scheme: &str) -> Result<Vec<String>> {
 }
 
 fn credentials(settings: &mut Settings) -> Result<Option<(String, Secret<String>)>> {
-    let mut text = |name| settings.take(name).filter(|text| !text.is_empty());
-    match (text("username"), text("password")) {
+    match (settings.take_filled("username"), settings.take_filled("password")) {
         (Some(name), Some(password)) => Ok(Some((name, Secret::new(password)))),
         (None, None) => Ok(None),
         (Some(_), None) => invalid("password", "is missing; set it, or remove \"username\""),
@@ -149,20 +142,9 @@ fn credentials(settings: &mut Settings) -> Result<Option<(String, Secret<String>
     }
 }
 
-fn take_number(settings: &mut Settings, name: &str) -> Result<Option<usize>> {
-    match settings.take(name).map(|text| text.parse()) {
-        None => Ok(None),
-        Some(Ok(number)) => Ok(Some(number)),
-        Some(Err(_)) => invalid(name, "must be a whole number"),
-    }
-}
-
 fn take_duration(settings: &mut Settings, name: &str) -> Result<Option<Duration>> {
-    let Some(text) = settings.take(name) else { return Ok(None) };
-    match duration::parse(&text) {
-        Ok(duration) if !duration.is_zero() => Ok(Some(duration)),
-        _ => invalid(name, "must be a duration greater than 0, such as \"5s\""),
-    }
+    let parse = |text: &str| duration::parse(text).ok().filter(|time| !time.is_zero());
+    settings.take_parsed(name, "a duration greater than 0, such as \"5s\"", parse)
 }
 
 #[cfg(test)]

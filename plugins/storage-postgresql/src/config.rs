@@ -1,7 +1,5 @@
 //! The settings of the stanza `storage "postgresql" { … }`.
 
-use std::str::FromStr;
-
 use plugin_api::{Result, Settings};
 
 use crate::{address::Address, error::invalid, query::Tables};
@@ -36,8 +34,8 @@ impl Config {
         let address = Address::parse(&settings.require("connection_url")?)?;
         let entries = take_table(&mut settings, "table", "openbao_kv_store")?;
         let locks = take_table(&mut settings, "ha_table", "openbao_ha_locks")?;
-        let connections_max = take_number(&mut settings, "max_parallel")?;
-        let idle_max = take_number(&mut settings, "max_idle_connections")?;
+        let connections_max = settings.take_number("max_parallel")?;
+        let idle_max = settings.take_number("max_idle_connections")?;
         let config = Self {
             address,
             tables: Tables::new(&entries, &locks),
@@ -46,26 +44,11 @@ impl Config {
             idle_max: idle_max.unwrap_or(usize::MAX),
             creates_tables: !settings.take_bool("skip_create_table")?.unwrap_or_default(),
         };
-        for (name, reason) in WITHOUT_EFFECT {
-            if settings.take(name).is_some() {
-                tracing::warn!(
-                    "storage \"postgresql\": the setting \"{name}\" has no effect and can be \
-                     removed: {reason}"
-                );
-            }
+        for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+            tracing::warn!("storage \"postgresql\": {warning}");
         }
         settings.finish()?;
         Ok(config)
-    }
-}
-
-fn take_number<T: FromStr>(settings: &mut Settings, name: &str) -> Result<Option<T>> {
-    let Some(text) = settings.take(name) else { return Ok(None) };
-    match text.parse() {
-        Ok(number) => Ok(Some(number)),
-        Err(_invalid) => {
-            Err(invalid(format!("the setting \"{name}\" must be a number, not \"{text}\"")))
-        }
     }
 }
 

@@ -1,20 +1,20 @@
 //! The settings of the stanza `storage "raft"`.
 
-use std::{path::PathBuf, str::FromStr, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
-use plugin_api::{Error, ErrorKind, Result, Settings, transport::MESSAGE_BYTES_MAX};
+use plugin_api::{Result, Settings, settings::invalid, transport::MESSAGE_BYTES_MAX};
 
 /// Settings of Vault and OpenBao that this provider accepts, although it does not need them.
-const WITHOUT_EFFECT: [&str; 9] = [
-    "snapshot_threshold",
-    "snapshot_interval",
-    "autopilot_reconcile_interval",
-    "autopilot_update_interval",
-    "autopilot_upgrade_version",
-    "autopilot_redundancy_zone",
-    "raft_wal",
-    "raft_log_verifier_enabled",
-    "max_mount_and_namespace_table_entry_size",
+const WITHOUT_EFFECT: [(&str, &str); 9] = [
+    ("snapshot_threshold", "the size of the log triggers checkpoints"),
+    ("snapshot_interval", "the size of the log triggers checkpoints"),
+    ("autopilot_reconcile_interval", "autopilot has a fixed interval"),
+    ("autopilot_update_interval", "autopilot has a fixed interval"),
+    ("autopilot_upgrade_version", "autopilot does not manage upgrades"),
+    ("autopilot_redundancy_zone", "autopilot does not know zones"),
+    ("raft_wal", "the storage always uses its own write-ahead log"),
+    ("raft_log_verifier_enabled", "each record of the log has a checksum"),
+    ("max_mount_and_namespace_table_entry_size", "each mount is an entry of its own"),
 ];
 
 /// Maximum size of a command for the Raft state machine. The leader must be able to send it in a
@@ -59,27 +59,22 @@ impl Timing {
 impl RaftSettings {
     pub(crate) fn read(mut settings: Settings) -> Result<Self> {
         let path = PathBuf::from(settings.require("path")?);
-        let node_id = settings.take("node_id").filter(|id| !id.is_empty());
-        let factor = number(&mut settings, "performance_multiplier", 1)?;
-        if !(1..=10).contains(&factor) {
-            let problem = format!("\"performance_multiplier\" must be from 1 to 10, not {factor}");
-            return Err(Error::new(ErrorKind::ConfigInvalid, problem));
-        }
+        let node_id = settings.take_filled("node_id");
+        let parse = |text: &str| text.parse().ok().filter(|factor| (1..=10).contains(factor));
+        let factor = settings.take_parsed("performance_multiplier", "from 1 to 10", parse)?;
         let read = Self {
             path,
             node_id,
-            trailing_logs: number(&mut settings, "trailing_logs", 10_000)?,
+            trailing_logs: settings.take_number("trailing_logs")?.unwrap_or(10_000),
             max_entry_bytes: size(&mut settings, "max_entry_size", 1 << 20)?,
             max_batch_bytes: size(&mut settings, "max_transaction_size", 8 << 20)?,
-            timing: Timing::with_multiplier(factor),
+            timing: Timing::with_multiplier(factor.unwrap_or(1)),
             checkpoint_bytes: 64 << 20,
             #[cfg(test)]
             bug: None,
         };
-        for name in WITHOUT_EFFECT {
-            if settings.take(name).is_some() {
-                tracing::warn!("storage \"raft\": the setting \"{name}\" has no effect");
-            }
+        for warning in settings.take_without_effect(&WITHOUT_EFFECT) {
+            tracing::warn!("storage \"raft\": {warning}");
         }
         settings.finish()?;
         Ok(read)
@@ -87,19 +82,8 @@ impl RaftSettings {
 }
 
 fn size(settings: &mut Settings, name: &str, default: usize) -> Result<usize> {
-    let size = number(settings, name, default)?;
-    if size > COMMAND_BYTES_MAX {
-        let problem =
-            format!("the setting \"{name}\" must be at most {COMMAND_BYTES_MAX}, not {size}");
-        return Err(Error::new(ErrorKind::ConfigInvalid, problem));
+    match settings.take_size(name)?.unwrap_or(default) {
+        size @ ..=COMMAND_BYTES_MAX => Ok(size),
+        size => invalid(name, &format!("must be at most {COMMAND_BYTES_MAX}, not {size}")),
     }
-    Ok(size)
-}
-
-fn number<T: FromStr>(settings: &mut Settings, name: &str, default: T) -> Result<T> {
-    let Some(text) = settings.take(name) else { return Ok(default) };
-    text.parse().map_err(|_| {
-        let problem = format!("the setting \"{name}\" must be a whole number, not \"{text}\"");
-        Error::new(ErrorKind::ConfigInvalid, problem)
-    })
 }

@@ -68,7 +68,6 @@ fn an_endpoint_without_a_scheme_uses_tls() {
 fn errors_name_the_setting() {
     for (settings, name) in [
         (&[("kms_key_id", ""), ("key_not_required", "true")][..], "kms_key_id"),
-        (&[("key_not_required", "maybe")], "key_not_required"),
         (&[("access_key", "i")], "secret_key"),
         (&[("secret_key", "s")], "access_key"),
         (&[("access_key", "env://NOT_SET"), ("secret_key", "s")], "access_key"),

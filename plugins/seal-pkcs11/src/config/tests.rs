@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io::Write as _};
 
-use plugin_api::Secret;
+use plugin_api::{ErrorKind, Secret};
 
 use super::*;
 

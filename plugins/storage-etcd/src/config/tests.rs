@@ -86,3 +86,10 @@ fn debug_output_has_no_password() {
     let config = read(&[("username", "u"), ("password", "canary")]);
     assert!(!format!("{config:?}").contains("canary"));
 }
+
+#[test]
+fn sizes_and_booleans_have_the_notation_of_the_server() {
+    let values = settings(&[("max_request_bytes", "2MiB"), ("ha_enabled", "True")]);
+    let config = Config::from_settings(values).unwrap();
+    assert_eq!((config.max_request_bytes, config.ha_enabled), (2 << 20, true));
+}

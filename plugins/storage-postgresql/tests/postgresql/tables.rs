@@ -107,7 +107,7 @@ async fn settings_are_checked() {
     let url = ("connection_url", "postgres://u:p@127.0.0.1:1/d");
     for (settings, words) in [
         (vec![], "\"connection_url\" is missing"),
-        (vec![url, ("max_parallel", "many")], "\"max_parallel\" must be a number"),
+        (vec![url, ("max_parallel", "many")], "\"max_parallel\" must be a whole number"),
         (vec![url, ("table", "a;b")], "\"table\" must consist of"),
         (vec![url, ("tabel", "a")], "\"tabel\" is not known"),
         (vec![("connection_url", "nonsense")], "postgres://USER"),
