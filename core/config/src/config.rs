@@ -150,8 +150,9 @@ impl Config {
         let mut warnings = Vec::new();
         let storages = storage::read(root, files, env)?;
         let seals = seal::read(root, env, &mut warnings)?;
+        let request_duration = root.duration("default_max_request_duration")?;
         let request_duration =
-            root.duration("default_max_request_duration")?.unwrap_or(REQUEST_DURATION);
+            request_duration.filter(|time| !time.is_zero()).unwrap_or(REQUEST_DURATION);
         let listeners = listener::read(root, request_duration, &mut warnings)?;
         let (api_addr, cluster_addr) = addresses(root, &storages, &listeners, env)?;
         let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;

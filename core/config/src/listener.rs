@@ -141,13 +141,20 @@ fn listener(
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
     let bind = bind(section)?;
+    if matches!(bind, Bind::Tcp(_)) {
+        section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
+    }
     let cluster_address = match (section.parsed("cluster_address", Address::parse)?, &bind) {
         (None, Bind::Tcp(address)) => address.next_port(),
         (given, _) => given,
     };
-    let role = section.text("role")?;
+    let is_for_metrics = section.parsed("role", |role| match role {
+        "" | "default" => Ok(false),
+        "metrics_only" => Ok(true),
+        other => Err(format!("must be \"default\" or \"metrics_only\", not \"{other}\"")),
+    })?;
     let mut metrics = metrics(section, warnings)?;
-    metrics.only |= role.as_deref() == Some("metrics_only");
+    metrics.only |= is_for_metrics == Some(true);
     let listener = ListenerStanza {
         bind,
         cluster_address,

@@ -45,7 +45,14 @@ const WITHOUT_EFFECT: &[&str] = &[
 /// Reads the `telemetry` stanza and returns whether metrics are offered in the format of
 /// Prometheus. If there are several stanzas, the last one counts.
 pub(crate) fn read(root: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<bool> {
-    let Some(mut section) = root.sections("telemetry", 0)?.pop() else { return Ok(true) };
+    let mut sections = root.sections("telemetry", 0)?;
+    let Some(mut section) = sections.pop() else { return Ok(true) };
+    warnings.extend(sections.iter().map(|earlier| {
+        format!(
+            "{}: telemetry has no effect, because a later stanza replaces it",
+            earlier.location()
+        )
+    }));
     let retention = section.duration("prometheus_retention_time")?;
     section.warn_without_effect(WITHOUT_EFFECT, warnings);
     section.warn_unknown(warnings);

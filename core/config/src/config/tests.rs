@@ -200,6 +200,9 @@ fn keys_without_effect_cause_a_warning() {
     check("seal \"x\" { purpose = \"y\" }", &["purpose"]);
     let listener = plain_listener("cors_enabled = true profiling {} chroot_namespace = \"x\"");
     check(&listener, &["cors_enabled", "profiling", "chroot_namespace"]);
+    check(&plain_listener("socket_mode = \"0600\""), &["socket_mode"]);
+    let replaced = "c.hcl:1: telemetry has no effect, because a later stanza replaces it";
+    warns("telemetry {} telemetry {}", &[replaced]);
 }
 
 #[test]

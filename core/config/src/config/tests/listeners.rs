@@ -91,11 +91,13 @@ fn listener_keys_are_parsed() {
         true,
     );
     check_listener("role = \"metrics_only\"", |it| it.metrics.only, true);
-    check(
-        &format!("default_max_request_duration = \"7s\" {}", plain_listener("")),
-        |config| config.listeners[0].limits.max_request_duration,
-        seconds(7),
-    );
+    for (text, want) in [("7s", 7), ("0", 90)] {
+        check(
+            &format!("default_max_request_duration = \"{text}\" {}", plain_listener("")),
+            |config| config.listeners[0].limits.max_request_duration,
+            seconds(want),
+        );
+    }
     check(
         "listener \"unix\" { address = \"/run/s.sock\" socket_mode = \"0660\" tls_disable = 1 }",
         |config| match &config.listeners[0].bind {
@@ -113,6 +115,10 @@ fn invalid_listener_keys_are_rejected() {
     invalid(
         "address = \"1.2.3.4\"",
         "address: the port is missing; write host:port like 127.0.0.1:8200, not \"1.2.3.4\"",
+    );
+    invalid(
+        "role = \"metrics-only\"",
+        "role: must be \"default\" or \"metrics_only\", not \"metrics-only\"",
     );
     invalid("socket_mode = \"rw\"", "socket_mode: must be like 0660, not \"rw\"");
     invalid(
