@@ -15,10 +15,13 @@ pub(crate) fn client(
     connection: SocketAddr,
     headers: &HeaderMap,
 ) -> Result<SocketAddr, Error> {
-    let mut chain: Vec<&str> = Vec::new();
-    for value in headers.get_all(HEADER) {
-        chain.extend(value.to_str().unwrap_or_default().split(',').map(str::trim));
-    }
+    // Each address is decoded on its own. Otherwise a client could send an invalid byte, and so
+    // hide the address that the proxy has appended to the same line.
+    let lines = headers.get_all(HEADER).iter();
+    let chain: Vec<&str> = lines
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
+        .map(|address| str::from_utf8(address).unwrap_or_default().trim())
+        .collect();
     if chain.is_empty() {
         let why = "missing x-forwarded-for header and configured to reject when not present";
         return reject_or_use(rules.reject_not_present, connection, why);

@@ -29,6 +29,7 @@ fn only_authorized_proxies_set_the_client_address() {
     check(("10.0.0.0/8", 1, false, false), &["9.9.9.9, 1.2.3.4"], Ok("9.9.9.9:999"));
     check(("10.0.0.0/8", 1, false, false), &["9.9.9.9", "1.2.3.4"], Ok("9.9.9.9:999"));
     check(("10.0.0.0/8", 2, false, false), &["9.9.9.9, 1.2.3.4"], Err("hops to skip (2)"));
+    check(("10.0.0.0/8", 0, false, false), &["ü, 1.2.3.4"], Ok("1.2.3.4:999"));
     check(("10.0.0.0/8", 0, false, false), &["zz"], Ok(FROM));
     check(("10.0.0.0/8", 0, false, false), &[], Ok(FROM));
     check(("10.0.0.0/8", 0, true, false), &[], Err("missing x-forwarded-for"));
