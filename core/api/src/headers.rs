@@ -29,6 +29,8 @@ impl DefaultHeaders {
                 custom.push((group.status, parsed, value));
             }
         }
+        // The most specific pattern comes last, so that its value replaces the others.
+        custom.sort_by_key(|(status, ..)| *status);
         let hostname = hostname.map(|name| {
             HeaderValue::from_str(name).map_err(|_| Error::Header("X-Vault-Hostname".to_owned()))
         });

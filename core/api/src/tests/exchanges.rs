@@ -21,6 +21,7 @@ async fn default_headers() {
         group(StatusPattern::Default, "X-Def", "a; b"),
         group(StatusPattern::Exact(200), "X-Two", "c"),
         group(StatusPattern::Class(4), "X-Four", "d"),
+        group(StatusPattern::Default, "X-Four", "e"),
     ];
     let fixture =
         fixture(HealthState::Active, ListenerSettings { headers, ..ListenerSettings::default() })

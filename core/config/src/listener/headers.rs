@@ -17,8 +17,8 @@ pub struct ResponseHeaders {
     pub headers: Vec<(String, String)>,
 }
 
-/// Set of HTTP status codes.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+/// Set of HTTP status codes. The variants are ordered from the largest set to the smallest.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum StatusPattern {
     /// Matches all HTTP status codes.
     Default,
