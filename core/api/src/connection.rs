@@ -20,6 +20,7 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use crate::{
     activity::{Activity, TimeoutMonitor, TrackedStream, UnreadResponse, Verdict},
+    response::{EncodedResponse, ResponseBody},
     router::Router,
     stream::Stream,
     tls::serial,
@@ -104,9 +105,11 @@ async fn http1<S>(
     let monitor = TimeoutMonitor::new(Arc::clone(&activity), router.settings.timeouts, false);
     let stream = TokioIo::new(TrackedStream::new(stream, Arc::clone(&activity)));
     let service = service_fn(|request: http::Request<Incoming>| {
-        let (router, peer, mut guard) = (&router, &peer, activity.begin_request());
+        let (router, peer, activity) = (&router, &peer, &activity);
+        let mut guard = activity.begin_request();
         async move {
             let response = router.respond(request, peer, &mut guard).await;
+            let response = track_download(response, activity);
             drop(guard);
             Ok::<_, std::convert::Infallible>(response)
         }
@@ -141,6 +144,7 @@ async fn http2<S>(
         let activity = Arc::clone(&activity);
         async move {
             let response = router.respond(request, &peer, &mut guard).await;
+            let response = track_download(response, &activity);
             let mut unread = Some(activity.begin_response());
             drop(guard);
             Ok::<_, std::convert::Infallible>(response.map(|body| {
@@ -161,6 +165,23 @@ async fn http2<S>(
         .initial_connection_window_size(WINDOW)
         .serve_connection(stream, service);
     supervise(connection, monitor, stop, &client).await;
+}
+
+/// Counts a large response as a running request until its body is sent. The idle timeout would
+/// otherwise close the connection during a long download.
+fn track_download(response: EncodedResponse, activity: &Arc<Activity>) -> EncodedResponse {
+    response.map(|body| match body {
+        ResponseBody::Large(body) => {
+            let guard = activity.begin_request();
+            // The closure owns the guard. Unlike `map_frame`, `map_err` keeps the known length.
+            let hold = move |error| {
+                let _guard = &guard;
+                error
+            };
+            ResponseBody::Large(body.map_err(hold).boxed_unsync())
+        }
+        complete @ ResponseBody::Complete(_) => complete,
+    })
 }
 
 /// Body of an HTTP/2 response, or a part of it. hyper drops this buffer when the client has

@@ -8,8 +8,8 @@ use reqwest::{Certificate, Client, Identity, Version};
 use tempfile::TempDir;
 
 use super::{
-    Connections, Fixture, HealthState, ListenerSettings, SharedState, TEST_TIMEOUT, fixture,
-    fixture_with,
+    Connections, Fixture, HealthState, ListenerSettings, SNAPSHOT, SharedState, TEST_TIMEOUT,
+    fixture, fixture_with,
 };
 
 struct Keys {
@@ -144,27 +144,51 @@ async fn reloaded_certificates_apply_to_new_connections() {
     assert!(new.get(url(&fixture, "kv/a")).send().await.is_ok());
 }
 
+/// Starts a TLS listener with these timeouts. Also returns its connections.
+async fn with_timeouts(keys: &Keys, timeouts: HttpTimeouts) -> (Fixture, Arc<Connections>) {
+    let connections = Arc::new(Connections::default());
+    let shared = |shared: &mut SharedState| shared.connections = Arc::clone(&connections);
+    let tls = Some(tls(keys.dir.path()));
+    let settings = ListenerSettings { timeouts, tls, ..ListenerSettings::default() };
+    (fixture_with(HealthState::Active, settings, shared).await, connections)
+}
+
+/// Waits until at most `count` connections are open.
+async fn wait_for_closing(connections: &Connections, count: usize) {
+    let closed = async {
+        while connections.count() > count {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, closed).await.expect("a connection stays open");
+}
+
+#[tokio::test]
+async fn a_slow_download_outlasts_the_idle_timeout() {
+    let keys = keys();
+    let timeouts = HttpTimeouts { idle: Some(Duration::from_secs(1)), ..HttpTimeouts::NONE };
+    let (fixture, connections) = with_timeouts(&keys, timeouts).await;
+    let slow = client(&keys, false).http2_initial_stream_window_size(16_384).build().unwrap();
+    let download = slow.get(url(&fixture, SNAPSHOT)).header("x-vault-token", "s.t");
+    let download = download.send().await.unwrap();
+    // Two other connections reach the idle timeout, one after the other.
+    let idle = client(&keys, false).http1_only().build().unwrap();
+    for _ in 0..2 {
+        idle.get(url(&fixture, "kv/a")).send().await.unwrap().bytes().await.unwrap();
+        wait_for_closing(&connections, 1).await;
+    }
+    assert_eq!(download.bytes().await.unwrap().len(), 200_000);
+}
+
 #[tokio::test]
 async fn unread_http2_response_closes_the_connection() {
     let keys = keys();
     let timeouts = HttpTimeouts { write: Some(Duration::from_millis(200)), ..HttpTimeouts::NONE };
-    let connections = Arc::new(Connections::default());
-    let shared = |shared: &mut SharedState| shared.connections = Arc::clone(&connections);
-    let settings = ListenerSettings {
-        timeouts,
-        tls: Some(tls(keys.dir.path())),
-        ..ListenerSettings::default()
-    };
-    let fixture = fixture_with(HealthState::Active, settings, shared).await;
+    let (fixture, connections) = with_timeouts(&keys, timeouts).await;
     // The small window lets the server send only a few bytes before the client reads the response.
     let client = client(&keys, false).http2_initial_stream_window_size(16).build().unwrap();
     let got = client.get(url(&fixture, "kv/a")).send().await.unwrap();
     assert_eq!(got.version(), Version::HTTP_2);
-    let ended = async {
-        while connections.count() > 0 {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, ended).await.expect("the connection stays open");
+    wait_for_closing(&connections, 0).await;
     assert!(got.text().await.is_err());
 }
