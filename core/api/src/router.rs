@@ -38,7 +38,7 @@ impl Router {
         let query = head.query()?;
         let accept = head.parts.headers.get(ACCEPT).and_then(|value| value.to_str().ok());
         match MetricsFormat::choose(query.first("format"), accept.unwrap_or_default()) {
-            Ok(format) => Ok(encode::raw((self.node.settings().metrics)(format))),
+            Ok(format) => Ok(encode::raw(self.node.metrics(format))),
             Err(other) => {
                 let text = format!("metric response format {other:?} unknown");
                 Err(HttpResponse::text(StatusCode::BAD_REQUEST, text))

@@ -62,7 +62,7 @@ impl Control for NodeControl {
     }
 
     fn metrics(&self, format: MetricsFormat) -> Result<Raw> {
-        Ok((self.node()?.settings.metrics)(format))
+        Ok(self.node()?.metrics(format))
     }
 
     fn storage_cluster(&self) -> Result<&dyn StorageCluster> {

@@ -1,4 +1,4 @@
-//! Metrics of an active node, under the names that Vault and OpenBao dashboards use.
+//! Metrics of a node, under the names that Vault and OpenBao dashboards use.
 //!
 //! Times are in milliseconds. The handles are created once, because looking up a metric by name
 //! costs more than recording a value.
@@ -80,8 +80,6 @@ impl Drop for InFlight<'_> {
 
 /// Updates the gauges of an active node. The keyring worker calls this once a minute.
 pub(crate) fn gauges(leases: usize, mounts: &MountTable) {
-    gauge!("vault.core.active").set(1.0);
-    gauge!("vault.core.unsealed").set(1.0);
     #[expect(clippy::cast_precision_loss, reason = "a count far below 2^52")]
     let count = |number: usize| number as f64;
     gauge!("vault.expire.num_leases").set(count(leases));
@@ -91,10 +89,10 @@ pub(crate) fn gauges(leases: usize, mounts: &MountTable) {
     }
 }
 
-/// Resets the gauges when this node stops being active.
-pub(crate) fn ended() {
-    gauge!("vault.core.active").set(0.0);
-    gauge!("vault.core.unsealed").set(0.0);
+/// Updates the gauges that show whether this node is active, and whether it is unsealed.
+pub(crate) fn state_gauges(is_active: bool, is_unsealed: bool) {
+    gauge!("vault.core.active").set(u8::from(is_active));
+    gauge!("vault.core.unsealed").set(u8::from(is_unsealed));
 }
 
 fn milliseconds(since: Instant) -> f64 {

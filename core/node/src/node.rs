@@ -16,17 +16,17 @@ use arc_swap::ArcSwap;
 use barrier::{Barrier, Store};
 use futures_util::future::BoxFuture;
 use ha::Lock;
-use logical::{Clock, Error, NodeAction, Request, Response, Result};
+use logical::{Clock, Error, NodeAction, Raw, Request, Response, Result};
 use plugin_api::{ClusteredStorage, Membership, Storage};
 use seal::{Protection, SHAMIR, SealName};
 use storage::Cache;
-use sys::HaNode;
+use sys::{HaNode, MetricsFormat};
 use tokio::sync::Mutex;
 
 use crate::{
     cleanup::Cleanup,
     errors::{barrier_error, no_longer_active, removed, seal_error, sealed},
-    pipeline,
+    metrics, pipeline,
     settings::NodeSettings,
     state::{Joining, SealedBy, State},
     status::{Cluster, Health, HealthState, InitStatus, NodeSealStatus, SealBackend},
@@ -302,6 +302,13 @@ impl Node {
             State::Joining | State::Sealed(_) => HealthState::Sealed,
             State::Standby(_) => HealthState::Standby,
         }
+    }
+
+    /// Returns the metrics of the process, as reported by `sys/metrics`.
+    pub fn metrics(&self, format: MetricsFormat) -> Raw {
+        let state = self.state.load();
+        metrics::state_gauges(state.active().is_some(), state.unsealed().is_some());
+        (self.settings.metrics)(format)
     }
 
     /// Returns the node's settings from the configuration file.

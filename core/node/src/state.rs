@@ -11,7 +11,7 @@ use ha::HeldLock;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use crate::{active::Active, metrics, settings::JoinTarget, status::Cluster, workers::Workers};
+use crate::{active::Active, settings::JoinTarget, status::Cluster, workers::Workers};
 
 /// Lifecycle state of a node, such as sealed, standby or active.
 pub(crate) enum State {
@@ -78,7 +78,6 @@ impl Activation {
     pub(crate) fn end(&self) {
         self.active.leader_lease.end();
         self.workers.stop();
-        metrics::ended();
     }
 }
 

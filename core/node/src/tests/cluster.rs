@@ -130,6 +130,22 @@ async fn until_active(server: &Server) {
 }
 
 #[tokio::test]
+async fn the_metrics_show_the_state_of_each_node() {
+    let check = |server: &Server, active: u8, unsealed: u8| {
+        let recorder = metrics_exporter_prometheus::PrometheusBuilder::new().build_recorder();
+        metrics::with_local_recorder(&recorder, || server.node.metrics(sys::MetricsFormat::Json));
+        let text = recorder.handle().render();
+        assert!(text.contains(&format!("vault_core_active {active}\n")), "{text}");
+        assert!(text.contains(&format!("vault_core_unsealed {unsealed}\n")), "{text}");
+    };
+    let Cluster { first, second, .. } = &Cluster::start(false).await;
+    check(first, 1, 1);
+    check(second, 0, 1);
+    second.node.seal().await.unwrap();
+    check(second, 0, 0);
+}
+
+#[tokio::test]
 async fn a_standby_knows_the_active_node_and_takes_over_after_a_step_down() {
     let Cluster { first, second, .. } = &Cluster::start(false).await;
     second.check(read(), Err(Code::Standby)).await;
