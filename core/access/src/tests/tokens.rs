@@ -234,3 +234,33 @@ async fn login_creates_a_token_with_its_settings() -> Result<()> {
     assert_eq!(left, Some(Duration::from_secs(3 * 3600 - 3000)));
     Ok(())
 }
+
+#[tokio::test]
+async fn a_child_is_bound_to_the_networks_of_its_parent() -> Result<()> {
+    let server = TestServer::new().await?;
+    server.set_policy("p", r#"path "auth/token/create" { capabilities = ["update"] }"#).await?;
+    let view = server.store.begin();
+    let at = LoginContext { path: "auth/userpass/login/u", limits: LIMITS, now: server.now() };
+    let (policies, bound_cidrs) = (vec!["p".to_owned()], vec!["10.0.0.0/8".to_owned()]);
+    let login = Login { policies, bound_cidrs, ..Login::default() };
+    let (parent, _) = server.access.tokens.login(&view, &login, at).await?;
+    commit(view)?;
+    let (child, _) = server.create(parent.client_token.expose(), json!({})).await?;
+    let child = server.identity(&server.store.begin(), &child).await?;
+    assert!(child.allows([10, 1, 1, 1].into()) && !child.allows([127, 0, 0, 1].into()));
+    Ok(())
+}
+
+#[tokio::test]
+async fn no_default_policy_also_removes_an_inherited_one() -> Result<()> {
+    let server = TestServer::new().await?;
+    server.set_policy("p", r#"path "auth/token/create" { capabilities = ["update"] }"#).await?;
+    let (parent, _) = server.create(&server.root, json!({"policies": ["p"]})).await?;
+    for policies in [json!([]), json!(["p"]), json!(["default", "p"])] {
+        let body = json!({"policies": policies, "no_default_policy": true});
+        let (child, _) = server.create(&parent, body).await?;
+        let child = server.identity(&server.store.begin(), &child).await?;
+        assert_eq!(child.caller.policies, ["p"], "{policies}");
+    }
+    Ok(())
+}

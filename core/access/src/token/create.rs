@@ -144,7 +144,8 @@ impl CreateRequest {
             self.check_batch()?;
         }
         self.check_id(parent.sudo)?;
-        let policies = self.choose_policies(parent)?;
+        let mut policies = self.choose_policies(parent)?;
+        policies.retain(|name| !(self.no_default_policy && name == "default"));
         self.check_policies(&policies, parent)?;
         if self.no_parent && !parent.sudo {
             return Err(Error::SudoRequired("create orphan token"));
@@ -162,6 +163,7 @@ impl CreateRequest {
         if !(parent.orphan || self.no_parent) {
             parent.id.clone_into(&mut entry.parent);
             entry.entity_id.clone_from(&parent.entry.entity_id);
+            entry.bound_cidrs.clone_from(&parent.entry.bound_cidrs);
         }
         entry.kind = self.kind;
         entry.display_name = names::display_name(&self.display_name);
@@ -224,13 +226,13 @@ impl CreateRequest {
             return Ok(names::policies(inherited, false));
         }
         if parent.sudo {
-            return Ok(names::policies(&self.policies, !self.no_default_policy));
+            return Ok(names::policies(&self.policies, true));
         }
         if !names::policies(&self.policies, false).iter().all(|name| inherited.contains(name)) {
             return Err(Error::NotSubset);
         }
         let has_default = inherited.iter().any(|name| name == "default");
-        Ok(names::policies(&self.policies, has_default && !self.no_default_policy))
+        Ok(names::policies(&self.policies, has_default))
     }
 
     fn check_policies(&self, policies: &[String], parent: &Parent<'_>) -> Result<()> {
