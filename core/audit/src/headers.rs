@@ -23,10 +23,10 @@ impl Broker {
     /// committed. `hmac` says whether its value is hashed.
     pub async fn show_header(&self, view: &dyn View, name: &str, hmac: bool) -> Result<()> {
         let mut headers = read(view).await?;
-        if headers.len() >= HEADERS_MAX {
+        let name = name.to_ascii_lowercase();
+        if headers.len() >= HEADERS_MAX && !headers.contains_key(&name) {
             return Err(Error::invalid(format!("at most {HEADERS_MAX} headers can be audited")));
         }
-        let name = name.to_ascii_lowercase();
         headers.insert(name.clone(), hmac);
         self.write(view, &headers, move |headers| {
             headers.insert(name.clone(), hmac);

@@ -107,14 +107,16 @@ impl DeviceRecord {
         }
     }
 
-    /// Returns the entry format of the audit device. `salt` is the key for hashing.
-    pub(crate) fn format(&self, salt: &str) -> Result<EntryFormat> {
-        Ok(EntryFormat {
+    /// Returns the entry format of the audit device. `salt` is the key for hashing. An invalid flag
+    /// counts as not set here, because [`open`](Self::open) refuses such a device.
+    pub(crate) fn format(&self, salt: &str) -> EntryFormat {
+        let flag = |name, default| self.flag(name, default).unwrap_or(default);
+        EntryFormat {
             hmac: Hmac::new(salt.as_bytes()),
-            raw: self.flag("log_raw", false)?,
-            hmac_accessor: self.flag("hmac_accessor", true)?,
-            elide_lists: self.flag("elide_list_responses", false)?,
-        })
+            raw: flag("log_raw", false),
+            hmac_accessor: flag("hmac_accessor", true),
+            elide_lists: flag("elide_list_responses", false),
+        }
     }
 
     fn check(&self) -> Result<()> {
@@ -126,7 +128,8 @@ impl DeviceRecord {
             "jsonx" => return Err(Error::invalid("format type \"jsonx\" is not supported here")),
             other => return Err(Error::invalid(format!("unknown format type \"{other}\""))),
         }
-        self.format("").map(|_| ())
+        let flags = ["log_raw", "hmac_accessor", "elide_list_responses"];
+        flags.into_iter().try_for_each(|name| self.flag(name, false).map(drop))
     }
 
     fn option(&self, name: &str) -> &str {

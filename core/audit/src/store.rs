@@ -89,7 +89,7 @@ impl Broker {
         }
         let device = record.open(Some(&self.restrictions))?;
         let salt = salt(view, &record.uuid).await?;
-        let format = record.format(&salt)?;
+        let format = record.format(&salt);
         if let Err(error) = device.write(&EntryFormat::test_entry(self.clock.now())).await {
             return Err(Error::invalid(format!("audit backend failed test message: {error}")));
         }
@@ -181,7 +181,7 @@ async fn open(
         );
         Arc::new(FailedDevice { why })
     });
-    let format = record.format(&salt(view, &record.uuid).await?)?;
+    let format = record.format(&salt(view, &record.uuid).await?);
     Ok(Arc::new(OpenDevice { record, declared: limits.is_none(), format, device }))
 }
 

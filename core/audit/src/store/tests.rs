@@ -114,3 +114,24 @@ async fn device_that_cannot_be_opened_rejects_entries() {
     let broken = loaded(&store, &declared("/proc/nowhere/x.log")).await;
     assert!(broken.state.load().devices[0].device.write(b"x\n").await.is_err());
 }
+
+#[tokio::test]
+async fn an_invalid_flag_of_a_declared_device_does_not_prevent_the_activation() {
+    let options = [("file_path", "discard"), ("hmac_accessor", "x")];
+    let device = DeclaredDevice { name: "a".into(), device: device_options("file", &options) };
+    let broker = loaded(&Memory::default(), &[device]).await;
+    assert_eq!(broker.list().len(), 1);
+    let refused = broker.enable(&Memory::default(), "b", device_options("file", &options)).await;
+    assert!(refused.unwrap_err().public.contains("ParseBool"));
+}
+
+#[tokio::test]
+async fn an_audited_header_can_be_changed_at_the_limit() {
+    let store = Memory::default();
+    let broker = loaded(&store, &[]).await;
+    let mut count = 0;
+    while broker.show_header(&store, &format!("x-{count}"), false).await.is_ok() {
+        count += 1;
+    }
+    broker.show_header(&store, "X-0", true).await.unwrap();
+}

@@ -28,7 +28,7 @@ fn broker(limits: &[usize]) -> Broker {
     let broker = Broker::new(Clock::System, DeviceRestrictions::default());
     let opened = |(n, limit): (usize, &usize)| {
         let record = DeviceRecord::new(n.to_string(), &n.to_string(), DeviceOptions::default());
-        let format = record.format("salt").unwrap();
+        let format = record.format("salt");
         let device = Arc::new(LimitedDevice { left: AtomicUsize::new(*limit) });
         Arc::new(OpenDevice { record, declared: false, format, device })
     };
@@ -85,7 +85,7 @@ async fn response_entry_has_the_latest_decision() {
     let mut requested = DeviceOptions { kind: "file".to_owned(), ..DeviceOptions::default() };
     requested.options.insert("file_path".to_owned(), path.to_str().unwrap().to_owned());
     let record = DeviceRecord::new("file".to_owned(), "file", requested);
-    let (format, device) = (record.format("salt").unwrap(), record.open(None).unwrap());
+    let (format, device) = (record.format("salt"), record.open(None).unwrap());
     let devices = vec![Arc::new(OpenDevice { record, declared: false, format, device })];
     let broker = Broker::new(Clock::System, DeviceRestrictions::default());
     broker.state.store(Arc::new(State { devices, headers: Arc::default() }));
