@@ -16,9 +16,14 @@ pub(crate) async fn keys(
     if keys.len() > KEYS_MAX {
         return Err(Error::invalid(format!("there are more than {KEYS_MAX} keys below this path")));
     }
-    // The sort is stable, so keys of the same depth keep the order of the walk.
-    keys.sort_by_cached_key(|key| key.matches('/').count());
+    // The sort is stable, so keys of the same depth keep the byte order of the walk.
+    keys.sort_by_cached_key(|key| position(key).0);
     Ok(keys)
+}
+
+/// Returns the sort key of the order of a scan: the depth of a key, and then the key itself.
+pub(crate) fn position(key: &str) -> (usize, &str) {
+    (key.matches('/').count(), key)
 }
 
 #[cfg(test)]

@@ -177,6 +177,8 @@ async fn scan_returns_pages() {
     let page = |after: &str| (Scan, "metadata/", json!({"after": after, "limit": "2"}));
     check(&m, page(""), 200, "/data/keys", json!(["a", "c"])).await;
     check(&m, page("c"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
+    // The last secret of the previous page was deleted in the meantime.
+    check(&m, page("b/w"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
     check(&m, page("b/y"), 200, "/data", json!({})).await;
 }
 

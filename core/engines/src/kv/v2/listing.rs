@@ -79,10 +79,8 @@ async fn descendants(
     fields: &Fields,
 ) -> Result<Vec<String>> {
     let mut found = scan::keys(&SecretTree { store, view: call.view }, top).await?;
-    // The result of a scan is not sorted, so the next page starts at the position of `after`.
-    if let Some(at) = found.iter().position(|name| name == fields.str("after")) {
-        found.drain(..=at);
-    }
+    let after = scan::position(fields.str("after"));
+    found.retain(|key| scan::position(key) > after);
     if let limit @ 1.. = limit(fields) {
         found.truncate(limit);
     }
