@@ -61,8 +61,11 @@ impl Protection {
         let mut failures = Vec::new();
         for seal in seals.enabled() {
             let Some(provider) = seal.provider.as_ref() else { continue };
-            if let Err(error) = draft.renew(&seals, seal, provider, &root_key).await {
-                failures.push((seal.name.clone(), error));
+            // A renewal can fail half way. The next one would then find nothing to do.
+            let mut renewed = draft.clone();
+            match renewed.renew(&seals, seal, provider, &root_key).await {
+                Ok(()) => draft = renewed,
+                Err(error) => failures.push((seal.name.clone(), error)),
             }
         }
         if let Some(key) = entered {

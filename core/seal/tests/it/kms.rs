@@ -15,6 +15,7 @@ pub(crate) struct Kms {
     is_down: AtomicBool,
     is_disabled: AtomicBool,
     unwraps: AtomicUsize,
+    wraps_left: AtomicUsize,
 }
 
 impl Kms {
@@ -26,6 +27,7 @@ impl Kms {
             is_down: AtomicBool::default(),
             is_disabled: AtomicBool::default(),
             unwraps: AtomicUsize::default(),
+            wraps_left: AtomicUsize::new(usize::MAX),
         })
     }
 
@@ -41,6 +43,11 @@ impl Kms {
     /// Returns and resets the number of unwrap requests to the test KMS.
     pub(crate) fn take_unwraps(&self) -> usize {
         self.unwraps.swap(0, SeqCst)
+    }
+
+    /// Makes the test KMS refuse to wrap after this number of further requests.
+    pub(crate) fn limit_wraps(&self, count: usize) {
+        self.wraps_left.store(count, SeqCst);
     }
 
     pub(crate) fn rotate(&self) {
@@ -63,6 +70,9 @@ impl Seal for Kms {
     }
 
     async fn wrap(&self, _: Op, plaintext: &Secret<Vec<u8>>, aad: &[u8]) -> Result<Blob> {
+        if self.wraps_left.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1)).is_err() {
+            return Err(Error::new(ErrorKind::Unavailable, "the KMS has too many requests"));
+        }
         let (key_id, nonce) = (self.check()?, random::nonce());
         let sealed = self.key.seal(nonce, aad, plaintext.expose()).unwrap();
         let ciphertext = [nonce.as_slice(), &sealed].concat();

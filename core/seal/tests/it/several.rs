@@ -5,7 +5,10 @@ use std::sync::Arc;
 use barrier::Barrier;
 use crypto::Secret;
 use plugin_api::{ErrorKind, Storage};
-use seal::{ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget, SealName};
+use seal::{
+    AutoSeal, ConfiguredSeal, Error, KeyChange, NextStep, Protection, RekeyTarget, SealName,
+    WrapMode,
+};
 
 use crate::{
     flaky::{KINDS, Kind, Power},
@@ -118,6 +121,22 @@ async fn a_new_key_of_a_kms_renews_its_record() {
         assert_ne!(opened.storage.entries(), before);
         opened.restart(protection(&[("a", &a), ("b", &b)])).await.unwrap();
     }
+}
+
+/// Checks that the root key is not renewed without the recovery key. The recovery key would
+/// otherwise need the old key of the KMS forever.
+#[tokio::test]
+async fn a_renewal_that_fails_half_way_changes_nothing() {
+    let kms = Kms::new();
+    let seal = ConfiguredSeal::auto(AutoSeal::new("kms", kms.clone(), WrapMode::Direct));
+    let seals = Protection::new(vec![ConfiguredSeal { name: name("a"), ..seal }]);
+    let (opened, _) = OpenStore::initialize(Kind::Checked, seals, &recovery(1, 1)).await;
+    opened.settle(None).await.unwrap();
+    let before = opened.storage.entries();
+    kms.rotate();
+    kms.limit_wraps(1);
+    assert_eq!(opened.settle(None).await.unwrap(), [name("a")]);
+    assert_eq!(opened.storage.entries(), before);
 }
 
 #[tokio::test]
