@@ -56,7 +56,7 @@ pub(crate) fn padding(size: u64) -> u64 {
 /// Reads the next tar header. Returns the name and size of the file, or `None` at the end of the
 /// archive.
 pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> {
-    let mut extended_size = None;
+    let (mut is_extended, mut extended_size) = (false, None);
     loop {
         let mut block = [0; BLOCK];
         input.read_exact(&mut block)?;
@@ -65,7 +65,8 @@ pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> 
         match field(156, 157) {
             _ if block == [0; BLOCK] => return Ok(None),
             // Go's library writes the sizes of large files into an extended header.
-            b"x" if size <= EXTENSION_BYTES_MAX => {
+            b"x" if size <= EXTENSION_BYTES_MAX && !is_extended => {
+                is_extended = true;
                 let mut text = String::new();
                 input.take(size + padding(size)).read_to_string(&mut text)?;
                 let value = |line: &str| line.split_once(" size=")?.1.parse().ok();

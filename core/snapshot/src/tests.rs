@@ -179,3 +179,14 @@ fn large_sizes_are_read() {
         assert_eq!(found, Some(("state.bin".to_owned(), size)));
     }
 }
+
+#[test]
+fn a_file_has_at_most_one_extended_header() {
+    let mut extended = tar::header("a", 0, 0);
+    extended[156] = b'x';
+    let read = |count| {
+        let headers = [extended.repeat(count), tar::header("a", 0, 0)].concat();
+        tar::next_file(&mut headers.as_slice()).is_ok()
+    };
+    assert!(read(1) && !read(2));
+}
