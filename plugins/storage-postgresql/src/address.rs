@@ -52,6 +52,12 @@ impl Address {
         let has_timeout = url.contains("connect_timeout=");
         let has_keepalive = url.contains("keepalives_idle=");
         let mut config: tokio_postgres::Config = url.parse().map_err(|error| malformed(&error))?;
+        // The library has found a parameter that was not taken, so `mode` would replace its value.
+        if config.get_ssl_mode() != SslMode::Prefer {
+            return Err(invalid(
+                "write the parameter sslmode of \"connection_url\" once, without spaces around \"=\"",
+            ));
+        }
         let (mode, verification) = match (sslmode.as_deref(), &files.authorities) {
             (Some("disable"), _) => (SslMode::Disable, Verification::Off),
             (None | Some("allow" | "prefer"), _) => (SslMode::Prefer, Verification::Off),
@@ -90,7 +96,7 @@ impl Address {
 /// Removes a parameter from a URL or a list of parameters, and returns its value.
 fn take_parameter(url: &mut String, name: &str) -> Option<String> {
     let is_url = url.contains("://");
-    let separator = if is_url { '&' } else { ' ' };
+    let separator = |letter: char| if is_url { letter == '&' } else { letter.is_whitespace() };
     let assignment = format!("{name}=");
     let follows_separator = |at: &usize| {
         let before = url.get(..*at).unwrap_or_default();
@@ -149,6 +155,14 @@ mod tests {
         assert_eq!(address.config.get_ssl_mode(), SslMode::Require);
         let options = address.config.get_options().unwrap();
         assert!(options.starts_with(" -c search_path=a,b -c default_"), "{options}");
+    }
+
+    #[test]
+    fn a_request_for_tls_is_never_ignored() {
+        let address = Address::parse("host=h\nsslmode=require\nuser=u").unwrap();
+        assert_eq!(address.config.get_ssl_mode(), SslMode::Require);
+        let error = Address::parse("host=h sslmode = require").err().unwrap().message;
+        assert!(error.contains("without spaces"), "{error}");
     }
 
     #[test]
