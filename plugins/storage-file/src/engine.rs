@@ -102,6 +102,11 @@ impl Engine {
         let (journal, records) = Journal::open(&folder.journal())?;
         sync_folder(&folder.internal())?;
         let mut writer = Writer { journal, unsynced: BTreeSet::new() };
+        // After a killed process, a record may be only in the page cache. It must be durable before
+        // any of its files is, or a power failure could leave a part of its batch.
+        if !records.is_empty() {
+            writer.journal.sync()?;
+        }
         for changes in &records {
             let staged = StagedChanges::stage(&folder, changes)?;
             writer.unsynced.extend(staged.place()?);
