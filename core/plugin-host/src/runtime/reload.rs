@@ -24,9 +24,9 @@ use crate::{
 const RUNNING_CALLS_MAX: Duration = Duration::from_secs(30);
 /// Time limit of each call that checks the old or new plugin during a reload.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(10);
-/// Storage key for testing a plugin reload: the old version writes it, and the new version must
-/// read it. It is then deleted.
-const PROBE_KEY: &str = "core/plugin-reload-probe";
+/// Prefix of the storage key for testing a plugin reload. The old version writes the entry, and the
+/// new version must read it. The entry is then deleted.
+const PROBE_PREFIX: &str = "core/plugin-reload-probe-";
 /// Number of attempts to open the old plugin again after a failed reload. Its lock may be released
 /// late.
 const REOPEN_TRIES: u32 = 50;
@@ -206,12 +206,12 @@ impl Replacement<'_> {
             // An earlier reload closed the old version. Its probe entry is still there.
             let probe = storage.probe.lock().clone();
             let probe = Probe(probe.ok_or("no version of the plugin is open")?);
-            check_or_close(storage, &new, &probe).await?;
+            check_or_close(storage, &new, ha_lock.is_some(), &probe).await?;
             resume(storage, (new, ha_lock), &probe).await;
             return Ok(());
         };
         let probe = Probe::write(old.as_ref()).await?;
-        let checked = check_or_close(storage, &new, &probe).await;
+        let checked = check_or_close(storage, &new, ha_lock.is_some(), &probe).await;
         probe.remove(old.as_ref()).await;
         drop(old);
         checked?;
@@ -286,7 +286,7 @@ impl Replacement<'_> {
         let opened = self.new.provider.open(self.settings.clone()).await;
         let opened = opened.map_err(|error| cannot_open(&error))?;
         let new = opened.storage.ok_or("the new version provides no storage")?;
-        check_or_close(storage, &new, probe).await?;
+        check_or_close(storage, &new, opened.ha_lock.is_some(), probe).await?;
         Ok((new, opened.ha_lock))
     }
 
@@ -346,14 +346,18 @@ async fn replace_seal(seal: &ReloadableSeal, opened: Opened) -> Result<(), Strin
     Ok(())
 }
 
-/// Checks that the new version of a storage plugin is healthy and has the old version's data.
-/// Closes the new version otherwise.
+/// Checks that the new version of a storage plugin is healthy, and has the data and the HA lock of
+/// the old version. Closes the new version otherwise.
 async fn check_or_close(
     storage: &ReloadableStorage,
     new: &Arc<dyn Storage>,
+    has_ha_lock: bool,
     probe: &Probe,
 ) -> Result<(), String> {
     let checked = match check_health(storage, new.as_ref()).await {
+        Ok(()) if storage.has_ha_lock() && !has_ha_lock => {
+            Err("the new version provides no HA lock; restart the server to use it".to_owned())
+        }
         Ok(()) => probe.check(new.as_ref()).await,
         unhealthy => unhealthy,
     };
@@ -373,21 +377,27 @@ async fn check_health(storage: &ReloadableStorage, new: &dyn Storage) -> Result<
     health.map_err(|error| unhealthy(&error.to_string()))
 }
 
-/// A test entry with a random value at [`PROBE_KEY`]. It shows whether a reloaded plugin sees the
-/// same data. A copy or an older state of the data lacks the entry.
+/// A test entry with a random value. It shows whether a reloaded plugin sees the same data. A copy
+/// or an older state of the data lacks the entry.
 struct Probe(Entry);
 
 impl Probe {
+    /// Returns the storage key of a test entry. It contains the random value, because several nodes
+    /// may reload the plugin of a shared storage at the same time.
+    fn key(value: &[u8]) -> String {
+        format!("{PROBE_PREFIX}{}", hex::encode(value))
+    }
+
     async fn write(old: &dyn Storage) -> Result<Self, String> {
         let value: [u8; 16] = crypto::random::bytes();
         let value = Bytes::copy_from_slice(&value);
-        let written = old.put(Op::within(CHECK_TIME_MAX), PROBE_KEY, value.clone()).await;
+        let written = old.put(Op::within(CHECK_TIME_MAX), &Self::key(&value), value.clone()).await;
         let failed = |error| format!("a test write of the old version failed: {error}");
         Ok(Self(Entry { value, version: written.map_err(failed)? }))
     }
 
     async fn check(&self, new: &dyn Storage) -> Result<(), String> {
-        let read = new.get(Op::within(CHECK_TIME_MAX), PROBE_KEY).await;
+        let read = new.get(Op::within(CHECK_TIME_MAX), &Self::key(&self.0.value)).await;
         let found = read.map_err(|error| format!("a test read of the new version failed: {error}"));
         match found? {
             Some(entry) if entry == self.0 => Ok(()),
@@ -404,10 +414,11 @@ impl Probe {
     }
 
     async fn remove(&self, storage: &dyn Storage) {
-        if let Err(error) = storage.delete(Op::within(CHECK_TIME_MAX), PROBE_KEY).await {
+        let key = Self::key(&self.0.value);
+        if let Err(error) = storage.delete(Op::within(CHECK_TIME_MAX), &key).await {
             tracing::warn!(
                 %error,
-                key = PROBE_KEY,
+                key,
                 "cannot delete the storage entry that tested a reloaded plugin; no action is \
                  needed"
             );

@@ -65,6 +65,10 @@ impl ReloadableStorage {
         }
     }
 
+    pub(super) fn has_ha_lock(&self) -> bool {
+        self.ha_lock.is_some()
+    }
+
     /// Uses the HA lock of a new version of the plugin.
     pub(super) fn replace_ha_lock(&self, lock: Option<Arc<dyn HaLock>>) {
         if let Some(current) = &self.ha_lock {

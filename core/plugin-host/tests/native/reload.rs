@@ -142,6 +142,15 @@ async fn data_is_not_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_ha_lock_is_not_lost() {
+    let spec = spec(ProviderKind::Storage, &everything());
+    let runtime = runtime(&spec);
+    let _opened = runtime.storage("tested", settings(&[]), None).await.unwrap();
+    let why = reload(&runtime, spec, settings(&[("ha_enabled", "false")])).await.unwrap_err();
+    assert!(why.contains("provides no HA lock"), "{why}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_bad_file_changes_nothing() {
     let (library, folder) = (everything(), tempfile::tempdir().unwrap());
     let runtime = runtime(&spec(ProviderKind::Storage, &library));

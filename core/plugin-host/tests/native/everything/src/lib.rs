@@ -41,13 +41,14 @@ impl Provider for Everything {
         }
         let panics_in_capabilities =
             settings.take_bool("panics_in_capabilities")?.unwrap_or_default();
+        let has_ha_lock = settings.take_bool("ha_enabled")?.unwrap_or(true);
         settings.finish()?;
         tracing::info!(what = "everything", "opened");
         let storage =
             Misbehaving { inner: Inmem::new(), panics_in_capabilities, gate: Gate::default() };
         Ok(Opened {
             storage: Some(Arc::new(storage)),
-            ha_lock: Some(Arc::new(InmemLock::new())),
+            ha_lock: if has_ha_lock { Some(Arc::new(InmemLock::new())) } else { None },
             seal: Some(Arc::new(Toy)),
         })
     }
