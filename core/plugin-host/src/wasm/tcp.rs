@@ -284,10 +284,13 @@ impl HostResolveAddressStream for NameLookup<'_> {
         let lookup = self.tcp_access.lookups.get_mut(&number).ok_or_else(gone)?;
         loop {
             let again = Resource::new_borrow(number);
-            let answer = self.wasi.resolve_next_address(again)?;
-            // The system has answered, so its thread is free again.
-            lookup.permit = None;
-            let Some(address) = answer else {
+            let answer = self.wasi.resolve_next_address(again);
+            let code = answer.as_ref().err().and_then(SocketError::downcast_ref);
+            if !matches!(code, Some(ErrorCode::WouldBlock)) {
+                // The system has answered, also if it found no address. Its thread is free again.
+                lookup.permit = None;
+            }
+            let Some(address) = answer? else {
                 let (Some(denied), false) = (lookup.denied, lookup.has_address) else {
                     return Ok(None);
                 };

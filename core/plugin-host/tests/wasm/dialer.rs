@@ -104,6 +104,19 @@ async fn a_grant_with_a_host_name() {
     assert_eq!((service.connections(), other.connections()), (3, 0));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_lookups_do_not_block_later_ones() {
+    let service = Service::start().await;
+    // The resolver refuses a name of more than 63 letters without a request to a DNS server.
+    let grants =
+        [("bad", format!("{}:1", "a".repeat(64))), ("db", format!("localhost:{}", service.port))];
+    let storage = storage(&granted(&grants), &[]).await;
+    for _ in 0..20 {
+        refused(&storage, "call/bad:1", "does not resolve").await;
+    }
+    reached(&storage, &format!("call/db:{}", service.port)).await;
+}
+
 /// Checks that a WASM plugin cannot reach the cloud metadata address 169.254.169.254, even in its
 /// numeric form 2852039166.
 #[tokio::test(flavor = "multi_thread")]
