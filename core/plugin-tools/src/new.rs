@@ -131,7 +131,7 @@ fn sdk_at(folder: &Path) -> Option<PathBuf> {
 fn fill_placeholders(content: &str, name: &str, sdk: &Path) -> String {
     let content = templates::EXAMPLES
         .iter()
-        .fold(content.to_owned(), |content, example| content.replace(example, name));
+        .fold(content.to_owned(), |content, example| content.replace(example, "{{name}}"));
     content
         .replace("{{name}}", name)
         .replace("{{name_}}", &name.replace('-', "_"))
@@ -155,4 +155,14 @@ fn commands(folder: &Path, kind: ProviderKind, language: Language) -> Vec<String
     commands.extend(has_service.then(|| "python3 kms.py &".to_owned()));
     commands.push(format!("strongroom plugin test -config=test.hcl{volatile} <the built file>"));
     commands
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Path, fill_placeholders};
+
+    #[test]
+    fn a_name_may_contain_the_name_of_an_example() {
+        assert_eq!(fill_placeholders("mem-rust", "mem-cache", Path::new("")), "mem-cache");
+    }
 }

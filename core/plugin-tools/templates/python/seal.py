@@ -60,7 +60,8 @@ class Provider(ProviderExport):
             value = remaining.pop(name, "")
             if not value:
                 raise failed(ErrorKind.CONFIG_INVALID, f'the setting "{name}" is missing')
-            setattr(Kms, name, value.rstrip("/"))
+            setattr(Kms, name, value)
+        Kms.address = Kms.address.rstrip("/")
         for name in remaining:
             raise failed(ErrorKind.CONFIG_INVALID, f'the setting "{name}" is not known here')
         return Opened(storage=None, ha_lock=False, seal=True, shareable=True)
