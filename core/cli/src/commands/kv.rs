@@ -226,6 +226,13 @@ impl SecretPath {
         let found = member("path").and_then(Value::as_str).unwrap_or_default().trim_matches('/');
         let version = member("options").and_then(|options| options.get("version")).map(text::of);
         let rest = match mount {
+            Some(mount) if mount != found && !found.is_empty() => {
+                return Err(Failure::Local(format!(
+                    "-mount={mount} is not a mount; write -mount={found}, and add \"{}/\" to the \
+                     path of the secret",
+                    below(&mount, found)
+                )));
+            }
             Some(_) => path,
             None => below(&path, found).to_owned(),
         };

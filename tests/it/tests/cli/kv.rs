@@ -55,6 +55,11 @@ const CASES: &[Case] = &[
     ok("kv patch secret/a extra=1", &["version            3"]),
     ok("kv patch -method=rw secret/a extra=2", &["version            4"]),
     fails(2, "kv patch secret/nosuch a=b", &["Code: 404"]),
+    fails(
+        1,
+        "kv metadata delete -mount=secret/team a",
+        &["write -mount=secret, and add \"team/\""],
+    ),
     ok("kv list secret", &["Keys\n----\na\nb\n"]),
     ok("kv list -format=json secret/", &["[\n  \"a\",\n  \"b\"\n]\n"]),
     fails(2, "kv list secret/nosuch", &["No value found at secret/metadata/nosuch"]),
