@@ -103,6 +103,9 @@ fn no_field(field: &str) -> Failure {
 
 /// Prints the names of a listing; with `-detailed`, a table with the information about each name.
 pub(crate) fn listing(args: &Args, path: &str, found: Option<&Secret>) -> Outcome {
+    if let Some(wrapped) = found.filter(|secret| secret.wrap_info().is_some()) {
+        return secret(args, wrapped);
+    }
     let keys = found.and_then(|secret| secret.data().get("keys")).and_then(Value::as_array);
     let (Some(secret), Some(keys)) = (found, keys) else {
         return match args.format {

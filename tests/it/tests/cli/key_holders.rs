@@ -136,3 +136,12 @@ async fn new_keys_and_the_root_token_are_encrypted_for_their_holders() {
     // GnuPG has started an agent for the folder.
     Command::new("gpgconf").arg("--homedir").arg(home).args(["--kill", "all"]).status().unwrap();
 }
+
+#[tokio::test]
+async fn the_keys_of_a_new_seal_can_be_wrapped() {
+    let server = TestServer::with_config(INMEM).await;
+    let (_keys, root) = initialize(&server);
+    let wrapped = root.output("operator seals create -wrap-ttl=1m emergency");
+    let unwrapped = root.output(&format!("unwrap {}", value(&wrapped, "wrapping_token: ")));
+    assert!(unwrapped.contains("keys_base64"), "{unwrapped}");
+}

@@ -61,6 +61,7 @@ const CASES: &[Case] = &[
         &["write -mount=secret, and add \"team/\""],
     ),
     ok("kv list secret", &["Keys\n----\na\nb\n"]),
+    ok("kv list -wrap-ttl=1m secret", &["wrapping_token:"]),
     ok("kv list -format=json secret/", &["[\n  \"a\",\n  \"b\"\n]\n"]),
     fails(2, "kv list secret/nosuch", &["No value found at secret/metadata/nosuch"]),
     fails(2, "kv list -format=json secret/nosuch", &[]).out(&["{}\n"]),

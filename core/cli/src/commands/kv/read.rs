@@ -1,7 +1,6 @@
 //! `kv get`, `kv list` and `kv scan`.
 
 use client::ApiRequest;
-use serde_json::Value;
 
 use crate::{
     args::Args,
@@ -71,8 +70,5 @@ fn names(args: &Args, action: &str, request: impl Fn(&str) -> ApiRequest) -> Out
     let session = Session::open(args)?;
     let path = SecretPath::find(args, &session)?.api("metadata");
     let reply = session.find(&format!("Error {action} {path}"), &request(&path))?;
-    let secret = reply.as_ref().and_then(Secret::of);
-    // A response that lists no names contains only a warning.
-    let secret = secret.filter(|secret| secret.data().get("keys").is_some_and(Value::is_array));
-    show::listing(args, &path, secret.as_ref())
+    show::listing(args, &path, reply.as_ref().and_then(Secret::of).as_ref())
 }

@@ -114,7 +114,8 @@ fn create(args: &Args) -> Outcome {
     });
     let request = ApiRequest::put(path(args), body);
     let reply = Session::open(args)?.request("Error creating the seal", &request)?;
-    if args.format != Format::Table {
+    let is_wrapped = show::Secret::of(&reply).is_some_and(|secret| secret.wrap_info().is_some());
+    if args.format != Format::Table || is_wrapped {
         return show::reply(args, &reply);
     }
     let keys = reply.data().and_then(|data| data.get("keys_base64")?.as_array());
