@@ -134,8 +134,11 @@ impl Client {
 
     fn target(&self, request: &ApiRequest) -> Url {
         let mut url = self.base.clone();
-        // A `%` in a path is a literal character. `set_path` escapes all other characters.
-        let path = request.path.replace('%', "%25");
+        // `set_path` escapes most characters. But it keeps `%`, takes `\` for `/`, and drops tabs
+        // and line breaks, so that the request would go to another path.
+        let escape =
+            |path: String, byte: &u8| path.replace(char::from(*byte), &format!("%{byte:02X}"));
+        let path = b"%\\\t\n\r".iter().fold(request.path.clone(), escape);
         let before = self.base.path().trim_end_matches('/');
         url.set_path(&format!("{before}/v1/{path}"));
         if !request.query.is_empty() {

@@ -176,7 +176,9 @@ impl ClientSettings {
             tls_server_name: text("TLS_SERVER_NAME"),
             tls_skip_verify: flag("SKIP_VERIFY", &text("SKIP_VERIFY"))?,
             proxy: non_empty("PROXY_ADDR").unwrap_or_else(|| text("HTTP_PROXY")),
-            timeout: duration("CLIENT_TIMEOUT", &text("CLIENT_TIMEOUT"))?.unwrap_or(base.timeout),
+            timeout: duration("CLIENT_TIMEOUT", &text("CLIENT_TIMEOUT"))?
+                .filter(|timeout| !timeout.is_zero())
+                .unwrap_or(base.timeout),
             max_retries: retries("MAX_RETRIES", &text("MAX_RETRIES"))?.unwrap_or(base.max_retries),
             retry_wait: base.retry_wait,
             disable_redirects: flag("DISABLE_REDIRECTS", &text("DISABLE_REDIRECTS"))?,

@@ -164,6 +164,7 @@ fn paths_and_queries_are_escaped() {
     };
     check("http://h:1", ApiRequest::get("/secret/a b"), "http://h:1/v1/secret/a%20b");
     check("http://h:1", ApiRequest::get("a?b#c%d"), "http://h:1/v1/a%3Fb%23c%25d");
+    check("http://h:1", ApiRequest::get("a\\b\tc"), "http://h:1/v1/a%5Cb%09c");
     check("http://h:1/x/", ApiRequest::list("a"), "http://h:1/x/v1/a?list=true");
     check("http://h", ApiRequest::get("a").query("k", "v w"), "http://h/v1/a?k=v+w");
     check("http://h", ApiRequest::new(Method::GET, "ü"), "http://h/v1/%C3%BC");

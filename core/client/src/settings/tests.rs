@@ -41,6 +41,7 @@ fn number_settings_come_from_the_environment() {
     check("CLIENT_TIMEOUT", "5m", timeout, Ok(Duration::from_secs(300)));
     check("CLIENT_TIMEOUT", "250ms", timeout, Ok(Duration::from_millis(250)));
     check("CLIENT_TIMEOUT", "", timeout, Ok(Duration::from_secs(60)));
+    check("CLIENT_TIMEOUT", "0", timeout, Ok(Duration::from_secs(60)));
     check("CLIENT_TIMEOUT", "soon", timeout, Err(bad));
     check("CLIENT_TIMEOUT", "18446744073709551615h", timeout, Err(bad));
     check("MAX_RETRIES", "0", |s| s.max_retries, Ok(0));
