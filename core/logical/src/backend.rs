@@ -43,7 +43,9 @@ pub trait Backend: Send + Sync {
         Err(Error::invalid("lease is not renewable"))
     }
 
-    /// Revokes the secret of a lease, for example a database user.
+    /// Revokes the secret of a lease, for example a database user. If another system fails, the
+    /// error must have the code `Upstream`. The node then retries with growing pauses, and finally
+    /// marks the lease as irrevocable.
     async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
         let _ = call;
         Ok(())

@@ -114,6 +114,14 @@ impl Error {
         self.chain::<Self>().any(|error| error.code == Code::Conflict)
     }
 
+    /// Returns the text of the error together with its cause. Clients must not see this text.
+    pub fn with_cause(&self) -> String {
+        match &self.source {
+            Some(cause) => format!("{self}: {cause}"),
+            None => self.to_string(),
+        }
+    }
+
     /// Returns the errors of type `E` among this error and its causes, the outermost first.
     pub fn chain<E: std::error::Error + 'static>(&self) -> impl Iterator<Item = &E> {
         let first: &(dyn std::error::Error + 'static) = self;

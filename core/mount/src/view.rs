@@ -98,9 +98,7 @@ pub fn conflict() -> Error {
 /// Reports whether the store as a whole fails, and not only the entry that was read or written. The
 /// barrier's error may be anywhere in the chain of sources.
 pub fn is_store_failure(error: &Error) -> bool {
-    let first: &(dyn std::error::Error + 'static) = error;
-    let mut chain = std::iter::successors(Some(first), |error| error.source());
-    match chain.find_map(|error| error.downcast_ref()) {
+    match error.chain::<barrier::Error>().next() {
         Some(barrier::Error::Conflict | barrier::Error::Deposed | barrier::Error::Sealed) => true,
         Some(barrier::Error::Storage(cause)) => !matches!(
             cause.kind,

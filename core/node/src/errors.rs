@@ -1,4 +1,4 @@
-//! Errors for clients, and texts of errors for the log.
+//! Errors of the node for its clients.
 
 use logical::{Code, Error};
 pub(crate) use sys::seal_error;
@@ -38,14 +38,6 @@ pub(crate) fn lock_error(error: plugin_api::Error) -> Error {
 /// Reports whether a commit has failed because another node has taken over the storage.
 pub(crate) fn is_deposed(error: &Error) -> bool {
     error.chain::<barrier::Error>().any(|cause| matches!(cause, barrier::Error::Deposed))
-}
-
-/// Returns the text of an error with its cause, for log messages.
-pub(crate) fn error_with_cause(error: &Error) -> String {
-    match &error.source {
-        Some(cause) => format!("{error}: {cause}"),
-        None => error.to_string(),
-    }
 }
 
 /// Returns an internal error whose text is shown to clients. The text names a storage entry and

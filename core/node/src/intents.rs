@@ -17,7 +17,7 @@ use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
     active::Active,
-    errors::{error_with_cause, is_deposed, no_longer_active},
+    errors::{is_deposed, no_longer_active},
     intent_queue::{FOLDERS, OpenIntent},
     work::{Work, data_prefix, run_in_time},
     workers::StepResult,
@@ -89,7 +89,7 @@ fn unfinished(error: &Error) -> Error {
     };
     // The source is a text, because the pipeline repeats a request after an error that contains a
     // conflict.
-    Error::unconfirmed(public, error_with_cause(error))
+    Error::unconfirmed(public, error.with_cause())
 }
 
 /// Carries out the background work of an intent as soon as no other task does so.
@@ -107,7 +107,7 @@ async fn attempt(active: Arc<Active>, open: OpenIntent) {
     let pause = active.intents.retry(open).as_secs();
     // The storage layers already log storage failures.
     if !is_store_failure(&error) && error.code != Code::Standby {
-        let error = error_with_cause(&error);
+        let error = error.with_cause();
         tracing::error!(
             intent,
             mount,

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::{
     Node,
-    errors::{error_with_cause, lock_error},
+    errors::lock_error,
     state::{LeadershipCommand, State, Unsealed},
     storage_calls::STORAGE_TIMEOUT,
 };
@@ -132,7 +132,7 @@ async fn run(node: Weak<Node>, unsealed: Arc<Unsealed>) {
             Err(error) => {
                 // One line is enough while the storage cannot be reached.
                 if pause != RETRY {
-                    let error = error_with_cause(&error);
+                    let error = error.with_cause();
                     tracing::warn!(error, "this node cannot become active, retrying every second");
                 }
                 RETRY

@@ -8,7 +8,7 @@ use logical::Result;
 use mount::{TransactionView, view::is_store_failure};
 use tokio::time::sleep;
 
-use crate::{active::Active, errors::error_with_cause, work::Work, workers::StepResult};
+use crate::{active::Active, work::Work, workers::StepResult};
 
 /// Maximum number of leases that one step revokes or reads.
 const BATCH_MAX: usize = 256;
@@ -51,11 +51,11 @@ async fn expire_lease(active: &Active, id: &LeaseId, now: Timestamp) -> Result<(
         Err(error) if !is_store_failure(&error) => error,
         result => return result,
     };
-    let error = error_with_cause(&refused);
+    let error = refused.with_cause();
     tracing::warn!(lease = %id, error, "cannot revoke a lease, retrying later");
     match Work::Failed(id, &refused).run(active, now).await {
         Err(error) if !is_store_failure(&error) => {
-            let error = error_with_cause(&error);
+            let error = error.with_cause();
             tracing::error!(
                 lease = %id,
                 error,

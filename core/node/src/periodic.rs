@@ -9,7 +9,6 @@ use tokio::time::sleep;
 
 use crate::{
     active::Active,
-    errors::error_with_cause,
     work::{Work, run_in_time},
     workers::StepResult,
 };
@@ -33,7 +32,7 @@ async fn run_mount(active: Arc<Active>, mount: Arc<Mount>) {
     if let Err(error) = run_in_time(&active, maintenance).await
         && error.code != Code::Standby
     {
-        let (mount, error) = (mount.path(), error_with_cause(&error));
+        let (mount, error) = (mount.path(), error.with_cause());
         tracing::error!(
             mount,
             error,

@@ -13,12 +13,7 @@ use logical::Result;
 use seal::{ConfiguredSeal, KeyChange, NextStep};
 use tokio::time::timeout;
 
-use crate::{
-    Node,
-    active::Active,
-    errors::{error_with_cause, seal_error},
-    workers::StepResult,
-};
+use crate::{Node, active::Active, errors::seal_error, workers::StepResult};
 
 /// Time between two checks whether a KMS has a new version of its key.
 const PERIOD: Duration = Duration::from_secs(3600);
@@ -35,7 +30,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         // A rekey has replaced the records in the meantime.
         Err(error) if error.is_conflict() => CONFLICT_PAUSE,
         Err(error) => {
-            let error = error_with_cause(&error);
+            let error = error.with_cause();
             tracing::warn!(
                 error,
                 "cannot update the stored records of the seals, retrying in 60 s; a change of the \

@@ -20,7 +20,7 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{Node, active::Active, errors::error_with_cause, workers::StepResult};
+use crate::{Node, active::Active, workers::StepResult};
 
 /// Time between two checks whether a snapshot is due.
 const PERIOD: Duration = Duration::from_secs(10);
@@ -51,7 +51,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         match saved {
             Ok(()) => drop(failed.remove(&name)),
             Err(error) => {
-                let error = error_with_cause(&error);
+                let error = error.with_cause();
                 tracing::error!(
                     schedule = name,
                     error,

@@ -6,7 +6,7 @@ use futures_util::{FutureExt, future::BoxFuture};
 use logical::{Error, Result};
 use tokio::{task::JoinHandle, time::sleep};
 
-use crate::{active::Active, errors::error_with_cause};
+use crate::active::Active;
 
 /// Pause after the first failure of a background worker. The pause doubles with each further
 /// failure in a row.
@@ -63,7 +63,7 @@ pub(crate) async fn repeat(
             Ok(StepResult::Repeat) => pause = PAUSE_MIN,
             Ok(StepResult::Done) => return,
             Err(error) => {
-                let error = error_with_cause(&error);
+                let error = error.with_cause();
                 tracing::error!(error, "{what} failed, retrying in {} s", pause.as_secs());
                 sleep(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);

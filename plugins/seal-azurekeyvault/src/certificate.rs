@@ -12,7 +12,7 @@ use std::{
 use async_trait::async_trait;
 use azure_core::{Error, Result, Uuid, base64, error::ErrorKind, http::ClientMethodOptions};
 use azure_identity::ClientAssertion;
-use p12_keystore::{KeyStore, KeyStoreEntry};
+use p12_keystore::KeyStore;
 use plugin_api::Secret;
 use rustls::{
     SignatureScheme,
@@ -21,7 +21,6 @@ use rustls::{
     sign::{CertifiedKey, SigningKey},
 };
 use serde_json::json;
-use sha2::{Digest, Sha256};
 
 use crate::config::{Application, CertificateLocation, CertificateSource};
 
@@ -76,7 +75,7 @@ impl CertificateAssertion {
             .into_iter()
             .find(matches_key)
             .ok_or_else(|| certificate_error("no certificate belongs to the private key"))?;
-        let thumbprint = base64::encode_url_safe(Sha256::digest(&certificate));
+        let thumbprint = base64::encode_url_safe(plugin_api::digest::sha256(&certificate));
         let header = json!({ "alg": "PS256", "typ": "JWT", "x5t#S256": thumbprint });
         let (authority, tenant) = (authority.trim_end_matches('/'), &application.tenant_id);
         Ok(Self {
@@ -126,11 +125,9 @@ fn parse_pkcs12(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
     let store = KeyStore::from_pkcs12(content, password).map_err(|_| {
         certificate_error("the file is neither PEM nor PKCS#12, or its password is wrong")
     })?;
-    let chain = store.entries().find_map(|(_, entry)| match entry {
-        KeyStoreEntry::PrivateKeyChain(chain) => Some(chain),
-        _ => None,
-    });
-    let chain = chain.ok_or_else(|| certificate_error("the PKCS#12 file has no private key"))?;
+    let chain = store.private_key_chain();
+    let (_, chain) =
+        chain.ok_or_else(|| certificate_error("the PKCS#12 file has no private key"))?;
     let certificates =
         chain.chain().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
     Ok((certificates, PrivatePkcs8KeyDer::from(chain.key().to_vec()).into()))

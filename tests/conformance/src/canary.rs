@@ -1,8 +1,6 @@
 //! Canaries: unique texts in values and settings. If one appears in an error or a log line, a real
 //! secret could appear there too.
 
-use std::fmt::Write as _;
-
 /// Marker text for detecting leaks, which the suite writes into values and plaintexts.
 pub(crate) const CANARY: &str = "canary-yellow-4c1d9b70";
 
@@ -44,13 +42,8 @@ impl Canaries {
 /// Returns a secret as plain text, in hexadecimal, and as a list of bytes in the format of Rust and
 /// Python.
 fn encodings(secret: &str) -> [String; 3] {
-    let mut hex = String::new();
-    for byte in secret.bytes() {
-        // Writing to a string cannot fail.
-        let _ = write!(hex, "{byte:02x}");
-    }
     let numbers: Vec<String> = secret.bytes().map(|byte| byte.to_string()).collect();
-    [secret.to_owned(), hex, numbers.join(", ")]
+    [secret.to_owned(), hex::encode(secret), numbers.join(", ")]
 }
 
 #[cfg(test)]

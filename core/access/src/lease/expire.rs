@@ -108,10 +108,7 @@ impl Leases {
 /// Returns the text of an error and its cause, shortened to fit into a lease record. Only operators
 /// see this text.
 fn error_text(error: &logical::Error) -> String {
-    let mut text = match &error.source {
-        Some(source) => format!("{error}: {source}"),
-        None => error.to_string(),
-    };
+    let mut text = error.with_cause();
     text.truncate(text.floor_char_boundary(ERROR_BYTES_MAX));
     text
 }

@@ -1,9 +1,10 @@
 //! `policy …`: commands for policies.
 
-use std::{fs, path::PathBuf};
+use std::{fs, io::Write, path::Path};
 
 use client::ApiRequest;
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 use crate::{
     args::Args,
@@ -149,8 +150,10 @@ fn format(args: &Args) -> Outcome {
 
 /// Replaces a file atomically, so that a full disk never leaves a part of the policy.
 fn replace(path: &str, text: &str) -> std::io::Result<()> {
-    let temporary = PathBuf::from(format!("{path}.tmp"));
-    fs::write(&temporary, text)?;
-    fs::set_permissions(&temporary, fs::metadata(path)?.permissions())?;
-    fs::rename(&temporary, path)
+    let mut file = NamedTempFile::new_in(Path::new(path).parent().unwrap_or(Path::new("")))?;
+    file.write_all(text.as_bytes())?;
+    file.as_file().set_permissions(fs::metadata(path)?.permissions())?;
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
 }

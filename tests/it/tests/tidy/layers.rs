@@ -37,7 +37,8 @@ const FORBIDDEN: [(&str, &[&str]); 7] = [
     ("api", &["storage", "barrier", "engines", "plugin-host", "seal", "mount", "access", "audit"]),
     ("client", &["node", "sys", "storage", "barrier", "logical"]),
     ("node", &["config", "hcl", "plugin-host"]),
-    ("engines", &["storage", "barrier", "seal"]),
+    // Without `policy`, an engine cannot create a grant.
+    ("engines", &["storage", "barrier", "seal", "policy"]),
     ("storage", &["crypto"]),
 ];
 
