@@ -1,4 +1,5 @@
-//! Reads the golden stores in this folder. The tests that open them include this file.
+//! Reads the storage fixtures in this folder, which OpenBao has written. The tests that open them
+//! include this file.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -9,7 +10,7 @@ use serde_json::Value;
 pub(crate) struct Golden {
     /// Encrypted storage entries that OpenBao has written, by key.
     pub(crate) entries: BTreeMap<String, Vec<u8>>,
-    /// The unseal keys, tokens and secrets that this store was created with.
+    /// The unseal keys, tokens and secrets that the OpenBao storage fixture was created with.
     pub(crate) setup: Value,
     /// Decrypted storage entries of the OpenBao fixture, one JSON object for each.
     pub(crate) plaintext: Vec<Value>,

@@ -84,7 +84,7 @@ impl Intent {
         ))
     }
 
-    /// Reports whether a revoked token still has records.
+    /// Reports whether the cleanup of a revoked token's records is unfinished.
     pub(crate) async fn has_token_cleanup(view: &dyn View, id: &str) -> Result<bool> {
         Ok(view.get(&format!("{REVOKE_INTENTS}{id}")).await?.is_some())
     }

@@ -1,4 +1,4 @@
-//! Reads and writes records in JSON.
+//! Reads and writes storage records as JSON.
 
 use bytes::Bytes;
 use logical::{Data, Result, View};

@@ -28,7 +28,7 @@ pub(crate) struct TtlRequest {
     pub ttl: Duration,
     /// Period of a periodic token, which can be renewed without an end.
     pub period: Duration,
-    /// Maximum lifetime, which applies in addition to the maximum of the mount.
+    /// Maximum lifetime of a token or lease, which applies in addition to the maximum of the mount.
     pub max: Duration,
     /// Maximum lifetime that also limits periodic tokens.
     pub explicit_max: Duration,

@@ -44,7 +44,7 @@ pub(crate) struct Activity {
     headers_begun: AtomicBool,
     /// Whether the last write to the connection blocked because the client does not read.
     stalled: AtomicBool,
-    /// Incremented with each change of the connection's activity.
+    /// Counter of the changes in an HTTP connection's activity.
     changes: AtomicU64,
 }
 
@@ -184,9 +184,9 @@ pub(crate) struct TimeoutMonitor {
     timeouts: HttpTimeouts,
     /// The connection uses HTTP/2. Received bytes then do not mean that new headers have begun.
     is_http2: bool,
-    /// Value of `Activity::changes` at the last check.
+    /// Value of the connection's counter `Activity::changes` at the last timeout check.
     seen_changes: u64,
-    /// Time of the last check that found a change of the activity.
+    /// Time of the last check that found new activity on the connection.
     unchanged_since: Instant,
     period_began: Instant,
 }
@@ -220,7 +220,7 @@ impl TimeoutMonitor {
             && self.activity.unread_responses.iter().all(|count| count.load(Ordering::Relaxed) == 0)
     }
 
-    /// Decides whether the connection may stay open at this time.
+    /// Checks the timeouts of a client connection, and decides whether it may stay open.
     pub(crate) fn check(&mut self, now: Instant) -> Verdict {
         if self.timeouts.write.is_some_and(|limit| self.has_old_response(limit, now)) {
             return Verdict::Drop;

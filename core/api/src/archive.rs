@@ -1,4 +1,5 @@
-//! Requests and responses whose body is an archive, and may be too large for the memory.
+//! Streaming of requests and responses whose body is a snapshot archive, and may be too large for
+//! the memory.
 
 use std::{
     fmt::Display,

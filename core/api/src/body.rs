@@ -76,7 +76,7 @@ where
 struct BodyBuffer {
     /// First chunk of the request body. Most bodies have only one, which is then not copied.
     first: Bytes,
-    /// All received chunks, once there is more than one. `first` is then empty.
+    /// All received chunks of the request body, once there is more than one. `first` is then empty.
     joined: Vec<u8>,
     /// Number of bytes that the request has reserved in the memory budget for this body.
     reserved: usize,
@@ -134,7 +134,7 @@ impl RateCheck {
         next.saturating_duration_since(now)
     }
 
-    /// Reports whether a body with `bytes` received bytes arrives fast enough.
+    /// Reports whether a request body with `bytes` received bytes arrives fast enough.
     fn is_fast_enough(&mut self, bytes: usize, now: Instant) -> bool {
         if self.end.is_some_and(|end| end <= now) {
             return false;

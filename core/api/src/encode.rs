@@ -82,7 +82,7 @@ fn has_no_keys(data: &Data) -> bool {
     data.get("keys").and_then(|keys| keys.as_array()).is_none_or(Vec::is_empty)
 }
 
-/// Converts a response with its own content type, which has no JSON envelope.
+/// Builds the HTTP response for a raw body, which has its own content type and no JSON envelope.
 pub(crate) fn raw(raw: Raw) -> HttpResponse {
     // An invalid or informational status is a bug of the engine, so the client gets status 500.
     let status = StatusCode::from_u16(raw.status)

@@ -47,7 +47,8 @@ pub(crate) fn client(
     })
 }
 
-/// Returns the error `why` if `reject` is set, and otherwise the address of the connection.
+/// Handles an unusable `X-Forwarded-For` header: returns the error `why` if `reject` is set, and
+/// otherwise the connection's address.
 fn reject_or_use(
     reject: bool,
     connection: SocketAddr,

@@ -28,7 +28,7 @@ pub struct Forwarder {
     /// Maximum time until another node is active after the active one has crashed.
     takeover_max: Duration,
     target: watch::Sender<Target>,
-    /// Ends the pause of the task that finds the active node.
+    /// Signal that wakes the task that finds the active node.
     wake: Notify,
     is_started: AtomicBool,
 }
@@ -103,8 +103,8 @@ impl Forwarder {
         }
     }
 
-    /// Makes further requests wait until the task has found the active node again. Call this if the
-    /// node at the other end of the link has not accepted a request.
+    /// Makes further requests wait until the forwarder's background task has found the active node
+    /// again. Call this if the node at the other end of the link has not accepted a request.
     pub(crate) fn mark_outdated(&self, link: &Arc<Link>) {
         let is_current =
             |target: &Target| matches!(target, Target::Node(current) if Arc::ptr_eq(current, link));

@@ -54,7 +54,7 @@ impl Listener {
         self.address
     }
 
-    /// Starts to serve requests. Must be called within a Tokio runtime.
+    /// Starts to serve API requests on this listener. Must be called within a Tokio runtime.
     pub fn serve(self, node: Arc<Node>) -> Server {
         let Self { socket, address, tls, settings, shared, default_headers } = self;
         shared.forwarder.start(&node);

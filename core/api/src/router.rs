@@ -20,7 +20,7 @@ pub(crate) struct Router {
     pub(crate) settings: ListenerSettings,
     pub(crate) shared: SharedState,
     pub(crate) default_headers: DefaultHeaders,
-    /// Whether the requests come from standbys, which have already checked them.
+    /// Whether this router serves the cluster port, whose requests standbys have already checked.
     pub(crate) is_cluster_port: bool,
 }
 

@@ -82,7 +82,7 @@ pub struct SharedState {
     pub memory: Arc<MemoryBudget>,
     /// Forwards requests to the active node while this node is a standby.
     pub forwarder: Arc<Forwarder>,
-    /// Blocks requests until a test releases them.
+    /// Test hook that blocks requests until a test releases them.
     #[cfg(test)]
     pub(crate) blocker: Arc<crate::tests::Blocker>,
 }

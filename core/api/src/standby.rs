@@ -44,7 +44,7 @@ const HOP_BY_HOP: [HeaderName; 11] = [
 
 /// Body of a request that a standby forwards.
 pub(crate) enum ClientBody {
-    /// The standby has received the whole body, and can send it several times.
+    /// A request body that the standby has received completely and can forward several times.
     Complete(Bytes),
     /// A request body that the client is still sending. `None` after the standby has begun to
     /// forward it.

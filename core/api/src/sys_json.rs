@@ -91,7 +91,7 @@ pub(crate) fn seal_backend_status(seals: &[SealBackend]) -> Bytes {
         healthy: bool,
         #[serde(skip_serializing_if = "Option::is_none")]
         unhealthy_since: Option<Timestamp>,
-        /// Whether each seal can unseal the server.
+        /// Whether every seal can unseal the server.
         fully_wrapped: bool,
         backends: Vec<Backend<'a>>,
     }

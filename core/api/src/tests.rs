@@ -48,7 +48,7 @@ pub(crate) struct Blocker {
     begun: Semaphore,
     may_end: Semaphore,
     ended: Semaphore,
-    /// Names of the operations that have ended.
+    /// Names of the test's blocked operations that have ended.
     done: Mutex<Vec<String>>,
 }
 

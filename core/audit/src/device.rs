@@ -11,7 +11,7 @@ pub trait Device: Send + Sync {
     /// entry.
     async fn write(&self, entry: &[u8]) -> io::Result<()>;
 
-    /// Opens a new file after the old one was renamed, for log rotation.
+    /// Opens a new audit file after the old one was renamed, for log rotation.
     async fn reopen(&self) -> io::Result<()> {
         Ok(())
     }

@@ -30,11 +30,11 @@ pub(crate) type Headers = BTreeMap<String, bool>;
 pub(crate) struct SharedFields {
     /// Value of the field `auth`, as JSON.
     auth: Vec<u8>,
-    /// Text of the object `request` before the mount accessor, which not all entries have.
+    /// Text of an audit entry's object `request` up to the optional mount accessor.
     head: Vec<u8>,
     /// Text of the field `mount_accessor` of the object `request`.
     accessor: Vec<u8>,
-    /// Text of the object `request` after the mount accessor.
+    /// JSON text of the audit entry's object `request` after the mount accessor.
     tail: Vec<u8>,
 }
 
@@ -108,7 +108,7 @@ impl EntryFormat {
         out
     }
 
-    /// Formats an entry that tests a new audit device.
+    /// Formats an audit entry that tests a new audit device.
     pub(crate) fn test_entry(now: Timestamp) -> Vec<u8> {
         let mut out = Vec::with_capacity(CAPACITY);
         let mut entry = begin(&mut out, "request", now);
@@ -321,8 +321,8 @@ fn mount_fields(object: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>) {
     object.text("mount_class", mount.class);
 }
 
-/// Reports whether the error text belongs to `response.data`. Errors that no engine returned have
-/// no data.
+/// Reports whether the audit entry has the error text in `response.data`. Errors that no engine
+/// returned have no data.
 fn has_body(info: &AuditedRequest<'_>, error: &Error) -> bool {
     let unhandled = matches!(
         error.code,

@@ -1,4 +1,5 @@
-//! Input of audit entries. All types borrow from the request pipeline.
+//! The request and response data from which audit entries are built. All types borrow from the
+//! request pipeline.
 
 use logical::{Caller, Error, Operation, Request, Response};
 
@@ -57,7 +58,7 @@ impl Permission<'_> {
     }
 }
 
-/// Result of a request for its audit entry.
+/// The response or error of a request, as input for its audit entry.
 #[derive(Clone, Copy)]
 pub struct AuditedResult<'a> {
     /// Response or error of the audited request.

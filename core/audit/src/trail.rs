@@ -112,7 +112,7 @@ impl Broker {
 #[must_use = "a trail must be closed, whatever the result of the request"]
 pub struct Trail {
     /// State that the response's audit entry needs. `None` if the trail is closed, or if there are
-    /// no devices.
+    /// no audit devices.
     open: Option<OpenTrail>,
 }
 

@@ -52,8 +52,8 @@ impl Barrier {
         Ok(KeyringGuard { barrier: self, state })
     }
 
-    /// Commits one write of a change that takes several commits. After the barrier was sealed this
-    /// fails, and the next [`Barrier::open`] completes the change.
+    /// Commits one write of a root key change that takes several commits. After the barrier was
+    /// sealed this fails, and the next [`Barrier::open`] completes the change.
     pub(crate) async fn commit_step(&self, step: &Write) -> Result<Version> {
         self.keyring()?;
         let batch = Batch { writes: vec![step.clone()], ..Batch::default() };

@@ -93,7 +93,7 @@ impl Barrier {
     }
 }
 
-/// Returns an entry with the version that the storage has returned for its write.
+/// Returns a storage entry with the version that the storage has returned for its write.
 pub(crate) fn written(value: Bytes, version: Option<&Version>) -> Result<Entry> {
     Ok(Entry { value, version: *version.ok_or_else(no_version)? })
 }

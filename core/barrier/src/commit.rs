@@ -26,8 +26,8 @@ pub(crate) struct Batch {
     pub(crate) writes: Vec<Write>,
 }
 
-/// A batch that is ready to be committed. In journal mode a batch with several writes has a journal
-/// record.
+/// A batch of storage writes that is ready to be committed. In journal mode a batch with several
+/// writes has a journal record.
 pub(crate) struct PreparedBatch {
     checks: Vec<Check>,
     /// Whether the batch's first precondition verifies the claim (fencing token) of this node.

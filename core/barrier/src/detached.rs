@@ -26,7 +26,8 @@ pub(crate) fn detached<T: Send + 'static>(
 
 type CommitFuture<T> = Pin<Box<dyn Future<Output = Result<T>> + Send>>;
 
-/// A commit that continues in a new task if it is dropped. Contains `None` after the commit's end.
+/// A storage commit that continues in a new task if it is dropped. Contains `None` after the
+/// commit's end.
 struct RunningCommit<T: Send + 'static>(Option<CommitFuture<T>>);
 
 impl<T: Send> RunningCommit<T> {

@@ -66,7 +66,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Converts the error of an entry into [`Error::Corrupt`], which names its key.
+/// Converts the error of a barrier entry into [`Error::Corrupt`], which names its key.
 pub(crate) fn at<T>(key: &str, result: Result<T, Corruption>) -> Result<T> {
     result.map_err(|reason| Error::corrupt(key, reason))
 }

@@ -48,7 +48,8 @@ pub enum Error {
         /// Number of the encryption key, from the header of the entry.
         term: u32,
     },
-    /// A blob was changed, or made by another barrier or for another purpose.
+    /// A blob cannot be decrypted: it was changed, or made by another barrier or for another
+    /// purpose.
     #[error("cannot decrypt the data: it was altered, or encrypted with another key or purpose")]
     Blob,
     /// The storage key is reserved for the barrier's own entries.
@@ -83,7 +84,7 @@ impl From<plugin_api::Error> for Error {
     }
 }
 
-/// Damage of a stored entry.
+/// The way in which an encrypted storage entry is damaged.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Corruption {

@@ -115,8 +115,8 @@ impl Keyring {
         entry::at(ROOT_KEY, RootKey::new(record.value).map_err(|_| length))
     }
 
-    /// Encrypts the active key with the active key of the keyring `from`, which is one rotation
-    /// older. Returns the storage key and the value of the upgrade entry.
+    /// Encrypts the active barrier key with the active key of the keyring `from`, which is one
+    /// rotation older. Returns the storage key and the value of the upgrade entry.
     pub(crate) fn encrypted_upgrade(&self, from: &Self) -> Result<(String, Bytes)> {
         let key = format!("{UPGRADES}{}", from.active.term);
         let sealed = from.active.encrypt_record(&key, &self.active.record(0))?;
@@ -144,7 +144,7 @@ impl Keyring {
         Self { root_key, ..self.clone() }
     }
 
-    /// Returns the same keys with other key rotation settings.
+    /// Returns a copy of the keyring with other key rotation settings.
     pub(crate) fn with_rotation(&self, rotation: RotationConfig) -> Self {
         Self { rotation, ..self.clone() }
     }
@@ -171,7 +171,7 @@ impl Keyring {
         entry::seal(&self.active.aead, self.active.term, aad, plaintext)
     }
 
-    /// Decrypts the entry that is stored under `key`.
+    /// Decrypts the storage entry that is stored under `key`.
     pub(crate) fn decrypt(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
         self.open_entry(key, stored).map(Bytes::from)
     }
@@ -193,7 +193,7 @@ impl Keyring {
         self.active.persisted.store(encryptions, Relaxed);
     }
 
-    /// Takes over the numbers of encryptions of an older keyring where they are higher.
+    /// Copies each key's encryption count from an older keyring if that count is higher.
     pub(crate) fn adopt_counts(&self, old: &Self) {
         for key in &self.keys {
             if let Some(before) = old.key(key.term.get()) {

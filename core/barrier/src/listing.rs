@@ -1,4 +1,4 @@
-//! Listings that include writes which the storage does not have yet.
+//! Listings of storage keys that include writes which the storage does not have yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +40,7 @@ pub(crate) struct PageRequest<'a> {
 /// Storage keys with pending writes: `true` for a put, `false` for a deletion.
 pub(crate) type Changes = BTreeMap<String, bool>;
 
-/// Returns the written keys below a prefix.
+/// Returns the storage keys below a prefix that pending writes store or delete.
 pub(crate) fn changes<T>(writes: &BTreeMap<String, Option<T>>, prefix: &str) -> Changes {
     writes
         .range::<str, _>((std::ops::Bound::Included(prefix), std::ops::Bound::Unbounded))
@@ -49,7 +49,8 @@ pub(crate) fn changes<T>(writes: &BTreeMap<String, Option<T>>, prefix: &str) -> 
         .collect()
 }
 
-/// Returns a page of the keys that `below` will list once the pending `changes` are written.
+/// Returns a page of the storage keys that `below` will list once the pending `changes` are
+/// written.
 pub(crate) async fn merged(
     below: &dyn Lister,
     changes: &Changes,
@@ -91,15 +92,15 @@ pub(crate) async fn merged(
     Ok(Page { keys, more })
 }
 
-/// Effect of unsaved writes on a name in a listing.
+/// Effect of pending writes on a name in a storage listing.
 enum NameChange {
     /// The name appears in the listing, because a pending write stores its key or a key below its
     /// folder.
     Present,
     /// The name is left out of the listing, because a pending write deletes its storage key.
     Absent,
-    /// The pending writes delete keys of this folder and write none. The folder exists as long as
-    /// it has other keys.
+    /// The pending writes delete keys of this storage folder and write none. The folder exists as
+    /// long as it has other keys.
     Emptied,
 }
 

@@ -18,7 +18,7 @@ use crate::{
 /// Change of the keyring in a transaction. Every change also stores the numbers of encryptions.
 #[derive(Default)]
 pub(crate) struct KeyChange {
-    /// Creation time of the new key, if the key is rotated.
+    /// Creation time of the barrier's new encryption key, if the key is rotated.
     pub(crate) rotate: Option<Timestamp>,
     pub(crate) rotation: RotationChange,
     pub(crate) root_key: Option<RootKeyChange>,
@@ -40,13 +40,14 @@ impl Barrier {
         self.with_keyring(|keyring| Ok(keyring.rotation()))
     }
 
-    /// Returns the reason why the active key must be rotated now, or `None` if no rotation is due.
+    /// Returns the reason why the barrier's active encryption key must be rotated now, or `None` if
+    /// no rotation is due.
     pub fn rotation_due(&self, now: Timestamp) -> Result<Option<RotationReason>> {
         self.with_keyring(|keyring| Ok(keyring.rotation().due(&keyring.info(), now)))
     }
 
-    /// Commits a batch that changes the keyring, or that depends on the root key with this hash. No
-    /// other change of the keyring runs on this node meanwhile.
+    /// Commits a batch with an optional keyring change. Fails with a conflict if the root key does
+    /// not match `root_key_hash`. No other change of the keyring runs on this node meanwhile.
     pub(crate) async fn commit_keys(
         &self,
         change: Option<KeyChange>,

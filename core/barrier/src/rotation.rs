@@ -1,4 +1,4 @@
-//! Rotation settings: when the active key is due to be replaced.
+//! Rotation settings: when the barrier's active encryption key is due to be replaced.
 
 use std::time::Duration;
 

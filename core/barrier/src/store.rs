@@ -63,7 +63,8 @@ pub(crate) enum UnfinishedWork {
     /// The commit was reported as failed, but its journal record may have been written. The record
     /// must be deleted.
     Uncertain(JournalRecord),
-    /// The journal record is written. Its writes must be applied, then it must be deleted.
+    /// The barrier's journal record is written. Its writes must be applied, then it must be
+    /// deleted.
     Unapplied(JournalRecord, Vec<Write>),
 }
 
@@ -140,7 +141,7 @@ impl Store {
         Ok(check.holds(entry.as_ref().map(|entry| &entry.version)))
     }
 
-    /// Sets or clears the committed writes that are not yet applied.
+    /// Sets or clears the journal's committed writes that are not yet applied.
     pub(crate) fn set_pending(&self, pending: Option<PendingWrites>) {
         *self.pending.write() = pending.map(Arc::new);
     }

@@ -42,7 +42,7 @@ pub struct Transaction {
 struct State {
     reads: BTreeMap<String, FirstRead>,
     writes: BTreeMap<String, Option<Bytes>>,
-    /// Checks of unencrypted entries that the transaction's commit includes.
+    /// Preconditions on unencrypted storage entries that the transaction's commit includes.
     plain_checks: Vec<Check>,
     /// Writes of unencrypted entries that the transaction's commit includes.
     plain_writes: Vec<Write>,
@@ -59,7 +59,7 @@ type FirstRead = Option<(Version, Bytes)>;
 // === impl Barrier ===
 
 impl Barrier {
-    /// Begins a transaction.
+    /// Begins a transaction on the barrier.
     pub fn begin(&self) -> Transaction {
         Transaction {
             barrier: self.clone(),

@@ -1,6 +1,6 @@
-//! The error type of commands.
+//! The error type of CLI commands.
 
-/// The result of a command or of a part of it.
+/// The result of a CLI command or of a part of it.
 pub(crate) type Outcome<T = ()> = Result<T, Failure>;
 
 /// Reason why a command stops early.
@@ -33,7 +33,7 @@ impl Failure {
         Self::Local(text.into())
     }
 
-    /// Creates a command failure that the server has caused.
+    /// Creates the error for a CLI command that failed because of the server.
     pub(crate) fn remote(text: impl Into<String>) -> Self {
         Self::Remote(text.into())
     }

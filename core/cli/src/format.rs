@@ -1,4 +1,4 @@
-//! Output formats.
+//! Output formats of the command-line client.
 
 use crate::failure::{Failure, Outcome};
 
@@ -28,7 +28,8 @@ impl Format {
         }
     }
 
-    /// Returns the format that the environment variable `STRONGROOM_FORMAT` names, else the table.
+    /// Returns the output format that the environment variable `STRONGROOM_FORMAT` names, else the
+    /// table.
     pub(crate) fn from_environment() -> Outcome<Self> {
         match client::settings::variable("FORMAT") {
             Some(name) if !name.is_empty() => Self::parse(&name),

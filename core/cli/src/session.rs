@@ -15,7 +15,7 @@ use crate::{
     out, token_file,
 };
 
-/// Sends the requests of a command.
+/// The session through which a CLI command sends its API requests.
 pub(crate) struct Session {
     client: Client,
     runtime: tokio::runtime::Runtime,
@@ -79,7 +79,8 @@ impl Session {
         }
     }
 
-    /// Sends a preparatory request, which is never printed and whose response is never wrapped.
+    /// Sends a request that a CLI command needs before its main request. It is never printed, and
+    /// its response is never wrapped.
     pub(crate) fn send_preparatory(&self, request: &ApiRequest) -> Result<Reply, client::Error> {
         self.runtime.block_on(self.client.with_wrap_ttl("").send(request))
     }
@@ -109,7 +110,8 @@ impl Session {
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
     }
 
-    /// Sends a request like `request`, but returns `None` for status 404.
+    /// Sends an API request and returns its response, or `None` for status 204 or an empty 404
+    /// response.
     pub(crate) fn find(&self, context: &str, request: &ApiRequest) -> Outcome<Option<Reply>> {
         let reply = self.send(request)?;
         reply.and_then(Reply::found).map_err(|error| Failure::request(context, &error))

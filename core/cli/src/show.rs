@@ -30,7 +30,8 @@ pub(crate) fn document(format: Format, document: &Document) {
     }
 }
 
-/// Prints a table, or the document if the user has chosen another format.
+/// Prints a command's result as a table, or as a document if the user has chosen JSON or another
+/// format.
 pub(crate) fn output(args: &Args, table: &str, other: &Document) {
     match args.format {
         Format::Table => out::line(table),
@@ -44,7 +45,7 @@ pub(crate) fn data(reply: &Reply) -> Map<String, Value> {
     Secret::of(reply).and_then(|secret| secret.data().as_object().cloned()).unwrap_or_default()
 }
 
-/// Returns the members of a value that is serialized as an object.
+/// Serializes a value as a JSON object and returns its fields.
 #[cfg(feature = "plugin-tools")]
 pub(crate) fn members(value: &impl serde::Serialize) -> Map<String, Value> {
     match serde_json::to_value(value) {

@@ -1,5 +1,5 @@
-//! Runs the built program. Because of this test, `cargo test` builds the program for all other
-//! tests.
+//! Tests that the built `strongroom` program prints its version. Because of this test, `cargo test`
+//! builds the program for all other tests.
 
 use std::process::Command;
 

@@ -95,7 +95,7 @@ impl fmt::Display for ApiError {
 
 impl std::error::Error for ApiError {}
 
-/// Returns the method in the spelling of Go's error messages, for example `Get`.
+/// Returns the HTTP method in the spelling of Go's error messages, for example `Get`.
 fn verb(method: &Method) -> String {
     let mut letters = method.as_str().chars();
     let first = letters.next().into_iter();

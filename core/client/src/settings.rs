@@ -141,7 +141,7 @@ impl Default for ClientSettings {
 }
 
 impl ClientSettings {
-    /// Returns the default settings for a server at this address.
+    /// Returns the default client settings for a server at this address.
     pub fn at(address: impl Into<String>) -> Self {
         Self { address: address.into(), ..Self::default() }
     }

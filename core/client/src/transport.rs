@@ -79,7 +79,8 @@ fn builder(settings: &ClientSettings) -> Result<ClientBuilder> {
     Ok(builder)
 }
 
-/// Loads the certificate authorities of the settings. Returns `None` to use those of the system.
+/// Loads the certificate authorities that the client settings name. Returns `None` to use those of
+/// the system.
 fn authorities(settings: &ClientSettings) -> Result<Option<Vec<Certificate>>> {
     if let Some(text) = &settings.ca_cert_pem {
         return bundle(text.as_bytes(), "the given CA certificate").map(Some);

@@ -88,7 +88,7 @@ pub enum ConnectError {
     },
 }
 
-/// Error while this node accepts the connection of another one.
+/// Error while this node accepts a cluster connection from another node.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AcceptError {
@@ -141,8 +141,8 @@ pub enum AcceptError {
         /// Address of the client of the cluster port that is not a node.
         address: SocketAddr,
     },
-    /// The client does not hold the secret of this cluster, or has found that this node holds
-    /// another one.
+    /// A client of the cluster port does not hold the secret of this cluster, or has found that
+    /// this node holds another one.
     #[error(
         "{address} connected to the cluster port, but belongs to another cluster; check that both \
          nodes use the same storage"

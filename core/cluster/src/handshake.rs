@@ -78,7 +78,8 @@ pub(crate) struct ServerKeys {
 pub(crate) enum Client {
     /// A node that holds the secret of this cluster, and forwards requests.
     Member(Stream),
-    /// A node that holds the key with this fingerprint. The storage decides whether to trust it.
+    /// A connection from a node of the clustered storage, and the fingerprint of that node's key.
+    /// The storage decides whether to trust it.
     Peer(Stream, String),
 }
 

@@ -63,7 +63,7 @@ impl MessageSender for Sender {
 struct Receiver {
     reader: ReadHalf<Stream>,
     address: SocketAddr,
-    /// Received part of the next message, with its prefix.
+    /// Received part of the next peer message, with its length prefix.
     partial: BytesMut,
 }
 

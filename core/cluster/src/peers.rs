@@ -29,7 +29,8 @@ pub struct PeerTransport {
     node: Mutex<Option<PeerNode>>,
 }
 
-/// This node in a clustered storage.
+/// This node's key pair, and the service that handles connections from other nodes of a clustered
+/// storage.
 #[derive(Clone)]
 pub(crate) struct PeerNode {
     pub(crate) key: NodeKey,

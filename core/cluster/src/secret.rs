@@ -17,7 +17,8 @@ use crate::{
     tls::{MEMBER_PROTOCOL, NodeKey},
 };
 
-/// Label of the value that a TLS session exports. RFC 5705 reserves this prefix for private use.
+/// Label for exporting keying material from a TLS session. RFC 5705 reserves this prefix for
+/// private use.
 const EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL strongroom cluster";
 
 /// The secret that all nodes of a cluster share, together with the TLS key of this process.

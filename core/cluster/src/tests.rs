@@ -1,4 +1,5 @@
-//! A node with an open cluster port, for tests of both protocols.
+//! A test node with an open cluster port, for request forwarding and for the connections of a
+//! clustered storage.
 
 use std::{sync::Arc, time::Duration};
 
@@ -69,7 +70,7 @@ impl TestNode {
         accepted
     }
 
-    /// Connects to the storage of another node.
+    /// Opens a peer connection to another test node.
     async fn connect(&self, address: &str, peer: &Fingerprint) -> plugin_api::Result<Connection> {
         self.transport.connect(Op::within(TIMEOUT), address, peer).await
     }

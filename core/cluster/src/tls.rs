@@ -39,7 +39,7 @@ pub(crate) const MEMBER_PROTOCOL: &[u8] = b"strongroom-cluster/1";
 /// Name and version of the protocol for the nodes of a clustered storage.
 pub(crate) const PEER_PROTOCOL: &[u8] = b"strongroom-storage/1";
 
-/// A key pair of this node, with the TLS configurations for one protocol.
+/// A key pair of this node, with the TLS configurations for one protocol of the cluster port.
 #[derive(Clone)]
 pub(crate) struct NodeKey {
     pub(crate) fingerprint: String,

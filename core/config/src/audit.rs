@@ -27,7 +27,7 @@ pub struct AuditStanza {
     pub location: Location,
 }
 
-/// Prints the keys of the options without their values, which may be secrets.
+/// Prints the keys of the audit device's options without their values, which may be secrets.
 impl fmt::Debug for AuditStanza {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AuditStanza")

@@ -16,7 +16,8 @@ const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 pub(crate) struct Environment<'e>(pub(crate) &'e dyn Fn(&str) -> Option<String>);
 
 impl Environment<'_> {
-    /// Returns a variable of the server by its name without prefix, such as `API_ADDR`.
+    /// Returns an environment variable of the server by its name without prefix, such as
+    /// `API_ADDR`.
     pub(crate) fn get(self, name: &str) -> Option<String> {
         self.named(name).map(|(_, value)| value)
     }

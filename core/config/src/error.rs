@@ -29,7 +29,7 @@ impl fmt::Display for Location {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The caller and the environment name no configuration file.
+    /// Neither `-config` nor the environment names a configuration file.
     #[error("Must specify at least one config path using -config")]
     NoPaths,
     /// A configuration file or folder cannot be read.

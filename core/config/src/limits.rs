@@ -1,4 +1,4 @@
-//! Limits of a configuration.
+//! Limits on the numbers of configuration files and seal stanzas.
 
 /// Maximum number of files in a configuration folder.
 pub const FILES_MAX: usize = 1000;

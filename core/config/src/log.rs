@@ -1,4 +1,4 @@
-//! The `log_*` keys.
+//! Settings of the server's log: the configuration keys `log_*`.
 
 use crate::{env::Environment, error::Result, section::Section};
 
@@ -23,7 +23,7 @@ pub enum LogLevel {
     Info,
     /// Log level for events that may need attention.
     Warn,
-    /// Only failures are logged.
+    /// Log level that logs only failures.
     Error,
     /// Log level that turns logging off.
     Off,

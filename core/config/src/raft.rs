@@ -23,7 +23,7 @@ pub struct RaftJoin {
 pub struct RetryJoin {
     /// Address of a node of the cluster to join.
     pub leader: JoinAddress,
-    /// Name in the certificate of the other node, if it is not the host of its URL.
+    /// Name in the TLS certificate of the node to join, if it is not the host of its URL.
     pub leader_tls_servername: Option<String>,
     /// Certificate authorities of the other node. Default: those of the system.
     pub leader_ca_cert: Option<Pem>,
@@ -68,7 +68,7 @@ impl fmt::Debug for Pem {
     }
 }
 
-/// Default of `auto_join_port`.
+/// Default API port of the Raft nodes to join (`auto_join_port`).
 const API_PORT: u16 = 8200;
 
 impl RetryJoin {
@@ -174,7 +174,7 @@ fn host_name(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Reads a PEM text, or the path of its file.
+/// Reads a setting that is given either as PEM text or as the path of a PEM file.
 fn pem(block: &mut Section<'_>, text: &'static str, file: &'static str) -> Result<Option<Pem>> {
     match (block.text(text)?, block.text(file)?) {
         (Some(_), Some(_)) => {

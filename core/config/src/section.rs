@@ -62,7 +62,7 @@ impl<'a> Section<'a> {
         self.entries.iter().copied().filter(|entry| !self.read.contains(entry.item.key.as_str()))
     }
 
-    /// Adds a warning for each key that was not read. The text equals OpenBao's.
+    /// Adds a warning for each configuration key that was not read. The text equals OpenBao's.
     pub(crate) fn warn_unknown(&self, warnings: &mut Vec<String>) {
         warnings.extend(self.rest().map(|entry| {
             let (key, location) = (&entry.item.key, entry.location());

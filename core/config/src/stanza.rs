@@ -61,7 +61,7 @@ impl Stanza {
         all
     }
 
-    /// Collects all settings of a section that were not read.
+    /// Creates a stanza from the settings of a configuration section that were not read yet.
     pub(crate) fn rest_of(section: &Section<'_>) -> Result<Self> {
         let mut stanza = Self {
             label: section.label(0),

@@ -45,7 +45,7 @@ pub enum Error {
     /// The x coordinate of a share is zero, which is reserved for the secret.
     #[error("a key share is invalid: its last byte is zero; check that it was copied correctly")]
     ZeroShare,
-    /// The stored signing key is invalid, or signing failed.
+    /// The stored JWT signing key is invalid, or signing failed.
     #[error("the key that signs JSON web tokens is invalid, or signing failed")]
     SigningKey,
     /// The PGP key is invalid, or cannot encrypt.

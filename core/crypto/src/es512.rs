@@ -13,7 +13,7 @@ use crate::{Error, Result, Secret};
 #[cfg(test)]
 mod tests;
 
-/// Length in bytes of one coordinate of a point on the curve.
+/// Length in bytes of one coordinate of a point on the curve P-521.
 const COORDINATE_BYTES: usize = 66;
 
 /// A private key for ES512 signatures.
@@ -42,13 +42,13 @@ impl SigningKey {
         Ok(signature.map_err(|_| Error::SigningKey)?.as_ref().to_vec())
     }
 
-    /// Reports whether `signature` is a signature of `message` by this key.
+    /// Reports whether `signature` is a valid ES512 signature of `message` by this key.
     pub fn verify(&self, message: &[u8], signature: &[u8]) -> bool {
         let key = UnparsedPublicKey::new(&ECDSA_P521_SHA512_FIXED, self.pair.public_key().as_ref());
         key.verify(message, signature).is_ok()
     }
 
-    /// Returns the coordinates `x` and `y` of the public key, big-endian, 66 bytes each.
+    /// Returns the coordinates `x` and `y` of the ES512 public key, big-endian, 66 bytes each.
     pub fn public_point(&self) -> (&[u8], &[u8]) {
         // An uncompressed point starts with the byte 4.
         let point = self.pair.public_key().as_ref();

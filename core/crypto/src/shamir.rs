@@ -69,8 +69,8 @@ pub fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     Ok(Secret::new(secret))
 }
 
-/// Returns the x coordinate and the y bytes of each share. Checks that lengths are equal and that
-/// x coordinates differ.
+/// Returns the x coordinate and the y bytes of each Shamir share. Checks that lengths are equal and
+/// that x coordinates differ.
 fn parse(shares: &[Secret<Vec<u8>>]) -> Result<Vec<(u8, &[u8])>> {
     match shares.len() {
         0 | 1 => return Err(Error::TooFewShares),
@@ -97,7 +97,7 @@ fn parse(shares: &[Secret<Vec<u8>>]) -> Result<Vec<(u8, &[u8])>> {
     Ok(parts)
 }
 
-/// Returns the numbers 1..=255 in random order.
+/// Returns the x coordinates for Shamir shares: the numbers 1..=255 in random order.
 fn coordinates() -> Vec<u8> {
     let mut xs: Vec<u8> = (1..=u8::MAX).collect();
     for last in (1..u8::MAX).rev() {

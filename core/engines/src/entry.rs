@@ -10,7 +10,7 @@ use crate::Error;
 /// Initial capacity for a serialized value, in bytes. A buffer that grows is copied and wiped.
 const VALUE_BYTES: usize = 1024;
 
-/// Parses a stored value.
+/// Parses a stored JSON value of a secrets engine.
 pub(crate) fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T> {
     // The text of a JSON error may quote the value, so only the position is reported.
     let corrupt = |column| Error::Corrupt { key: key.to_owned(), column };

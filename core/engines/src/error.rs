@@ -13,7 +13,7 @@ pub enum Error {
         /// Position of the parse error in the stored value, in bytes.
         column: usize,
     },
-    /// Another entry refers to an entry that does not exist.
+    /// A storage entry is missing, although another entry refers to it.
     #[error("the entry \"{key}\" is missing in the storage, although another entry refers to it")]
     Missing {
         /// Storage key of the missing entry, relative to the mount.

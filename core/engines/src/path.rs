@@ -6,7 +6,7 @@ use plugin_api::key::{KEY_BYTES_MAX, check_key};
 /// Maximum length of a secret's path, in bytes. The rest of a storage key is for prefixes.
 pub const PATH_BYTES_MAX: usize = KEY_BYTES_MAX - 256;
 
-/// Checks the path of a secret for a write.
+/// Validates the path to which a secret is written.
 pub(crate) fn writable(path: &str) -> Result<&str> {
     secret(path)?.ok_or_else(|| Error::invalid("cannot write to a path ending in '/'"))
 }

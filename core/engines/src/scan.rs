@@ -1,4 +1,4 @@
-//! Recursive lists: their order and their maximum size.
+//! Recursive listing of keys for scan requests, with its order and size limit.
 
 use logical::{Error, KeyTree, Result, Walk};
 

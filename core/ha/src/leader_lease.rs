@@ -38,7 +38,8 @@ pub struct LeaderLease {
 /// State of the leader lease, which decides whether the node may answer requests from memory.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LeaderLeaseState {
-    /// No other node can be active, so this node may answer requests from memory.
+    /// The leader lease is valid: no other node can be active, so this node may answer requests
+    /// from memory.
     Valid,
     /// The HA lock does not guarantee that no other node is active. The node may answer only if its
     /// claim (fencing token) is still stored.

@@ -26,7 +26,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Lock {
     provider: Arc<dyn HaLock>,
     ttl: Duration,
-    /// Owner IDs of this node that may still hold the lock, because it is not released yet.
+    /// Owner IDs of this node that may still hold the HA lock, because it is not released yet.
     unreleased: Arc<Mutex<Vec<String>>>,
 }
 
@@ -47,8 +47,8 @@ pub enum LockLoss {
     Expired(Error),
 }
 
-/// The lock of a server that shares its storage with no other server. It is always free and never
-/// expires.
+/// The HA lock of a server that shares its storage with no other server. It is always free and
+/// never expires.
 struct AlwaysFree;
 
 impl Lock {
@@ -127,7 +127,7 @@ impl Lock {
 }
 
 impl HeldLock {
-    /// Returns the time for which this node may answer from memory.
+    /// Returns the leader lease, during which this node may answer from memory.
     pub fn lease(&self) -> &Arc<LeaderLease> {
         &self.lease
     }

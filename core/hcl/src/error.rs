@@ -1,4 +1,4 @@
-//! Syntax errors and their positions.
+//! HCL and JSON syntax errors and their positions.
 
 use std::fmt;
 

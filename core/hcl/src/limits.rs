@@ -1,4 +1,4 @@
-//! Limits of the texts that can be parsed.
+//! Size and nesting limits for HCL and JSON texts.
 
 /// Maximum length of an HCL or JSON text in bytes.
 pub const INPUT_BYTES_MAX: usize = 1 << 20;

@@ -84,7 +84,8 @@ impl Item {
     }
 }
 
-/// Descends through objects and lists until a block has all its labels.
+/// Collects the HCL blocks in nested objects and lists. Uses nested keys as labels until a block
+/// has enough.
 fn descend<'a>(
     item: &'a Item,
     names: Vec<&'a str>,

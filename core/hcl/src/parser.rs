@@ -168,7 +168,7 @@ impl Parser<'_> {
 struct Keys {
     first: Option<(String, Pos)>,
     labels: Vec<String>,
-    /// Key and labels as the text spells them, for error messages.
+    /// Key and labels of an HCL item as the source spells them, for error messages.
     written: String,
 }
 

@@ -63,7 +63,7 @@ pub struct MountInfo {
     pub max_ttl: Duration,
 }
 
-/// The holder of the token of a request.
+/// The authenticated caller of a request, with the accessor and policies of its token.
 #[derive(Clone, Debug)]
 pub struct Caller {
     /// Accessor of the token; empty for a batch token.

@@ -22,7 +22,7 @@ pub enum Code {
     TooLarge,
     /// The operation does not accept the media type of the request.
     UnsupportedMediaType,
-    /// A precondition that the client has set is not met yet.
+    /// A precondition of the request is not met, for example a required header is missing.
     PreconditionFailed,
     /// A rate limit is exceeded.
     RateLimited,

@@ -31,7 +31,7 @@ pub struct Field {
 pub enum ValueFormat {
     /// The parameter's value has no special format.
     Plain,
-    /// A duration in a string parameter.
+    /// The parameter is a string that holds a duration.
     Duration,
     /// The parameter holds policy names, which ignore case.
     PolicyNames,

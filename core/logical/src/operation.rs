@@ -1,4 +1,4 @@
-//! The operations of requests.
+//! The operations that a request can ask for, such as read, update and list.
 
 /// The operation of a request.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]

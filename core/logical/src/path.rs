@@ -32,7 +32,7 @@ pub struct Path<B> {
     pub ignores_case: bool,
     /// Whether the endpoint takes a wrapping token (see [`EndpointInfo::takes_wrapping_token`]).
     pub takes_wrapping_token: bool,
-    /// Help text, one sentence.
+    /// Help text of the endpoint, one sentence.
     pub help: &'static str,
     pub(crate) handlers: Vec<(Operation, Handler<B>)>,
     pub(crate) exists: Option<Exists<B>>,
@@ -105,7 +105,8 @@ impl<B> Path<B> {
         self
     }
 
-    /// Sets the callback that distinguishes create from update.
+    /// Sets the callback that reports whether a write's target exists, which distinguishes create
+    /// from update.
     #[must_use]
     pub fn exists(mut self, exists: Exists<B>) -> Self {
         self.exists = Some(exists);

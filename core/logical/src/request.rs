@@ -1,4 +1,4 @@
-//! Requests, independent of HTTP.
+//! Types for client requests, independent of HTTP.
 
 use std::{fmt, fs::File, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -26,7 +26,7 @@ pub struct Request {
     pub headers: Vec<(String, String)>,
     /// Options of the response wrapping, if the client has asked for it.
     pub wrap: Option<Wrap>,
-    /// Client end of the connection.
+    /// Details of the client that sent the request.
     pub peer: Peer,
     /// Body of a request to an endpoint that takes a large file. `data` is then empty.
     pub upload: Option<Arc<dyn Upload>>,

@@ -1,4 +1,4 @@
-//! Responses, independent of HTTP.
+//! The response types of request handlers, independent of HTTP.
 
 use std::{collections::BTreeMap, fs::File, sync::Arc, time::Duration};
 
@@ -23,8 +23,8 @@ pub struct Response {
     /// Whether the members of `data` also appear at the top level of the body, as older `sys/`
     /// endpoints do.
     pub top_level_data: bool,
-    /// Whether the body consists of the members of `data` only, as for the endpoints of key
-    /// holders. Such a response is never wrapped.
+    /// Whether the response body consists of the members of `data` only, as for the endpoints of
+    /// key holders. Such a response is never wrapped.
     pub only_data: bool,
     /// Lease terms of the secret in `data`.
     pub lease: Option<LeaseTerms>,
@@ -69,7 +69,7 @@ pub enum NodeAction {
     Seal,
     /// Lets another node become active.
     StepDown,
-    /// Replaces all data by that of a snapshot, whose archive was checked.
+    /// Tells the node to replace all data with that of a snapshot, whose archive was checked.
     Restore(Arc<File>),
 }
 
@@ -139,7 +139,7 @@ impl Response {
     }
 }
 
-/// The result of a request that did not fail.
+/// The kind of outcome of a request that did not fail, such as done, accepted or not found.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Outcome {
     /// The request has been carried out completely.

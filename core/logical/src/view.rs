@@ -98,7 +98,7 @@ impl View for PeekView<'_> {
     }
 }
 
-/// A view of the keys below a prefix.
+/// A view of the storage keys below a prefix.
 #[derive(Clone)]
 pub struct PrefixView<'a> {
     inner: &'a dyn View,

@@ -76,7 +76,7 @@ pub struct Alias {
     pub options: &'static [(&'static str, &'static str)],
 }
 
-/// All types of backends.
+/// Catalog of all backend types: secrets engines and auth methods.
 #[derive(Default)]
 pub struct BackendCatalog {
     kinds: Vec<BackendType>,

@@ -64,7 +64,7 @@ impl MountTable {
         Ok(())
     }
 
-    /// Removes all mounts and the catalog from memory.
+    /// Removes all mounts and the engine catalog from memory.
     pub fn clear(&self) {
         self.routes.store(Arc::default());
         self.catalog.store(None);

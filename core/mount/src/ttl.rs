@@ -1,4 +1,4 @@
-//! Lease times of mounts.
+//! Default and maximum lease TTLs of mounts.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Changes of the settings of a mount.
+//! Tuning of a mount, which changes its settings.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -22,7 +22,7 @@ use crate::{
 /// Age at which a new secret for joining nodes replaces the previous one. Within this time, all
 /// challenges contain the same secret. So requests without a token cause no load on the KMS.
 const RENEWAL: Duration = Duration::from_secs(60);
-/// Time for which a joining node can answer the challenge that contains a secret.
+/// Time for which a joining node can answer a challenge of the cluster.
 const LIFETIME: Duration = Duration::from_secs(120);
 /// Time after a failure of the seals during which the node refuses requests for join challenges
 /// without calling a KMS.

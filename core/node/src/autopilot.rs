@@ -60,7 +60,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 }
 
 impl Node {
-    /// Returns the members of the storage with their health.
+    /// Returns the cluster members with their health.
     pub(crate) async fn member_states(
         &self,
         active: &Active,

@@ -54,7 +54,8 @@ impl Cleanup {
         delete(storage, MARKER).await
     }
 
-    /// Removes the entries of the failed initialization. After an error the caller may try again.
+    /// Removes the storage entries of the failed initialization. After an error the caller may try
+    /// again.
     pub(crate) async fn run(&self, storage: &dyn Storage) -> Result<()> {
         if !self.is_ours(storage).await? {
             return Ok(());

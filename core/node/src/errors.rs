@@ -1,4 +1,4 @@
-//! Errors of the node for its clients.
+//! Creates the errors that the node returns to clients.
 
 use logical::{Code, Error};
 pub(crate) use sys::seal_error;

@@ -131,8 +131,8 @@ impl IntentQueue {
         }
     }
 
-    /// Waits until no other task carries out the intent. Otherwise a slow creation could end after
-    /// the deletion that has replaced it.
+    /// Waits until no other task carries out the intent's background work, and locks the intent.
+    /// Otherwise a slow creation could end after the deletion that has replaced it.
     pub(crate) async fn lock(&self, key: &str) -> IntentGuard<'_> {
         loop {
             // Created before the check, so that no end is missed.

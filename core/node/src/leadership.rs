@@ -61,7 +61,8 @@ impl Node {
         }
     }
 
-    /// Activates the node with a lock that it has just acquired. The caller holds `transition`.
+    /// Activates the node with the HA lock that it has just acquired. The caller holds the mutex
+    /// `transition`.
     pub(crate) async fn lead(
         &self,
         unsealed: &Arc<Unsealed>,

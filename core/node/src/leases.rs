@@ -16,7 +16,7 @@ const BATCH_MAX: usize = 256;
 /// Pause before the next attempt to revoke a lease whose record cannot be changed.
 const DAMAGED_PAUSE: Duration = Duration::from_secs(600);
 
-/// Maximum time that the worker sleeps when no lease expires.
+/// Maximum time that the lease expiry worker sleeps when no lease expires.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// Reads the records of the leases that existed at activation, one batch at a time.

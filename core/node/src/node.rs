@@ -47,7 +47,7 @@ pub struct NodeComponents {
     pub lock: Option<Lock>,
     /// The seals that protect the root key.
     pub protection: Protection,
-    /// Settings from the configuration file.
+    /// The node's settings from the configuration file.
     pub settings: NodeSettings,
     /// The source of the current time.
     pub clock: Clock,
@@ -100,7 +100,7 @@ pub struct Node {
     pub(crate) is_initializing: AtomicBool,
     /// Progress of this node in joining a cluster.
     pub(crate) joining: Joining,
-    /// Cleanup of a failed initialization that has not succeeded yet.
+    /// Pending cleanup after a failed initialization.
     pub(crate) pending_cleanup: Mutex<Option<Cleanup>>,
     /// Reference to this node for the `sys/` endpoints and the background workers.
     pub(crate) weak_self: Weak<Self>,

@@ -69,7 +69,8 @@ impl JoinSecret {
         Ok(STANDARD.encode(sealed))
     }
 
-    /// Decrypts the cluster members. Returns `None` if the sender does not know the secret.
+    /// Decrypts the list of cluster members. Returns `None` if the sender does not know the join
+    /// secret.
     pub(crate) fn open_members(
         &self,
         sealed: &str,
@@ -84,20 +85,20 @@ impl JoinSecret {
         Some(members.into_iter().map(identity).collect())
     }
 
-    /// Returns a joining node's proof that it knows the secret, in base64.
+    /// Returns a joining node's proof that it knows the secret for joining the cluster, in base64.
     pub(crate) fn answer(&self, node: &NodeIdentity, candidate: Candidate) -> String {
         STANDARD.encode(self.0.sign(&signed_text(node, candidate)))
     }
 
-    /// Reports whether the answer of a joining node proves that it knows the secret.
+    /// Reports whether the answer of a joining node proves that it knows the cluster join secret.
     pub(crate) fn accepts(&self, node: &NodeIdentity, candidate: Candidate, answer: &str) -> bool {
         STANDARD
             .decode(answer)
             .is_ok_and(|answer| self.0.verify(&signed_text(node, candidate), &answer))
     }
 
-    /// Derives the key that encrypts the list of members. No answer to a challenge reveals this
-    /// key, because answers sign only JSON lists.
+    /// Derives the key that encrypts the list of cluster members for a joining node. No answer to a
+    /// challenge reveals this key, because answers sign only JSON lists.
     fn members_key(&self) -> crypto::Result<Aead> {
         Aead::new(&self.0.sign(b"members"))
     }
@@ -119,7 +120,7 @@ pub(crate) struct IssuedSecret {
     /// The seal that has wrapped the cluster join secret. A rekey replaces it.
     pub(crate) seal_config: SealConfig,
     pub(crate) created: Instant,
-    /// IDs of all nodes that have been cluster members since the secret was created.
+    /// IDs of all nodes that have been cluster members since the join secret was created.
     pub(crate) members: BTreeSet<String>,
 }
 

@@ -69,7 +69,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
     Ok(StepResult::Repeat)
 }
 
-/// Returns the last and the next snapshot of a schedule.
+/// Returns the status of a snapshot schedule: its last snapshot and the time of the next one.
 pub(crate) async fn status(
     active: &Active,
     name: &str,

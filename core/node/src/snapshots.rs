@@ -161,7 +161,8 @@ impl EntryStream for ArchiveEntries {
     }
 }
 
-/// Reads an archive and sends its entries, followed by an empty batch or an error.
+/// Reads a snapshot archive and sends its storage entries to a channel, followed by an empty batch
+/// or an error.
 fn send_entries(archive: &File, batches: &mpsc::Sender<plugin_api::Result<Batch>>) {
     let (mut batch, mut bytes) = (Batch::new(), 0);
     let read = snapshot::read(archive, |key, value| {

@@ -139,7 +139,7 @@ impl<'r> Decided<'r> {
         Self::Refused(Box::new(Refused { identified, error, early: false }))
     }
 
-    /// Refuses a request before its policies are checked.
+    /// Creates the result for a request that is refused before its policies are checked.
     pub(crate) fn refused_early(identified: Identified<'r>, error: Error) -> Self {
         Self::Refused(Box::new(Refused { identified, error, early: true }))
     }

@@ -193,7 +193,7 @@ pub(crate) struct Joining {
     pub(crate) wake: Notify,
 }
 
-/// The unseal key of a node that joins a cluster.
+/// State of the unseal key of a node that joins a cluster: still missing, or combined.
 pub(crate) enum JoinKey {
     /// The joining node waits for an operator to enter the unseal keys. Holds the cluster's wrapped
     /// secret, which these keys must unwrap.

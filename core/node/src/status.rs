@@ -152,7 +152,7 @@ pub struct InitResult {
     pub unseal_keys: Vec<Secret<Vec<u8>>>,
     /// Recovery keys; `None` if none were created.
     pub recovery_keys: Option<Vec<Secret<Vec<u8>>>>,
-    /// The first root token.
+    /// The root token that the initialization has created.
     pub root_token: Secret<String>,
 }
 

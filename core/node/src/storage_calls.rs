@@ -19,7 +19,7 @@ pub(crate) fn storage_error(error: plugin_api::Error) -> Error {
     barrier_error(barrier::Error::Storage(error))
 }
 
-/// Converts an error of a change of the cluster members.
+/// Converts the storage's error from a cluster membership change to an error for the client.
 pub(crate) fn member_error(error: plugin_api::Error) -> Error {
     match error.kind {
         ErrorKind::Conflict => Error::invalid(error.message),

@@ -20,9 +20,9 @@ const REMOVED_FAILURES_MAX: u32 = 10;
 /// Background work that fits into one transaction.
 #[derive(Clone, Copy)]
 pub(crate) enum Work<'w> {
-    /// Revoke an expired lease.
+    /// Background work that revokes an expired lease.
     Expire(&'w LeaseId),
-    /// Record that the revocation of a lease has failed.
+    /// Background work that records that the revocation of a lease has failed.
     Failed(&'w LeaseId, &'w Error),
     /// Carry out an intent: background work that a request has stored.
     Resume(&'w OpenIntent),

@@ -60,7 +60,7 @@ pub trait ClusteredStorage: Send + Sync {
     async fn import(&self, op: Op, entries: Box<dyn EntryStream>) -> Result<()>;
 }
 
-/// Entries of a storage, in batches.
+/// A stream that returns the entries of a storage in batches.
 #[async_trait]
 pub trait EntryStream: Send {
     /// Returns the next storage entries, about 1 MiB at once. An empty batch ends the stream.

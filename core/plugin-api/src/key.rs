@@ -49,7 +49,8 @@ fn violation(key: &str) -> Option<&'static str> {
     })
 }
 
-/// Reports whether a key has no NUL, no empty segment, and no segment that starts with a dot.
+/// Reports whether a storage key has no NUL, no empty segment, and no segment that starts with a
+/// dot.
 ///
 /// Several layers check each key, and nearly all keys are plain. The loop has no early exit, so
 /// that the compiler can vectorize it.

@@ -63,8 +63,8 @@ impl Manifest {
     }
 }
 
-/// Converts the text of a manifest to an array, so that [`export!`](crate::export) can place it in
-/// a section.
+/// Converts the text of a plugin manifest to a byte array, so that [`export!`](crate::export) can
+/// place it in a section.
 #[doc(hidden)]
 pub const fn bytes<const N: usize>(text: &str) -> [u8; N] {
     let mut array = [0; N];

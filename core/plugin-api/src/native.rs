@@ -87,7 +87,8 @@ pub unsafe fn enter(
     catch_unwind(start).ok().flatten().unwrap_or(ptr::null())
 }
 
-/// Returns the server that loaded this library, or `None` outside of a server.
+/// Returns the interface to the server that loaded this native plugin, or `None` outside of a
+/// server.
 pub fn host() -> Option<&'static Host> {
     PLUGIN.get().map(|plugin| &plugin.host)
 }

@@ -67,7 +67,7 @@ pub trait Storage: Send + Sync {
         Ok(())
     }
 
-    /// Returns the cluster management, if the nodes store the data themselves.
+    /// Returns the storage's cluster management interface, if the nodes store the data themselves.
     fn clustered(&self) -> Option<&dyn ClusteredStorage> {
         None
     }
@@ -106,7 +106,7 @@ impl Entry {
     }
 }
 
-/// Identifies a value of a key: up to 64 bytes that the storage chooses, for example a revision
+/// The version of a storage entry: up to 64 bytes that the storage chooses, for example a revision
 /// number or a digest.
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub struct Version {
@@ -179,8 +179,8 @@ impl Check {
         }
     }
 
-    /// Reports whether the check holds for the present version of its key; `None` for a missing
-    /// key.
+    /// Reports whether this batch precondition holds for its key's current version. `present` is
+    /// `None` for a missing key.
     pub fn holds(&self, present: Option<&Version>) -> bool {
         match self {
             Self::Absent(_) => present.is_none(),

@@ -70,5 +70,5 @@ pub trait MessageReceiver: Send + Sync {
 /// Maximum length of a message between cluster nodes, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// Identifies the key of a node: 64 hexadecimal digits.
+/// Fingerprint of a cluster node's key: 64 hexadecimal digits.
 pub type Fingerprint = String;

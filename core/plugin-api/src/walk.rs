@@ -1,4 +1,4 @@
-//! Iteration over all keys below a prefix.
+//! Iteration over all storage keys below a prefix.
 
 use std::vec;
 
@@ -9,7 +9,7 @@ use crate::Page;
 /// Default number of names in each page that a walk over storage keys lists.
 const PAGE_SIZE: usize = 1024;
 
-/// A tree of keys that a [`Walk`] can read.
+/// A tree of storage keys that a [`Walk`] can read.
 #[async_trait]
 pub trait KeyTree: Sync {
     /// Error of a failed listing of storage keys.

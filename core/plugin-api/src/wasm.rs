@@ -64,7 +64,7 @@ macro_rules! wasm_export {
     };
 }
 
-/// Exports one interface of the WASM component.
+/// Macro that exports one provider interface, such as `storage`, from a WASM component.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! wasm_export_contract {

@@ -47,7 +47,8 @@ pub(crate) fn version(bytes: &[u8]) -> Result<Version> {
     Version::new(bytes).ok_or_else(too_long)
 }
 
-/// Decodes the new versions of the written keys. A deletion has an empty one.
+/// Decodes and checks the versions that a storage plugin returns for written keys. A deleted key
+/// has an empty version.
 pub(crate) fn versions(versions: &[impl AsRef<[u8]>], writes: &[Write]) -> Result<Vec<Version>> {
     version_count(versions.len(), writes)?;
     let decode = |(bytes, write): (&[u8], &Write)| match write {

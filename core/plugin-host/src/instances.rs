@@ -1,6 +1,6 @@
 //! Counts of a plugin's instances, reported by `sys/plugins/runtime`.
 
-/// Source of the numbers of instances and calls of a plugin. Each loader implements this trait.
+/// Reports how many instances and calls a plugin has. Each loader implements this trait.
 pub(crate) trait InstanceCounts: Send + Sync {
     /// Returns the current numbers of a plugin's instances and calls.
     fn now(&self) -> Instances;

@@ -110,7 +110,7 @@ pub struct PluginLimits {
     pub log_lines_per_second: u32,
 }
 
-/// A provider that was loaded from a file.
+/// A plugin that was loaded from a file, with its provider and manifest.
 #[derive(Clone)]
 pub struct LoadedPlugin {
     /// The provider that the loaded plugin implements. It is not open yet.

@@ -59,7 +59,8 @@ use crate::{
     wasm::{component::CompiledComponent, outline::Outline, provider::WasmProvider},
 };
 
-/// Loads a component: checks its exports, imports and grants, and compiles it. No code of it runs.
+/// Loads a WASM component: checks its exports, imports and grants, and compiles it. No code of it
+/// runs.
 pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, LoadError> {
     let PluginFile { bytes, digest } = file;
     let outline = Outline::read(&bytes)?;
@@ -82,7 +83,7 @@ pub(crate) fn load(spec: &PluginSpec, file: PluginFile) -> Result<LoadedPlugin, 
     })
 }
 
-/// Returns all errors of a component and its stanza that can be found without compiling it.
+/// Returns all errors of a WASM component and its stanza that can be found without compiling it.
 pub(crate) fn check(spec: &PluginSpec, bytes: &[u8]) -> Vec<LoadError> {
     let outline = match Outline::read(bytes) {
         Ok(outline) => outline,

@@ -16,7 +16,7 @@ use crate::{
 
 /// Time limit for one provider call in a benchmark.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Prefix of all keys that are written to a storage.
+/// Prefix of all storage keys that the benchmark writes.
 const PREFIX: &str = "bench/";
 /// Significant decimal digits of a recorded latency.
 const LATENCY_DIGITS: u8 = 3;

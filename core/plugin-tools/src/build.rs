@@ -134,7 +134,7 @@ fn library(message: &Value) -> Option<PathBuf> {
     files.filter(ends).map(PathBuf::from).next()
 }
 
-/// Runs the `Makefile` of the project, which lists the libraries that the plugin uses.
+/// Builds a C plugin with the project's `Makefile`, which lists the libraries that the plugin uses.
 fn c(folder: &Path, report: Report<'_>) -> Result<PathBuf> {
     let file = output_file(folder, "so")?;
     MAKE.run(folder, &[&format!("PLUGIN={file}")], report)?;

@@ -17,7 +17,7 @@ use crate::{
 
 /// Time limit for a dropped handle to release its files.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Key that shows whether a second handle reads what the first has written.
+/// Storage key for testing whether a second provider instance reads what the first has written.
 const PROBE: &str = "conformance/probe";
 
 /// A provider under test.
@@ -31,7 +31,7 @@ pub(crate) struct Factory {
 }
 
 impl Factory {
-    /// Opens the provider, and checks whether it can be opened a second time.
+    /// Opens the provider under test, and detects whether a second instance shares its data.
     pub(crate) async fn new(subject: Subject, options: TestOptions, log: Log) -> Result<Self> {
         let first = subject.open(&[]).await?;
         let mut factory =
@@ -45,7 +45,8 @@ impl Factory {
         self.subject.file().is_some()
     }
 
-    /// Returns handles for all contracts of the provider. They are opened once and shared.
+    /// Returns handles for the provider's storage, HA lock and seal. They are opened once and
+    /// shared.
     pub(crate) async fn opened(&self) -> Result<Opened> {
         let mut opened = self.opened.lock().await;
         if opened.is_none() {

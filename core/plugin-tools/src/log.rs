@@ -1,4 +1,4 @@
-//! The log of plugins while a tool runs them.
+//! Prints or records the log lines of plugins while a `plugin` command runs them.
 
 use std::{io, sync::Arc};
 

@@ -101,7 +101,7 @@ fn check_name(name: &str) -> Result<()> {
     )))
 }
 
-/// Returns the source tree of Strongroom.
+/// Finds the folder of Strongroom's source tree, which contains the plugin SDK.
 fn find_sdk(given: Option<&Path>) -> Result<PathBuf> {
     if let Some(given) = given {
         return sdk_at(given).ok_or_else(|| {

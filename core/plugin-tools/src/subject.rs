@@ -48,7 +48,8 @@ pub(crate) struct LoadedFile {
     spec: PluginSpec,
     /// Exported symbols of a native library.
     exports: Option<Vec<String>>,
-    /// State of the process before the plugin was loaded.
+    /// Signal handlers, environment and working directory of the process before the plugin was
+    /// loaded.
     before: ProcessState,
 }
 

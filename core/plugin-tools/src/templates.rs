@@ -91,7 +91,7 @@ const JAVASCRIPT: &[File] = &[
     ("package-lock.json", example!("storage-js/package-lock.json")),
 ];
 
-/// Returns the path of the source file with the provider.
+/// Returns the path of the source file that implements the provider in a new plugin project.
 pub(crate) fn source(kind: ProviderKind, lang: Language) -> &'static str {
     match (lang, kind) {
         (Language::Rust, _) => "src/lib.rs",

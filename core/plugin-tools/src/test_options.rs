@@ -9,7 +9,7 @@ pub struct TestOptions {
     pub class: Option<String>,
     /// Seed for random numbers, to repeat a run of the conformance suite.
     pub seed: Option<u64>,
-    /// Cases (`S01`) or groups (`S`) to run; all if empty.
+    /// Conformance cases (`S01`) or groups (`S`) to run; all if empty.
     pub only: Vec<String>,
     /// Conformance cases or groups that may fail, each with the reason.
     pub exceptions: Vec<(String, String)>,

@@ -53,7 +53,7 @@ impl Tool {
         }
     }
 
-    /// Returns the error that the program is not installed.
+    /// Returns the error for a build tool that is not installed.
     fn missing(&self) -> Error {
         Error::new(format!("{} is not installed; install it with: {}", self.program, self.install))
     }

@@ -38,7 +38,7 @@ enum Table {
 struct Rules {
     exact: HashMap<String, Permissions>,
     prefixes: Prefixes,
-    /// Patterns with `+` segments, sorted from the most specific to the least.
+    /// Policy path patterns with `+` segments, sorted from the most specific to the least.
     patterns: Vec<(Pattern, Permissions)>,
 }
 

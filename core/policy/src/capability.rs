@@ -8,11 +8,11 @@ pub enum Capability {
     Deny,
     /// Capability to create a new entry.
     Create,
-    /// Capability to read an entry.
+    /// Policy capability to read the data at a path.
     Read,
-    /// Capability to change an existing entry.
+    /// Policy capability to change existing data at a path.
     Update,
-    /// Capability to delete an entry.
+    /// Policy capability to delete the data at a path.
     Delete,
     /// Capability to list the names in a folder.
     List,

@@ -51,7 +51,7 @@ pub enum Error {
         /// Name of the unknown capability in the policy rule.
         name: String,
     },
-    /// The deprecated key `policy` has an unknown value.
+    /// The deprecated key `policy` of a path rule has an unknown value.
     #[error("failed to parse policy: path {path:?}: invalid policy {value:?}")]
     DeprecatedPolicy {
         /// Path of the rule whose deprecated `policy` key has an unknown value.

@@ -91,7 +91,8 @@ impl Restrictions {
         }
     }
 
-    /// Checks the `limit` of a list request, where `max` asks for the largest allowed page.
+    /// Checks a list request's `limit` against the policy rule, and returns the page size to set,
+    /// if any. `max` asks for the largest allowed page.
     fn page_limit(&self, requested: Option<&Value>) -> Result<Option<u64>, Violation> {
         let text = requested.map(|requested| match requested {
             Value::String(text) => text.clone(),

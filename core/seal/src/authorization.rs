@@ -17,15 +17,16 @@ pub struct Authorization {
 }
 
 impl Authorization {
-    /// Begins an operation that key holders must authorize. Fails if there are neither unseal keys
-    /// nor recovery keys.
+    /// Begins to collect the key shares that authorize an operation, such as a rekey. Fails if
+    /// there are neither unseal keys nor recovery keys.
     pub fn begin(protection: &Protection) -> Result<Self> {
         let authority = protection.authority().ok_or(Error::NoRecoveryKey)?;
         let quorum = Quorum::new(authority.threshold);
         Ok(Self { nonce: random::uuid(), authority: Some(authority), quorum })
     }
 
-    /// Begins an operation that the caller must authorize, because there are no recovery keys yet.
+    /// Begins an authorization without key shares, because there are no recovery keys yet. The
+    /// caller must authorize the operation itself.
     pub(crate) fn without_keys() -> Self {
         Self { nonce: random::uuid(), authority: None, quorum: Quorum::new(1) }
     }

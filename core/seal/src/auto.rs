@@ -25,7 +25,7 @@ pub enum WrapMode {
     Envelope,
 }
 
-/// A seal provider with its type.
+/// An auto-unseal seal: the open provider and its type name.
 #[derive(Clone)]
 pub struct AutoSeal {
     kind: String,
@@ -42,7 +42,7 @@ impl AutoSeal {
         Self::named(kind, kind, seal, wrapping)
     }
 
-    /// Creates a seal with another name for log lines and metrics.
+    /// Creates an auto seal with the given name for log lines and metrics.
     pub fn named(name: &str, kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
         Self { kind: kind.to_owned(), seal: Arc::new(MonitoredSeal::new(name, seal)), wrapping }
     }

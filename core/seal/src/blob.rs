@@ -22,7 +22,7 @@ pub struct BlobInfo {
     /// HMAC in Vault's format for wrapped secrets. This server does not use it.
     #[prost(bytes = "vec", tag = "3")]
     pub hmac: Vec<u8>,
-    /// Field of Vault's format that this server does not use.
+    /// Flag in Vault's format for wrapped secrets. This server does not use it.
     #[prost(bool, tag = "4")]
     pub wrapped: bool,
     /// Description of the seal's key that wrapped the secret.
@@ -36,7 +36,7 @@ pub struct BlobKeyInfo {
     /// Number with which the seal provider identifies the encryption method.
     #[prost(uint64, tag = "1")]
     pub mechanism: u64,
-    /// Field of Vault's format that this server does not use.
+    /// HMAC mechanism in Vault's format for wrapped secrets. This server does not use it.
     #[prost(uint64, tag = "2")]
     pub hmac_mechanism: u64,
     /// ID of the seal's key version that wrapped the secret.
@@ -48,7 +48,7 @@ pub struct BlobKeyInfo {
     /// Wrapped data key, if the secret is in an envelope.
     #[prost(bytes = "vec", tag = "5")]
     pub wrapped_key: Vec<u8>,
-    /// Field of Vault's format that this server does not use.
+    /// Field of Vault's format for wrapped secrets that this server does not use.
     #[prost(uint64, tag = "6")]
     pub flags: u64,
 }
@@ -72,14 +72,15 @@ impl BlobInfo {
         self
     }
 
-    /// Returns the threshold and the number of shares that [`with_split`](Self::with_split) has
-    /// noted.
+    /// Returns the threshold and the number of key shares that [`with_split`](Self::with_split) has
+    /// stored in the blob.
     pub(crate) fn split(&self) -> Option<(usize, usize)> {
         let (threshold, shares) = self.key_id().split_once(" of ")?;
         Some((threshold.parse().ok()?, shares.parse().ok()?))
     }
 
-    /// Returns the blob of a secret that a provider has wrapped directly.
+    /// Converts a seal provider's blob to the stored format, for a secret that was wrapped without
+    /// an envelope.
     pub fn direct(blob: Blob) -> Self {
         let key_info = BlobKeyInfo {
             mechanism: blob.mechanism,

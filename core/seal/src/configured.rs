@@ -1,4 +1,4 @@
-//! The seals in the configuration, and the rules that assign the stored records to them.
+//! The seals in the configuration, and the rules that assign the stored seal records to them.
 
 use std::{collections::BTreeSet, sync::OnceLock};
 
@@ -17,7 +17,8 @@ pub struct ConfiguredSeal {
     pub name: SealName,
     /// Priority of the seal. Seals with lower numbers are tried first.
     pub priority: u64,
-    /// Whether another seal replaces this one. Until then, it still decrypts the root key.
+    /// Whether the seal is disabled, so that another seal replaces it. It still decrypts the root
+    /// key until it is replaced.
     pub is_disabled: bool,
     /// Auto-unseal provider, or `None` for a Shamir seal.
     pub provider: Option<AutoSeal>,
@@ -64,7 +65,8 @@ impl ConfiguredSeal {
 // === impl Configuration ===
 
 impl Configuration {
-    /// Sorts the seals. Without an enabled seal, the store has a Shamir seal.
+    /// Creates the seal configuration, with the seals sorted by preference. Without an enabled
+    /// seal, the store has a Shamir seal.
     pub(crate) fn new(mut seals: Vec<ConfiguredSeal>) -> Self {
         if seals.iter().all(|seal| seal.is_disabled) {
             seals.push(ConfiguredSeal::shamir());
@@ -126,7 +128,8 @@ impl Configuration {
         !record.is_shamir() && !is_enabled && self.knows(record)
     }
 
-    /// Returns the seal to which a record belongs, if it is in the configuration.
+    /// Returns the seal to which a stored seal record belongs, if that seal is in the
+    /// configuration.
     pub(crate) fn owner(&self, records: &Records, record: &Record) -> Option<&ConfiguredSeal> {
         match records.is_main(record) {
             true => self.main(records),
@@ -134,7 +137,7 @@ impl Configuration {
         }
     }
 
-    /// Returns the record of a seal, if the store has one.
+    /// Returns the stored record of a seal, if the store has one.
     pub(crate) fn record<'r>(
         &self,
         records: &'r Records,

@@ -11,7 +11,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request has parameters for the other kind of seal.
+    /// The request has parameters that do not apply to the seal type.
     #[error("parameters {names} not applicable to seal type {kind}")]
     NotApplicable {
         /// Names of the parameters that do not apply to this seal type, separated by commas.
@@ -91,7 +91,7 @@ pub enum Error {
     #[error("the seal name {0:?} must have 1 to 64 letters, digits, '-' and '_'")]
     InvalidName(String),
     /// Another seal has this name.
-    #[error("another seal has the name \"{0}\": choose another name")]
+    #[error("a stored or configured seal has the name \"{0}\" already: choose another name")]
     NameInUse(SealName),
     /// The store has no seal with this name.
     #[error("there is no seal \"{0}\"")]
@@ -165,7 +165,7 @@ impl Error {
 /// Purpose of a set of key shares, as named in error messages.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Purpose {
-    /// Unseal keys of an initialization.
+    /// The key shares are the unseal keys of an initialization.
     Seal,
     /// Recovery keys of an initialization.
     Recovery,

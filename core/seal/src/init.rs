@@ -1,4 +1,4 @@
-//! Parameters and result of an initialization.
+//! Parameters and result of the initialization of the seals.
 
 use crypto::{RootKey, Secret};
 use plugin_api::Write;
@@ -32,7 +32,8 @@ pub struct InitialKeys {
 }
 
 impl InitParams {
-    /// Refuses initialization parameters for the other kind of seal. The error lists all of them.
+    /// Refuses initialization parameters that do not apply to the seal type. The error lists all of
+    /// them.
     pub(crate) fn check_applicable(&self, kind: &str, auto: bool) -> Result<()> {
         let (other, [shares, threshold, pgp_keys]) = if auto {
             (&self.secret, ["secret_shares", "secret_threshold", "pgp_keys"])

@@ -36,11 +36,11 @@ mod open;
 /// keys are entered.
 pub struct Protection {
     state: Arc<Mutex<State>>,
-    /// Wakes the caller of [`maintain`](Self::maintain).
+    /// Signals a change of the seals to the task that calls [`maintain`](Self::maintain).
     changed: Arc<Notify>,
 }
 
-/// A seal of the store.
+/// Name, configuration and role of one of the store's seals.
 pub struct SealInfo {
     /// Name of the seal.
     pub name: SealName,
@@ -88,7 +88,7 @@ impl Protection {
     }
 
     /// Replaces the seals in the configuration. The next [`maintain`](Self::maintain) updates the
-    /// stored records.
+    /// stored seal records.
     pub fn configure(&self, seals: Vec<ConfiguredSeal>) {
         let seals = Configuration::new(seals);
         let mut state = self.state.lock();
@@ -320,8 +320,8 @@ impl Protection {
         if is_correct { Ok(()) } else { Err(Error::InvalidKey) }
     }
 
-    /// Returns the combined recovery key if it matches the records. This is enough to unseal, which
-    /// also needs the KMS, but not to authorize an operation.
+    /// Returns the combined recovery key if it matches the stored seal records. This is enough to
+    /// unseal, which also needs the KMS, but not to authorize an operation.
     async fn verify_recovery_key(
         &self,
         records: &Records,

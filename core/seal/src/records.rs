@@ -159,8 +159,8 @@ impl Records {
         std::ptr::eq(record, &self.main)
     }
 
-    /// Returns the record of the seal whose keys operators enter. `None` stands for the main seal, or
-    /// for the Shamir seal that is about to replace it.
+    /// Returns the record of the seal whose keys operators enter. If `seal` is `None`, this is the
+    /// main seal, or the Shamir seal that is about to replace it.
     pub(crate) fn record_to_unseal(&self, seal: Option<&SealName>) -> Result<&Record> {
         let next = || self.others.iter().find(|record| record.becomes_main && record.is_shamir());
         seal.map_or_else(|| Ok(next().unwrap_or(&self.main)), |name| self.find(name))

@@ -17,7 +17,7 @@ use crate::{
 /// Time for which the new keys of a finished rekey can be requested again.
 const REPEAT_MAX: Duration = Duration::from_secs(600);
 
-/// Keys that a rekey replaces.
+/// Selects which keys a rekey replaces.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RekeyTarget {
     /// The rekey replaces the root key, and the unseal keys of a Shamir seal.

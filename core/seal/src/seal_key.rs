@@ -51,8 +51,8 @@ fn secret(stored: Bytes) -> Secret<Vec<u8>> {
     Secret::new(Vec::from(stored))
 }
 
-/// Secret that backs the value of a storage write. The secret is wiped when the last reference is
-/// dropped.
+/// Wrapper that lets a secret be the value of a storage write. The secret is wiped when the last
+/// reference is dropped.
 struct SecretBytes(Secret<Vec<u8>>);
 
 impl AsRef<[u8]> for SecretBytes {

@@ -1,4 +1,4 @@
-//! Splitting of keys into shares, and validation of the numbers.
+//! Splitting of keys into shares, and validation of the number of shares and the threshold.
 
 use crypto::{PgpKey, Secret, shamir};
 
@@ -109,7 +109,7 @@ pub(crate) fn combine(shares: &[Secret<Vec<u8>>]) -> Result<Secret<Vec<u8>>> {
     }
 }
 
-/// Checks the length of a share or key.
+/// Checks the length of an unseal key or recovery key.
 pub(crate) fn check_key(key: &Secret<Vec<u8>>) -> Result<()> {
     match key.expose().len() {
         ..KEY_BYTES_MIN => Err(Error::KeyTooShort(KEY_BYTES_MIN)),

@@ -8,7 +8,7 @@ use plugin_api::Op;
 
 use crate::{Error, Result};
 
-/// Timeout of a call to the storage or the provider.
+/// Timeout of a call to the storage or the seal provider.
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Encodes the root key for wrapping.

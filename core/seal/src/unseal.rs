@@ -12,7 +12,7 @@ pub enum UnsealOutcome {
     Unsealed(UnsealedKeys),
 }
 
-/// Keys of an unsealed store.
+/// Keys that an unseal yields: the root key, the main seal's key and the entered key.
 pub struct UnsealedKeys {
     /// Root key of the barrier.
     pub root_key: RootKey,

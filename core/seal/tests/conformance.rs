@@ -160,7 +160,7 @@ async fn the_static_seal_conforms() {
     report.assert_ok();
 }
 
-/// Checks that the test case `id` detects the fault.
+/// Checks that the conformance case `id` detects a seal with this fault.
 async fn check(fault: Fault, id: &str) {
     let mut options = Options::from_environment();
     options.only = vec![id.to_owned()];

@@ -18,7 +18,7 @@ use crate::{
     options::ServerOptions,
 };
 
-/// The log of the running server.
+/// Handle that changes the log level of the running server.
 pub(crate) struct Log {
     level: Handle<Targets, Registry>,
 }

@@ -1,4 +1,4 @@
-//! Options of a server that its configuration does not contain.
+//! Start options of a server that do not come from its configuration files.
 
 use std::path::PathBuf;
 

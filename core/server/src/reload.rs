@@ -54,7 +54,7 @@ impl Reload<'_> {
         self.replace_seals(config).await;
     }
 
-    /// Opens the seals again if a stanza has changed.
+    /// Opens the seals again if a `seal` stanza has changed.
     async fn replace_seals(&self, config: &Config) {
         let mut used = self.seals.lock().await;
         if *used == config.seals {

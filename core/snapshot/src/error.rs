@@ -11,7 +11,7 @@ pub enum Error {
     /// The archive is damaged or incomplete, or is not a snapshot.
     #[error("invalid snapshot: {0}")]
     Invalid(String),
-    /// The file that contains the archive cannot be read or written.
+    /// The file that contains the snapshot archive cannot be read or written.
     #[error("cannot access the file of the snapshot: {0}")]
     Io(io::Error),
 }

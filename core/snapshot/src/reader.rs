@@ -1,4 +1,4 @@
-//! Reads and checks archives.
+//! Reads and checks snapshot archives.
 
 use std::{
     fs::File,
@@ -51,8 +51,8 @@ struct HashingReader<R> {
     hash: Sha256,
 }
 
-/// Reads an archive from its beginning to its end, and passes each entry to `take`. The entries are
-/// valid only if this succeeds, because the checksums are at the end.
+/// Reads a snapshot archive from its beginning to its end, and passes each entry to `take`. The
+/// entries are valid only if this succeeds, because the checksums are at the end.
 pub fn read(
     mut archive: &File,
     mut take: impl FnMut(String, Bytes) -> Result<()>,

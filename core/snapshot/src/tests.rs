@@ -1,4 +1,4 @@
-//! Tests of archives, among them one of OpenBao.
+//! Tests of snapshot archives, including one that OpenBao has written.
 
 use std::{
     fs::File,

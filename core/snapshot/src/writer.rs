@@ -1,4 +1,4 @@
-//! Creates archives.
+//! Writes snapshot archives.
 
 use std::{
     fs::File,
@@ -96,8 +96,8 @@ impl PendingArchive {
         &self.checksums
     }
 
-    /// Completes the snapshot archive with the encrypted checksums. Returns the file at its
-    /// beginning.
+    /// Completes the snapshot archive with the encrypted checksums. Returns the file, positioned at
+    /// its start.
     pub fn finish(self, sealed: &[u8]) -> Result<File> {
         let Self { mut output, now, front, checksums } = self;
         for (name, content) in [(CHECKSUMS, checksums.as_bytes()), (SEALED_CHECKSUMS, sealed)] {

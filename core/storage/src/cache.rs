@@ -73,7 +73,7 @@ struct TrackedKey<'a> {
     shard: &'a Shard,
     hash: u64,
     key: &'a str,
-    /// Position of the last write of this key in the batch.
+    /// Position of the last write of this storage key in the batch.
     index: usize,
 }
 

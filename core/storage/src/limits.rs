@@ -29,7 +29,7 @@ pub struct Limits {
 
 type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T>> + Send + 'a>>;
 
-/// Whether a call may have an effect after its caller has stopped waiting.
+/// Whether a storage call may have an effect after its caller has stopped waiting.
 #[derive(Clone, Copy)]
 enum Effect {
     Reads,

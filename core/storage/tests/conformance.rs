@@ -13,7 +13,7 @@ use conformance::{Random, seed, storage::Factory};
 use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
 use storage::{Cache, CacheOptions, GroupCommit, Inmem, Limits, Retry, StackOptions, stack};
 
-/// Factory that always returns the same storage.
+/// Test factory that always returns the same storage.
 struct Shared(Arc<dyn Storage>);
 
 #[async_trait]

@@ -1,4 +1,4 @@
-//! Runs the conformance suite on the lock in memory.
+//! Runs the conformance suite on the in-memory HA lock.
 
 use std::{sync::Arc, time::Duration};
 

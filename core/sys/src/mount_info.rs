@@ -38,7 +38,8 @@ pub(crate) fn unauthenticated_details(mount: &Mount) -> Data {
     }))
 }
 
-/// Returns the response of `tune`: the settings, with the system's lease times where none are set.
+/// Returns the response of `tune`: a mount's settings, with the system's lease times where none are
+/// set.
 pub(crate) fn tune_settings(mount: &Mount, system: SystemTtls) -> Data {
     let config = &mount.record.config;
     let or_default = |seconds: i64, system: std::time::Duration| match seconds {
@@ -105,7 +106,7 @@ fn user_lockout(lockout: &Lockout) -> Data {
     }))
 }
 
-/// Converts a JSON object to its members.
+/// Returns the members of a JSON object, or an empty map for any other value.
 pub(crate) fn object(value: Value) -> Data {
     match value {
         Value::Object(data) => data,

@@ -11,7 +11,7 @@ mod cluster;
 mod keys;
 mod server;
 
-/// Recorded requests that are not sent: topic, request numbers and reason.
+/// Recorded OpenBao requests that the replay test skips: topic, request numbers and reason.
 const SKIPPED: &[(&str, &[u64], &str)] = &[
     ("mounts", &[119, 121], "shows a mount that was moved"),
     ("auth-mounts", &[66], "shows a mount that was moved"),

@@ -1,4 +1,4 @@
-//! A schedule for automatic snapshots, and its checks.
+//! A schedule for automatic snapshots, and its validation.
 
 use std::path::Path;
 

@@ -28,12 +28,12 @@ pub struct Services {
     pub barrier: Barrier,
     /// Operations of the node that the `sys/` endpoints call.
     pub control: Arc<dyn Control>,
-    /// Operations in progress that need the consent of the key holders.
+    /// Rekeys and root token generations that are in progress.
     pub(crate) attempts: Attempts,
 }
 
 impl Services {
-    /// Collects the services of an active node.
+    /// Bundles the services of an active node that the `sys/` endpoints use.
     pub fn new(
         mounts: &Arc<MountTable>,
         access: &Access,

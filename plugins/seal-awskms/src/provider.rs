@@ -1,4 +1,4 @@
-//! The provider, which opens the seal.
+//! The provider that opens the `awskms` seal.
 
 use std::sync::Arc;
 

@@ -28,7 +28,7 @@ pub(crate) struct Config {
     pub(crate) network: Network,
 }
 
-/// The identity with which the server asks for access tokens.
+/// The Azure identity with which the seal asks for access tokens.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Identity {
     /// A Microsoft Entra application that logs in with a client secret.
@@ -86,7 +86,8 @@ pub(crate) struct Network {
     pub(crate) identity_endpoint: Option<String>,
 }
 
-/// The settings of the stanza and the environment variables, from which the configuration is read.
+/// The sources of the Azure seal's configuration: the stanza's settings and the environment
+/// variables.
 struct Source<'a> {
     settings: Settings,
     environment: &'a dyn Fn(&str) -> Option<String>,

@@ -1,4 +1,4 @@
-//! The provider, which opens the seal.
+//! The provider that opens the Azure Key Vault seal.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub struct AzureKeyVaultProvider {
 }
 
 impl AzureKeyVaultProvider {
-    /// Creates a provider that reads environment variables with this function.
+    /// Creates an Azure Key Vault provider that reads environment variables with this function.
     pub fn new(environment: EnvironmentLookup) -> Self {
         Self { environment }
     }

@@ -1,4 +1,4 @@
-//! Encryption and decryption with a key in the token.
+//! Encryption and decryption with a key in the PKCS#11 token.
 
 use cryptoki::{
     mechanism::{Mechanism as Pkcs11Mechanism, aead::GcmParams},

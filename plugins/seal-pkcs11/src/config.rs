@@ -33,7 +33,7 @@ pub(crate) struct Config {
     pub(crate) rsa: RsaOptions,
 }
 
-/// Settings for RSA keys.
+/// Settings of the PKCS#11 seal for RSA keys.
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) struct RsaOptions {
     pub(crate) hash: OaepHash,

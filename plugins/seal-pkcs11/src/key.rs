@@ -1,4 +1,4 @@
-//! Names of keys, and the search for a key in the token.
+//! Names of HSM keys, and the search for a key in the PKCS#11 token.
 
 use std::fmt;
 
@@ -63,7 +63,7 @@ pub(crate) fn find(
     Err(Error::new(ErrorKind::PermissionDenied, message))
 }
 
-/// Finds the public key that belongs to an RSA key.
+/// Finds the public key that belongs to a private RSA key in the HSM.
 pub(crate) fn find_public(
     session: &Session,
     name: &KeyName,

@@ -45,7 +45,7 @@ impl Mechanism {
         }
     }
 
-    /// Returns the attributes of the keys that decrypt with this mechanism.
+    /// Returns the attributes of the HSM keys that decrypt with this PKCS#11 mechanism.
     pub(crate) fn key_attributes(self) -> [Attribute; 2] {
         let (class, key_type) = match self {
             Self::AesGcm => (ObjectClass::SECRET_KEY, KeyType::AES),

@@ -1,4 +1,4 @@
-//! The seal, whose secrets a key in the HSM encrypts and decrypts.
+//! The PKCS#11 seal, which encrypts and decrypts secrets with a key in an HSM.
 
 use std::sync::Arc;
 

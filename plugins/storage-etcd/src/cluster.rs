@@ -47,7 +47,7 @@ struct Shared {
     config: Config,
     /// ID of the etcd cluster, once it is known.
     id: OnceLock<u64>,
-    /// Whether the log contains the warning about stale reads.
+    /// Whether the warning about stale etcd reads was already logged.
     warned: AtomicBool,
 }
 

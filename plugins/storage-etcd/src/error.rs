@@ -31,7 +31,7 @@ impl Failure {
         Self { error: Error::new(kind, message), retry }
     }
 
-    /// Returns the failure of a request that etcd may have carried out.
+    /// Creates the error for a request that etcd may have carried out.
     fn outcome_unknown(message: String, retry: Retry) -> Self {
         Self { error: Error::new(ErrorKind::Unavailable, message).maybe_applied(), retry }
     }
@@ -46,7 +46,7 @@ impl Failure {
         self
     }
 
-    /// Returns the failure of a request without a response in time.
+    /// Creates the error for a request that etcd did not answer in time.
     pub(crate) fn timeout(url: &str, retry: Retry) -> Self {
         let message = format!("etcd at {url} did not respond in time");
         Self { error: Error::new(ErrorKind::Timeout, message).maybe_applied(), retry }

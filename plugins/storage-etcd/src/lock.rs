@@ -101,7 +101,7 @@ impl EtcdLock {
         self.cluster.call(op, Repeat::Allowed, request).await
     }
 
-    /// Waits until the key of a lock is deleted, or until the time is over.
+    /// Waits until the etcd key of an HA lock is deleted, or until the time is over.
     async fn wait_for_release(&self, op: Op, name: &str, held: &HeldLock, time: Duration) {
         let options = &WatchOptions::new()
             .with_start_revision(held.revision + 1)
@@ -225,13 +225,14 @@ async fn wait_for_deletion(mut stream: WatchStream) -> bool {
     false
 }
 
-/// Returns the time to live of a lease, in whole seconds. etcd has no shorter unit.
+/// Rounds the time to live of an etcd lease up to whole seconds. etcd has no shorter unit.
 fn seconds(ttl: Duration) -> i64 {
     let seconds = ttl.as_secs() + u64::from(ttl.subsec_nanos() > 0);
     i64::try_from(seconds).unwrap_or(i64::MAX).max(1)
 }
 
-/// Returns for how long a lock is granted: the whole time to live, unless its lease is shorter.
+/// Returns for how long an HA lock is granted: the whole time to live, unless its etcd lease is
+/// shorter.
 fn granted(ttl: Duration, lease_seconds: i64) -> Duration {
     ttl.min(Duration::from_secs(lease_seconds.max(0).cast_unsigned()))
 }

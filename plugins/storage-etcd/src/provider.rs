@@ -1,4 +1,4 @@
-//! The provider, which opens the storage and the HA lock.
+//! The etcd provider, which opens the storage and the HA lock.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The storage contract on etcd.
+//! Implementation of the `Storage` trait for etcd.
 
 use std::{sync::Arc, time::Duration};
 

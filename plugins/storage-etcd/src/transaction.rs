@@ -67,7 +67,7 @@ pub(crate) fn versions(writes: &[Write], version: Version) -> Vec<Version> {
     writes.iter().map(written).collect()
 }
 
-/// Returns the version of an entry that was last written at a revision.
+/// Returns the storage version of an entry that was last written at this etcd revision.
 pub(crate) fn version(revision: i64) -> Version {
     Version::from(revision.cast_unsigned())
 }

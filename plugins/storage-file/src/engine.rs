@@ -66,10 +66,11 @@ pub(crate) struct Engine {
 /// Health of the file storage, with the cause of a failure.
 enum Health {
     Healthy,
-    /// A sync failed. Writes are refused, because earlier data may be missing on the disk.
+    /// The file storage failed to sync to the disk. Writes are refused, because earlier data may be
+    /// missing on the disk.
     ReadOnly(String),
-    /// Placing the files of a committed group failed. Reads are refused too, because they would see
-    /// a part of the group.
+    /// The file storage failed to move the files of a committed group of batches into place. Reads
+    /// are refused too, because they would see a part of the group.
     Stopped(String),
     Closed,
 }
@@ -77,7 +78,7 @@ enum Health {
 /// The part of the file storage's state that only commits use.
 struct Writer {
     journal: Journal,
-    /// Files and folders that have changed since the last checkpoint.
+    /// Files and folders that have changed since the file storage's last checkpoint.
     unsynced: BTreeSet<PathBuf>,
 }
 

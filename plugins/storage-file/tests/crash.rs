@@ -21,7 +21,7 @@ use storage_file::{FileConfig, FileStorage};
 
 /// Environment variable with the storage folder for the crash test's child process.
 const FOLDER: &str = "STORAGE_FILE_CRASH_FOLDER";
-/// Number of concurrent writers. Each has its own prefix.
+/// Number of concurrent writers in the crash test. Each has its own key prefix.
 const WRITERS: u64 = 3;
 /// Maximum number of entries in a storage batch.
 const ENTRIES: u64 = 24;
@@ -39,7 +39,8 @@ fn key(writer: u64, entry: u64) -> String {
     format!("w{writer}/f{}/e{entry}", entry % 3)
 }
 
-/// Returns how many entries a batch writes. The batch deletes the others.
+/// Returns how many of the test's storage entries the batch with this number writes. The batch
+/// deletes the rest.
 fn entries(number: u64) -> u64 {
     1 + Random::new(number).next_u64() % ENTRIES
 }
@@ -60,8 +61,8 @@ fn batch(writer: u64, number: u64) -> Vec<Write> {
     (0..ENTRIES).map(write).collect()
 }
 
-/// Returns the number of the batch that is stored for a writer, or 0 if there is none. Fails if the
-/// batch is incomplete.
+/// Returns the number of the write batch that the storage contains for a writer of the crash test,
+/// or 0 if there is none. Fails if the batch is incomplete.
 async fn stored(storage: &FileStorage, writer: u64) -> u64 {
     let first = storage.get(op(), &key(writer, 0)).await.unwrap();
     let number = first.map_or(0, |first| {

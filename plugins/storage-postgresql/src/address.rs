@@ -27,7 +27,8 @@ const SESSION: &str = "-c default_transaction_isolation=serializable \
      -c tcp_keepalives_idle=5 -c tcp_keepalives_interval=5 -c tcp_keepalives_count=3";
 /// Default timeout for connecting to one database host. It leaves time to try the next host.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
-/// Idle time after which TCP checks a connection, unless the URL sets it.
+/// Idle time after which TCP sends keepalive probes on a database connection, unless the connection
+/// URL sets another time.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// Address of the database, and the settings of its connections.

@@ -1,4 +1,4 @@
-//! The arguments of the statement that applies a batch.
+//! The arguments of the SQL statement that applies a storage batch.
 
 use std::collections::BTreeMap;
 

@@ -40,7 +40,8 @@ pub(crate) fn convert(error: &tokio_postgres::Error) -> Error {
     Error::new(kind, format!("the database reports: {message} (SQLSTATE {code}){hint}"))
 }
 
-/// Returns the kind of an SQLSTATE. Its first two characters are the class of the error.
+/// Returns the error kind for a PostgreSQL error code (SQLSTATE). Its first two characters are the
+/// class of the error.
 fn kind(code: &str) -> ErrorKind {
     match code {
         "42501" => ErrorKind::PermissionDenied,

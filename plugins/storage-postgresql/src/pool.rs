@@ -1,4 +1,4 @@
-//! A pool of connections. It runs statements until the deadline of their call.
+//! A pool of PostgreSQL connections. It runs statements until the deadline of their call.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,7 +23,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(5);
 /// A pool of connections to one PostgreSQL server.
 pub(crate) struct Pool {
     server: Arc<Server>,
-    /// One permit for each connection that may be in use.
+    /// Semaphore with one permit for each database connection that may be in use.
     permits: Semaphore,
     connections_max: u32,
     /// Open database connections that no call uses now.
@@ -56,7 +56,7 @@ impl Pool {
         Arc::new(Self { server, permits, connections_max, idle: Mutex::default(), idle_max })
     }
 
-    /// Runs a statement as a serializable transaction and returns its rows.
+    /// Runs an SQL statement as a serializable transaction and returns its rows.
     ///
     /// The error of a write that may have taken effect has `maybe_applied` set.
     pub(crate) async fn query(

@@ -1,4 +1,4 @@
-//! The SQL statements. Each one is a transaction of its own.
+//! The SQL statements of the PostgreSQL storage. Each one is a transaction of its own.
 
 /// Number of transactions whose changed keys are kept for [`Query::Changes`].
 const CHANGES_KEPT: u32 = 100_000;

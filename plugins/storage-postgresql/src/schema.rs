@@ -1,4 +1,4 @@
-//! Creates the tables, and adds what is missing to those of Vault and OpenBao.
+//! Creates the PostgreSQL tables, and adds what is missing to those of Vault and OpenBao.
 
 use std::{sync::Arc, time::Duration};
 

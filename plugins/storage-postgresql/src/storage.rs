@@ -1,4 +1,4 @@
-//! Implements the provider and the storage contract.
+//! Implementations of the `Provider` and `Storage` traits for PostgreSQL.
 
 use std::{
     sync::{

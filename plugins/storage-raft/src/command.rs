@@ -1,4 +1,4 @@
-//! Commands for the state machine. Their encoding follows the rules in `codec.rs`.
+//! Commands for the Raft state machine. Their encoding follows the rules in `codec.rs`.
 
 use std::fmt;
 

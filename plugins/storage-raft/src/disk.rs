@@ -1,4 +1,4 @@
-//! Access to the files of the log. Tests replace it by a simulated disk that loses power.
+//! Access to the files of the Raft log. Tests replace it by a simulated disk that loses power.
 
 use std::{
     fs::{self, DirBuilder, OpenOptions},
@@ -14,7 +14,7 @@ pub(crate) mod simulated;
 
 /// The folder with the Raft log's files, either real or simulated for tests.
 pub(crate) trait Disk: Send + Sync + 'static {
-    /// Returns the path of a file, for error messages.
+    /// Returns the path of a Raft log file, for error messages.
     fn path(&self, name: &str) -> PathBuf;
 
     /// Returns the names of all files in the Raft log's folder.
@@ -28,7 +28,7 @@ pub(crate) trait Disk: Send + Sync + 'static {
 
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes the creation and deletion of files durable.
+    /// Makes the creation and deletion of the Raft log's files durable.
     fn sync(&self) -> io::Result<()>;
 
     /// Returns the free disk space for this process, in bytes.

@@ -1,4 +1,4 @@
-//! The folder of a node: its lock, its ID and its key.
+//! The data folder of a Raft node: its file lock, node ID and private key.
 
 use std::{
     fs::{self, File},
@@ -73,7 +73,7 @@ impl NodeFolder {
         self.write(KEY_FILE, key.expose())
     }
 
-    /// Returns the error for a node that has data but no key.
+    /// Returns the error for a Raft node that has data but no key file.
     pub(crate) fn key_is_missing(&self) -> Error {
         self.missing("the key", KEY_FILE)
     }

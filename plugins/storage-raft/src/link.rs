@@ -1,4 +1,4 @@
-//! A connection to one member, which is opened when it is needed.
+//! A connection to one Raft member, which is opened when it is needed.
 
 use std::{sync::Arc, time::Duration};
 
@@ -33,7 +33,7 @@ enum LinkState {
 /// An open connection to another Raft member.
 pub(crate) struct OpenLink {
     connection: Connection,
-    /// Number of requests whose replies nobody waits for any more.
+    /// Number of requests on the peer connection whose replies nobody waits for any more.
     abandoned: usize,
 }
 
@@ -121,7 +121,8 @@ impl OpenLink {
         }
     }
 
-    /// Records that nobody waits for the replies to the last `count` requests.
+    /// Records that nobody waits for the replies to the last `count` requests on this connection to
+    /// a Raft member.
     pub(crate) fn abandon(&mut self, count: usize) {
         self.abandoned += count;
     }

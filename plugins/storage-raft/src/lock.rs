@@ -123,8 +123,8 @@ impl HaLock for RaftLock {
 }
 
 impl Node {
-    /// Records that a node can be active. If this node leads the cluster but cannot be active, it
-    /// transfers the leadership.
+    /// Records that a Raft node is ready to become the active node. If this node leads the cluster
+    /// but cannot be active, it transfers the leadership.
     pub(crate) async fn record_readiness(&self, id: NodeId) {
         self.lock.ready.lock().insert(id.clone(), Instant::now());
         let is_wanted = self.lock.is_held() || self.lock.waiting.load(Ordering::SeqCst) > 0;

@@ -28,8 +28,8 @@ pub(crate) struct LockState {
 #[derive(Default)]
 struct Holders {
     by_key: BTreeMap<String, Holder>,
-    /// The last term in which this node has transferred its leadership. From then on, another node
-    /// can become the leader at any time, so this one gives no lock to anybody in this term.
+    /// The last Raft term in which this node has transferred its leadership. From then on, another
+    /// node can become the leader at any time, so this one gives no lock to anybody in this term.
     transferred: u64,
 }
 

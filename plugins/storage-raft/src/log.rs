@@ -145,13 +145,13 @@ impl LogStore {
         self.0.shared.failure()
     }
 
-    /// Returns the free space in the file system of the log, in bytes. If there is no space for the
-    /// next segment, the log fails when the current one is full.
+    /// Returns the free space in the file system of the Raft log, in bytes. If there is no space
+    /// for the next segment, the log fails when the current one is full.
     pub(crate) fn free_space(&self) -> io::Result<u64> {
         self.0.shared.disk.free_space()
     }
 
-    /// Returns the size of the log after the entry with this index, in bytes. A node makes a
+    /// Returns the size of the Raft log after the entry with this index, in bytes. A node makes a
     /// checkpoint when the log has grown too much since the last one.
     pub(crate) fn bytes_since(&self, index: u64) -> u64 {
         self.0.shared.bytes_since(index)

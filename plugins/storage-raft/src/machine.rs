@@ -21,7 +21,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Maximum number of log entries that are applied at once. Their results are sent afterwards.
+/// Maximum number of Raft log entries that are applied at once. Their results are sent afterwards.
 const ENTRIES_MAX: usize = 256;
 /// Size of the Raft state machine's unsaved changes that triggers a checkpoint, in bytes. During
 /// the checkpoint, the changes can reach twice this size. Larger checkpoints write fewer pages per
@@ -48,7 +48,7 @@ impl StateMachine {
         Self { state, members: None, checkpoint: None }
     }
 
-    /// Sets the members that openraft finds when it starts.
+    /// Sets the Raft members that openraft finds when it starts.
     pub(crate) fn replace_members(&mut self, members: Membership) {
         self.members = Some(members);
     }

@@ -1,5 +1,5 @@
-//! The regular work of a node: checkpoints, free space, contact with the cluster, and incomplete
-//! changes of the members.
+//! Periodic maintenance of a Raft node: checkpoints, free space, contact with the cluster, and
+//! incomplete changes of the members.
 
 use std::{collections::BTreeSet, fs, sync::Weak, time::Duration};
 
@@ -22,8 +22,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// limit, entries are deleted even if fewer than `trailing_logs` remain.
 const CHECKPOINTS_MAX: u64 = 8;
 
-/// Runs the periodic maintenance until the node is dropped. The node takes part in elections after
-/// `pause`.
+/// Runs a Raft node's periodic maintenance until the node is dropped. The node takes part in
+/// elections after `pause`.
 pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
     sleep(pause).await;
     if let Some(node) = node.upgrade() {
@@ -46,7 +46,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
 }
 
 impl Node {
-    /// Makes a checkpoint if the log has grown enough. openraft then deletes old log entries.
+    /// Makes a checkpoint if the Raft log has grown enough. openraft then deletes old log entries.
     async fn make_checkpoint(&self) {
         let (last, purged) = {
             let metrics = self.metrics.borrow_watched();

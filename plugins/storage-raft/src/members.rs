@@ -26,7 +26,7 @@ pub(crate) struct Members {
     /// The newest Raft membership that another member has reported. It counts only while this
     /// node's log has an older one, and never for a majority.
     reported: Mutex<Arc<StoredMembership>>,
-    /// The last log entry that was seen to list this node as a member.
+    /// ID of the last Raft log entry that was seen to list this node as a member.
     listed_at: Mutex<Option<LogId>>,
     is_removed: AtomicBool,
 }
@@ -59,8 +59,8 @@ impl Members {
         }
     }
 
-    /// Returns the last log entry that lists this node as a member, even if a later entry removes
-    /// the node. Returns `None` while the node joins the cluster.
+    /// Returns the ID of the last Raft log entry that lists this node as a member, even if a later
+    /// entry removes the node. Returns `None` while the node joins the cluster.
     pub(crate) fn listed_at(&self) -> Option<LogId> {
         let metrics = self.metrics.get()?.borrow_watched();
         let mut last = self.listed_at.lock();

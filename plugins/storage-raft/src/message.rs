@@ -99,10 +99,11 @@ pub(crate) struct Reply {
 
 #[derive(Clone, PartialEq, Oneof)]
 pub(crate) enum ReplyBody {
-    /// The log of the node matches the leader's log up to this entry.
+    /// Reply that the node's Raft log matches the leader's log up to this entry.
     #[prost(message, tag = "1")]
     Matches(LogMatch),
-    /// The node's log lacks this entry, which precedes the new entries. The connection ends.
+    /// Reply that the node's Raft log lacks this entry, which precedes the new entries. The
+    /// connection ends.
     #[prost(message, tag = "2")]
     Conflict(LogId),
     /// The node has voted for another Raft leader. The connection ends.
@@ -110,7 +111,7 @@ pub(crate) enum ReplyBody {
     HigherVote(Vote),
     #[prost(message, tag = "4")]
     Voted(VoteReply),
-    /// The vote of the node after it has installed a snapshot.
+    /// Reply with the node's Raft vote after it has installed a snapshot.
     #[prost(message, tag = "5")]
     Installed(Vote),
     #[prost(message, tag = "6")]

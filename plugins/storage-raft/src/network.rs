@@ -27,7 +27,7 @@ use crate::{
     types::{NodeId, NodeInfo, TypeConfig, Vote},
 };
 
-/// Number of requests that a connection transmits before the first reply.
+/// Maximum number of unanswered requests on a Raft connection.
 const IN_FLIGHT_MAX: usize = 64;
 /// Time to open a connection for a snapshot, and to install the snapshot at the other end.
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(60);
@@ -97,7 +97,7 @@ struct Pipeline<'s, S> {
     client: &'s mut PeerClient,
     /// Connection to the Raft member. `None` after an error.
     open: Option<OpenLink>,
-    /// Append requests that are still to be sent. `None` when all are sent.
+    /// Raft append requests that are still to be sent. `None` when all are sent.
     input: Option<S>,
     /// Number of append requests that the Raft member has not answered yet.
     sent: usize,

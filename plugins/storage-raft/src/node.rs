@@ -115,7 +115,8 @@ impl Node {
         Ok(())
     }
 
-    /// Writes a change to the log, and waits until it is applied. Returns its index and its result.
+    /// Writes a change to the Raft log, and waits until it is applied. Returns its index and its
+    /// result.
     pub(crate) async fn write(&self, op: Op, change: Change) -> Result<(u64, Outcome)> {
         if self.is_full() && change != Change::Discard {
             let problem = "the disk of the storage is almost full; free some space";

@@ -1,4 +1,4 @@
-//! The provider `raft`.
+//! The provider that opens the `raft` storage.
 
 use std::sync::Arc;
 

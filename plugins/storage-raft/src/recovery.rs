@@ -80,7 +80,8 @@ impl Recovery {
     }
 }
 
-/// Returns the members in `peers.json`. The error completes the sentence "cannot use the file: …".
+/// Validates the entries of `peers.json` and builds the new Raft membership from them. The error
+/// completes the sentence "cannot use the file: …".
 fn new_members(peers: Vec<Peer>, stored: &Membership, own: &NodeId) -> Result<Membership, String> {
     let Some(this_node) = stored.get_node(own) else {
         return Err("this node has no data of a cluster; delete the file".to_owned());

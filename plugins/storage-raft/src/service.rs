@@ -1,4 +1,4 @@
-//! Serves the requests of the other members.
+//! Serves the requests of the other Raft members.
 
 use std::{sync::atomic::Ordering, time::Instant};
 

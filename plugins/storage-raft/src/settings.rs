@@ -26,7 +26,7 @@ pub(crate) const COMMAND_BYTES_MAX: usize = MESSAGE_BYTES_MAX - (64 << 10);
 pub(crate) struct RaftSettings {
     pub(crate) path: PathBuf,
     pub(crate) node_id: Option<String>,
-    /// Number of log entries that are kept for members that were away for a short time.
+    /// Number of Raft log entries that are kept for members that were away for a short time.
     pub(crate) trailing_logs: u64,
     pub(crate) max_entry_bytes: usize,
     pub(crate) max_batch_bytes: usize,

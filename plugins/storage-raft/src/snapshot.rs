@@ -64,7 +64,8 @@ struct SnapshotMessage {
     /// Position of the snapshot in the Raft log. Only the first message has it.
     #[prost(message, optional, tag = "1")]
     position: Option<Position>,
-    /// Whether the records belong to a snapshot that an operator is still restoring.
+    /// Whether the storage entries in this message belong to a snapshot that an operator is still
+    /// restoring.
     #[prost(bool, tag = "2")]
     staged: bool,
     #[prost(message, repeated, tag = "3")]

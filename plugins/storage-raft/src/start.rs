@@ -1,4 +1,4 @@
-//! The start of a node: opens its files, and starts openraft and the regular work.
+//! The start of a Raft node: opens its files, and starts openraft and the periodic maintenance.
 
 use std::{
     path::PathBuf,
@@ -28,8 +28,8 @@ use crate::{
 /// Time for the only voter of a cluster to become its leader. It applies its log first.
 const ELECTION_MAX: Duration = Duration::from_secs(30);
 
-/// Passes the connections of other nodes to a node that does not exist yet when the transport is
-/// started.
+/// Acceptor that passes peer connections to the local Raft node, which is created after the
+/// transport starts.
 #[derive(Default)]
 struct PeerAcceptor(OnceLock<Weak<Node>>);
 
@@ -43,7 +43,7 @@ impl plugin_api::PeerService for PeerAcceptor {
 }
 
 impl Node {
-    /// Opens the data of a node and starts to take part in its cluster.
+    /// Opens the data of a Raft node and starts to take part in its cluster.
     pub(crate) async fn start(
         settings: RaftSettings,
         transport: Arc<dyn Transport>,
@@ -110,7 +110,8 @@ impl Node {
     }
 }
 
-/// Opens the log and the state below the configured path, or creates them for a new node.
+/// Opens the Raft log and the state machine below the configured path, or creates them for a new
+/// node.
 async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
     let opened = tokio::task::spawn_blocking(move || {
         let (folder, lock) = NodeFolder::open(&path)?;

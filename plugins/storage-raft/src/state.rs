@@ -1,4 +1,5 @@
-//! The state of a node: its entries with their versions, and its position in the log.
+//! The state machine of a Raft node: its storage entries with their versions, and its position in
+//! the log.
 //!
 //! Log entries change only memory, because the log already has them. A checkpoint writes all
 //! changes to a redb database, in one transaction. After a crash, the log is applied again from
@@ -66,7 +67,8 @@ pub(crate) const RECEIVED: Table = TableDefinition::new("received");
 /// The staged entries of another node's snapshot, until it is installed.
 pub(crate) const RECEIVED_STAGED: Table = TableDefinition::new("received-staged");
 
-/// Size of the page cache, in bytes. The cache of the operating system has the other pages.
+/// Size of the Raft state database's page cache, in bytes. The cache of the operating system has
+/// the other pages.
 const CACHE_BYTES: usize = 8 << 20;
 /// Number of changes after which a checkpoint lets other threads run. Without this, a request on a
 /// busy processor waits several times for the whole time slice of the checkpoint.
@@ -90,7 +92,8 @@ struct Inner {
 }
 
 impl State {
-    /// Opens the state database in a folder, or creates it. Only one process may do this at a time.
+    /// Opens the Raft state database in a folder, or creates it. Only one process may do this at a
+    /// time.
     pub(crate) fn open(folder: &Path) -> Result<Self, StateError> {
         let path = folder.join("state.redb");
         let mut options = File::options();
@@ -179,7 +182,7 @@ impl State {
         self.0.unsaved.read().position.clone()
     }
 
-    /// Returns the size of the changes that the next checkpoint writes.
+    /// Returns the size of the Raft state machine's changes that the next checkpoint writes.
     pub(crate) fn unsaved_bytes(&self) -> usize {
         self.0.unsaved.read().bytes
     }
@@ -191,7 +194,7 @@ impl State {
         self.view()
     }
 
-    /// Makes a checkpoint on the thread pool for blocking work.
+    /// Makes a checkpoint of the Raft state on the thread pool for blocking work.
     pub(crate) async fn checkpoint_async(&self) -> Result<View, StateError> {
         let state = self.clone();
         blocking(move || state.checkpoint()).await

@@ -41,7 +41,7 @@ impl Latencies {
         self.0.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(LATENCY_MAX));
     }
 
-    /// Adds all latencies of another connection.
+    /// Merges the latencies of another load test connection into this histogram.
     pub fn add(&mut self, other: &Self) -> Result<()> {
         self.0.add(&other.0).map_err(Error::unexpected)
     }

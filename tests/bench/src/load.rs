@@ -120,7 +120,7 @@ async fn repeat<S: Sender>(
     }
 }
 
-/// Schedule of the requests of one connection.
+/// Times at which one load test connection sends its requests.
 struct Schedule {
     next: Instant,
     step: Duration,

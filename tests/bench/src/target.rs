@@ -1,4 +1,4 @@
-//! Address of a server, and the format of requests.
+//! Address of the benchmarked server, and the format of its HTTP requests.
 
 use std::{net::SocketAddr, path::PathBuf};
 

@@ -1,4 +1,4 @@
-//! The result of a test case, and the assertions that cases use.
+//! The result of a conformance case, and the assertions that cases use.
 
 use std::fmt::Debug;
 

@@ -1,12 +1,12 @@
-//! Optional access to the environment of a provider, such as its service and its log. Cases that
-//! need missing functions are skipped.
+//! Optional access to the environment of a provider, such as its service and its log. Conformance
+//! cases that need missing functions are skipped.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use plugin_api::Result;
 
-/// Access to the log, the service and the clock of a provider.
+/// The conformance suite's access to the log, the service and the clock of the tested provider.
 #[async_trait]
 pub trait Environment: Send + Sync {
     /// Returns secrets in the provider's settings. They must not appear in errors and log lines.
@@ -45,7 +45,7 @@ pub trait Network<T: ?Sized + Send + Sync>: Send + Sync {
     /// Returns the address of the provider's backend service, as `host:port`.
     fn upstream(&self) -> String;
 
-    /// Opens the provider with another address for its service.
+    /// Opens the tested provider so that it connects to its backend service at `address`.
     async fn open_at(&self, address: &str) -> Result<Arc<T>>;
 
     /// Opens the provider with a wrong password. Returns `None` if the service needs no password.

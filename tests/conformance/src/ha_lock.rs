@@ -1,4 +1,4 @@
-//! Tests of HA locks: `H01` to `H13`.
+//! Conformance cases for HA locks: `H01` to `H13`.
 
 use std::{sync::Arc, time::Duration};
 
@@ -125,7 +125,7 @@ impl Context<'_> {
         }
     }
 
-    /// Fails the case if the HA lock can be acquired now.
+    /// Fails the conformance case if the HA lock can be acquired now.
     async fn ensure_held(&self, lock: &Arc<dyn HaLock>, owner: &str, when: &str) -> Verdict {
         let grant = self.try_acquire(lock, owner, self.ttl, self.ttl / 8).await?;
         ensure(grant.is_none(), || format!("{owner:?} acquired a lock {when}"))

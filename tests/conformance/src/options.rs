@@ -1,4 +1,4 @@
-//! The options of a run: duration, seed, selected cases and known failures.
+//! The options of a conformance run: duration, seed, selected cases and known failures.
 
 use std::{fmt, str::FromStr};
 

@@ -11,7 +11,7 @@ const FIRST: u16 = 10_000;
 /// Number of ports for tests. Each second port stays free, because it is the default cluster port
 /// of a server.
 const COUNT: u32 = 10_000;
-/// Distance between the first ports of two processes with consecutive IDs.
+/// Distance between the first TCP ports that two test processes with consecutive process IDs try.
 const SPREAD: u32 = 3_821;
 
 /// Returns a free port of the loopback address, for a process that listens there later.

@@ -63,7 +63,7 @@ struct State {
     mode: Mode,
     /// Counter that increases when the proxy must close all connections.
     generation: u64,
-    /// Addresses of clients whose connections transmit nothing.
+    /// Addresses of clients whose connections the proxy keeps open without forwarding any data.
     cut_off: Vec<IpAddr>,
 }
 

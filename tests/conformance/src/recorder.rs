@@ -1,4 +1,5 @@
-//! Wrappers around providers that record the latency of each call and secrets in errors.
+//! Wrappers around providers that record the latency of each call, and the secrets that errors
+//! leak.
 
 use std::{
     collections::BTreeMap,
@@ -44,12 +45,12 @@ impl Recorder {
         Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
-    /// Returns an HA lock whose calls are recorded.
+    /// Wraps an HA lock so that the conformance suite records its calls.
     pub(crate) fn lock(self: &Arc<Self>, inner: Arc<dyn HaLock>) -> Arc<dyn HaLock> {
         Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }
 
-    /// Returns a seal whose calls are recorded.
+    /// Wraps a seal so that the conformance suite records its calls.
     pub(crate) fn seal(self: &Arc<Self>, inner: Arc<dyn Seal>) -> Arc<dyn Seal> {
         Arc::new(RecordedProvider { inner, recorder: self.clone() })
     }

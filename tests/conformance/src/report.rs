@@ -59,7 +59,7 @@ pub struct Latency {
     pub p99: Duration,
 }
 
-/// The tested provider. Unknown fields are empty.
+/// Description of the tested provider in a conformance report. Unknown fields are empty.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Subject {
     /// Name of the tested provider, for example `file`.

@@ -1,4 +1,4 @@
-//! Tests of seals: `K01` to `K14`.
+//! Conformance cases for seals: `K01` to `K14`.
 
 use std::{sync::Arc, time::Duration};
 

@@ -66,7 +66,7 @@ struct RawReply {
 }
 
 impl Shared {
-    /// Returns the shared server, and starts it if no other test uses it.
+    /// Returns the server that the advisory tests share, and starts it if no other test uses it.
     async fn get() -> Self {
         let mut shared = SHARED.lock().await;
         let running = match shared.upgrade() {
@@ -99,18 +99,19 @@ impl Shared {
         raw(&self.server, &format!("{line} HTTP/1.1\r\nX-Vault-Token: {token}"), body).await
     }
 
-    /// Returns the content of the audit log that hashes values.
+    /// Returns the content of the test server's audit log in which values are hashed.
     fn hashed_log(&self) -> String {
         fs::read_to_string(self.server.folder().join("hashed.log")).unwrap()
     }
 
-    /// Returns the content of the audit log that hashes nothing.
+    /// Returns the content of the raw audit log, which contains secrets in plain text.
     fn raw_log(&self) -> String {
         fs::read_to_string(self.server.folder().join("raw.log")).unwrap()
     }
 }
 
-/// Sends the first line and some headers of a request, then a body.
+/// Sends a raw HTTP request and returns the reply. `head` contains the request line and extra
+/// headers.
 async fn raw(server: &TestServer, head: &str, body: &str) -> RawReply {
     let length = body.len();
     let head = format!("{head}\r\nHost: a\r\nConnection: close\r\nContent-Length: {length}");

@@ -1,4 +1,5 @@
-//! Tests of invalid input, wrong keys, damaged files, full disks and invalid settings.
+//! Tests of the server with invalid input, wrong keys, damaged files, full disks and invalid
+//! settings.
 
 #[cfg(target_os = "linux")]
 mod crowds;
@@ -31,7 +32,7 @@ async fn write(client: &Client, path: &str, body: Value) -> u16 {
     client.send(&ApiRequest::put(path, body)).await.unwrap().status.as_u16()
 }
 
-/// Checks that a secret exists and has this value of `n`.
+/// Checks that a secret exists and that its field `n` has this value.
 async fn assert_value(client: &Client, path: &str, n: &str) {
     assert_eq!(read(client, path).await, (200, json!({ "n": n })), "{path}");
 }

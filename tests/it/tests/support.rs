@@ -18,7 +18,7 @@ const LOG_LINES: usize = 40;
 
 /// Configuration of a server without persistent data.
 pub(crate) const INMEM: &str = "storage \"inmem\" {}\n";
-/// Configuration of a server with its data in its folder.
+/// Configuration of a test server with the storage `file`.
 pub(crate) const FILE: &str = "storage \"file\" { path = \"{folder}/data\" }\n";
 
 /// Configuration of a single Raft node. Its listener needs a `cluster_address`.

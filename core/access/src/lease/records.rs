@@ -51,8 +51,8 @@ impl LeaseRecords {
         }
     }
 
-    /// Returns a lease that is to be revoked. The commit does not check the lease of a token, so
-    /// that renewals of the token cannot delay its end.
+    /// Reads a stored lease that is to be revoked. The commit does not check the lease of a token,
+    /// so that renewals of the token cannot delay its end.
     pub(crate) async fn get_to_revoke(&self, view: &dyn View, id: &str) -> Result<Option<Lease>> {
         match self.get(&PeekView(view), id).await? {
             Some(Lease { subject: LeaseSubject::Secret(_), .. }) => self.get(view, id).await,

@@ -33,7 +33,8 @@ impl RevokedPrefixes {
         true
     }
 
-    /// Removes a revocation that is finished, and the earlier ones of the same prefix.
+    /// Removes a finished revocation of a lease prefix, and the earlier revocations of the same
+    /// prefix.
     pub(crate) fn remove(&self, intent: &PrefixIntent) {
         let before = intent.before.unwrap_or(Timestamp::MAX);
         self.0.write().retain(|known| known.prefix != intent.prefix || known.before > before);

@@ -106,8 +106,8 @@ impl Timers {
         Some(id)
     }
 
-    /// Removes the lease that [`next_unread`](Self::next_unread) has returned from the queue, and
-    /// sets its timer.
+    /// Removes the lease that [`next_unread`](Self::next_unread) has returned from the queue of
+    /// unread leases, and sets its timer.
     pub(crate) fn mark_read(&self, id: &LeaseId, timer_state: TimerState) {
         self.state.lock().unread.pop_back();
         self.set(id, TimerState::Unset, timer_state);

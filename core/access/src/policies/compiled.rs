@@ -37,14 +37,14 @@ pub(crate) struct ParsedPolicy {
 /// Cache of parsed policies and of the access control lists that were built from them.
 #[derive(Debug, Default)]
 pub(crate) struct PolicyCache {
-    /// Number of changes of policies.
+    /// Generation of the policy cache, which grows with each change of a policy.
     generation: AtomicU64,
     state: RwLock<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    /// Policies by name; `None` for a name without a policy.
+    /// Cached policies by name; `None` for a name without a policy.
     policies: HashMap<String, Option<ParsedPolicy>>,
     acls: HashMap<Vec<String>, CompiledAcl>,
 }

@@ -44,7 +44,7 @@ fn revoked_count(server: &TestServer) -> usize {
     server.mounts.revoked.lock().len()
 }
 
-/// Compares an error with the one in the recorded session.
+/// Checks that a result has the error text of the recorded OpenBao response with this `note`.
 fn check<T>(note: &str, got: Result<T>) {
     let line = lines(CORPUS).into_iter().find(|line| line.note == note);
     let errors = line.and_then(|line| line.response.get("errors").cloned());

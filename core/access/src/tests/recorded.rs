@@ -22,7 +22,7 @@ pub(crate) struct Line {
     pub(crate) response: Value,
 }
 
-/// Values of the placeholders in a recorded session.
+/// Values of the placeholders in a recorded OpenBao session.
 #[derive(Debug, Default)]
 pub(crate) struct Placeholders(HashMap<String, String>);
 

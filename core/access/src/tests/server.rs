@@ -172,7 +172,7 @@ impl TestServer {
         commit(view)
     }
 
-    /// Does the work of the node's background workers.
+    /// Does the work of the node's background workers in a test, such as revoking expired leases.
     pub(crate) async fn work(&self) -> Result<()> {
         let leases = &self.access.leases;
         for id in leases.due(self.now(), 1000) {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use logical::{Page, Result, View};
 use parking_lot::Mutex;
 
-/// Values by key, each with the number of the commit that has written it.
+/// An in-memory test store. Each value has the number of the commit that has written it.
 #[derive(Clone, Default)]
 pub(crate) struct Store {
     shared: Arc<Mutex<Shared>>,

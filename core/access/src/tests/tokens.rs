@@ -1,4 +1,4 @@
-//! Tests of tokens that the recorded sessions do not have.
+//! Tests of token behavior that the recorded OpenBao sessions do not cover.
 
 use std::time::Duration;
 

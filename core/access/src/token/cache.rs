@@ -1,4 +1,4 @@
-//! Cache of identities, which every request uses.
+//! Cache of the identities of tokens, which every request uses.
 //!
 //! An identity is added only if no token has changed since its record was read. A committed change
 //! of a token removes its identity. So the cache is never older than the store.

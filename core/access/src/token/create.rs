@@ -1,4 +1,4 @@
-//! Parameters and permissions for tokens that are created with another token.
+//! Parameters and permission checks of requests that create a token with a parent token.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,7 +21,7 @@ const META_PAIRS_MAX: usize = 256;
 /// Policies that clients cannot assign.
 const NOT_ASSIGNABLE: &[&str] = &["response-wrapping"];
 
-/// Warning for clients that choose the token themselves.
+/// Warning for clients that choose the ID of a new token themselves.
 const CUSTOM_ID_WARNING: &str = concat!(
     "A custom token is only as hard to guess as the value that was chosen. ",
     "It has no prefix by which secret scanners recognize it.",
@@ -135,7 +135,8 @@ impl CreateRequest {
         Ok(request)
     }
 
-    /// Checks whether the parent may create this token, and returns its entry.
+    /// Checks whether the parent token may create the requested token, and returns the new token's
+    /// entry.
     pub(crate) fn permit(self, parent: &Parent<'_>) -> Result<NewToken> {
         if parent.entry.num_uses != 0 {
             return Err(Error::RestrictedParent);

@@ -1,4 +1,4 @@
-//! Tests of calculated lifetimes.
+//! Tests of the TTL calculation for tokens and leases.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A connection to the active node.
+//! The connection over which a standby forwards requests to the active node.
 
 use std::{error::Error as StdError, io, time::Duration};
 

@@ -32,7 +32,7 @@ impl SlowStorage {
         Arc::new(Self { inner: Inmem::new(), blocker, waits: AtomicBool::new(false) })
     }
 
-    /// Blocks the next batch until the test releases it.
+    /// Blocks the next storage batch until the test releases it.
     pub(super) fn wait_at_next_batch(&self) {
         self.waits.store(true, Ordering::SeqCst);
     }

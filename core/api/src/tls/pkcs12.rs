@@ -49,7 +49,7 @@ pub(super) fn load(
     Ok(certified)
 }
 
-/// Returns the password, which may be in an environment variable or a file.
+/// Returns the password of the PKCS#12 file, which may be in an environment variable or a file.
 fn resolve(password: &Password) -> Result<Secret<String>> {
     let mut settings = Settings::new([(PASSWORD.to_owned(), password.0.clone())].into());
     let password = settings.take_secret(PASSWORD, &|name: &str| env::var(name).ok());

@@ -1,4 +1,5 @@
-//! The field `auth` of an entry: the token of a request, or the token that a response contains.
+//! The field `auth` of an audit entry: the token of a request, or the token that a response
+//! contains.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use jiff::Timestamp;

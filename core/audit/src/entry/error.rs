@@ -1,4 +1,4 @@
-//! Error texts of entries. Values that the client sent are hashed.
+//! Error texts of audit entries. Values that the client sent are hashed.
 
 use std::{borrow::Cow, cmp::Reverse};
 

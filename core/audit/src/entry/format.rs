@@ -1,4 +1,4 @@
-//! Format of values in entries: in plain text or hashed, as the device requires.
+//! Format of values in audit entries: in plain text or hashed, as the device requires.
 
 use crypto::Hmac;
 use logical::Data;

@@ -1,4 +1,4 @@
-//! Request paths of entries. Tokens and accessors in them are hashed.
+//! Request paths in audit entries. Tokens and accessors in them are hashed.
 //!
 //! The rules here match the text of a path instead of a property of its endpoint. Outdated and
 //! mistyped paths have no endpoint, but their requests contain the same secrets.
@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use crate::entry::format::EntryFormat;
 
-/// Endpoints that old clients call with a token in the path.
+/// Path prefixes of endpoints that old clients call with a token in the path.
 const TOKENS: &[&str] = &[
     "auth/token/lookup/",
     "auth/token/renew/",
@@ -18,7 +18,7 @@ const TOKENS: &[&str] = &[
     "sys/wrapping/unwrap/",
 ];
 
-/// Endpoints with an accessor in the path.
+/// Path prefixes of endpoints with a token accessor in the path.
 const ACCESSORS: &[&str] =
     &["auth/token/lookup-accessor/", "auth/token/renew-accessor/", "auth/token/revoke-accessor/"];
 

@@ -1,4 +1,4 @@
-//! Compares entries with those that a real OpenBao server has written.
+//! Tests that compare audit entries with those that a real OpenBao server has written.
 
 use crypto::{Hmac, Secret};
 use logical::{Auth, Caller, Namespace, Operation, Peer, TokenType, Wrap, WrapFormat};
@@ -34,7 +34,8 @@ fn now() -> Timestamp {
     "2026-01-02T03:04:05.678901234Z".parse().unwrap()
 }
 
-/// Numbers and booleans of clients, which OpenBao logs in plain text and this server hashes.
+/// Expected differences in audit entries: numbers and booleans from clients, which OpenBao logs in
+/// plain text and this server hashes.
 const STRICTER: &[(&str, &str)] = &[
     ("\"n\":5", "\"n\":\"hmac-sha256:$HMAC\""),
     ("\"t\":true", "\"t\":\"hmac-sha256:$HMAC\""),

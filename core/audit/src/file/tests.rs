@@ -1,4 +1,5 @@
-//! Tests of concurrent entries, missing folders, log rotation and a full disk.
+//! Tests of the file audit device: concurrent entries, missing folders, log rotation and a full
+//! disk.
 
 use std::{
     io::Read,
@@ -92,7 +93,7 @@ async fn stderr_and_discard_are_valid_paths() {
     assert!(error.to_string().starts_with("cannot open /proc/nowhere/x: "), "{error}");
 }
 
-/// Checks that other tasks run while an entry waits for the reader of a pipe.
+/// Checks that other tasks run while an audit entry waits for the reader of a pipe.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_full_pipe_does_not_block_other_tasks() {
     let (mut reader, writer) = io::pipe().unwrap();

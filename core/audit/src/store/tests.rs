@@ -1,4 +1,4 @@
-//! Tests of enabling, listing and disabling devices. Error texts equal OpenBao's.
+//! Tests of enabling, listing and disabling audit devices. Error texts equal OpenBao's.
 
 use std::{collections::BTreeMap, path::Path};
 

@@ -115,7 +115,7 @@ impl FlakyStorage {
         self.state.lock().power = power;
     }
 
-    /// Returns another storage with the same entries.
+    /// Returns a new test storage with the same entries.
     pub(crate) fn copy(&self) -> Arc<Self> {
         let state = State { entries: self.entries(), ..State::default() };
         Arc::new(Self::with_state(self.capabilities, state))

@@ -139,7 +139,7 @@ fn settings(args: &Args) -> Map<String, Value> {
     config
 }
 
-/// Returns the options for a request, from the flags `-options` and `-version`.
+/// Returns the mount options for a request, from the flags `-options` and `-version`.
 fn options(args: &Args) -> Map<String, Value> {
     let pairs = args.flags.pairs("options").into_iter();
     let mut options: Map<String, Value> =

@@ -40,7 +40,7 @@ fn config(args: &Args) -> Option<PathBuf> {
     args.flags.text("config").map(PathBuf::from)
 }
 
-/// Returns the provider that the first argument names.
+/// Returns the target of a `plugin` command: the provider that its first argument names.
 fn target(args: &Args) -> Target {
     Target {
         name: args.argument(0).to_owned(),

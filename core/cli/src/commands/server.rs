@@ -137,7 +137,8 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     })
 }
 
-/// Parses the value of a flag. The configuration reads the environment variable of the same name.
+/// Parses the value of a `server` flag. The configuration loader, not this function, reads the
+/// environment variable of the same name.
 fn parse_flag<T>(
     args: &Args,
     flag: &str,

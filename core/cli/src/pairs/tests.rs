@@ -1,4 +1,4 @@
-//! Tests of parsing data from words and files.
+//! Tests of parsing request data from `key=value` arguments and files.
 
 use std::{env, fs, process};
 

@@ -37,8 +37,8 @@ impl Document {
         }
     }
 
-    /// Formats the document as indented JSON. Like Go, it escapes `<`, `>` and `&` for use in web
-    /// pages.
+    /// Formats the CLI's output document as indented JSON. Like Go, it escapes `<`, `>` and `&` for
+    /// use in web pages.
     pub(crate) fn json(&self) -> String {
         let text = serde_json::to_string_pretty(self).unwrap_or_default();
         text.replace('<', "\\u003c")

@@ -52,7 +52,7 @@ impl Secret {
         self.envelope.get("data").unwrap_or(&Value::Null)
     }
 
-    /// Returns the token with its properties, if the response contains one.
+    /// Returns the `auth` object of the response, if there is one: a token with its properties.
     pub(crate) fn auth(&self) -> Option<&Map<String, Value>> {
         self.envelope.get("auth").and_then(Value::as_object)
     }
@@ -62,7 +62,7 @@ impl Secret {
         self.envelope.get("wrap_info").and_then(Value::as_object)
     }
 
-    /// Returns the warnings of the server.
+    /// Returns the warnings in the server's response.
     pub(crate) fn warnings(&self) -> Vec<&str> {
         let warnings = self.envelope.get("warnings").and_then(Value::as_array);
         warnings.into_iter().flatten().filter_map(Value::as_str).collect()
@@ -220,7 +220,7 @@ fn auth_document(auth: &Map<String, Value>) -> Document {
     Document::Members(with_defaults(auth, order))
 }
 
-/// Returns the fields of an object that `order` names. A missing field gets its default value.
+/// Returns the fields of a JSON object that `order` names. A missing field gets its default value.
 fn with_defaults(
     object: &Map<String, Value>,
     order: impl IntoIterator<Item = (&'static str, Value)>,

@@ -1,4 +1,4 @@
-//! Tests of the printed texts.
+//! Tests of the CLI's output formats.
 
 use client::{HeaderMap, Method, Reply, StatusCode};
 use serde_json::{Value, json};

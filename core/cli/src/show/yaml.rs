@@ -9,7 +9,7 @@ use serde_json::Value;
 /// Words that some YAML parsers do not read as text.
 const NOT_TEXTS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "none"];
 
-/// Formats a value in block style, with a line end.
+/// Formats a value as YAML in block style, with a line end.
 pub(crate) fn write(value: &Value) -> String {
     if !has_children(value) {
         return format!("{}\n", scalar(value));

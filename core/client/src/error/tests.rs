@@ -1,4 +1,4 @@
-//! Tests of the error texts.
+//! Tests of the API client's error texts.
 
 use http::{Method, StatusCode};
 

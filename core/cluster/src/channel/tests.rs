@@ -46,7 +46,7 @@ struct Events {
     connections: AtomicUsize,
     /// Notified when a request with the path `/wait` has arrived.
     arrived: Notify,
-    /// Lets the node answer a request with the path `/wait`.
+    /// Signal that lets the test node answer a request with the path `/wait`.
     answer: Notify,
     /// Signal that makes the test node close its connections. The node still accepts new ones.
     close: Notify,

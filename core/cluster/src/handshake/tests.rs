@@ -57,7 +57,8 @@ async fn connect_error<F: Future>(serve: impl FnOnce(TcpStream) -> F) -> Connect
     error
 }
 
-/// Lets a client connect to a node, and returns the error of the node.
+/// Lets a client connect to a node, and returns the error with which the node refuses the
+/// handshake.
 async fn accept_error<F: Future>(client: impl FnOnce(TcpStream) -> F) -> AcceptError {
     let (listener, address) = bind().await;
     let client = async { client(TcpStream::connect(address).await.unwrap()).await };

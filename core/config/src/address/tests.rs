@@ -1,4 +1,4 @@
-//! Tests of addresses and URLs.
+//! Tests of listener addresses and node URLs in the configuration.
 
 use proptest::prelude::{ProptestConfig, any, proptest};
 

@@ -1,4 +1,4 @@
-//! Tests of the configuration that a text results in.
+//! Tests of loading the server configuration from text.
 
 use std::{fmt::Debug, path::PathBuf, time::Duration};
 

@@ -18,7 +18,7 @@ pub struct RequestLimits {
     pub max_request_json_strings: u64,
 }
 
-/// Timeouts of a connection. `None` means no timeout.
+/// Timeouts of a listener's HTTP connections. `None` means no timeout.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct HttpTimeouts {
     /// Timeout for receiving the request line and the headers.

@@ -1,4 +1,4 @@
-//! Tests of files, folders, environment variables and their errors.
+//! Tests of loading the configuration from files, folders and environment variables.
 
 use std::{
     collections::BTreeMap,

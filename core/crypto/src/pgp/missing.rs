@@ -1,4 +1,4 @@
-//! Takes the place of `recipient.rs` in a build without the feature `pgp`.
+//! Stub that replaces the PGP encryption of `recipient.rs` in a build without the feature `pgp`.
 
 use crate::{Error, Result};
 

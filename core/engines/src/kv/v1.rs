@@ -17,7 +17,7 @@ pub(super) const PREFIX: &str = "kv1/";
 /// Stored entry of a KV version 1 secret.
 #[derive(Deserialize, Serialize)]
 pub(super) struct StoredSecret<D> {
-    /// Time at which the secret was written. Used after an upgrade to version 2.
+    /// Time at which the secret was written. Used after an upgrade of the mount to KV version 2.
     #[serde(with = "crate::time::required")]
     pub(super) written: Timestamp,
     /// The secret, a JSON object.

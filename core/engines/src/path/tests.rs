@@ -1,4 +1,4 @@
-//! Tests of valid and invalid paths.
+//! Tests of valid and invalid paths of secrets.
 
 use super::{PATH_BYTES_MAX, folder, secret, writable};
 

@@ -1,4 +1,4 @@
-//! Tests of the order of a scan.
+//! Tests of the order in which a recursive listing returns keys.
 
 use bytes::Bytes;
 use logical::{View, testing::Memory};

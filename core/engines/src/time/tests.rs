@@ -1,4 +1,4 @@
-//! Tests of the format, which equals that of earlier versions of this server.
+//! Tests of the stored format of timestamps, which equals that of earlier versions of this server.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};

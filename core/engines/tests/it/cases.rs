@@ -1,4 +1,4 @@
-//! Tests of cases that the recorded calls do not cover.
+//! Tests of secrets engine behavior that the recorded calls do not cover.
 
 use engines::path::PATH_BYTES_MAX;
 use jiff::SignedDuration;
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::mount::Mount;
 
-/// Makes a request, and compares the status and one part of the body.
+/// Makes a request, and checks the status and one part of the body of its response.
 async fn check(
     mount: &Mount,
     request: (Operation, &str, Value),

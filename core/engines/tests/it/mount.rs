@@ -36,7 +36,7 @@ impl Mount {
         Self::of(engines::kv::open(&options).expect("a version that exists"))
     }
 
-    /// Creates a mount with an empty store.
+    /// Creates a test mount of this engine with an empty store.
     pub(crate) fn of(engine: Arc<dyn Backend>) -> Self {
         let now = "2026-01-02T03:04:05.678901234Z".parse().expect("a time");
         Self { engine, memory: Memory::default(), now, policies: Vec::new() }
@@ -73,7 +73,7 @@ impl Mount {
         }
     }
 
-    /// Makes a request and returns the engine's response.
+    /// Sends a test request to the secrets engine and returns its response.
     pub(crate) async fn call(
         &self,
         cubbyhole_id: &str,

@@ -1,4 +1,4 @@
-//! Repeats recorded calls of an OpenBao server and compares the responses.
+//! Tests that replay recorded OpenBao calls on the secrets engines and compare the responses.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Tests of the HA lock with a service whose answers each test decides.
+//! Tests of the HA lock with a fake lock service that each test controls.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 

@@ -1,4 +1,4 @@
-//! Tests that the rules are sufficient, and that each of them is necessary.
+//! Tests that the safety rules of the HA model are sufficient, and that each of them is necessary.
 
 use crate::world::{Bounds, Mistake, Model, Search};
 

@@ -122,7 +122,7 @@ struct Node {
     acquisitions: u8,
     /// Number of claims (fencing tokens) that the node has sent. The last one is its current claim.
     claims: u8,
-    /// Number of the commit whose answer the node waits for.
+    /// Number of the commit whose answer the model node waits for.
     commit: Option<u8>,
     read: Option<Read>,
 }
@@ -138,7 +138,8 @@ enum Phase {
     ClaimRead(Option<Id>),
     /// The node is writing its claim (fencing token) to the store.
     Claiming,
-    /// The node's claim (fencing token) has taken effect. It must load its state.
+    /// Phase in which the node's claim (fencing token) has taken effect, and the node must load its
+    /// state.
     Claimed,
     Active,
     /// Phase in which the node answers no requests, because the outcome of a commit is unknown.
@@ -158,7 +159,8 @@ struct Read {
 /// never.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 enum Message {
-    /// Request to replace the stored claim (fencing token), if it is still the expected one.
+    /// Request in the HA model to replace the stored claim (fencing token), if it is still the
+    /// expected one.
     Claim {
         expected: Option<Id>,
         new: Id,

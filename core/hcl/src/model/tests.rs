@@ -1,4 +1,4 @@
-//! Tests of blocks in their different notations.
+//! Tests of HCL blocks in their different notations.
 
 use crate::parse;
 

@@ -1,4 +1,4 @@
-//! Tests of durations and sizes.
+//! Tests of parsing durations and sizes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of the conversion of parameters.
+//! Tests of the conversion of request parameters to their declared types.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Tests of removed mounts.
+//! Tests of the cleanup after a mount is removed.
 
 use logical::testing::Memory;
 

@@ -1,4 +1,4 @@
-//! Tests of lease times.
+//! Tests of the default and maximum lease TTLs of mounts.
 
 use super::*;
 

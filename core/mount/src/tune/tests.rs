@@ -1,4 +1,4 @@
-//! Tests of changed settings, in the order of a recorded OpenBao session.
+//! Tests of tuning a mount, in the order of a recorded OpenBao session.
 
 use logical::testing::Memory;
 

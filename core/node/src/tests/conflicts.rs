@@ -19,12 +19,12 @@ use super::{
     server::{Server, TestRequest},
 };
 
-/// An error type as an engine may define it.
+/// A test engine's own error type, which wraps another error.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot store the role")]
 struct RoleError(#[source] Error);
 
-/// An engine whose first two calls fail with a conflict.
+/// A test secrets engine whose first two calls fail with a conflict.
 #[derive(Default)]
 struct Engine {
     calls: AtomicUsize,
@@ -56,7 +56,7 @@ impl Backend for Entry {
     }
 }
 
-/// An engine whose first request has three conflicts, and then never ends.
+/// A test secrets engine whose first request has three conflicts, and then never ends.
 #[derive(Default)]
 struct HangingEngine {
     calls: AtomicUsize,

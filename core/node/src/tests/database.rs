@@ -68,7 +68,7 @@ impl Database {
         self.unanswered.store(1, SeqCst);
     }
 
-    /// Waits until the database has this number of users.
+    /// Waits until the simulated database has this number of users.
     pub(super) async fn wait_for_users(&self, count: usize) {
         wait_until(async || self.users.lock().len() == count).await;
     }

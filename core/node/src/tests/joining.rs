@@ -35,7 +35,8 @@ struct TestContact {
     /// Whether a simulated attacker relays the join messages and tries to join the cluster with its
     /// own key.
     has_relay: AtomicBool,
-    /// Wrapped value and its plain text, with which an attacker answers in place of the cluster.
+    /// Forged join challenge and its plain text, with which a simulated attacker answers in place
+    /// of the cluster.
     forged: Mutex<Option<(Vec<u8>, Vec<u8>)>>,
 }
 

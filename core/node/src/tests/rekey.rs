@@ -1,4 +1,4 @@
-//! Tests of new unseal keys: the old or the new ones open the storage, whatever fails.
+//! Tests of rekeying: after any failure, the old or the new unseal keys open the storage.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
@@ -18,7 +18,7 @@ async fn begin(server: &Server) -> String {
     data["nonce"].as_str().unwrap().to_owned()
 }
 
-/// Enters the present unseal key. Returns the new one.
+/// Enters the current unseal key into a running rekey. Returns the new unseal key.
 async fn enter(server: &Server, nonce: &str) -> Result<Secret<Vec<u8>>> {
     let key = STANDARD.encode(server.key.expose());
     let request = TestRequest::new(WRITE, "sys/rotate/root/update");
@@ -33,7 +33,7 @@ async fn restart(server: &Server, key: Secret<Vec<u8>>) -> Server {
     server.with_node(node).with_key(key)
 }
 
-/// Makes a storage fail.
+/// A function that injects a fault into the test storage.
 type Fault = fn(&FlakyStorage);
 
 #[tokio::test]

@@ -23,7 +23,7 @@ pub(super) struct TestCluster {
     trusted: Mutex<BTreeMap<String, Vec<NodeIdentity>>>,
     /// ID of a member that has not received the data yet.
     late: Mutex<String>,
-    /// ID of a node that was removed.
+    /// ID of a node that was removed from the test cluster.
     removed: Mutex<String>,
 }
 
@@ -46,7 +46,7 @@ impl TestCluster {
     }
 }
 
-/// The storage of one node.
+/// One node's replica of the clustered test storage.
 pub(super) struct Replica {
     cluster: Arc<TestCluster>,
     id: String,
@@ -86,7 +86,7 @@ impl Replica {
     }
 }
 
-/// Snapshot entries that are returned in one batch.
+/// A test stream that returns all snapshot entries in one batch.
 struct OneBatch(Vec<(String, Bytes)>);
 
 #[async_trait]

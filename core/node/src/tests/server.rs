@@ -96,7 +96,7 @@ impl Server {
         Self::node_with(storage, Protection::shamir(), Vec::new()).await
     }
 
-    /// Starts a node with a certain seal and declared audit devices.
+    /// Starts a test node with the given seal and declared audit devices.
     pub(super) async fn node_with(
         storage: Arc<FlakyStorage>,
         protection: Protection,

@@ -21,7 +21,7 @@ use crate::{
 const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 const FORCE: &str = "sys/storage/raft/snapshot-force";
 
-/// The only node of a cluster. It has the secret `kv/a`.
+/// A test node that is the only member of its cluster. It has the secret `kv/a`.
 struct SingleNode {
     node: Arc<Node>,
     root: String,
@@ -93,7 +93,7 @@ impl SingleNode {
         self.send(WRITE, path, Content::Data(data)).await.unwrap();
     }
 
-    /// Returns the member `k` of a secret; null if there is no secret.
+    /// Reads a secret and returns its field `k`, or null if the secret does not exist.
     async fn read(&self, path: &str) -> Value {
         let response = self.send(READ, path, Content::Data(json!({}))).await.unwrap();
         response.data.map_or(Value::Null, |data| data["k"].clone())

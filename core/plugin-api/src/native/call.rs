@@ -1,4 +1,5 @@
-//! One call: its deadline, the execution of the provider's future, and its completion.
+//! One call inside a native plugin: its deadline, the execution of the provider's future, and its
+//! completion.
 
 use std::{
     ffi::c_void,
@@ -79,7 +80,8 @@ impl IncomingCall {
     }
 }
 
-/// Runs a function of an instance until it ends or is cancelled, and completes the call.
+/// Runs a function of a native plugin instance until it ends or is cancelled, and completes the
+/// call.
 ///
 /// # Safety
 ///

@@ -1,5 +1,5 @@
-//! The function tables of the three contracts. Each function converts its arguments and runs the
-//! method of the same name.
+//! The function tables of a storage, an HA lock and a seal. Each function converts its arguments
+//! and runs the method of the same name.
 
 use std::{ffi::c_void, time::Duration};
 

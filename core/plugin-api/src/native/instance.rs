@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use crate::{Capabilities, Error, HaLock, Opened, Result, Seal, Storage};
 
-/// An opened provider. The handle of the ABI points to it.
+/// An opened provider in a native plugin. The handle of the ABI points to it.
 pub(super) struct Instance {
     pub(super) opened: Opened,
     /// The capabilities of the storage, or the basic ones if there is no storage.
@@ -35,7 +35,7 @@ impl Instance {
         cancelled
     }
 
-    /// Unregisters a call to the provider that has ended.
+    /// Unregisters a provider call that has ended.
     pub(super) fn end(&self, op_id: u64) {
         self.running().remove(&op_id);
     }

@@ -13,8 +13,8 @@ use crate::{abi, native::host};
 /// Subscriber that sends the plugin's log events to the server. Spans are ignored.
 struct HostLog;
 
-/// Installs the subscriber and the panic hook of this library. A library has its own copies of the
-/// standard library and of `tracing`, so this does not affect the server.
+/// Installs the `tracing` subscriber and the panic hook of this native plugin. A library has its
+/// own copies of the standard library and of `tracing`, so this does not affect the server.
 pub(super) fn install() {
     let _ = tracing::subscriber::set_global_default(HostLog);
     std::panic::set_hook(Box::new(|panic| {

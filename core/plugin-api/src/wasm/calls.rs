@@ -1,4 +1,5 @@
-//! The exported functions. Each converts its arguments and calls the open provider.
+//! The functions that a WASM plugin exports. Each converts its arguments and calls the open
+//! provider.
 
 use std::{
     collections::BTreeMap,
@@ -46,7 +47,7 @@ fn seal() -> Result<Arc<dyn Seal>> {
     opened(|opened| opened.seal.clone())
 }
 
-/// Runs a call and converts its result to the WIT type.
+/// Runs a provider call inside a WASM plugin, and converts its result to the WIT type.
 fn answer<T, A: From<T>>(call: impl Future<Output = Result<T>>) -> ExportResult<A> {
     Ok(run(call)?.into())
 }

@@ -14,7 +14,7 @@ use crate::{Error, ErrorKind, Result};
 
 /// Whether the running future was woken after its last poll.
 static WOKEN: AtomicBool = AtomicBool::new(false);
-/// The waker of all futures. A component instance runs only one call at a time.
+/// The waker of all futures in a WASM plugin. A component instance runs only one call at a time.
 static WAKER: LazyLock<Waker> = LazyLock::new(|| Arc::new(FlagWaker).into());
 
 /// A waker that sets the flag [`WOKEN`].

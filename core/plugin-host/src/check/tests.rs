@@ -1,4 +1,4 @@
-//! Tests of the validation of answers.
+//! Tests of the validation of plugins' answers.
 
 use plugin_api::Page;
 

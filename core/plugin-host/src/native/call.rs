@@ -1,4 +1,4 @@
-//! The functions of the contracts with their arguments, and their results.
+//! Calls to a native plugin's storage, HA lock and seal functions: their arguments and results.
 
 use std::time::Duration;
 
@@ -33,10 +33,10 @@ pub(super) enum Output {
     Opened(OpenResult),
     Entry(Option<Entry>),
     Page(Page),
-    /// The new versions of the written keys.
+    /// The new versions of the written storage keys.
     Applied(Vec<Version>),
     Changes(Changes),
-    /// For how long the lock excludes all other owners; `None` if the owner does not hold it.
+    /// For how long the HA lock excludes all other owners; `None` if the owner does not hold it.
     Granted(Option<Duration>),
     Status(SealStatus),
     Wrapped(Blob),
@@ -46,7 +46,8 @@ pub(super) enum Output {
 /// The result of opening a plugin.
 pub(super) struct OpenResult {
     pub(super) instance: Instance,
-    /// A combination of `STORAGE`, `HA_LOCK` and `SEAL` of the ABI.
+    /// Bit mask of the interfaces that the native plugin implements: `STORAGE`, `HA_LOCK` and
+    /// `SEAL`.
     pub(super) interfaces: u32,
     pub(super) capabilities: Capabilities,
 }

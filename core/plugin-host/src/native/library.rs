@@ -263,7 +263,7 @@ impl Library {
         self.calls.lock().by_id.remove(&op_id)
     }
 
-    /// Runs the plugin function of a call on this thread.
+    /// Calls the requested function of the native plugin on this thread.
     fn run(&self, arguments: &Arguments) {
         let is_called = self.tables.get().is_some_and(|tables| tables.call(arguments));
         if !is_called && let Some(call) = self.take_call(arguments.context.op_id) {

@@ -4,7 +4,7 @@ use plugin_api::{Result, Version, Write};
 
 use crate::check::{self, LIST_MAX, ensure, violation};
 
-/// Decodes the new versions of the written keys.
+/// Decodes the new versions of the written storage keys from a native plugin's answer.
 pub(super) fn versions(packed: &[u8], count: u32, writes: &[Write]) -> Result<Vec<Version>> {
     // The count comes from the plugin, so it is checked before memory is allocated for it.
     check::version_count(count as usize, writes)?;

@@ -1,4 +1,4 @@
-//! The function tables of a plugin.
+//! The function tables of a native plugin.
 
 use std::{
     ffi::{CStr, c_void},
@@ -23,7 +23,8 @@ use crate::{
 /// The longest slice in a native plugin's answer, in bytes.
 const SLICE_BYTES_MAX: usize = 64 << 20;
 
-/// The functions of a plugin that both the plugin and this server know.
+/// A native plugin's function tables, limited to the functions that both the plugin and this server
+/// know.
 pub(super) struct Tables {
     plugin: SrPlugin,
     pub(super) storage: Option<SrStorage>,

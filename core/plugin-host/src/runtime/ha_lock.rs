@@ -32,7 +32,7 @@ impl ReloadableHaLock {
         }
     }
 
-    /// Sends further calls to the lock of another version of the plugin, or to none.
+    /// Sends further calls to the HA lock of another version of the plugin, or to none.
     pub(super) fn replace(&self, lock: Option<Arc<dyn HaLock>>) {
         *self.current.write() = lock;
     }

@@ -172,7 +172,8 @@ fn failed(spec: &PluginSpec, why: &str) -> Error {
 /// An opened storage, and the HA lock of the same plugin.
 type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
 
-/// The replacement of one plugin. Errors are texts that say why the old version stays.
+/// The replacement of a running plugin by a new version. Errors are texts that say why the old
+/// version stays.
 struct Replacement<'r> {
     provider: &'r OpenProvider,
     /// Provider that can open the old plugin version again. `None` if the provider is bundled.
@@ -308,7 +309,8 @@ impl Replacement<'_> {
     }
 }
 
-/// Deletes the test entry and puts an opened plugin into the empty slot, so that calls continue.
+/// Deletes the reload's test entry and puts an opened storage plugin into the empty slot, so that
+/// calls continue.
 async fn resume(storage: &ReloadableStorage, (plugin, ha_lock): StorageAndLock, probe: &Probe) {
     probe.remove(plugin.as_ref()).await;
     storage.replace_ha_lock(ha_lock);
@@ -321,7 +323,8 @@ fn replace_ha_lock(lock: &ReloadableHaLock, opened: Opened) -> Result<(), String
     Ok(())
 }
 
-/// Replaces a seal if the new version unwraps what the old one wrapped, such as the root key.
+/// Replaces a seal's plugin if the new version unwraps what the old one wrapped, such as the root
+/// key.
 async fn replace_seal(seal: &ReloadableSeal, opened: Opened) -> Result<(), String> {
     let new = opened.seal.ok_or("the new version provides no seal")?;
     let op = || Op::within(CHECK_TIME_MAX);

@@ -42,8 +42,8 @@ impl<T: ?Sized> Slot<T> {
         }
     }
 
-    /// Returns the current version of the plugin for a new call. Waits if the slot is empty, until
-    /// the call's deadline.
+    /// Returns the current version of the plugin for a new call. If no version is in service, waits
+    /// for one until the call's deadline.
     pub(super) async fn current(&self, op: Op) -> Result<Arc<Generation<T>>> {
         if let Some(generation) = self.current.load_full() {
             return Ok(generation);

@@ -75,7 +75,7 @@ impl CacheEntry {
     }
 }
 
-/// Returns the files that wasmtime has written into a cache entry.
+/// Returns the files that wasmtime has written into an entry of the cache for compiled code.
 fn files(entry: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for version in fs::read_dir(entry.join("modules"))? {

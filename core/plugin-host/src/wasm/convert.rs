@@ -1,4 +1,5 @@
-//! Conversion between the contracts' types in Rust and in WIT. Values from a guest are checked.
+//! Conversion between the Rust and WIT types of the plugin interfaces. Values from a WASM guest are
+//! checked.
 
 use std::time::Duration;
 

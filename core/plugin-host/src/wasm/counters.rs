@@ -1,4 +1,4 @@
-//! Counters of a component's instances and of their calls.
+//! Counters of a WASM component's instances and of their calls.
 
 use std::sync::{
     Arc,

@@ -106,7 +106,8 @@ fn check_import(import: &str, spec: &PluginSpec) -> Result<(), ComponentError> {
 }
 
 impl Grants {
-    /// Reads the grants of a stanza, and checks that the folders and variables exist.
+    /// Reads the grants of a `plugin` stanza, and checks that the granted folders and environment
+    /// variables exist.
     pub(crate) fn new(spec: &PluginSpec) -> Result<Self, ComponentError> {
         let mut grants = Self { folders: Vec::new(), environment: Vec::new() };
         let code_cache = spec.code_cache.as_deref().and_then(|folder| private_folder(folder).ok());

@@ -1,4 +1,5 @@
-//! The host's state for one instance, and its implementation of our interfaces.
+//! The host's state for one WASM instance, and the host functions for logs, metrics, time and
+//! random bytes.
 
 use std::{
     sync::{Arc, LazyLock},

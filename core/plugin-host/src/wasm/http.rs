@@ -54,7 +54,8 @@ pub(crate) struct HttpGrants {
     telemetry: Arc<PluginTelemetry>,
 }
 
-/// A complete body in one buffer, because many small chunks need more memory than their content.
+/// A complete HTTP body in one buffer, because many small chunks need more memory than their
+/// content.
 struct CollectedBody {
     bytes: Vec<u8>,
     memory: Option<OwnedSemaphorePermit>,
@@ -311,7 +312,8 @@ impl Resolve for Resolver {
 
 // === impl HttpHooks ===
 
-/// The response to a request, and a future that continues until its body has been read.
+/// The response to a WASM plugin's HTTP request, and a future that continues until its body has
+/// been read.
 type ResponseWithDriver = (Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>);
 
 impl HttpHooks {

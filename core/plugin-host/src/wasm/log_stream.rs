@@ -1,4 +1,4 @@
-//! The standard output of an instance, written to the server's log.
+//! The standard output of a WASM instance, written to the server's log.
 
 use std::sync::Arc;
 
@@ -16,12 +16,12 @@ use crate::telemetry::{LINE_BYTES_MAX, PluginTelemetry};
 /// Maximum number of bytes that a WASM plugin can write to its log stream at once.
 const WRITE_BYTES_MAX: usize = 64 << 10;
 
-/// An output stream whose lines are written to the server's log.
+/// A WASM plugin's output stream whose lines are written to the server's log.
 #[derive(Clone)]
 pub(crate) struct LogStream {
     telemetry: Arc<PluginTelemetry>,
     level: Level,
-    /// Output since the last line break.
+    /// The WASM plugin's output since the last line break.
     line: Arc<Mutex<Vec<u8>>>,
 }
 

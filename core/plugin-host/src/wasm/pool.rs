@@ -93,7 +93,7 @@ pub(crate) enum Effect {
     Write,
 }
 
-/// A call that holds a semaphore permit, and so may use an instance of the pool.
+/// A call that holds a semaphore permit, and so may use a WASM instance of the pool.
 struct PermittedCall {
     shared: Arc<PoolState>,
     /// Permit of the call to use a WASM instance. Released after the instance is idle again, so

@@ -1,4 +1,4 @@
-//! The provider contract for a component. Opening it starts the first instance.
+//! Implements the `Provider` trait for a WASM component. Opening it starts the first instance.
 
 use std::sync::Arc;
 

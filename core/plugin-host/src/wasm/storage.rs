@@ -1,4 +1,5 @@
-//! The storage contract for a component. Every answer of the guest is checked.
+//! Implements the storage contract by calling a WASM component. Every answer of the guest is
+//! checked.
 
 use std::{
     sync::Arc,

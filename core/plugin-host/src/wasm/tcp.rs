@@ -79,7 +79,7 @@ struct Lookup {
     host: String,
     /// Indices of the TCP grants for this host.
     targets: Vec<usize>,
-    /// Whether the guest has read an allowed address.
+    /// Whether the WASM guest has read an allowed IP address from this DNS lookup.
     has_address: bool,
     /// The last resolved address that no plugin may reach.
     denied: Option<IpAddr>,

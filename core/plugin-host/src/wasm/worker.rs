@@ -10,8 +10,8 @@ use std::{
 
 use tokio::{runtime::Handle, task::spawn_blocking};
 
-/// The longest that a guest may compute on a thread of the server before it is moved. The guest
-/// can be moved only when it yields.
+/// Maximum time that a WASM guest may compute on a server thread before it is moved to its own
+/// thread. The guest can be moved only when it yields.
 const COMPUTING_MAX: Duration = Duration::from_millis(5);
 
 /// Runs a call of a WASM guest to its end. A guest that waits takes no thread. One that computes

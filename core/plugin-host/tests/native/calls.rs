@@ -21,7 +21,7 @@ fn check(error: &Error, kind: ErrorKind, words: &str) {
     assert!(!error.message.contains('\n'), "{error}");
 }
 
-/// Checks that a `get` fails and that the next one works.
+/// Checks that a `get` of the storage plugin fails and that the next one works.
 async fn check_get(storage: &dyn Storage, key: &str, kind: ErrorKind, words: &str) {
     check(&storage.get(op(), key).await.unwrap_err(), kind, words);
     good_call(storage).await;

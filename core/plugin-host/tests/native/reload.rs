@@ -37,7 +37,8 @@ async fn reload(runtime: &Runtime, spec: PluginSpec, settings: Settings) -> Resu
     done.remove(0).outcome.map_err(|error| error.to_string())
 }
 
-/// Reads and writes until `stop` is set, and returns the number of rounds. No call may fail.
+/// Starts a task that writes and reads a storage key until `stop` is set. The task returns the
+/// number of rounds. No call may fail.
 fn traffic(
     storage: Arc<dyn Storage>,
     stop: Arc<AtomicBool>,

@@ -1,5 +1,5 @@
-//! Tests of a component with errors, endless loops and wrong results. Each of them causes one clear
-//! error, and later calls work again.
+//! Tests of a WASM plugin with errors, endless loops and wrong results. Each of them causes one
+//! clear error, and later calls work again.
 
 use std::{
     sync::Arc,

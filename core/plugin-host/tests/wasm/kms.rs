@@ -43,7 +43,7 @@ impl Kms {
         Self::start_with(None).await
     }
 
-    /// Starts a KMS, with TLS if there is an acceptor.
+    /// Starts a simulated KMS, with TLS if there is an acceptor.
     pub(crate) async fn start_with(tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let scheme = if tls.is_some() { "https" } else { "http" };

@@ -128,7 +128,7 @@ fn imports_and_grants() {
     check(&spec, "\"169.254.169.254:80\" is a link-local or metadata address, which no plugin may");
 }
 
-/// `check_file` returns all problems of a file, not only the first one.
+/// Checks that `check_file` returns all problems of a plugin file, not only the first one.
 #[test]
 fn all_problems() {
     let mut spec = spec(ProviderKind::Storage, &component("seal-rust-http.wasm"));

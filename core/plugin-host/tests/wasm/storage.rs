@@ -1,4 +1,4 @@
-//! Conformance of storages that are components.
+//! Runs the conformance suite on storage plugins that are WASM components.
 
 use std::{path::PathBuf, process::Command, sync::Arc};
 

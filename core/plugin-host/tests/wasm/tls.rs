@@ -28,7 +28,7 @@ struct Authority {
 }
 
 impl Authority {
-    /// Creates an authority, a certificate for `127.0.0.1`, and one for a client.
+    /// Creates a certificate authority, a certificate for `127.0.0.1`, and one for a client.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let key = KeyPair::generate().unwrap();

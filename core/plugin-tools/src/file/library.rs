@@ -8,9 +8,9 @@ use plugin_api::manifest::ELF_SECTION;
 
 use crate::file::ENTRY;
 
-/// Properties of a native library.
+/// Properties of a plugin's native library, read from its file.
 pub(crate) struct Library {
-    /// Machine that the library was built for, such as `x86_64`.
+    /// Processor architecture that the native library was built for, such as `x86_64`.
     pub(crate) machine: String,
     /// Symbols that the native library exports.
     pub(crate) exports: Vec<String>,

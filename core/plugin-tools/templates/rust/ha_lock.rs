@@ -43,7 +43,7 @@ struct Locks {
     by_key: Mutex<BTreeMap<String, Lock>>,
 }
 
-/// A lock that was acquired and not released.
+/// An HA lock that was acquired and not released.
 struct Lock {
     owner: String,
     until: Instant,

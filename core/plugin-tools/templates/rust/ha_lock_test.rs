@@ -1,4 +1,4 @@
-//! Runs the conformance suite on the lock.
+//! Runs the conformance suite on the plugin's HA lock.
 
 use std::{sync::Arc, time::Duration};
 

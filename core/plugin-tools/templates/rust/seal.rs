@@ -14,10 +14,10 @@ use plugin_api::{
     async_trait,
 };
 
-/// Maximum length of a secret, in bytes.
+/// Maximum length of a secret that the seal wraps, in bytes.
 const SECRET_BYTES_MAX: usize = 64 << 10;
 
-/// The provider that the server opens.
+/// The seal provider that the server opens.
 pub struct Plugin;
 
 plugin_api::export! {
@@ -51,7 +51,7 @@ struct KeySeal {
     cipher: XChaCha20Poly1305,
 }
 
-/// Creates the cipher from a hexadecimal key.
+/// Creates the seal's XChaCha20-Poly1305 cipher from a hexadecimal key.
 fn cipher(key: &str) -> Result<XChaCha20Poly1305> {
     let invalid = || Error::new(ErrorKind::ConfigInvalid, "\"key\" must be 64 hexadecimal digits");
     let digits = (key.len() == 64 && key.is_ascii()).then_some(key).ok_or_else(invalid)?;

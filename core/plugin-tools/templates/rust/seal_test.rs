@@ -6,7 +6,7 @@ use conformance::seal::{Factory, all};
 use plugin_api::{Error, ErrorKind, Provider, Result, Seal, Settings, async_trait};
 use strongroom_plugin_{{name_}}::Plugin;
 
-/// A key for the tests.
+/// The seal's encryption key in the tests, in hexadecimal.
 const KEY: &str = "c7ef4289da90d22c2d581fc93b8d8e753711299721460733b08157d1ebff2e75";
 
 struct SealFactory;

@@ -1,4 +1,4 @@
-//! Path patterns with `+` segments, and their priority.
+//! Policy path patterns with `+` segments, and their priority.
 
 use std::cmp::Reverse;
 

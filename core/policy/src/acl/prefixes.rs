@@ -17,7 +17,7 @@ impl Prefixes {
         self.0.iter().map(|(prefix, permissions)| (prefix.as_str(), permissions))
     }
 
-    /// Returns the longest entry that is a prefix of a path.
+    /// Returns the longest policy rule prefix that matches a path, with its permissions.
     ///
     /// A prefix of the path never sorts after the path. So a binary search finds the last entry
     /// that does not sort after the path. If this entry is no prefix, the search continues with the

@@ -1,4 +1,4 @@
-//! Tests that blobs equal those of OpenBao byte for byte.
+//! Tests that the blobs with seal-wrapped keys equal those of OpenBao byte for byte.
 
 use plugin_api::Blob;
 use prost::Message;

@@ -50,7 +50,7 @@ fn configuration(seals: &[&str]) -> Configuration {
     Configuration::new(seals.iter().map(seal).collect())
 }
 
-/// Creates the record of a seal such as `old:kms`, or `:kms` without a name.
+/// Creates a seal record from a text such as `old:kms`, or `:kms` without a name.
 fn record(text: &str) -> Record {
     let (name, kind) = text.split_once(':').unwrap();
     let config =

@@ -1,4 +1,4 @@
-//! Tests of the health of a provider that fails.
+//! Tests of the health monitoring of a failing seal provider.
 
 use tokio::sync::Semaphore;
 

@@ -17,12 +17,12 @@ use crate::{
 };
 
 /// Barrier entry with a copy of the recovery keys' verifier. Everybody who can write to the storage
-/// can replace the verifier in the records, but cannot forge this copy.
+/// can replace the verifier in the seal records, but cannot forge this copy.
 const VERIFIER: &str = "core/recovery-verifier";
 
 type Keys = BTreeMap<SealName, Secret<Vec<u8>>>;
 
-/// Records of the seals that are being changed. [`save`](Self::save) adds the differences to a
+/// A draft of changes to the stored seal records. [`save`](Self::save) adds the differences to a
 /// transaction, whose commit fails if another change was faster.
 #[derive(Clone)]
 pub(super) struct Draft<'t> {
@@ -102,8 +102,8 @@ impl<'t> Draft<'t> {
         Ok(())
     }
 
-    /// Encrypts the present root key again for the seals that have another one. A crash can cause
-    /// this on a storage without atomic batches.
+    /// Encrypts the present root key again for the seals whose records contain a different root
+    /// key. A crash can cause this on a storage without atomic batches.
     pub(super) fn repair(&mut self, root_key: &RootKey) -> Result<()> {
         let secret = stored::encode(root_key);
         let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
@@ -132,7 +132,7 @@ impl<'t> Draft<'t> {
         Ok(())
     }
 
-    /// Encrypts the root key for a seal with the key of this seal, without a call of its KMS.
+    /// Encrypts the root key with a seal's own key, without a call of its KMS.
     fn encrypt_root_key(
         &self,
         record: &Record,

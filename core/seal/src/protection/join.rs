@@ -112,7 +112,7 @@ impl Protection {
     }
 
     /// Takes the configuration of the main seal from the cluster, until [`load`](Self::load) can
-    /// read the records from the store.
+    /// read the seal records from the store.
     pub fn adopt(&self, config: SealConfig) -> Result<()> {
         config.check("seal_config")?;
         self.install(Records::new(config, Bytes::new()))

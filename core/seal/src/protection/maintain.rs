@@ -1,4 +1,4 @@
-//! Updates the records of the seals to the configuration.
+//! Updates the stored seal records so that they match the configuration.
 
 use barrier::Transaction;
 use crypto::{Hmac, RootKey, Secret};
@@ -31,7 +31,7 @@ pub enum NextStep {
     Wait,
     /// Call [`Protection::maintain`] again. A new seal exists, and can now replace another one.
     Repeat,
-    /// Replace the root key, because a removed seal has protected it. Then call
+    /// The caller must replace the root key, because a removed seal has protected it. Then call
     /// [`Protection::maintain`] again.
     NewRootKey,
 }
@@ -93,8 +93,9 @@ impl Protection {
         Ok(MaintenanceOutcome { failures, next })
     }
 
-    /// Checks that a KMS returns the root key from these records, unless the main seal is a Shamir
-    /// seal. The copies of the seals' keys prove nothing, because a sealed server cannot read them.
+    /// Checks that a KMS returns the root key from these seal records, unless the main seal is a
+    /// Shamir seal. The copies of the seals' keys prove nothing, because a sealed server cannot
+    /// read them.
     async fn check_opens(&self, records: &Records, root_key: &RootKey) -> Result<()> {
         if records.main.is_shamir() || self.open(records).await?.root_key == *root_key {
             return Ok(());
@@ -108,7 +109,8 @@ fn removed_seal(before: &Records, after: &Records) -> Option<SealName> {
     before.all().map(Record::name).find(|name| after.find(name).is_err())
 }
 
-/// Updates the entry [`RETIRED_ROOT_KEY`]. Returns whether the root key must be replaced.
+/// Updates [`RETIRED_ROOT_KEY`], the marker of a root key that a removed seal has protected.
+/// Returns whether the root key must be replaced.
 async fn update_retirement(
     transaction: &Transaction,
     root_key: &RootKey,
@@ -144,7 +146,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Returns the record of the preferred seal, if it can replace the main seal.
+    /// Returns the record of the preferred seal as the successor of the main seal. Returns `None`
+    /// if it has no record or already is the main seal.
     pub(super) fn successor(&mut self, seals: &Configuration) -> Option<&mut Record> {
         let first = seals.first();
         self.records.others.iter_mut().find(|record| record.name() == first.name)

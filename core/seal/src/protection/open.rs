@@ -19,7 +19,7 @@ use crate::{
 pub(super) const SLOW_SEAL_WAIT: Duration = Duration::from_secs(2);
 
 impl Protection {
-    /// Unseals with the first provider that returns the root key.
+    /// Decrypts the root key with the first auto-unseal provider that works.
     pub async fn auto_unseal(&self, storage: &dyn Storage) -> Result<UnsealedKeys> {
         self.open(&Records::require(storage).await?).await
     }

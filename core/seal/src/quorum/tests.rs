@@ -1,4 +1,4 @@
-//! Tests of entering repeated, invalid and sufficient shares.
+//! Tests of entering repeated, invalid and sufficient key shares.
 
 use crypto::Secret;
 

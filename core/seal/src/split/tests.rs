@@ -1,4 +1,5 @@
-//! Tests of limits. Error texts equal OpenBao's.
+//! Tests of splitting keys into shares, and of the limits on share counts and key lengths. Error
+//! texts equal OpenBao's.
 
 use crypto::Secret;
 

@@ -4,7 +4,7 @@
 #[path = "../../../../tests/golden/reader.rs"]
 mod reader;
 
-/// The test storage of the barrier, which fails at any write.
+/// The test storage of the barrier, which can be made to fail at any write.
 #[cfg(test)]
 #[path = "../../../barrier/tests/it/support.rs"]
 #[allow(dead_code, reason = "the barrier has more tests")]

@@ -13,7 +13,7 @@ use crate::{
     support::{recovery, secret},
 };
 
-/// The seals before or after a migration.
+/// The seal that a test configures before or after a seal migration.
 #[derive(Clone)]
 enum Seals {
     Shamir,
@@ -36,7 +36,7 @@ impl Seals {
     }
 }
 
-/// Returns the configuration during the migration, in which the old KMS is disabled.
+/// Returns the seal configuration during a seal migration, in which the old KMS is disabled.
 fn migrating(old: &Seals, new: &Seals) -> Protection {
     let mut seals = vec![new.configured()];
     if let Seals::Kms(..) = old {

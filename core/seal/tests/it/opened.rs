@@ -122,7 +122,7 @@ impl OpenStore {
         Ok(transaction.commit().await?)
     }
 
-    /// Updates the seal records once.
+    /// Runs one step of seal maintenance and commits it.
     pub(crate) async fn maintain(
         &self,
         entered: Option<&Secret<Vec<u8>>>,

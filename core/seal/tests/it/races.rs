@@ -1,4 +1,4 @@
-//! Tests of changes of the records that overlap with a rekey.
+//! Tests of changes of the seal records that overlap with a rekey.
 
 use std::sync::Arc;
 

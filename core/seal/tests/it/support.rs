@@ -1,4 +1,4 @@
-//! Fixtures of the tests.
+//! Fixtures of the seal tests.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

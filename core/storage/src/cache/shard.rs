@@ -44,7 +44,7 @@ pub(super) struct ShardVersion(u64);
 
 /// Outcome of a storage write, which decides what the cache keeps for its key.
 pub(super) enum Outcome {
-    /// The write succeeded, so the storage has this value.
+    /// The storage write succeeded, so the storage has this value.
     Written(Entry),
     /// Outcome of a storage write after which the key's value must not be cached.
     Uncacheable,

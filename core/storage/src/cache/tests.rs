@@ -1,4 +1,4 @@
-//! Tests of the cache with a storage whose calls can be delayed and can fail.
+//! Tests of the read cache with a storage whose calls can be delayed and can fail.
 
 use std::{
     sync::{
@@ -108,7 +108,7 @@ fn spawn_get(cache: &Arc<Cache>) -> JoinHandle<Result<Option<Entry>>> {
     tokio::spawn(async move { cache.get(op(), "k").await })
 }
 
-/// Writes the key `k` in a new task.
+/// Writes the storage key `k` through the cache in a new task.
 fn spawn_put(cache: &Arc<Cache>, value: &'static str) -> JoinHandle<Result<()>> {
     let cache = cache.clone();
     tokio::spawn(async move { put(&*cache, "k", value).await })

@@ -38,8 +38,8 @@ pub(super) struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    /// Merges as many write batches as possible, at most `group_max`. The first one is always a
-    /// member.
+    /// Merges as many write batches as possible into one group commit, at most `group_max`. The
+    /// first batch is always included.
     pub(super) fn new(waiting: &'a [Batch], limits: &Capabilities, group_max: usize) -> Self {
         let mut group = Self::default();
         for batch in waiting {
@@ -90,7 +90,8 @@ impl<'a> Group<'a> {
         }
     }
 
-    /// Returns the result of each waiting batch, or `None` if the batch must be sent again.
+    /// Returns the result of each waiting batch after a group commit, or `None` if the batch must
+    /// be sent again.
     pub(super) fn results(
         &self,
         waiting: &[Batch],
@@ -115,7 +116,7 @@ impl<'a> Group<'a> {
     }
 
     /// Returns the versions of the writes of one batch in a group commit. A value that a later
-    /// member has replaced never had a version of its own, so it gets one that no check accepts.
+    /// batch has replaced never had a version of its own, so it gets one that no check accepts.
     fn versions(&self, versions: &[Version], own: Range<usize>) -> Vec<Version> {
         let of_write = |(write, version): (&Write, &Version)| {
             let last = self.written.get(write.key());

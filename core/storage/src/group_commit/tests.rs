@@ -78,7 +78,7 @@ impl BusyLayer {
         Self { probe, layer, first }
     }
 
-    /// Starts a write batch.
+    /// Starts a task that sends a write batch to the group commit layer.
     async fn start(&self, checks: &[Check], writes: &[Write]) -> JoinHandle<Result<Vec<Version>>> {
         start(&self.layer, checks, writes).await
     }

@@ -1,4 +1,4 @@
-//! Tests of the lock in memory that the conformance suite does not have.
+//! Tests of the in-memory HA lock, in addition to the conformance suite.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -14,7 +14,8 @@ async fn invalid_keys_are_refused() {
     assert_eq!(error.kind, ErrorKind::InvalidArgument);
 }
 
-/// Opens a storage with this value of `ha_enabled`, and checks whether it has a lock.
+/// Opens the in-memory storage with this value of `ha_enabled`, and checks whether it has an HA
+/// lock.
 async fn check(setting: Option<&str>, want: Result<bool, &str>) {
     let settings = setting.map(|value| ("ha_enabled".to_owned(), value.to_owned()));
     let settings = Settings::new(settings.into_iter().collect::<BTreeMap<_, _>>());

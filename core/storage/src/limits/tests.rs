@@ -1,4 +1,4 @@
-//! Tests of the limits: sizes, deadlines and concurrency.
+//! Tests of the limits on storage calls: sizes, deadlines and concurrency.
 
 use std::{sync::Arc, time::Duration};
 

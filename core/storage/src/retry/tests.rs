@@ -1,4 +1,4 @@
-//! Tests of which calls are repeated, and how often.
+//! Tests of which failed storage calls are retried, and how often.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 

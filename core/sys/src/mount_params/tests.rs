@@ -1,4 +1,4 @@
-//! Tests with parameters that real clients send.
+//! Tests of the mount parameters that real clients send.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Copies of new keys that are encrypted with the PGP keys of their holders.
+//! Backup of a rekey's new key shares, encrypted with the PGP keys of their holders.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The members of a clustered storage at the time of the recorded requests.
+//! A test double of a storage cluster, with the members that it had when the OpenBao requests were
+//! recorded.
 
 use std::{fs::File, sync::Arc, time::Duration};
 

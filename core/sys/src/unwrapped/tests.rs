@@ -1,4 +1,4 @@
-//! Tests of parsing stored responses.
+//! Tests of parsing the stored response of a wrapping token.
 
 use serde_json::json;
 

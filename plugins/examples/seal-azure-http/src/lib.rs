@@ -142,7 +142,7 @@ fn text(value: &Value) -> Result<&str> {
     value.as_str().ok_or_else(unreadable)
 }
 
-/// Returns the version at the end of a key's URL.
+/// Returns the key version at the end of an Azure key's URL.
 fn version(kid: &Value) -> Result<String> {
     Ok(text(kid)?.rsplit('/').next().unwrap_or_default().to_owned())
 }

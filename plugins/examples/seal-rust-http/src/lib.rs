@@ -20,7 +20,8 @@ use serde_json::{Value, json};
 
 use crate::http::Method;
 
-/// Maximum length of a secret, in bytes. The server wraps only data keys, which are shorter.
+/// Maximum length of a secret to wrap, in bytes. The server wraps only data keys, which are
+/// shorter.
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
 
 struct TransitHttp;

@@ -1,4 +1,4 @@
-//! Tests of the settings.
+//! Tests of the AWS KMS seal's settings.
 
 use std::{collections::BTreeMap, io::Write as _};
 

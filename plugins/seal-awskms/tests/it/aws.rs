@@ -19,7 +19,7 @@ use crate::{emulation::Emulation, log};
 /// AWS access key of the tests. The emulation accepts all keys.
 pub(crate) const KEY: [(&str, &str); 2] =
     [("access_key", "AKIATEST"), ("secret_key", "the-secret-key-of-the-tests")];
-/// KMS key whose material never changes.
+/// ARN of the emulated KMS key with fixed material, which unwraps the recorded test secrets.
 pub(crate) const GOLDEN_KEY: &str =
     "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 

@@ -1,4 +1,4 @@
-//! Tests of the sources of credentials and of the region.
+//! Tests of where the AWS KMS seal gets its credentials and its region.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Tests of errors, and of keys that cannot be used.
+//! Tests of the AWS KMS seal's errors, and of KMS keys that cannot be used.
 
 use std::{
     net::TcpListener,

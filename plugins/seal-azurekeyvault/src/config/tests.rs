@@ -1,4 +1,4 @@
-//! Tests of the settings.
+//! Tests of the settings of the Azure Key Vault seal.
 
 use std::{collections::BTreeMap, path::PathBuf};
 

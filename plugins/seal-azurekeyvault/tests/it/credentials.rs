@@ -1,4 +1,4 @@
-//! Tests of all kinds of credentials.
+//! Tests of all kinds of Azure credentials.
 
 use std::{env, fs, path::PathBuf, process::Command};
 

@@ -24,7 +24,7 @@ pub(crate) const APPLICATION: [(&str, &str); 3] =
     [("tenant_id", "tenant"), ("client_id", "app"), ("client_secret", CLIENT_SECRET)];
 pub(crate) const CLIENT_SECRET: &str = "canary-client-secret-3f7a";
 
-/// The test double of Azure.
+/// The test double of Azure Key Vault.
 pub(crate) struct Azure {
     emulation: Emulation,
     folder: TempDir,

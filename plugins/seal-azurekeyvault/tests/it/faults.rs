@@ -1,4 +1,4 @@
-//! Tests of unusable keys, refused requests and a slow vault.
+//! Tests of the Azure seal with unusable keys, refused requests and a slow Key Vault.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tests of the settings.
+//! Tests of the PKCS#11 seal's settings.
 
 use std::{collections::BTreeMap, io::Write as _};
 
@@ -6,7 +6,7 @@ use plugin_api::{ErrorKind, Secret};
 
 use super::*;
 
-/// Settings that are enough to open the seal.
+/// Settings that are enough to open the PKCS#11 seal.
 const COMPLETE: [(&str, &str); 4] =
     [("lib", "/hsm.so"), ("slot", "0"), ("pin", "1234"), ("key_label", "unseal")];
 

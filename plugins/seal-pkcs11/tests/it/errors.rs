@@ -1,4 +1,4 @@
-//! Tests of errors, and of both ways to encrypt with an RSA key.
+//! Tests of the PKCS#11 seal's errors, and of RSA encryption inside and outside the HSM.
 
 use cryptoki::types::AuthPin;
 use plugin_api::{ErrorKind, Secret};

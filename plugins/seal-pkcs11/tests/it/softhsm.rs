@@ -40,7 +40,7 @@ pub(crate) const RSA_HASH: (&str, &str) = ("rsa_oaep_hash", "sha1");
 const AES_KEY: &[u8; 32] = b"a golden AES key, with 32 bytes.";
 const RSA_KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden-key.pem");
 
-/// The HSM of a test.
+/// The SoftHSM instance of a test.
 pub(crate) struct SoftHsm {
     folder: PathBuf,
 }

@@ -1,4 +1,4 @@
-//! Tests of the settings.
+//! Tests of the etcd storage's settings.
 
 use std::{collections::BTreeMap, time::Duration};
 

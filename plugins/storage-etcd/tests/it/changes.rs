@@ -1,4 +1,4 @@
-//! Tests of the reports of changed keys.
+//! Tests of how the etcd storage reports changed keys.
 
 use std::time::Duration;
 

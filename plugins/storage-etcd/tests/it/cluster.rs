@@ -1,4 +1,4 @@
-//! Starts etcd clusters, and opens the provider on them.
+//! Starts etcd clusters, and opens the etcd provider on them.
 
 use std::{
     collections::BTreeMap,
@@ -138,7 +138,7 @@ impl Cluster {
         format!("{scheme}://{}", self.host(n))
     }
 
-    /// Returns the value of the setting `address` for all members.
+    /// Returns the addresses of all etcd members, as a value for the setting `address`.
     pub(crate) fn addresses(&self) -> String {
         let all: Vec<String> = (0..self.members.len()).map(|n| self.address(n)).collect();
         all.join(",")

@@ -1,4 +1,4 @@
-//! Tests of the provider on real etcd processes, which listen on free loopback ports.
+//! Tests of the etcd storage provider on real etcd processes, which listen on free loopback ports.
 
 #[cfg(test)]
 mod changes;

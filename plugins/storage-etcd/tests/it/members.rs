@@ -1,4 +1,4 @@
-//! Tests with members that are stopped, killed and restarted.
+//! Tests with etcd members that are stopped, killed and restarted.
 
 use std::{
     sync::Arc,

@@ -1,4 +1,4 @@
-//! Tests of TLS, client certificates, users and passwords.
+//! Tests of the etcd storage with TLS, client certificates, users and passwords.
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 

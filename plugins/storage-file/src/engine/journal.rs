@@ -42,14 +42,14 @@ const RECORDS_OFFSET: usize = 2 * BLOCK;
 const DIGEST: usize = 32;
 const RECORD_HEADER: usize = 24 + 2 * DIGEST;
 
-/// The journal, open for appending.
+/// The file storage's journal, open for appending.
 pub(crate) struct Journal {
     file: File,
     path: PathBuf,
     generation: u64,
     /// The number of the next journal record.
     number: u64,
-    /// Position of the next journal record.
+    /// File offset of the next journal record.
     end: u64,
 }
 

@@ -37,7 +37,7 @@ pub(crate) enum Name<'a> {
     /// A folder name that holds the beginning of a long segment of a storage key. The segment
     /// continues inside the folder.
     Part(&'a str),
-    /// A name that belongs to no storage key, such as the internal folder or another program's
+    /// A file name that belongs to no storage key, such as the internal folder or another program's
     /// file.
     Foreign,
 }
@@ -86,7 +86,8 @@ pub(crate) fn name_of(name: &str, is_folder: bool) -> Name<'_> {
     }
 }
 
-/// Returns the new name of a folder that Vault has created, or `None` if the name does not change.
+/// Converts the name of a folder in Vault's file storage to this storage's layout. Returns the new
+/// name, or `None` if the name does not change.
 pub(crate) fn migrated_name(name: &str) -> Option<String> {
     let ours = ["%_", "%%", "%+"].iter().any(|mark| name.starts_with(mark));
     (name.starts_with(['_', '%']) && !ours).then(|| format!("%{name}"))

@@ -36,7 +36,7 @@ struct Put {
 struct NewFolders {
     /// Staging folder, with the same layout as the storage's root folder.
     staging: PathBuf,
-    /// Staged path of each folder, by its final path.
+    /// Path of each new folder in the staging folder, by its final path.
     paths: BTreeMap<PathBuf, PathBuf>,
 }
 

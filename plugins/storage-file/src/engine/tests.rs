@@ -1,4 +1,5 @@
-//! Tests of the engine: Vault's layout, recovery after a crash, and errors of the file system.
+//! Tests of the file storage's engine: Vault's layout, recovery after a crash, and errors of the
+//! file system.
 
 use std::{
     collections::BTreeMap,

@@ -1,4 +1,4 @@
-//! Access to the files of keys: reading, listing, placing and removing.
+//! Access to the files that hold storage entries: reading, listing, placing and removing.
 
 use std::{
     collections::BTreeSet,
@@ -128,7 +128,8 @@ fn is_wasi(error: &io::Error, number: i32) -> bool {
     cfg!(target_os = "wasi") && error.raw_os_error() == Some(number)
 }
 
-/// Passes the key names in a folder to `take`. `prefix` is the beginning of a split key segment.
+/// Passes the storage key names in a folder on disk to `take`. `prefix` is the beginning of a split
+/// key segment.
 fn list_folder(path: &Path, prefix: &str, take: &mut impl FnMut(String)) -> Result<(), FileError> {
     let mut parts: Vec<(PathBuf, String)> = Vec::new();
     for_each_name(path, |name, is_folder| match layout::name_of(name, is_folder) {

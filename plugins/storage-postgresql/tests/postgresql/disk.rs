@@ -1,4 +1,5 @@
-//! A full disk. The test needs the right to mount a small file system.
+//! Tests of the PostgreSQL storage on a full disk. The test needs the right to mount a small file
+//! system.
 
 use std::process::{Command, Stdio};
 

@@ -1,4 +1,4 @@
-//! Restarts, crashes and lost connections while clients write.
+//! Tests of PostgreSQL restarts, crashes and lost connections while clients write.
 
 use std::{
     sync::{

@@ -1,4 +1,5 @@
-//! Transactions of other sessions: locks, commits in another order, and old changes.
+//! Tests with transactions of other PostgreSQL sessions: locks, commits in another order, and old
+//! changes.
 
 use std::{
     process::{Child, Stdio},

@@ -1,4 +1,5 @@
-//! Tables: those of OpenBao, missing ones, and missing rights. Also the settings and TLS.
+//! Tests of the PostgreSQL storage with OpenBao's tables, missing tables and missing privileges,
+//! and of its settings and TLS.
 
 use bytes::Bytes;
 use plugin_api::{ErrorKind, Provider, Settings, Version};

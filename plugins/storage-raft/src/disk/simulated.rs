@@ -1,4 +1,4 @@
-//! A disk in memory that can lose power after every operation.
+//! A simulated disk in memory that can lose power after every operation.
 
 use std::{
     collections::BTreeMap,
@@ -46,7 +46,7 @@ pub(crate) enum Operation {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Image {
     files: Vec<Content>,
-    /// Positions in `files` by file name, including names that are not synced yet.
+    /// Indexes in `files` by file name, including names that are not synced yet.
     names: BTreeMap<String, usize>,
     synced_names: BTreeMap<String, usize>,
     unsynced_names: Vec<(String, Option<usize>)>,
@@ -68,7 +68,7 @@ pub(crate) struct SimulatedDisk(Arc<Mutex<State>>);
 struct State {
     image: Image,
     operations: Vec<Operation>,
-    /// Total size of all files at which the disk is full.
+    /// Total size of all files at which the simulated disk is full.
     capacity: Option<usize>,
     fails_next_sync: bool,
 }

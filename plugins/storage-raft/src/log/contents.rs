@@ -1,4 +1,4 @@
-//! The entries and the state of the log in memory.
+//! The in-memory entries and state of the Raft log.
 
 use std::{collections::VecDeque, ops::Range};
 
@@ -40,7 +40,7 @@ impl Contents {
         self.first + self.entries.len() as u64
     }
 
-    /// Returns the position of the first entry whose index is greater than this one.
+    /// Returns the file position of the first Raft log entry after `index`.
     pub(super) fn position_after(&self, index: u64) -> Option<Position> {
         let skipped = (index + 1).saturating_sub(self.first) as usize;
         self.entries.get(skipped).map(|(_, location)| location.start)

@@ -1,10 +1,10 @@
-//! The errors of the log.
+//! The errors of the Raft log.
 
 use std::{io, path::PathBuf, sync::Arc};
 
 use thiserror::Error;
 
-/// Advice for the operator of a node whose log has lost data.
+/// Advice for the operator of a node whose Raft log has lost data.
 const REMEDY: &str = "remove this node from the cluster, delete its folder and let it join again, \
                       or restore a snapshot";
 

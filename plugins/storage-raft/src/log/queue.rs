@@ -1,4 +1,4 @@
-//! Groups of records that wait for the writer.
+//! Queue of Raft log records that wait in groups to be written to disk.
 
 use std::{collections::VecDeque, io, mem};
 
@@ -10,7 +10,7 @@ use crate::log::{
     segment::{Position, RecordLocation, SegmentId},
 };
 
-/// Callback that runs when a change of the log is durable, or when it has failed.
+/// Callback that runs when a change of the Raft log is durable, or when it has failed.
 pub(super) type Callback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Raft log records that are written and synced at once.
@@ -28,10 +28,10 @@ pub(super) struct Group {
     pub(super) first_needed: u32,
 }
 
-/// The groups of log records that are not written yet.
+/// Queue of the groups of Raft log records that are not written yet.
 pub(super) struct Queue {
     complete: VecDeque<Group>,
-    /// The group of log records to which new changes are added.
+    /// The group of Raft log records to which new changes are added.
     open: Group,
     sizes: Sizes,
 }

@@ -1,4 +1,4 @@
-//! Reading entries, which are in the cache or only in the segments.
+//! Reads Raft log entries from the cache or from the segment files.
 
 use std::{
     collections::BTreeMap,

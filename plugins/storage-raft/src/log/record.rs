@@ -1,4 +1,4 @@
-//! The format of the records in a segment.
+//! The format of the records in a Raft log segment.
 //!
 //! | bytes | field |
 //! |---|---|
@@ -129,7 +129,8 @@ impl Record {
         self.kind == RecordKind::State as u8
     }
 
-    /// Decodes the log record's payload. Returns `None` if this version does not know the record.
+    /// Decodes the Raft log record's payload. Returns `None` if this server version does not know
+    /// the record.
     pub(super) fn decode(self) -> Option<Content> {
         const ENTRY: u8 = RecordKind::Entry as u8;
         const TRUNCATION: u8 = RecordKind::Truncation as u8;

@@ -1,4 +1,4 @@
-//! Recovery of the log when it is opened.
+//! Recovery of the Raft log when it is opened.
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +34,7 @@ struct Recovery {
     segments: BTreeMap<u32, Arc<Segment>>,
     /// Number of the next group of log records.
     group: u64,
-    /// The last complete group of log records, if there is one.
+    /// The last complete group of Raft log records, if there is one.
     last: Option<LastGroup>,
 }
 
@@ -101,7 +101,8 @@ impl Recovery {
         Self { first, contents, segments, group: 1, last: None }
     }
 
-    /// Applies the groups of records in a log file. Returns whether there are complete ones.
+    /// Replays the groups of records in a Raft log segment. Returns whether there are complete
+    /// ones.
     fn read(&mut self, disk: &dyn Disk, id: SegmentId) -> Result<bool, LogError> {
         let segment = Arc::new(Segment::open(disk, id)?);
         let bytes = segment.read_all()?;
@@ -144,8 +145,8 @@ impl Recovery {
         }
     }
 
-    /// Applies the group of log records at an offset and returns its end. Returns `None` if it is
-    /// not complete.
+    /// Replays the group of Raft log records at an offset and returns its end. Returns `None` if it
+    /// is not complete.
     fn apply_group(
         &mut self,
         segment: &Segment,

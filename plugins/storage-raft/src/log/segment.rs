@@ -1,4 +1,4 @@
-//! Segments: their names, their files, and positions in them.
+//! Raft log segments: their names, their files, and positions in them.
 
 use std::{io, path::PathBuf};
 

@@ -1,4 +1,4 @@
-//! The state that the users of the log share with the writer.
+//! The state of the Raft log that its users share with the writer thread.
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
@@ -100,7 +100,7 @@ impl SharedLog {
         })
     }
 
-    /// Calls the callback when all previous log changes are durable.
+    /// Calls the callback when all previous Raft log changes are durable.
     pub(super) fn sync(&self, callback: Callback) -> Result<(), LogError> {
         self.change(Some(callback), |_| Ok(()))
     }
@@ -124,7 +124,8 @@ impl SharedLog {
         Ok(())
     }
 
-    /// Refuses further log changes. The writer stops after it has written all previous ones.
+    /// Refuses further changes of the Raft log. The writer stops after it has written all previous
+    /// ones.
     pub(super) fn close(&self) {
         self.with(|log| {
             if matches!(log.status, Status::Open) {
@@ -137,7 +138,7 @@ impl SharedLog {
         self.changed.notify_one();
     }
 
-    /// Waits for the next group of log records. Returns `None` when the writer must stop.
+    /// Waits for the next group of Raft log records. Returns `None` when the writer must stop.
     pub(super) fn next_group(&self) -> Option<Group> {
         let mut log = self.log.lock();
         loop {
@@ -172,7 +173,8 @@ impl SharedLog {
         })
     }
 
-    /// Returns the number of bytes from the first entry after this index to the end of the log.
+    /// Returns the number of bytes from the first entry after this index to the end of the Raft
+    /// log.
     pub(super) fn bytes_since(&self, index: u64) -> u64 {
         let size = self.sizes.segment as u64;
         let offset =
@@ -215,7 +217,7 @@ impl Log {
         self.queue.release_before(first.unwrap_or(self.queue.end()).segment);
     }
 
-    /// Returns the next group of log records for the writer.
+    /// Returns the next group of Raft log records for the writer thread.
     pub(super) fn next_group(&mut self) -> Option<Group> {
         self.queue.next(&self.contents.state)
     }

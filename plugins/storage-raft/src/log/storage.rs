@@ -1,4 +1,4 @@
-//! The log's implementation of openraft's interface for writing.
+//! Implements openraft's interface for writing to the Raft log.
 
 use std::io;
 
@@ -62,7 +62,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 }
 
 impl LogStore {
-    /// Waits until all previous log changes are durable. Creates the first file of a new log.
+    /// Waits until all previous Raft log changes are durable. Creates the first file of a new log.
     pub(crate) async fn sync(&self) -> io::Result<()> {
         until_durable(|callback| self.0.shared.sync(callback)).await
     }

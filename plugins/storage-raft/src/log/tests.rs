@@ -1,4 +1,4 @@
-//! Tests of the log on a simulated disk.
+//! Tests of the Raft log on a simulated disk.
 
 use std::sync::{Arc, mpsc};
 
@@ -132,7 +132,7 @@ impl LogContent {
         last.or(self.state.purged.map(|id| id.index)).map_or(0, |last| last + 1)
     }
 
-    /// Returns a random log change that Raft could make.
+    /// Returns a random change of the Raft log that Raft could make.
     fn random_change(&self, random: &mut Random) -> Change {
         let fixed = [self.state.committed, self.state.purged].into_iter().flatten();
         let uncommitted = fixed.map(|id| id.index + 1).max().unwrap_or(0);

@@ -1,4 +1,4 @@
-//! The effects of log entries, which are the same on all nodes.
+//! Applies Raft log entries to the state machine, with the same effect on all nodes.
 
 use std::mem;
 

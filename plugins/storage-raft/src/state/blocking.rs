@@ -1,4 +1,4 @@
-//! Calls that may wait for the disk, and panics of the database.
+//! Runs blocking calls to the Raft state database, and converts its panics to errors.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -9,7 +9,8 @@ use tokio::{
 
 use super::StateError;
 
-/// Calls the database and converts a panic to an error. redb panics if a page is damaged.
+/// Calls the Raft state database and converts a panic to an error. redb panics if a page is
+/// damaged.
 pub(super) fn catch_panic<T>(
     call: impl FnOnce() -> Result<T, StateError>,
 ) -> Result<T, StateError> {

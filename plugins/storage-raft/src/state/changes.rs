@@ -1,4 +1,5 @@
-//! The changes since the last checkpoint, which are only in memory and in the log.
+//! The changes of the Raft state machine since the last checkpoint, which are only in memory and in
+//! the log.
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
@@ -6,7 +7,8 @@ use bytes::Bytes;
 
 use super::Position;
 
-/// Changed keys. Each has its new version and value, or `None` if the key was deleted.
+/// Changed keys of the Raft state machine. Each has its new version and value, or `None` if the key
+/// was deleted.
 pub(super) type Changes = BTreeMap<String, Option<(u64, Bytes)>>;
 
 /// Changes that are not yet saved in the Raft state database, and the log position after them.

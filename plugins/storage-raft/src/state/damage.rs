@@ -1,4 +1,4 @@
-//! Damage of the database that reads find.
+//! Detection of damage in the Raft state database during reads.
 
 use std::{
     fmt,
@@ -16,7 +16,8 @@ use super::{StateError, blocking::catch_panic, record};
 pub(super) struct ReadFailure(Arc<OnceLock<String>>);
 
 impl ReadFailure {
-    /// Reads from the database, and records a failure. `what` names the data in the message.
+    /// Runs a read of the Raft state database, and records the first damage or I/O error. `what`
+    /// names the data in the message.
     pub(super) fn watch<T>(
         &self,
         what: fmt::Arguments<'_>,

@@ -1,4 +1,4 @@
-//! Errors of the state machine.
+//! Errors of the Raft state machine.
 
 use std::{io, path::Path};
 

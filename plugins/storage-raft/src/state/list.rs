@@ -1,4 +1,4 @@
-//! Listings of folders.
+//! Listing of the keys in a storage folder of the Raft state machine.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -18,7 +18,7 @@ pub(super) struct Listing<'a> {
     after: &'a str,
     limit: usize,
     names: BTreeSet<String>,
-    /// Keys that were deleted since the last checkpoint.
+    /// Storage keys that were deleted since the Raft state machine's last checkpoint.
     deleted: HashSet<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The position up to which a node has applied the log.
+//! The position up to which a node has applied the Raft log.
 
 use prost::Message;
 use redb::{ReadableTable, TableDefinition, WriteTransaction};

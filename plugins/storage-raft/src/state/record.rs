@@ -1,4 +1,4 @@
-//! Entries as the database stores them.
+//! Encoding of storage entries in the Raft state database and in snapshots.
 
 use bytes::Bytes;
 use prost::Message;

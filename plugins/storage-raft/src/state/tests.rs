@@ -1,4 +1,5 @@
-//! Tests of the state: random commands are compared with a model, and deliberate bugs are found.
+//! Tests of the Raft state machine: random commands are compared with a model, and deliberate bugs
+//! are found.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -276,7 +277,7 @@ async fn the_deliberate_bug_in_checks_is_found() {
     assert!(compare(1, Some(Bug::StaleChecks)).await.is_err());
 }
 
-/// A storage that applies its writes without a log.
+/// A test storage that applies writes directly to the Raft state machine, without a Raft log.
 struct SingleNode {
     state: State,
     index: tokio::sync::Mutex<u64>,

@@ -1,4 +1,4 @@
-//! The state at a checkpoint.
+//! Read-only view of the Raft state machine at a checkpoint.
 
 use std::{mem, sync::Arc};
 
@@ -12,7 +12,7 @@ use super::{
     ENTRIES, Position, ReadFailure, Record, State, StateError, Table, blocking_stream, record,
 };
 
-/// Size of the keys and values that [`View::batches`] returns at once.
+/// Size in bytes of the storage keys and values that [`View::batches`] returns at once.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A view of the Raft state machine at a checkpoint. Later writes do not change it, and do not wait
@@ -26,7 +26,8 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// Passes all entries of a table to `handle`, in the order of their keys.
+    /// Passes all entries of a state database table to `handle` in batches, in the order of their
+    /// keys.
     pub(crate) fn batches(
         &self,
         table: Table,

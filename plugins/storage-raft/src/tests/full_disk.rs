@@ -18,7 +18,8 @@ fn set_full(nodes: &Nodes, node: usize, is_full: bool) {
     nodes.node(node).update_free_space();
 }
 
-/// Checks that a node with a full disk gets the entry `b` only when it has space again.
+/// Checks that a Raft node with a full disk receives the write of the key `b` only when it has
+/// space again.
 async fn catches_up_with_space(nodes: &Nodes, node: usize) {
     let last = nodes.node(node).log.last_log_id();
     put(nodes, 0, "b", "2").await;

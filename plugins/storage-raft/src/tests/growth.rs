@@ -1,4 +1,4 @@
-//! Test that the files of a node do not grow without limit.
+//! Test that the files of a Raft node do not grow without limit.
 
 use std::{fs, path::Path};
 
@@ -14,7 +14,7 @@ const CHECKPOINT: usize = 4 * MIB;
 const LOG_MAX: usize = 8 * CHECKPOINT + 48 * MIB;
 /// Total size of the values that the test keeps in the storage, in bytes.
 const CONTENT: usize = 24 * MIB;
-/// Maximum size of the state database, which is less than what the test writes.
+/// Maximum size of the Raft state database, which is less than what the test writes.
 const STATE_MAX: usize = 2 * CONTENT + 100 * MIB;
 /// Total size of the values in one write batch, in bytes.
 const BATCH: usize = 4 * MIB;

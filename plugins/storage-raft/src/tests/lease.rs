@@ -24,7 +24,7 @@ const ELECTIONS: usize = 3;
 /// Maximum number of faults or attempts until a deliberate bug is found.
 const TRIES_MAX: usize = 40;
 
-/// A time during which a node was the only holder of the lock.
+/// A period during which a node was the only holder of the HA lock.
 #[derive(Clone, Copy, Debug)]
 struct Period {
     node: usize,

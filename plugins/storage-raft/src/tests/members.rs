@@ -1,4 +1,4 @@
-//! Tests of adding, moving and removing members.
+//! Tests of adding, moving and removing Raft members.
 
 use std::{sync::atomic::Ordering, time::Duration};
 

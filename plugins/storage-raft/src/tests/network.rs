@@ -31,7 +31,7 @@ pub(crate) struct Network(Arc<Mutex<State>>);
 struct State {
     /// Running Raft nodes in the simulated network, by address.
     nodes: BTreeMap<String, (Fingerprint, Arc<dyn PeerService>)>,
-    /// Addresses of nodes that reach no other node.
+    /// Addresses of the isolated nodes in the simulated network.
     isolated: BTreeSet<String>,
     wires: Vec<Wire>,
 }
@@ -82,7 +82,7 @@ impl Network {
         state.change_wires(address, Condition::Broken);
     }
 
-    /// Closes the connections of a node that has ended.
+    /// Closes the simulated connections of a test node that has ended.
     pub(crate) fn remove(&self, address: &str) {
         let mut state = self.0.lock();
         state.nodes.remove(address);

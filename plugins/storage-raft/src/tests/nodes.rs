@@ -1,4 +1,4 @@
-//! Starts and stops the nodes of a cluster.
+//! Starts and stops the nodes of a Raft test cluster.
 
 use std::{
     fs,
@@ -28,7 +28,7 @@ pub(crate) struct Nodes {
     configure: Configure,
 }
 
-/// Changes the settings of a Raft node.
+/// Function that changes the settings of a Raft node.
 pub(crate) type Configure = fn(&mut RaftSettings);
 
 /// A Raft node of a test cluster, either running or stopped.
@@ -124,7 +124,8 @@ impl Nodes {
         self.nodes[number].address = address.to_owned();
     }
 
-    /// Writes a file with the members of a recovered cluster to a stopped node.
+    /// Writes `peers.json`, the member list for a cluster recovery, to the folder of a stopped Raft
+    /// node.
     pub(crate) fn write_peers(&self, number: usize, text: &str) -> PathBuf {
         let file = self.folder(number).join("raft/peers.json");
         fs::write(&file, text).unwrap();

@@ -1,4 +1,4 @@
-//! The file of the storage: a sequence of records, each with its length before it.
+//! The file of the test storage `ledger`: a sequence of records, each with its length before it.
 //!
 //! The file is not synced. Acknowledged writes survive a crash of the instance or the server, but
 //! not of the machine.
@@ -18,7 +18,8 @@ const REWRITE_BYTES: u64 = 4 << 20;
 pub(crate) enum Record {
     /// Record with the writes of a storage batch, and the number of writes before them.
     Writes { before: u64, writes: Vec<Write> },
-    /// A lock was acquired or renewed for this time in milliseconds, or released if it is 0.
+    /// Record that an HA lock was acquired or renewed for this time in milliseconds, or released if
+    /// it is 0.
     Lock { key: String, owner: String, ttl_ms: u32 },
     /// Record with the total number of writes before the storage's file was rewritten.
     Written(u64),
@@ -67,7 +68,7 @@ impl File {
         self.length > self.rewrite_at
     }
 
-    /// Replaces the storage's file by one with these records.
+    /// Replaces the test storage's file by one with these records.
     pub(crate) fn rewrite(&mut self, records: &[Record]) -> Result<()> {
         let new = self.path.with_extension("new");
         let bytes: Vec<u8> = records.iter().flat_map(Record::encode).collect();

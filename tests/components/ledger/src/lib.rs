@@ -122,7 +122,7 @@ impl State {
         }
     }
 
-    /// Returns the owner of a lock that has not expired.
+    /// Returns the owner of an HA lock, unless the lock has expired.
     fn owner(&self, lock: &str) -> Option<&str> {
         let held = self.locks.get(lock).filter(|lock| Instant::now() < lock.until);
         held.map(|lock| lock.owner.as_str())

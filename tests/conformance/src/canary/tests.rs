@@ -1,4 +1,4 @@
-//! Tests of the search for secrets.
+//! Tests of the search for leaked secrets in a provider's messages.
 
 use super::{CANARY, Canaries};
 

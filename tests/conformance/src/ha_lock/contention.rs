@@ -1,4 +1,4 @@
-//! A test with many nodes that compete for a lock, some of which are slow.
+//! A conformance case in which many nodes compete for an HA lock. Some of the nodes are slow.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,5 @@
-//! Tests with network errors, restarts of the service and changed clocks.
+//! Conformance cases for HA locks with network errors, restarts of the lock service and changed
+//! clocks.
 
 use std::{sync::Arc, time::Duration};
 

@@ -24,7 +24,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time to live of an HA lock.
 const TTL: Duration = Duration::from_secs(5);
 
-/// Calls the plugin from many threads at the same time.
+/// Checks that many threads can call the plugin at the same time.
 pub(super) async fn many(opened: &Opened, prefix: &str, class: Class) -> Verdict {
     let rounds = match class {
         Class::Quick => 10,

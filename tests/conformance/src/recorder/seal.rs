@@ -1,4 +1,4 @@
-//! A seal whose calls are recorded.
+//! A seal wrapper that records all calls for the conformance suite.
 
 use async_trait::async_trait;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};

@@ -1,4 +1,4 @@
-//! A storage whose calls are recorded.
+//! A storage wrapper that records all calls for the conformance suite.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The report as JSON, for `plugin test -report=…`.
+//! The conformance report as JSON, for `plugin test -report=…`.
 
 use serde_json::json;
 

@@ -1,4 +1,5 @@
-//! The report as JUnit XML, which CI systems display. Each group of cases is a test suite.
+//! The conformance report as JUnit XML, which CI systems display. Each group of cases is a test
+//! suite.
 
 use std::time::Duration;
 

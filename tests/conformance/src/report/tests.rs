@@ -1,4 +1,5 @@
-//! Compares the formats of a report with golden files, and tests the counters.
+//! Tests of the conformance report's counters and output formats, which are compared with golden
+//! files.
 
 use std::time::Duration;
 

@@ -35,7 +35,8 @@ pub trait Factory: Send + Sync {
         Vec::new()
     }
 
-    /// Rotates the key and opens the seal again. Returns `None` if this is not possible.
+    /// Rotates the tested seal's key and opens the seal again. Returns `None` if this is not
+    /// possible.
     async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {
         Ok(None)
     }

@@ -1,4 +1,5 @@
-//! Tests of settings, grants, random bytes and latency, and of secrets in errors and log lines.
+//! Seal conformance cases for settings, grants, random bytes and latency, and for secrets in errors
+//! and log lines.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Tests with an unreachable service and a disabled key.
+//! Conformance cases for a seal whose KMS is unreachable or whose key is disabled.
 
 use std::time::Duration;
 

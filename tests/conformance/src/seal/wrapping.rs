@@ -1,4 +1,4 @@
-//! Tests of encryption and decryption.
+//! Conformance cases for a seal's encryption and decryption.
 
 use plugin_api::{Blob, ErrorKind, Result, Secret};
 use tokio::task::JoinSet;

@@ -1,4 +1,4 @@
-//! `S`: reads and writes of single keys.
+//! Conformance group `S`: reads and writes of single keys.
 
 use std::collections::BTreeMap;
 
@@ -191,7 +191,7 @@ async fn limits(cx: &Context<'_>) -> Verdict {
     equal("the data after a refused write", cx.get("over").await?, None)
 }
 
-/// Returns a key with exactly `length` bytes, filled with `unit`.
+/// Returns a storage key with exactly `length` bytes, filled with `unit`.
 fn long_key(cx: &Context<'_>, unit: &str, length: usize) -> String {
     let mut key = cx.key("");
     while key.len() + unit.len() < length {

@@ -1,4 +1,4 @@
-//! `B`: atomic batches. `checks.rs` tests their checks.
+//! Conformance group `B`: atomic storage batches. `checks.rs` tests their preconditions.
 
 use bytes::Bytes;
 use plugin_api::{Check, ErrorKind, Write};

@@ -1,4 +1,5 @@
-//! `G`: reports of writes by other nodes, which caches depend on.
+//! Conformance group `G`: the storage's change feed reports writes by other nodes. Caches depend on
+//! it.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -45,7 +46,8 @@ async fn await_changes(
     ensure(missing.is_empty(), || format!("not reported: {missing:?}"))
 }
 
-/// Opens the storage as another node.
+/// Opens a second instance of the tested storage, as another node would, or skips the conformance
+/// case.
 async fn open_other_node(setup: &Setup<'_>) -> Verdict<Arc<dyn Storage>> {
     if !setup.caps.changes {
         return skip("changes is not declared");

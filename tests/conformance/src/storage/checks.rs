@@ -1,5 +1,6 @@
-//! `B`: the checks of batches. All checks must hold at the instant at which the writes become
-//! visible. The server depends on this to stop the writes of a node that is no longer active.
+//! Conformance cases `B`: the checks (preconditions) of storage batches. All checks must hold at
+//! the instant at which the writes become visible. The server depends on this to stop the writes of
+//! a node that is no longer active.
 
 use std::{sync::Arc, time::Duration};
 
@@ -155,7 +156,8 @@ async fn pair(cx: &Context<'_>) -> Verdict {
     equal("both numbers", (cx.get("left").await?, cx.get("right").await?), (want.clone(), want))
 }
 
-/// Increments two equal numbers this many times. Every second batch has only the checks.
+/// Increments two equal counters in the storage `times` times, with batches that check both
+/// versions. Every second batch has only the checks.
 ///
 /// A client can read the first number before a write and the second one after it. Then the two
 /// versions have never existed together, and a batch that checks both must be refused.

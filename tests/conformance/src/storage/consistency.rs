@@ -1,4 +1,5 @@
-//! `C`: concurrent clients, and random calls that are compared with a model.
+//! `C`: storage conformance cases with concurrent clients, and with random calls that are compared
+//! with a model.
 
 use std::{
     collections::BTreeMap,

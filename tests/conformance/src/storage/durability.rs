@@ -1,4 +1,4 @@
-//! `D`: acknowledged writes survive a crash.
+//! Conformance group `D`: acknowledged storage writes survive a crash.
 
 use std::sync::Arc;
 

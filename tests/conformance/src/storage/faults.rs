@@ -84,7 +84,8 @@ fn short_op() -> Op {
     Op::within(SHORT_TIMEOUT)
 }
 
-/// Fails the case if a call did not return an error because of the unreachable service.
+/// Fails the conformance case unless a call to the unreachable service returned a retryable
+/// `Unavailable` or `Timeout` error.
 fn unreachable<T>(what: &str, result: Result<T>) -> Verdict {
     match result {
         Ok(_) => fail(format!("{what}: succeeded although the service is down")),

@@ -1,4 +1,5 @@
-//! `Y`: settings, opening and closing, secrets in errors and log lines, and changed clocks.
+//! `Y`: storage conformance cases for settings, opening and closing, secrets in errors and log
+//! lines, and changed clocks.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! `L`: listings.
+//! `L`: storage conformance cases for listings.
 
 use bytes::Bytes;
 use plugin_api::{ErrorKind, Write};
@@ -9,7 +9,8 @@ use crate::{
     storage::{Context, Suite, children, op, walk},
 };
 
-/// Keys whose order depends on the position of `/` in the character set.
+/// Storage keys for the listing tests, whose order depends on the position of `/` in the character
+/// set.
 const KEYS: [&str; 13] =
     ["a", "a-b", "a.b", "a/b", "a/c/d", "a0", "b/x", "b/y/z", "c", "c!", "d/1", "e", "é/f"];
 

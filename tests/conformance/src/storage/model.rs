@@ -24,7 +24,7 @@ const AFTERS: [&str; 7] = ["", "a", "a/", "_a", "b", "a/b", "zz"];
 /// Maximum number of attempts to shorten a failing sequence of storage calls.
 const ATTEMPTS_MAX: usize = 300;
 
-/// A call of the storage whose result is compared with the model.
+/// A storage call in a model-based test, which compares the call's result with that of the model.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
     Get(&'static str),
@@ -188,8 +188,8 @@ fn bytes(value: u64) -> Bytes {
     Bytes::from(random.bytes(length))
 }
 
-/// Removes storage calls as long as the run still fails. Returns a description of the remaining
-/// calls.
+/// Shrinks a failing test sequence by removing storage calls as long as it still fails. Returns a
+/// description of the remaining calls.
 pub(super) async fn minimised(cx: &Context<'_>, mut steps: Vec<Step>) -> String {
     let mut why = failure(cx, &steps).await.unwrap_or_else(|| "not reproducible".to_owned());
     let mut attempts = 0;

@@ -1,4 +1,4 @@
-//! `U`: calls that need an undeclared capability return `unsupported`.
+//! Storage conformance cases `U`: calls that need an undeclared capability return `unsupported`.
 
 use std::time::Duration;
 

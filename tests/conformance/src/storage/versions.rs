@@ -1,4 +1,5 @@
-//! `V`: versions of values. The server compares them to detect that another node has written.
+//! Storage conformance cases `V`: versions of values. The server compares them to detect that
+//! another node has written.
 
 use std::{collections::HashMap, ops::Range, sync::Arc};
 

@@ -1,4 +1,4 @@
-//! HA locks in memory. They have one fault or none.
+//! In-memory HA locks that test the conformance suite. Each has at most one deliberate bug.
 
 use std::{
     collections::BTreeMap,
@@ -39,7 +39,7 @@ pub(crate) enum LockFault {
     ExpiresEarly,
     /// Deliberate bug: a lock never expires.
     NeverExpires,
-    /// Deliberate bug: a lock is free after as many releases as acquisitions.
+    /// Deliberate bug: an HA lock is free only after as many releases as acquisitions.
     CountsAcquisitions,
     /// Deliberate bug: a restart of the service or of the holder releases all locks.
     ForgetsOnRestart,

@@ -1,4 +1,5 @@
-//! Tests of the suite itself: correct providers pass, and each fault is found by its case.
+//! Tests of the conformance suite itself: correct providers pass, and each fault is found by its
+//! case.
 
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a panic fails the test")]
 

@@ -1,4 +1,5 @@
-//! Opens the provider that calls the service, also through the proxy of the suite.
+//! Test factory for the provider that calls the test storage service, directly or through the
+//! conformance suite's proxy.
 
 use std::{sync::Arc, time::Duration};
 

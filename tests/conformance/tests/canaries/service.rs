@@ -67,7 +67,8 @@ impl Service {
     }
 }
 
-/// Answers the requests of a connection until it is closed. Collects the acquired locks.
+/// Answers the requests on a connection to the test service until it is closed. Collects the
+/// acquired HA locks.
 async fn serve(stream: TcpStream, state: &State, acquired: &mut Vec<(String, String)>) {
     stream.set_nodelay(true).ok();
     let mut stream = BufReader::new(stream);

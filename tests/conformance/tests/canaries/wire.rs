@@ -58,7 +58,7 @@ pub(crate) fn versions(versions: &Value) -> Vec<Version> {
     versions.as_array().into_iter().flatten().map(version).collect()
 }
 
-/// Encodes the checks and writes of a batch as pairs of a key and a version or value.
+/// Encodes the checks and writes of a storage batch as JSON pairs of a key and a version or value.
 pub(crate) fn batch(checks: &[Check], writes: &[Write]) -> Value {
     let checks = checks.iter().map(|check| match check {
         Check::Absent(key) => json!([key, null]),

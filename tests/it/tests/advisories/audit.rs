@@ -176,9 +176,10 @@ async fn an_audit_log_hashes_values_of_every_type() {
     }
 }
 
-/// CVE-2025-4166 (HCSEC-2025-09), CVE-2025-52893 (GHSA-8f5r-8cmq-7fmq), CVE-2026-115358
-/// (GHSA-8xxq-mq9m-xmhw): the error about a value of a wrong type repeated the value. So the value
-/// appeared in the log of the server and to audit logs.
+/// Checks that logs do not contain malformed request values. CVE-2025-4166 (HCSEC-2025-09),
+/// CVE-2025-52893 (GHSA-8f5r-8cmq-7fmq), CVE-2026-115358 (GHSA-8xxq-mq9m-xmhw): the error about a
+/// value of a wrong type repeated the value. So the value appeared in the log of the server and to
+/// audit logs.
 #[tokio::test]
 async fn logs_do_not_repeat_malformed_values() {
     let shared = Shared::get().await;

@@ -77,7 +77,7 @@ async fn all_joining_nodes_share_one_challenge() {
     assert!(challenges.len() <= 2, "{} challenges", challenges.len());
 }
 
-/// Returns the first line and the headers of the next request.
+/// Accepts a connection and returns the first line and the headers of its HTTP request.
 async fn receive_head(listener: &TcpListener) -> String {
     let mut stream = BufReader::new(listener.accept().await.unwrap().0);
     let mut head = String::new();

@@ -37,13 +37,13 @@ async fn a_cloud_seal_conforms_as_a_component() {
     conforms(&component, "azure-http", &grant, &seal, &Variables::new(), "-only=K");
 }
 
-/// Builds a seal as a native library, and runs the cases for seals on it.
+/// Builds a seal as a native library, and runs the seal conformance cases on it.
 fn conforms_as_library(label: &str, seal: &str, variables: &Variables, option: &str) {
     let library = native_library(&format!("seal-{label}"));
     conforms(&library, label, "trust = \"full\"", seal, variables, option);
 }
 
-/// Runs the cases for seals on a plugin. `plugin` is the rest of its stanza.
+/// Runs the seal conformance cases on a plugin. `plugin` is the rest of its stanza.
 fn conforms(
     file: &Path,
     label: &str,

@@ -78,8 +78,8 @@ impl Kms {
         format!("seal \"{}\" {{\n{}{settings}}}\n", self.label, self.settings)
     }
 
-    /// Changes the emulation of Azure. `PUT` sets its state, such as faults. `PATCH` changes the
-    /// newest version of the key.
+    /// Sends a control request to the Azure Key Vault emulator. `PUT` sets its state, such as
+    /// faults. `PATCH` changes the newest version of the key.
     pub(super) fn change(&self, method: &str, body: &Value) {
         let path = if method == "PUT" { "control".to_owned() } else { format!("keys/{AZURE_KEY}") };
         let body = body.to_string();

@@ -12,13 +12,13 @@ use super::{
     raft::RaftSettings,
 };
 
-/// Settings with which the nodes keep only a few log entries after a checkpoint. The nodes share
-/// one disk, and a slow checkpoint must not cause an election.
+/// Storage settings with which the nodes keep only a few Raft log entries after a checkpoint. The
+/// nodes share one disk, and a slow checkpoint must not cause an election.
 const STORAGE: &str = " trailing_logs = 10\n performance_multiplier = 5\n";
 /// Number of clients, each of which writes a secret of its own.
 const CLIENTS: usize = 16;
-/// Number of writes of each client, and the size of a value. A node makes a checkpoint after 64 MiB
-/// of log entries, and then deletes them.
+/// Number of writes of each client. A node makes a checkpoint after 64 MiB of log entries, and then
+/// deletes them.
 const WRITES: usize = 100;
 const VALUE_BYTES: usize = 50 << 10;
 

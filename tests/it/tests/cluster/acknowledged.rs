@@ -61,7 +61,7 @@ async fn check_seal(cluster: &Cluster) {
     assert!(cluster[sealed].root.seal_status().await.unwrap().sealed);
 }
 
-/// Makes another node active. Requests may arrive before that has happened.
+/// Asks the active node to step down. Does not wait until another node is active.
 async fn step_down(cluster: &Cluster) {
     cluster[0].root.write("sys/step-down", &json!({})).await.unwrap();
 }

@@ -32,7 +32,7 @@ pub(crate) enum Fault {
     IsolateStandby,
 }
 
-/// All faults of clusters on etcd and PostgreSQL.
+/// All faults that tests inject into clusters on etcd and PostgreSQL.
 pub(crate) const FAULTS: [Fault; 5] =
     [Fault::StepDown, Fault::Disconnect, Fault::StoreCrash, Fault::Kill, Fault::Pause];
 

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, fmt};
 /// A client's operation on a secret, recorded for the linearizability check.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
-    /// Number of the node that the client has asked.
+    /// Number of the cluster node to which the test client sent the operation.
     pub(crate) node: usize,
     /// Start of the operation, in nanoseconds since the start of the test. `end` has the same unit.
     pub(crate) begin: u64,
@@ -38,7 +38,7 @@ pub(crate) enum Outcome {
     Refused {
         value: u64,
     },
-    /// A write may have taken effect, or may still do so.
+    /// The outcome of a secret's write is unknown: it may have taken effect, or may still do so.
     UnknownWrite {
         value: u64,
     },

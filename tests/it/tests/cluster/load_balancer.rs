@@ -1,4 +1,4 @@
-//! Tests of a cluster behind `haproxy`, with two probes that are usual for Vault.
+//! Tests of a cluster behind `haproxy`, with two health checks that are usual for Vault.
 
 use std::{
     fs,
@@ -116,7 +116,8 @@ async fn check(mut cluster: Cluster) {
     using.await.unwrap();
 }
 
-/// Writes and reads a secret. A request that fails is sent once more, and must then succeed.
+/// Writes and reads a secret in a loop until the test stops it. A request that fails is sent once
+/// more, and must then succeed.
 async fn use_secret(client: Client, is_stopped: Arc<AtomicBool>, count: Arc<AtomicUsize>) {
     while !is_stopped.load(SeqCst) {
         let value = count.fetch_add(1, SeqCst);

@@ -78,7 +78,7 @@ fn snapshots(folder: &Path) -> Vec<String> {
     names
 }
 
-/// Renames a snapshot, so that it seems to be a minute older. Returns the new name.
+/// Renames a snapshot file, so that it seems to be a minute older. Returns the new name.
 fn make_older(folder: &Path, name: &str) -> String {
     let (prefix, rest) = name.rsplit_once('-').unwrap();
     let time: u64 = rest.strip_suffix(".snap").unwrap().parse().unwrap();

@@ -20,7 +20,7 @@ use super::nodes::Cluster;
 
 /// Number of concurrent test clients for each cluster node.
 const CLIENTS: usize = 3;
-/// Number of acknowledged writes after each fault.
+/// Number of acknowledged writes that the test waits for after each fault.
 const WRITES: usize = 100;
 /// Maximum wait until the test clients write successfully again. It allows for a failover and some
 /// retries.

@@ -12,7 +12,7 @@ use super::{
 
 /// Number of membership changes: each node is demoted, promoted and replaced.
 const CHANGES: usize = 3 * NODES;
-/// Time that a removed node has to answer a request.
+/// Time that the test gives a removed node to answer a request.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[tokio::test]

@@ -56,7 +56,8 @@ impl Cluster {
         Self::start_on(vec![Store::start(kind).await]).await
     }
 
-    /// Starts three nodes. The first store has the data, and the last one has the HA lock.
+    /// Starts a test cluster of three nodes on external stores. The first store has the data, and
+    /// the last one has the HA lock.
     pub(crate) async fn start_on(stores: Vec<Store>) -> Self {
         let names = ["storage", "ha_storage"];
         let stanzas = stores.iter().zip(names).map(|(store, name)| store.stanza(name));
@@ -210,7 +211,8 @@ impl Cluster {
         }
     }
 
-    /// Waits for a moment. Fails with this problem if too much time has passed since `start`.
+    /// Sleeps between two polls of the test cluster. Panics with `problem` if too much time has
+    /// passed since `start`.
     pub(crate) async fn pause(&self, start: Instant, problem: &str) {
         if start.elapsed() > TIMEOUT {
             let logs: Vec<String> = self.nodes.iter().map(|node| node.server.log_tail()).collect();

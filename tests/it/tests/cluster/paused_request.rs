@@ -23,7 +23,7 @@ use crate::support::TestServer;
 /// written.
 const AUDIT: &str =
     "audit \"file\" \"main\" {\n options { file_path = \"{folder}/audit.log\" }\n}\n";
-/// Time until a request has reached the audit device.
+/// Time that the test waits for a request to reach the audit device.
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 /// Pause between two attempts to read from the audit device's pipe.
 const READ_PERIOD: Duration = Duration::from_millis(10);

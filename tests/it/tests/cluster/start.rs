@@ -1,4 +1,4 @@
-//! Test of a server that starts before its store.
+//! Test of a server that starts before its storage server, etcd or PostgreSQL.
 
 use std::time::Duration;
 

@@ -49,8 +49,8 @@ impl Store {
         Self::start_members(kind, 1).await.remove(0)
     }
 
-    /// Creates an empty store with several members and starts them. Returns when all of them accept
-    /// connections. Only etcd can have more than one member.
+    /// Creates an empty etcd or PostgreSQL service and starts its members. Returns when all of them
+    /// accept connections. Only etcd can have more than one member.
     pub(crate) async fn start_members(kind: StoreKind, count: usize) -> Vec<Self> {
         let ports = |_| Ports { client: free_port().unwrap(), peer: free_port().unwrap() };
         let members: Vec<Ports> = (0..count).map(ports).collect();

@@ -75,7 +75,8 @@ async fn check(mut cluster: Cluster) {
     check_state(&cluster, new, &renewed, &revoked).await;
 }
 
-/// Checks that a node serves the data and tokens as the second active node has left them.
+/// Checks that a node serves the updated secret, accepts the renewed token and refuses the revoked
+/// one.
 async fn check_state(cluster: &Cluster, number: usize, renewed: &str, revoked: &str) {
     let node = &cluster[number];
     let found = node.root.read("kv/data/a").await.unwrap().unwrap();

@@ -24,7 +24,7 @@ const SECRETS: usize = 3;
 const CLIENTS: usize = 3;
 /// Pause of a client between two operations, so that the servers have time for other tests.
 const PAUSE: Duration = Duration::from_millis(10);
-/// Maximum time until the clients of a node have made progress.
+/// Maximum wait for a node's test clients to complete [`OPERATIONS`] more operations.
 const PROGRESS_MAX: Duration = Duration::from_secs(120);
 /// Number of successful operations through each node between two faults.
 const OPERATIONS: u64 = 40;
@@ -55,7 +55,8 @@ struct Shared {
 #[derive(Clone, Copy)]
 enum Action {
     Read,
-    /// Writes a value, if the newest version is still the one that the client has seen.
+    /// The client writes a value to a secret. If `cas` is set, it must be the secret's newest
+    /// version.
     Write {
         value: u64,
         cas: Option<u64>,
@@ -114,7 +115,7 @@ impl Workload {
         }
     }
 
-    /// Stops the clients. Checks that they have seen one consistent state, and that there were
+    /// Stops the test clients. Checks that they have seen one consistent state, and that there were
     /// enough operations.
     pub(crate) async fn finish(self) {
         self.shared.is_stopped.store(true, SeqCst);
@@ -208,7 +209,7 @@ fn outcome(action: Action, reply: &Result<Reply, Error>) -> Option<Outcome> {
     }
 }
 
-/// Reports whether there was no connection to the node.
+/// Reports whether a request was never sent, because the node refused the connection.
 fn is_unsent(reply: &Result<Reply, Error>) -> bool {
     matches!(reply, Err(Error::Transport { reason, .. }) if reason.contains("connection refused"))
 }

@@ -13,7 +13,7 @@ use crate::support::{FILE, TestServer};
 /// Default limit of the size of a request body, in bytes.
 const BODY_BYTES_MAX: usize = 32 << 20;
 
-/// A dev server that receives raw bytes.
+/// A development server to which tests send raw HTTP requests.
 struct Fixture {
     server: TestServer,
     token: String,

@@ -134,8 +134,8 @@ async fn damaged_entries_never_cause_wrong_responses() {
     assert_value(&root, "kv/damaged", "damaged").await;
 }
 
-/// Makes requests, whose responses must be correct or errors. Returns whether the server could be
-/// unsealed.
+/// Checks that a server with damaged data returns only correct responses or errors. Returns whether
+/// the server could be unsealed.
 async fn check_responses(server: &TestServer, user: &Client, keys: &InitResult) -> bool {
     let root = server.client(Some(&keys.root_token));
     if server.client(None).unseal(&keys.keys[0]).await.is_err() {

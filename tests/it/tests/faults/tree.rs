@@ -1,4 +1,4 @@
-//! Files of a store, and ways to damage them.
+//! Test helpers that find and damage the files of a storage.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ pub(super) enum Damage {
     Truncated,
     /// One bit in the middle of the storage file is changed.
     BitFlip,
-    /// The damaged storage file has other content.
+    /// The content of the storage file is replaced.
     Replaced,
 }
 
@@ -47,7 +47,7 @@ impl Damage {
     }
 }
 
-/// Returns the files of all entries, without those that the storage itself needs.
+/// Returns the files of all storage entries, without those that the storage itself needs.
 pub(super) fn entries(store: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     collect(store, &mut found);
@@ -56,7 +56,7 @@ pub(super) fn entries(store: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Returns the file of the only entry whose key ends with `name`.
+/// Returns the file of the only storage entry whose key ends with `name`.
 pub(super) fn entry(store: &Path, name: &str) -> PathBuf {
     let file = format!("_{name}");
     let mut all = entries(store);

@@ -10,7 +10,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use crate::support::TestServer;
 
-/// Host name in the certificates, besides their address.
+/// Host name in the test server's TLS certificates, besides the IP address.
 pub(crate) const NAME: &str = "vault.example.com";
 
 /// Writes a new certificate with this serial number and its key to `cert.pem` and `key.pem`.

@@ -1,4 +1,5 @@
-//! Tests of data and requests across restarts.
+//! Tests that data survives a server restart, and that running requests are answered before the
+//! server stops.
 
 use client::{ApiRequest, InitRequest};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Creates and builds the projects of plugins, and runs `strongroom plugin`.
+//! Test helpers that create and build plugin projects, and run `strongroom plugin`.
 
 use std::{
     fs,

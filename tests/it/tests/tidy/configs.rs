@@ -49,7 +49,8 @@ fn each_field_of_the_configuration_is_used() {
     assert_none(complaints);
 }
 
-/// Reports whether a text reads a field, as `.field` or in a pattern `Owner { field, … }`.
+/// Reports whether Rust source code reads a struct field, as `.field` or in a pattern `Owner {
+/// field, … }`.
 fn uses(text: &str, owner: &str, field: &str) -> bool {
     let is_word = |rest: &str| !rest.starts_with(|c: char| c.is_alphanumeric() || c == '_');
     let (access, opening) = (format!(".{field}"), format!("{owner} {{"));

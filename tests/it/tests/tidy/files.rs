@@ -1,4 +1,4 @@
-//! Rules for all source files.
+//! Tests that all source files follow the style rules, such as the line limit.
 
 use super::{File, assert_none, files};
 

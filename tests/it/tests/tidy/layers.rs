@@ -66,7 +66,7 @@ const LARGE: [(&str, &[&str]); 16] = [
 /// A dependency of a crate, except those of its tests.
 struct Dependency {
     crate_name: String,
-    /// Folder of the crate: `core`, `plugins` or `tests`.
+    /// Top-level folder of the crate: `core`, `plugins` or `tests`.
     folder: String,
     name: String,
     /// Whether the dependency is a crate of this repository.

@@ -1,4 +1,4 @@
-//! Tests of the timers.
+//! Tests of the lease timers.
 
 use std::sync::Arc;
 

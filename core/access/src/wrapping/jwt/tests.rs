@@ -1,4 +1,4 @@
-//! Tests of JWTs and of the public key.
+//! Tests of wrapping tokens in JWT format, and of their public key.
 
 use std::time::Duration;
 

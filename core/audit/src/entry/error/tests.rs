@@ -1,4 +1,4 @@
-//! Errors that repeat what the client sent.
+//! Tests of how audit entries record error messages that repeat the client's input.
 
 use crypto::{Hmac, Secret};
 use logical::{Namespace, Operation, Peer, Request};

@@ -1,4 +1,4 @@
-//! Tests of hidden parts of paths.
+//! Tests of the parts of request paths that audit entries hide.
 
 use super::{SensitivePart, split};
 

@@ -40,7 +40,7 @@ impl Intent {
     }
 }
 
-/// Removes the data of versions that the record of a secret no longer contains.
+/// Removes the data of versions that the metadata record of a KV secret no longer contains.
 pub(super) fn remove(view: &dyn View, path: &str, mut versions: Vec<u64>) -> Result<()> {
     let rest = versions.split_off(versions.len().min(REMOVED_MAX));
     versions.iter().try_for_each(|&number| view.delete(&version_key(path, number)))?;

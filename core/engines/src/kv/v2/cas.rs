@@ -1,4 +1,4 @@
-//! Check-and-set: writes that are valid for one version only.
+//! Check-and-set: KV version 2 writes that succeed only if the secret has the expected version.
 
 use logical::{Error, FieldType, Fields, Result};
 
@@ -26,7 +26,7 @@ pub(super) fn check<D>(expected: Option<i64>, config: &Config, record: &Record<D
     }
 }
 
-/// Checks the expected version of a write to `metadata/`.
+/// Checks the check-and-set parameter of a write to a secret's metadata.
 pub(super) fn check_metadata<D>(
     expected: Option<i64>,
     config: &Config,

@@ -1,4 +1,4 @@
-//! Settings of a mount. They are defaults for its secrets.
+//! Settings of a KV version 2 mount. They are defaults for its secrets.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub(super) struct Config {
     pub(super) max_versions: u32,
     /// Whether writes need the check-and-set parameter.
     pub(super) cas_required: bool,
-    /// Whether writes of metadata need the check-and-set parameter.
+    /// Whether writes of secret metadata need the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
     /// Time in seconds after which a secret version is deleted. 0 means that the secret decides; a
     /// negative number disables deletion for all secrets.

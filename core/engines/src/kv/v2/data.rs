@@ -79,7 +79,7 @@ fn write_response<D>(record: &Record<D>) -> Response {
     response(record.version(record.current))
 }
 
-/// Returns the secret of a write request.
+/// Returns the secret in the field `data` of a KV write request.
 fn request_secret(call: &Call<'_>, fields: &Fields) -> Result<Box<RawValue>> {
     match fields.map("data") {
         Some(data) => entry::raw("data", data),

@@ -14,7 +14,7 @@ const FIELDS: &[Field] = &[
     Field::new("limit", FieldType::Int, "Maximum number of names."),
 ];
 
-/// The paths of all secrets, including those that are not yet converted from version 1.
+/// Tree of the paths of all KV secrets, including those that are not yet converted from version 1.
 struct SecretTree<'a> {
     store: &'a Store,
     view: &'a dyn View,

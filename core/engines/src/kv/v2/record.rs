@@ -53,7 +53,8 @@ enum Origin {
     /// The secret's record has the format of KV version 2, or is new.
     #[default]
     Version2,
-    /// The entry has the format of KV version 1, from before the upgrade of the mount.
+    /// The secret's storage entry has the format of KV version 1, from before the upgrade of the
+    /// mount.
     Version1,
 }
 

@@ -43,7 +43,7 @@ pub(super) struct SecretVersion {
 }
 
 impl Store {
-    /// Loads the record of a secret.
+    /// Loads the stored record of a KV version 2 secret.
     pub(super) async fn load<D: DeserializeOwned>(
         &self,
         view: &dyn View,
@@ -162,7 +162,7 @@ impl Store {
     }
 }
 
-/// Reads the data of a version that is not the current one.
+/// Reads the data of a secret's version that is not the current one.
 async fn read_older(view: &dyn View, key: String) -> Result<Value> {
     match view.get(&key).await? {
         Some(value) => entry::decode(&key, &value),

@@ -1,4 +1,4 @@
-//! The steps of the model as numbered sentences.
+//! Prints the steps of the HA model as numbered sentences.
 
 use std::fmt;
 

@@ -19,7 +19,7 @@ pub(crate) struct Search {
 type VisitedStates = IndexMap<World, usize, BuildHasherDefault<FxHasher>>;
 
 impl Model {
-    /// Visits every state that the steps of the model can reach. Ends at the first wrong result.
+    /// Visits every state that the steps of the HA model can reach. Ends at the first wrong result.
     pub(crate) fn search(&self) -> Search {
         let mut found = VisitedStates::default();
         found.insert(World::default(), 0);

@@ -1,4 +1,4 @@
-//! The rules: which steps are possible in a state, and what they change.
+//! The rules of the HA model: which steps are possible in a state, and what they change.
 //!
 //! Two steps of a node are one step here if nothing that happens between them matters. For example,
 //! a lock counts from the start of the call, so a call that takes effect at once is the worst case.
@@ -41,7 +41,7 @@ struct Steps<'a> {
     found: Vec<(Step, World)>,
 }
 
-/// Steps that acquire the lock and make a node active.
+/// Steps of the HA model that acquire the lock and make a node active.
 impl Steps<'_> {
     fn tick(&mut self) {
         let now = self.world.now + 1;

@@ -1,4 +1,4 @@
-//! Tests of the decoding of packed lists.
+//! Tests of the decoding of the packed lists that native plugins return.
 
 use plugin_api::{Version, Write};
 

@@ -1,4 +1,4 @@
-//! Tests of the log lines about failed calls: their content and their number.
+//! Tests of the log lines about failed provider calls: their content and their number.
 
 use std::{
     io::Write,

@@ -1,4 +1,4 @@
-//! Tests of granted origins, and of the memory limit for bodies.
+//! Tests of the origins in a plugin's `http` grants, and of the memory limit for HTTP bodies.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Tests of wildcards, and of the priority of patterns.
+//! Tests of wildcards in policy path patterns, and of the priority of these patterns.
 
 use super::*;
 

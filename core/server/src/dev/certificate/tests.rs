@@ -1,4 +1,5 @@
-//! Tests of the host names in the certificate, and of the permissions of its key.
+//! Tests of the host names in the development server's certificate, and of its key file's
+//! permissions.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 

@@ -1,4 +1,4 @@
-//! Compares groups with the same batches, applied one after the other.
+//! Tests that a group commit has the same result as its batches applied one after the other.
 
 use std::{collections::BTreeMap, time::Instant};
 

@@ -1,4 +1,4 @@
-//! Tests of the journal with damage at every position.
+//! Tests of the file storage's journal with damage at every position.
 
 use std::{fs, path::Path};
 
@@ -23,7 +23,7 @@ fn create_journal(path: &Path, records: usize) -> Journal {
     journal
 }
 
-/// Returns the used part of the journal.
+/// Returns the first bytes of the journal file, which contain the test's records.
 fn start_of(path: &Path) -> Vec<u8> {
     let mut content = fs::read(path).unwrap();
     content.truncate(RECORDS_OFFSET + 4_096);

@@ -1,4 +1,4 @@
-//! Damaged files, full disks and failed syncs.
+//! Tests of the Raft log with damaged files, full disks and failed syncs.
 
 use std::{io, path::Path};
 

@@ -1,4 +1,4 @@
-//! The log in a folder of the file system, with its own thread.
+//! Tests of the Raft log with real files and its own writer thread.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Power failures after every operation of the disk.
+//! Tests of the Raft log with a power failure after every disk operation.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Power cuts after every write of the database.
+//! Tests of the Raft state database with a power cut after every write.
 //!
 //! A run records everything that reaches a simulated disk. Then the disk is rebuilt as a power cut
 //! could have left it, and opened again. `STRONGROOM_POWER_CUTS` sets the minimum number of cuts.
@@ -19,7 +19,8 @@ use crate::{
 const SECTOR: usize = 512;
 /// Number of checkpoints in one run of the power-failure test.
 const CHECKPOINTS: usize = 5;
-/// Minimum number of operations of a durable transaction: it writes and syncs pages and the header.
+/// Minimum number of disk operations of a durable database transaction: it writes and syncs pages
+/// and the header.
 const OPERATIONS_MIN: usize = 4;
 
 /// A disk in memory, which records all changes.
@@ -118,7 +119,7 @@ fn cut(start: &[u8], operations: &[Operation], random: &mut Random) -> Vec<u8> {
     data
 }
 
-/// A recorded run of the state machine, in which the test simulates power cuts.
+/// A recorded run of the Raft state machine, in which the test simulates power cuts.
 struct Run {
     start: Vec<u8>,
     disk: Disk,
@@ -171,7 +172,8 @@ impl Run {
         self.open(&disk, durable).map_err(|error| format!("cuts at {operations}, {again}: {error}"))
     }
 
-    /// Opens the state database, and compares its content with the history.
+    /// Opens the Raft state database, and checks that it has the content recorded for its last
+    /// applied index.
     fn open(&self, disk: &Disk, durable: u64) -> Result<(), String> {
         let state = State::with_backend(disk.clone(), 64 << 10);
         let view = state.map_err(|error| error.to_string())?.view().unwrap();

@@ -15,7 +15,7 @@ use plugin_api::Write;
 use super::{State, entry};
 use crate::{command::Change, machine::StateMachine};
 
-/// Number of entries in the state database.
+/// Number of entries in the Raft state database of the speed test.
 const ENTRIES: usize = 200_000;
 const VALUE_BYTES: usize = 1_200;
 /// Number of Raft log entries that are applied at once.

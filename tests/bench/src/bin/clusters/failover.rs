@@ -18,7 +18,7 @@ use crate::{
 /// Minimum interval between two writes of the client that waits for a new active node.
 const INTERVAL: Duration = Duration::from_millis(10);
 
-/// A fault of the active node.
+/// A fault that the failover benchmark causes on the active node.
 #[derive(Clone, Copy)]
 pub(crate) enum Fault {
     /// The active node's process is killed.
@@ -38,9 +38,9 @@ impl Fault {
         }
     }
 
-    /// Returns the pause before the fault. After a step-down, a node does not become active for 10
-    /// seconds. So one of three nodes can always become active if two step-downs are more than 5
-    /// seconds apart.
+    /// Returns the failover benchmark's pause before it causes this fault. After a step-down, a
+    /// node does not become active for 10 seconds. So one of three nodes can always become active
+    /// if two step-downs are more than 5 seconds apart.
     fn pause(self) -> Duration {
         Duration::from_secs(if matches!(self, Self::StepDown) { 6 } else { 1 })
     }

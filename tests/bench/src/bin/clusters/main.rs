@@ -35,14 +35,15 @@ struct Plan {
     duration: Duration,
     /// Number of measured failovers for each kind of fault.
     runs: usize,
-    /// Number of entries in the test with many entries. 0 omits this test.
+    /// Number of storage entries in the benchmark of a node with many entries. 0 omits this
+    /// benchmark.
     entries: usize,
     /// The benchmark parts to measure, separated by commas; `None` for all.
     parts: Option<String>,
 }
 
 impl Plan {
-    /// Reports whether a benchmark part is measured.
+    /// Reports whether the named part of the benchmark is selected to run.
     fn includes(&self, part: &str) -> bool {
         self.parts.as_deref().is_none_or(|parts| contains(parts, part))
     }

@@ -1,4 +1,4 @@
-//! The table of results. Each row is printed as soon as it is measured.
+//! The result table of the cluster benchmark. Each row is printed as soon as it is measured.
 
 use std::io::{self, Write};
 

@@ -10,7 +10,8 @@ use crate::{
     table::{print_event, print_load},
 };
 
-/// Measures a cluster with the storage `name`. Without a store, this is `raft`.
+/// Benchmarks a cluster of three nodes with the storage `name`. If `store` is `None`, the nodes use
+/// `raft`.
 pub(crate) async fn run(plan: &Plan, name: &str, store: Option<StoreKind>) -> Result<()> {
     // The nodes end before their store, because locals are dropped in reverse order.
     let store = match store {

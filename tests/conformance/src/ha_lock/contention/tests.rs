@@ -1,4 +1,4 @@
-//! Tests of the check for overlapping periods.
+//! Tests of the check that no two nodes hold the HA lock at the same time.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! `F10` and `F11`: writes whose answers are lost, and writes that arrive late.
+//! Conformance cases `F10` and `F11`: storage writes whose answers are lost, and writes that arrive
+//! late.
 
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use crate::{
 const HELD_BYTES_MAX: usize = 16;
 /// Maximum time until a storage write becomes visible while the test holds back its response.
 const VISIBLE_MAX: Duration = Duration::from_secs(1);
-/// Deadline of a write whose answer never arrives.
+/// Timeout of a storage write whose answer the test withholds.
 const DEADLINE: Duration = Duration::from_millis(500);
 /// Time that a test waits for a sent message to reach the proxy, or for a repeated write to take
 /// effect.
@@ -53,8 +54,8 @@ async fn lost_answers(cx: &Context<'_>) -> Verdict {
     if lost == 0 { skip("no answer could be lost") } else { Ok(()) }
 }
 
-/// Loses the answer of a write, and replaces the value before the storage notices. Returns `false`
-/// if the write did not happen while its answer was held back.
+/// Makes the proxy lose the answer to a storage write, and replaces the value before the storage
+/// notices. Returns `false` if the write did not happen while its answer was held back.
 async fn lose_answer(
     cx: &Context<'_>,
     ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,

@@ -1,4 +1,4 @@
-//! Tests of the check with known histories.
+//! Tests of the linearizability check with known histories.
 
 use super::{Call, Event, check};
 

@@ -1,4 +1,4 @@
-//! Tests of the keys of a secret at several depths.
+//! Tests of the KV `subkeys` response at several depths.
 
 use serde_json::{Value, json};
 

@@ -130,7 +130,8 @@ impl Storage for Misbehaving {
     }
 }
 
-/// A seal with a key that is public. It encrypts with SHA-256 as a key stream and adds a tag.
+/// An insecure test seal whose key is not secret. It encrypts with SHA-256 as a key stream and adds
+/// a tag.
 struct Toy;
 
 const KEY_ID: &str = "toy-1";
