@@ -64,6 +64,11 @@ impl Session {
         self.client = self.client.with_token(token);
     }
 
+    /// Turns off response wrapping, for a command that must read the responses itself.
+    pub(crate) fn without_wrapping(self) -> Self {
+        Self { client: self.client.with_wrap_ttl(""), ..self }
+    }
+
     /// Sends or prints a request. Returns responses with any status.
     pub(crate) fn send(&self, request: &ApiRequest) -> Outcome<Result<Reply, client::Error>> {
         match self.mode {

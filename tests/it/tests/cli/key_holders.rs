@@ -89,6 +89,20 @@ async fn key_holders_create_new_keys_and_a_root_token() {
     assert!(found.contains("[root]"), "{found}");
 }
 
+#[tokio::test]
+async fn new_keys_are_printed_although_responses_are_to_be_wrapped() {
+    let server = TestServer::with_config(INMEM).await;
+    let (old_keys, root) = initialize(&server);
+    let begun = root.output("operator rekey -init -key-shares=2 -key-threshold=2");
+    let rekey = "STRONGROOM_WRAP_TTL=1m operator rekey";
+    let last = enter(&root, rekey, &value(&begun, "Nonce "), &old_keys);
+    let keys = ["Key 1: ", "Key 2: "].map(|name| value(&last, name));
+
+    let begun = root.output("operator generate-root -init -wrap-ttl=1m");
+    let last = enter(&root, "operator generate-root -wrap-ttl=1m", &value(&begun, "Nonce "), &keys);
+    assert!(!value(&last, "Encoded Token ").is_empty());
+}
+
 /// Runs `gpg` with its keys in a folder, and with a file as input. Returns its output.
 fn gpg(home: &Path, arguments: &[&str]) -> Vec<u8> {
     let output = Command::new("gpg")

@@ -77,7 +77,7 @@ fn generate_root(args: &Args) -> Outcome {
         out::value(&crypto::random::base62(OTP_LENGTH));
         return Ok(());
     }
-    let session = Session::open(args)?;
+    let session = Session::open(args)?.without_wrapping();
     let folder = match session.client().settings().token {
         Some(_) => "sys/generate-root-token",
         None => "sys/generate-root",

@@ -97,7 +97,7 @@ pub(super) const ROTATE_KEYS: Command = Command {
 
 fn rekey(args: &Args) -> Outcome {
     let flags = &args.flags;
-    let session = Session::open(args)?;
+    let session = Session::open(args)?.without_wrapping();
     let folder = folder(args, &session)?;
     if flags.is("backup-retrieve") || flags.is("backup-delete") {
         return backup(args, &session, folder);

@@ -78,8 +78,9 @@ fn path(args: &Args) -> String {
 }
 
 fn list(args: &Args) -> Outcome {
-    let reply =
-        Session::open(args)?.request("Error listing the seals", &ApiRequest::get("sys/seals"))?;
+    let reply = Session::open(args)?
+        .without_wrapping()
+        .request("Error listing the seals", &ApiRequest::get("sys/seals"))?;
     if args.format != Format::Table {
         return show::reply(args, &reply);
     }
