@@ -34,8 +34,8 @@ enum Cacheable {
     /// The policies that the transaction reads may be cached, because it has accessed only the
     /// caller's token so far.
     Yes,
-    /// Policies must not be cached. The transaction may have read a policy before another request
-    /// changed it.
+    /// The policies that this transaction reads must not be cached, because another request may
+    /// have changed them since.
     No,
 }
 

@@ -195,7 +195,7 @@ fn body_data(
     reservation.grow(body.len() as u64)?;
     match std::str::from_utf8(body) {
         Ok(form) => Ok(Query::parse(Some(form))?.into_fields()),
-        Err(_) => Err(Error::invalid("the form is not UTF-8")),
+        Err(_) => Err(Error::invalid("the form data in the request body is not valid UTF-8")),
     }
 }
 

@@ -20,7 +20,10 @@ impl Query {
             .map(|(name, value)| (name.into_owned(), value.into_owned()))
             .collect();
         if pairs.len() > PARAMETERS_MAX {
-            return Err(Error::invalid(format!("more than {PARAMETERS_MAX} parameters")));
+            return Err(Error::invalid(format!(
+                "the query string or form data of the request \
+                has more than {PARAMETERS_MAX} parameters"
+            )));
         }
         Ok(Self(pairs))
     }

@@ -26,7 +26,7 @@ pub(crate) fn to_active_node(
              too; set api_addr on each node to an address of this node alone, not to that of a load \
              balancer"
         );
-        return Err(Error::unavailable(text, "the redirect to the active node leads back here"));
+        return Err(Error::unavailable(text, "the active node's api_addr leads to a standby node"));
     }
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     Ok(HttpResponse::redirect(&format!("{address}{path}"), false))

@@ -92,7 +92,7 @@ async fn reload_on_change(tls: Option<Arc<Tls>>) {
     }
 }
 
-/// The task that accepts the connections of a listener.
+/// State of the loop that accepts a listener's connections until the server stops.
 struct Acceptor {
     socket: Socket,
     tls: Option<Arc<Tls>>,

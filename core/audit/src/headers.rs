@@ -68,7 +68,7 @@ impl Broker {
 pub(crate) async fn read(view: &dyn View) -> Result<Headers> {
     match view.get(KEY).await? {
         Some(value) => serde_json::from_slice(&value)
-            .map_err(|cause| Error::internal(format!("corrupt entry {KEY}: {cause}"))),
+            .map_err(|cause| Error::internal(format!("corrupt audit header list {KEY}: {cause}"))),
         None => Ok(Headers::new()),
     }
 }

@@ -43,8 +43,11 @@ impl Broker {
         for uuid in &stored.keys {
             let key = format!("{RECORDS}{uuid}");
             let Some(value) = view.get(&key).await? else { continue };
-            let record: DeviceRecord = serde_json::from_slice(&value)
-                .map_err(|cause| Error::internal(format!("corrupt audit record {key}: {cause}")))?;
+            let record: DeviceRecord = serde_json::from_slice(&value).map_err(|cause| {
+                Error::internal(format!(
+                    "the stored audit device configuration {key} is corrupt: {cause}"
+                ))
+            })?;
             if !devices.iter().any(|opened: &Arc<OpenDevice>| opened.record.path == record.path) {
                 devices.push(open(view, record, Some(&self.restrictions)).await?);
             }
@@ -190,7 +193,7 @@ async fn salt(view: &dyn View, uuid: &str) -> Result<String> {
     let key = salt_key(uuid);
     if let Some(salt) = view.get(&key).await? {
         return String::from_utf8(salt.into())
-            .map_err(|_| Error::internal(format!("corrupt entry {key}")));
+            .map_err(|_| Error::internal(format!("corrupt audit device salt {key}")));
     }
     let salt = crypto::random::uuid();
     view.put(&key, Bytes::from(salt.clone()))?;

@@ -180,7 +180,7 @@ async fn read(store: &Store, keyring: &Keyring, key: &str) -> Result<Vec<Write>>
 }
 
 async fn read_entry(store: &Store, keyring: &Keyring, key: &str) -> Result<Bytes> {
-    let missing = Error::corrupt(key, Corruption::Content("a part of the record is missing"));
+    let missing = Error::corrupt(key, Corruption::Content("part of a journal record is missing"));
     let stored = store.get(key).await?.ok_or(missing)?;
     keyring.decrypt(key, &stored.value)
 }

@@ -122,7 +122,7 @@ fn identity(settings: &ClientSettings) -> Result<Option<Identity>> {
     text.extend(pem(key)?);
     let identity = Identity::from_pem(&text).map_err(|_| {
         let (cert, key) = (cert.display(), key.display());
-        Error::Settings(format!("{cert} and {key} are not a certificate and its key in PEM"))
+        Error::Settings(format!("{cert} and {key} are not a client certificate and its key in PEM"))
     })?;
     Ok(Some(identity))
 }

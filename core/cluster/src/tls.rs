@@ -62,7 +62,13 @@ impl NodeKey {
         let private = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(pkcs8.expose().clone()));
         let private = provider.key_provider.load_private_key(private)?;
         let public = private.public_key().map(|key| key.to_vec());
-        let public = public.ok_or_else(|| TlsError::General("no public key".to_owned()))?;
+        let public = public.ok_or_else(|| {
+            TlsError::General(
+                "cannot derive the public \
+            key from the private key"
+                    .to_owned(),
+            )
+        })?;
         let fingerprint = fingerprint(&public);
         let pair = Arc::new(CertifiedKey::new(vec![CertificateDer::from(public)], private));
         Ok(Self {

@@ -29,7 +29,7 @@ impl PgpKey {
     /// Parses the base64 text of a public key, without armor. Fails if no subkey can encrypt.
     pub fn parse(text: &str) -> Result<Self> {
         if text.starts_with("keybase:") {
-            return Err(Error::PgpKey("names of Keybase are not supported; send the key itself"));
+            return Err(Error::PgpKey("Keybase user names are not supported; send the PGP key"));
         }
         let key = STANDARD.decode(text).map_err(|_| Error::PgpKey("illegal base64 data"))?;
         if key.len() > PGP_KEY_BYTES_MAX {

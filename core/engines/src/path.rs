@@ -11,8 +11,8 @@ pub(crate) fn writable(path: &str) -> Result<&str> {
     secret(path)?.ok_or_else(|| Error::invalid("cannot write to a path ending in '/'"))
 }
 
-/// Checks the path of a secret. Returns `None` for a path that ends with a slash, where no secret
-/// can be.
+/// Checks the path of a secret. Returns `None` if it is empty or ends with a slash, because such a
+/// path names a folder.
 pub(crate) fn secret(path: &str) -> Result<Option<&str>> {
     if path.is_empty() || path.ends_with('/') {
         return Ok(None);

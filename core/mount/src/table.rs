@@ -198,5 +198,5 @@ async fn read_generation(view: &dyn View) -> Result<u64> {
     std::str::from_utf8(&value)
         .ok()
         .and_then(|text| text.parse().ok())
-        .ok_or_else(|| Error::internal(format!("corrupt entry {GENERATION}")))
+        .ok_or_else(|| Error::internal(format!("corrupt mount table counter {GENERATION}")))
 }

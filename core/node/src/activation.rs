@@ -142,8 +142,8 @@ impl Node {
             unsealed.release_lock().await;
             tracing::warn!(
                 %error,
-                "the storage contains data with other keys, so this node is sealed; unseal it with \
-                 the keys of the restored snapshot"
+                "the keys of this node cannot decrypt the storage, so the node is sealed; unseal \
+                 it with the keys of the restored snapshot"
             );
             self.start_auto_unseal();
         }

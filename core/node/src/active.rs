@@ -244,7 +244,7 @@ pub(crate) async fn stored_cluster(
 
 fn parse_cluster(value: &[u8], settings: &NodeSettings) -> Result<Cluster> {
     let record: ClusterRecord = serde_json::from_slice(value)
-        .map_err(|cause| Error::internal(format!("the entry {CLUSTER} is corrupt: {cause}")))?;
+        .map_err(|cause| Error::internal(format!("storage entry {CLUSTER} is corrupt: {cause}")))?;
     let name = settings.cluster_name.clone().unwrap_or(record.name);
     Ok(Cluster { name, id: record.id })
 }

@@ -44,7 +44,7 @@ impl Cleanup {
         let Some(marker) = storage.get(op(), MARKER).await? else { return Ok(None) };
         let (_id, before): (String, BTreeSet<String>) = serde_json::from_slice(&marker.value)
             .map_err(|_| {
-                Error::new(ErrorKind::Corrupt, format!("the entry {MARKER} is corrupt"))
+                Error::new(ErrorKind::Corrupt, format!("initialization marker {MARKER} is corrupt"))
             })?;
         Ok(Some(Self { before, records: vec![Write::Put(MARKER.to_owned(), marker.value)] }))
     }

@@ -42,7 +42,7 @@ impl Node {
         Box::pin(async move {
             let Some(secret) = self.stored_cluster_secret().await? else { return Ok(None) };
             let secret = <[u8; 32]>::try_from(secret.expose().as_slice())
-                .map_err(|_| Error::internal("the secret of the cluster port is corrupt"))?;
+                .map_err(|_| Error::internal("the stored cluster port secret is corrupt"))?;
             ClusterSecret::new(&Secret::new(secret)).map(Some).map_err(Error::internal)
         })
     }

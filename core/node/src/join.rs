@@ -201,7 +201,7 @@ impl Node {
             "answer": secret.answer(&this, *candidate),
         });
         self.send_to_member(contact.as_ref(), node, ANSWER, answer).await?;
-        tracing::info!(node, "the cluster has accepted this node and sends its data");
+        tracing::info!(node, "the cluster has accepted this node and replicates data to it");
         Ok(JoinOutcome::Accepted)
     }
 
@@ -223,7 +223,7 @@ impl Node {
         let _transition = self.transition.lock().await;
         let clustered = self.clustered()?;
         if clustered.membership() != Membership::None {
-            return Err(Error::invalid("this node was initialized in the meantime"));
+            return Err(Error::invalid("cannot join: this node was initialized in the meantime"));
         }
         let kek = self.joining.combined_key();
         let secret = match self.protection.unwrap(kek.as_ref(), &wrapped).await {

@@ -120,7 +120,7 @@ impl Node {
         match stored.map_err(translate)? {
             None => Ok(None),
             Some(value) => serde_json::from_slice(&value).map(Some).map_err(|cause| {
-                Error::internal(format!("the entry {LEADER} is corrupt: {cause}"))
+                Error::internal(format!("the active node record {LEADER} is corrupt: {cause}"))
             }),
         }
     }

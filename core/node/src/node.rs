@@ -351,7 +351,7 @@ async fn stored_state(
     Ok((State::Uninitialized, cleanup))
 }
 
-/// Reports whether this node is a member of a cluster that other nodes have created. If an
+/// Reports whether this node is or was a member of a cluster that other nodes have created. If an
 /// initialization was interrupted, the node is the only member, and must be initialized again.
 async fn awaits_data(storage: &dyn Storage) -> plugin_api::Result<bool> {
     let Some(clustered) = storage.clustered() else { return Ok(false) };

@@ -73,7 +73,7 @@ async fn run_with_retries<'r>(
     let why = format!(
         "the request conflicted with concurrent requests {ATTEMPTS_MAX} times; retry the request"
     );
-    Err(Error::unavailable(why, "too many conflicts"))
+    Err(Error::unavailable(why, "too many storage transaction conflicts"))
 }
 
 /// Runs a request until its commit has no conflict. Returns a conflict if all attempts had one.

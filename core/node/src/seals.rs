@@ -69,8 +69,8 @@ impl Node {
             tracing::warn!(
                 %seal,
                 %error,
-                "cannot update the record of this seal, retrying in {} s; keep the previous keys of \
-                 its KMS until then, because the record may still need them",
+                "cannot update the stored key that this seal encrypts, retrying in {} s; keep the \
+                 previous keys of its KMS until then, because unsealing may still need them",
                 RETRY.as_secs()
             );
         }

@@ -73,7 +73,7 @@ impl Node {
         })
         .await?;
         if !has_keyring {
-            return Err(Error::invalid("the snapshot contains no data of a server"));
+            return Err(Error::invalid("cannot restore a snapshot that contains no keyring"));
         }
         if force {
             return Ok(());
@@ -156,7 +156,7 @@ struct ArchiveEntries {
 impl EntryStream for ArchiveEntries {
     async fn next(&mut self) -> plugin_api::Result<Batch> {
         let ended =
-            || Err(plugin_api::Error::new(ErrorKind::Internal, "the archive has no more entries"));
+            || Err(plugin_api::Error::new(ErrorKind::Internal, "snapshot reading ended too early"));
         self.batches.recv().await.unwrap_or_else(ended)
     }
 }

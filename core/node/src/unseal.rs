@@ -81,8 +81,8 @@ impl Node {
                 Err(Error::invalid("migrate option passed, but seal migration is not possible"))
             }
             (false, true) if seal.is_none() => Err(Error::invalid(
-                "the configuration has a new seal: use the migrate option to replace the present \
-                 one, or add its stanza to the configuration to keep it",
+                "the configuration has a new seal: use the migrate option to replace the current \
+                 seal, or add the stanza of the current seal to the configuration to keep it",
             )),
             (_, _) => Ok(()),
         }

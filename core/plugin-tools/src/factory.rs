@@ -124,7 +124,7 @@ impl Factory {
 
 fn required<T: ?Sized>(what: &str, part: Option<Arc<T>>) -> Result<Arc<T>> {
     part.ok_or_else(|| {
-        Error::new(ErrorKind::Internal, format!("the provider opened without a {what}"))
+        Error::new(ErrorKind::Internal, format!("the plugin started but provides no {what}"))
     })
 }
 

@@ -99,7 +99,7 @@ impl PluginFile {
         let manifest = self.manifest()?;
         let kind =
             manifest.kinds.iter().find_map(|word| ProviderKind::from_word(word)).ok_or_else(
-                || Error::new(format!("{}: the manifest names no kind", self.path.display())),
+                || Error::new(format!("{}: no plugin kind in the manifest", self.path.display())),
             )?;
         Ok(PluginSpec {
             kind,

@@ -97,7 +97,7 @@ impl BlobInfo {
 
     /// Parses a seal-wrapped secret. `key` is its storage key or name, for errors.
     pub fn decode_stored(key: &str, stored: &[u8]) -> Result<Self> {
-        Self::decode(stored).map_err(|_| Error::corrupt(key, "not a wrapped secret"))
+        Self::decode(stored).map_err(|_| Error::corrupt(key, "invalid format for a wrapped secret"))
     }
 
     /// Returns the version of the key that wrapped the secret. Empty if the blob does not contain

@@ -76,7 +76,8 @@ impl SealConfig {
     }
 
     fn parse(key: &str, stored: &[u8]) -> Result<Self> {
-        serde_json::from_slice(stored).map_err(|_| Error::corrupt(key, "not a seal configuration"))
+        serde_json::from_slice(stored)
+            .map_err(|_| Error::corrupt(key, "it is not valid JSON with the settings of a seal"))
     }
 
     /// Returns this recovery key configuration with an HMAC that verifies the combined recovery
@@ -95,14 +96,14 @@ impl SealConfig {
     /// Checks the numbers of key shares. `key` is the storage key, for the error.
     pub(crate) fn check(&self, key: &str) -> Result<()> {
         if self.threshold == 0 || self.threshold > self.shares || self.shares > 255 {
-            return Err(Error::corrupt(key, "impossible numbers of shares"));
+            return Err(Error::corrupt(key, "invalid key share count or threshold"));
         }
         Ok(())
     }
 
     pub(crate) fn encode(&self, key: &str) -> Result<Bytes> {
         let json = serde_json::to_vec(self);
-        json.map(Bytes::from).map_err(|_| Error::corrupt(key, "it cannot be encoded"))
+        json.map(Bytes::from).map_err(|_| Error::corrupt(key, "cannot serialize the seal settings"))
     }
 }
 

@@ -42,7 +42,7 @@ pub async fn open_envelope(
     blob: &BlobInfo,
     aad: &[u8],
 ) -> Result<(Secret<Vec<u8>>, Secret<Vec<u8>>)> {
-    let malformed = || Error::new(ErrorKind::Corrupt, "the wrapped secret is malformed");
+    let malformed = || Error::new(ErrorKind::Corrupt, "the seal's ciphertext is malformed");
     let wrapped = Blob {
         ciphertext: blob.wrapped_key().ok_or_else(malformed)?.to_vec(),
         iv: Vec::new(),

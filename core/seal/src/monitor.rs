@@ -27,8 +27,8 @@ mod tests;
 /// small requests per second are far below the limits of every KMS. A short pause lets the server
 /// unseal itself as soon as the KMS answers.
 const POLL_PERIOD: Duration = Duration::from_millis(100);
-/// Time limit of a status call to a provider that was unreachable. A new connection is faster than
-/// an old one that waits for lost packets.
+/// Time limit of a status call to a seal that was unreachable. It is short, because a new
+/// connection is faster than an old one that waits for lost packets.
 const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time between the end of a seal provider's outage and its next health check.

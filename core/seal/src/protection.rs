@@ -31,9 +31,9 @@ mod open;
 
 /// The seals of a store. Each of them protects the same root key, so any one of them unseals.
 ///
-/// The **main seal** is the one whose records Vault knows. Its unseal keys or recovery keys
-/// authorize operations. [`load`](Self::load) reads the stored records. Call it at start, and before
-/// keys are entered.
+/// The **main seal** is the one that is stored in the entries and the format of Vault. Its unseal
+/// keys or recovery keys authorize operations. [`load`](Self::load) reads the stored records. Call
+/// it at start, and before keys are entered.
 pub struct Protection {
     state: Arc<Mutex<State>>,
     /// Signals a change of the seals to the task that calls [`maintain`](Self::maintain).

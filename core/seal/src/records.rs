@@ -106,7 +106,7 @@ impl Records {
         let recovery_config = get(RECOVERY_CONFIG).await?;
         if let Some(others) = get(OTHERS).await? {
             records.others = serde_json::from_slice(&others)
-                .map_err(|_| Error::corrupt(OTHERS, "not a list of seals"))?;
+                .map_err(|_| Error::corrupt(OTHERS, "it is not a valid JSON list of seals"))?;
         }
         if records.main.is_shamir() {
             records.read_split(storage)?;
@@ -141,7 +141,7 @@ impl Records {
         let recovery = self.recovery.as_ref();
         let recovery_config = recovery.map(|it| it.config.encode(RECOVERY_CONFIG)).transpose()?;
         let others = serde_json::to_vec(&self.others)
-            .map_err(|_| Error::corrupt(OTHERS, "it cannot be encoded"))?;
+            .map_err(|_| Error::corrupt(OTHERS, "cannot encode the list of seals as JSON"))?;
         Ok([
             (ROOT_KEY, Some(self.main.root_key.clone())),
             (CONFIG, Some(self.main.config.encode(CONFIG)?)),

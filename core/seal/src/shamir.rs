@@ -29,6 +29,6 @@ pub(crate) fn wrap(kek: &Secret<Vec<u8>>, secret: &Secret<Vec<u8>>) -> Result<Bl
 /// Decrypts a secret with the combined unseal key. `key` is its storage key, for errors.
 pub(crate) fn unwrap(kek: &Secret<Vec<u8>>, key: &str, wrapped: &[u8]) -> Result<Secret<Vec<u8>>> {
     let blob = BlobInfo::decode_stored(key, wrapped)?;
-    blob.nonce_and_ciphertext().ok_or_else(|| Error::corrupt(key, "it has no nonce"))?;
+    blob.nonce_and_ciphertext().ok_or_else(|| Error::corrupt(key, "ciphertext has no nonce"))?;
     blob.open(kek).ok_or(Error::InvalidKey)
 }

@@ -127,7 +127,7 @@ impl Seal for StaticKey {
                 <&[u8; NONCE_BYTES]>::try_from(iv).ok().map(|iv| (iv, blob.ciphertext.as_slice()))
             }
         }
-        .ok_or_else(|| Error::new(ErrorKind::Corrupt, "the wrapped secret has no nonce"))?;
+        .ok_or_else(|| Error::new(ErrorKind::Corrupt, "the seal's ciphertext has no nonce"))?;
         self.candidates(&blob.key_id)
             .into_iter()
             .find_map(|key| key.aead.open_secret(*nonce, aad, ciphertext).ok())

@@ -24,7 +24,7 @@ pub(crate) fn encode(root_key: &RootKey) -> Secret<Vec<u8>> {
 
 /// Decodes an unwrapped root key. `key` is its storage key, for errors.
 pub(crate) fn decode(key: &str, plaintext: &Secret<Vec<u8>>) -> Result<RootKey> {
-    let malformed = || Error::corrupt(key, "not a stored root key");
+    let malformed = || Error::corrupt(key, "its decrypted value is not a valid root key");
     let texts: Vec<&str> = serde_json::from_slice(plaintext.expose()).map_err(|_| malformed())?;
     let [text] = texts.as_slice() else { return Err(malformed()) };
     let bytes = STANDARD.decode(text).map_err(|_| malformed())?;

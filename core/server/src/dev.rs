@@ -73,9 +73,9 @@ fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<Loade
         .prefix("dev-")
         .suffix(".json")
         .tempfile()
-        .map_err(|error| Error::new(format!("cannot create a temporary file: {error}")))?;
+        .map_err(|error| Error::new(format!("cannot create temporary config file: {error}")))?;
     file.write_all(text.to_string().as_bytes())
-        .map_err(|error| Error::new(format!("cannot write a temporary file: {error}")))?;
+        .map_err(|error| Error::new(format!("cannot write a temporary config file: {error}")))?;
     let env = |name: &str| std::env::var(name).ok();
     Config::load(&[file.path().to_owned()], &env).map_err(|error| match error {
         // The operator does not know the temporary file, and only the address comes from the

@@ -88,7 +88,7 @@ impl ClusterContact for Contact {
             JoinAddress::Api(url) => Ok(vec![url.clone()]),
             JoinAddress::Host { name, scheme, port } => {
                 let found = lookup_host((name.as_str(), *port)).await.map_err(|error| {
-                    Error::new(Code::Upstream, format!("cannot resolve {name}: {error}"))
+                    Error::new(Code::Upstream, format!("cannot resolve the host {name}: {error}"))
                 })?;
                 Ok(found.map(|address| format!("{scheme}://{address}")).collect())
             }
@@ -110,7 +110,7 @@ fn read(pem: &Pem) -> Result<String> {
     match pem {
         Pem::Text(text) => Ok(text.clone()),
         Pem::File(path) => fs::read_to_string(path).map_err(|error| {
-            Error::new(Code::Internal, format!("cannot read {}: {error}", path.display()))
+            Error::new(Code::Internal, format!("cannot read TLS file {}: {error}", path.display()))
         }),
     }
 }

@@ -74,7 +74,7 @@ pub fn read(
         let StoredEntry { key, value } = read_entry(&mut state)?;
         check_key(&key).map_err(|error| Error::Invalid(error.to_string()))?;
         if key <= last {
-            return Err(Error::invalid("its entries are not in the order of their keys"));
+            return Err(Error::invalid("its storage entries are not in key order"));
         }
         last.clone_from(&key);
         take(key, value)?;
@@ -86,7 +86,7 @@ pub fn read(
     let sealed = match tar::next_file(&mut input)? {
         None => Vec::new(),
         Some((name, size)) if name == SEALED_CHECKSUMS => read_content(&mut input, size)?,
-        Some((name, _)) => return Err(Error::Invalid(format!("it contains the file {name:?}"))),
+        Some((name, _)) => return Err(Error::Invalid(format!("unexpected file {name:?}"))),
     };
     // The decompressor finds a missing end only if everything is read.
     skip(&mut input, SMALL_BYTES_MAX)?;
@@ -120,7 +120,7 @@ impl<R: Read> Read for HashingReader<R> {
 fn read_header(input: &mut impl Read, name: &str) -> Result<u64> {
     match tar::next_file(input)? {
         Some((found, size)) if found == name => Ok(size),
-        _ => Err(Error::Invalid(format!("the file {name} is missing in it"))),
+        _ => Err(Error::Invalid(format!("the file {name} is missing in the archive"))),
     }
 }
 
@@ -132,7 +132,7 @@ fn read_small_file(input: &mut impl Read, name: &str) -> Result<Vec<u8>> {
 /// Reads the content of a small file in the snapshot archive.
 fn read_content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     if size > SMALL_BYTES_MAX {
-        return Err(Error::invalid("it contains a file that is too large"));
+        return Err(Error::invalid("a metadata or checksum file in the archive is too large"));
     }
     let content = read_bytes(input, size)?;
     skip(input, tar::padding(size))?;
@@ -142,11 +142,11 @@ fn read_content(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
 fn read_entry(input: &mut impl Read) -> Result<StoredEntry> {
     let size = read_varint(input)?;
     if size > ENTRY_BYTES_MAX {
-        return Err(Error::invalid("it contains an entry that is too large"));
+        return Err(Error::invalid("a storage entry in the archive is too large"));
     }
     let message = read_bytes(input, size)?;
     StoredEntry::decode(Bytes::from(message))
-        .map_err(|error| Error::Invalid(format!("an entry is malformed: {error}")))
+        .map_err(|error| Error::Invalid(format!("a storage entry is malformed: {error}")))
 }
 
 /// Reads the length of a snapshot entry, which is a varint with 7 bits in each byte.
@@ -161,7 +161,7 @@ fn read_varint(input: &mut impl Read) -> Result<u64> {
             return Ok(length);
         }
     }
-    Err(Error::invalid("the length of an entry is malformed"))
+    Err(Error::invalid("the length field of a storage entry is malformed"))
 }
 
 fn read_bytes(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {

@@ -61,7 +61,7 @@ pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> 
         let mut block = [0; BLOCK];
         input.read_exact(&mut block)?;
         let field = |from: usize, to: usize| block.get(from..to).unwrap_or_default();
-        let size = parse_number(field(124, 136)).ok_or_else(|| Error::invalid("it is damaged"))?;
+        let size = parse_number(field(124, 136)).ok_or_else(|| Error::invalid("bad tar header"))?;
         match field(156, 157) {
             _ if block == [0; BLOCK] => return Ok(None),
             // Go's library writes the sizes of large files into an extended header.
@@ -77,7 +77,7 @@ pub(crate) fn next_file(input: &mut impl Read) -> Result<Option<(String, u64)>> 
                 let name = String::from_utf8_lossy(name).into_owned();
                 return Ok(Some((name, extended_size.unwrap_or(size))));
             }
-            _ => return Err(Error::invalid("it contains something other than files")),
+            _ => return Err(Error::invalid("a tar entry is not a regular file")),
         }
     }
 }

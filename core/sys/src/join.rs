@@ -49,8 +49,8 @@ pub(crate) fn paths() -> Vec<Path<Services>> {
 fn bootstrap(sys: &Services) -> Result<Response> {
     sys.control.storage_cluster()?;
     Err(Error::invalid(
-        "this cluster exists since sys/init; to add a node, use sys/storage/raft/join on the new \
-         node, or retry_join in its configuration",
+        "no bootstrap is needed, because sys/init creates the cluster; to add a node, use \
+         sys/storage/raft/join on the new node, or retry_join in its configuration",
     ))
 }
 

@@ -61,7 +61,7 @@ async fn change(sys: &Services, fields: Fields, change: MemberChange) -> Result<
     let found = members.iter().map(|state| &state.member).find(|member| member.node.id == id);
     let is_done = match (found, change) {
         (None, MemberChange::Remove) => true,
-        (None, _) => return Err(Error::invalid(format!("the storage has no member \"{id}\""))),
+        (None, _) => return Err(Error::invalid(format!("the cluster has no member \"{id}\""))),
         (Some(member), MemberChange::Promote) => member.voter,
         (Some(member), _) if member.leader => {
             let text = "this server is active, so it must vote; let another one become active with \

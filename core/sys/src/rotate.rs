@@ -88,5 +88,5 @@ fn configure(call: &Call<'_>, fields: &Fields) -> Result<Response> {
 /// Returns the barrier transaction of the request, whose commit also changes the keyring.
 pub(crate) fn transaction<'c>(call: &Call<'c>) -> Result<&'c Transaction> {
     let transaction = call.view.transaction().and_then(|transaction| transaction.downcast_ref());
-    transaction.ok_or_else(|| Error::internal("the request has no barrier transaction"))
+    transaction.ok_or_else(|| Error::internal("cannot change the keyring without a transaction"))
 }

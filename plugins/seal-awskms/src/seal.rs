@@ -98,7 +98,10 @@ impl Seal for KmsSeal {
     async fn wrap(&self, op: Op, plaintext: &Secret<Vec<u8>>, _: &[u8]) -> Result<Blob> {
         let plaintext = plaintext.expose();
         if plaintext.is_empty() {
-            return Err(Error::new(ErrorKind::InvalidArgument, "cannot wrap an empty secret"));
+            return Err(Error::new(
+                ErrorKind::InvalidArgument,
+                "AWS KMS cannot encrypt empty data",
+            ));
         }
         if plaintext.len() > PLAINTEXT_BYTES_MAX {
             let message = format!("AWS KMS encrypts at most {PLAINTEXT_BYTES_MAX} bytes");
@@ -127,7 +130,7 @@ impl Seal for KmsSeal {
             return Err(Error::new(ErrorKind::Corrupt, message));
         }
         if blob.ciphertext.is_empty() {
-            return Err(Error::new(ErrorKind::Corrupt, "the wrapped secret is empty"));
+            return Err(Error::new(ErrorKind::Corrupt, "the ciphertext for AWS KMS is empty"));
         }
         let call = async {
             let ciphertext = primitives::Blob::new(blob.ciphertext.as_slice());

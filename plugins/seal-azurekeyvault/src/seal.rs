@@ -114,7 +114,7 @@ impl Seal for AzureSeal {
         if length == 0 {
             return Err(Error::new(
                 ErrorKind::InvalidArgument,
-                "an empty secret cannot be wrapped",
+                "Azure Key Vault cannot encrypt empty data",
             ));
         }
         if length > SECRET_BYTES_MAX {

@@ -68,7 +68,7 @@ fn encrypt_with_rsa(
                 rsa::Error::MessageTooLong => ErrorKind::TooLarge,
                 _ => ErrorKind::PermissionDenied,
             };
-            Error::new(kind, format!("the public key cannot encrypt the secret: {error}"))
+            Error::new(kind, format!("encryption with the HSM's RSA public key failed: {error}"))
         })
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn decrypt(
     blob: &Blob,
     aad: &[u8],
 ) -> Result<Secret<Vec<u8>>> {
-    let malformed = || Error::new(ErrorKind::Corrupt, "the wrapped secret is malformed");
+    let malformed = || Error::new(ErrorKind::Corrupt, "the ciphertext for the HSM is malformed");
     let name = KeyName::parse(&blob.key_id).ok_or_else(malformed)?;
     let wanted = match blob.mechanism {
         // OpenBao does not store the mechanism.

@@ -79,7 +79,7 @@ impl TokenFilter {
 }
 
 fn pin_refused() -> Error {
-    let message = "the token refused the PIN; correct \"pin\" and restart the server, which does \
+    let message = "the HSM refused the PIN; correct \"pin\" and restart the server, which does \
                    not try this PIN again, because the token could lock itself";
     Error::new(ErrorKind::Unauthenticated, message)
 }

@@ -162,7 +162,7 @@ impl Cluster {
             }
             last = Some(error);
         }
-        Err(last.unwrap_or_else(|| Error::new(ErrorKind::Unavailable, "etcd has no members")))
+        Err(last.unwrap_or_else(|| Error::new(ErrorKind::Unavailable, "no etcd member is usable")))
     }
 
     /// Sends a request to one etcd member. Leaves time to try `others` further members.

@@ -146,7 +146,7 @@ impl Pool {
             }
         });
         connecting.await.unwrap_or_else(|error| {
-            Err(Error::new(ErrorKind::Panicked, format!("opening a connection failed: {error}")))
+            Err(Error::new(ErrorKind::Panicked, format!("cannot connect to PostgreSQL: {error}")))
         })
     }
 

@@ -67,14 +67,19 @@ impl Link {
                 Error::new(ErrorKind::Timeout, problem)
             })?;
             self.state = LinkState::Closed;
-            let opened = opened
-                .unwrap_or_else(|_| Err(Error::new(ErrorKind::Cancelled, "the server stops")));
+            let opened = opened.unwrap_or_else(|_| {
+                Err(Error::new(
+                    ErrorKind::Cancelled,
+                    "the attempt to connect \
+                    to another Raft node was interrupted",
+                ))
+            });
             return Ok(OpenLink { connection: opened?, abandoned: 0 });
         }
         match std::mem::replace(&mut self.state, LinkState::Closed) {
             LinkState::Open(open) => Ok(open),
             // Unreachable: the code above has handled the other states.
-            _ => Err(Error::new(ErrorKind::Unavailable, "the connection is closed")),
+            _ => Err(Error::new(ErrorKind::Unavailable, "the connection to a Raft node is closed")),
         }
     }
 

@@ -241,7 +241,7 @@ impl PeerClient {
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<TypeConfig>, RpcError> {
         let SnapshotData::Local(view) = snapshot.snapshot else {
-            return Err(NetworkError::from_string("the snapshot is not from this node").into());
+            return Err(NetworkError::from_string("cannot send a non-local Raft snapshot").into());
         };
         let transfer = async {
             let mut open = self.link().take(SNAPSHOT_WAIT).await?;

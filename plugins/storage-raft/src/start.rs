@@ -120,7 +120,7 @@ async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
         let state = state.map_err(|error| with_full_path(error.into(), folder.path()))?;
         Ok::<_, Error>((folder, log, state))
     });
-    opened.await.map_err(|_| Error::new(ErrorKind::Cancelled, "the server stops"))?
+    opened.await.map_err(|_| Error::new(ErrorKind::Cancelled, "Raft startup was interrupted"))?
 }
 
 /// Returns the private key of the Raft node. Only a node without data gets a new key.

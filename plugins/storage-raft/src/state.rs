@@ -109,7 +109,7 @@ impl State {
         let file = options.open(&path)?;
         // redb would create a new database in the file.
         if file.metadata()?.len() == 0 {
-            return Err(StateError::Damaged("it is empty".to_owned()));
+            return Err(StateError::Damaged("the file is empty".to_owned()));
         }
         Self::with_backend(FileBackend::new(file), CACHE_BYTES)
     }

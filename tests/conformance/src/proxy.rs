@@ -289,7 +289,8 @@ async fn serve(provider: TcpStream, shared: &Shared) -> io::Result<()> {
 struct Forwarder<'a> {
     shared: &'a Shared,
     generation: u64,
-    /// IP address of the client, a provider or a cluster node, that has connected to the proxy.
+    /// IP address of the client that has connected to the proxy. A client is a provider under test
+    /// or a cluster node.
     client: IpAddr,
     direction: Direction,
 }

@@ -1,5 +1,5 @@
-//! Wrappers around providers that record the latency of each call, and the secrets that errors
-//! leak.
+//! Wrappers around providers that measure the latency of each call, and detect secrets in error
+//! messages.
 
 use std::{
     collections::BTreeMap,

@@ -39,7 +39,7 @@ pub struct Case {
     pub id: &'static str,
     /// Requirement that the conformance case tests.
     pub title: &'static str,
-    /// Whether the conformance case has passed.
+    /// Result of the conformance case: passed, skipped, failed, or a known failure.
     pub outcome: CaseOutcome,
     /// Duration of the conformance case.
     pub time: Duration,

@@ -68,7 +68,7 @@ impl Jwts {
     /// Loads the key that signs JWT wrapping tokens, or creates one in a new store.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
         if let Some(record) = json::get::<Record>(view, KEY).await? {
-            let corrupt = || logical::Error::internal(format!("the entry {KEY} is corrupt"));
+            let corrupt = || logical::Error::internal(format!("corrupt JWT signing key at {KEY}"));
             let stored = STANDARD.decode(&record.pkcs8).map_err(|_| corrupt())?;
             let key = SigningKey::from_pkcs8(&Secret::new(stored)).map_err(|_| corrupt())?;
             return Ok(Self { key });

@@ -42,7 +42,7 @@ impl ReloadableHaLock {
     }
 
     fn current(&self) -> Result<Arc<dyn HaLock>> {
-        let absent = || Error::new(ErrorKind::Unavailable, "the plugin offers no HA lock now");
+        let absent = || Error::new(ErrorKind::Unavailable, "the reloaded plugin offers no HA lock");
         self.current.read().clone().ok_or_else(absent)
     }
 }

@@ -69,7 +69,10 @@ impl OutputStream for LogStream {
     fn write(&mut self, bytes: Bytes) -> StreamResult<()> {
         // The write runs in the host, where the time limit does not interrupt it.
         if bytes.len() > WRITE_BYTES_MAX {
-            return Err(StreamError::trap("more was written than check-write allowed"));
+            return Err(StreamError::trap(
+                "the plugin wrote more bytes to its log at once \
+                than check-write allowed",
+            ));
         }
         self.push(&bytes);
         Ok(())

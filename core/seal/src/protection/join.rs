@@ -66,7 +66,7 @@ impl Protection {
         wrapped: &[u8],
     ) -> Result<Secret<Vec<u8>>> {
         if wrapped.len() > WRAPPED_BYTES_MAX {
-            return Err(Error::corrupt(CHALLENGE, "it is too long"));
+            return Err(Error::corrupt(CHALLENGE, "the seal's ciphertext exceeds the size limit"));
         }
         let mut failure = match kek.map(|kek| shamir::unwrap(kek, CHALLENGE, wrapped)) {
             Some(Ok(secret)) => return Ok(secret),

@@ -100,7 +100,7 @@ impl Protection {
         if records.main.is_shamir() || self.open(records).await?.root_key == *root_key {
             return Ok(());
         }
-        Err(Error::corrupt(ROOT_KEY, "a seal returns another root key"))
+        Err(Error::corrupt(ROOT_KEY, "a seal decrypts it to a root key that is not the one in use"))
     }
 }
 

@@ -43,7 +43,8 @@ impl Storage for FailingStorage {
     }
 }
 
-/// Checks that each kind of call reaches a storage that fails with `errors` exactly `calls` times.
+/// Runs each kind of call on a storage that first returns `errors`. Checks that the storage is
+/// called `calls` times, and that the result is a success only if `ok` is set.
 async fn check(errors: &[Error], budget: Duration, calls: u32, ok: bool) {
     for call in ["get", "list", "put", "delete", "apply"] {
         let errors_left = Mutex::new(errors.iter().cloned().collect());

@@ -15,7 +15,7 @@ pub(super) fn catch_panic<T>(
     call: impl FnOnce() -> Result<T, StateError>,
 ) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(call))
-        .unwrap_or_else(|_| Err(StateError::Damaged("a page is invalid".to_owned())))
+        .unwrap_or_else(|_| Err(StateError::Damaged("a database page is invalid".to_owned())))
 }
 
 /// Runs a function on the thread pool for blocking work, so that the function may wait for the
