@@ -1,4 +1,12 @@
 //! The [`Active`] state: everything that an unsealed node needs to serve requests.
+//!
+//! Requests and background work share this state. Their commits pass the `gate`, and add their
+//! intents to the `intent_queue`.
+
+pub(crate) mod contention;
+pub(crate) mod gate;
+pub(crate) mod intent_queue;
+pub(crate) mod mounts;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -13,13 +21,15 @@ use serde::{Deserialize, Serialize};
 use sys::{Control, MemberState, ScheduleStatus, Services, Sys};
 
 use crate::{
+    active::{
+        contention::Contention,
+        gate::{Gate, Invalidation},
+        intent_queue::IntentQueue,
+        mounts::NodeMounts,
+    },
     catalog::catalog,
-    contention::Contention,
     errors::no_longer_active,
-    gate::{Gate, Invalidation},
-    intent_queue::IntentQueue,
     metrics::Metrics,
-    mounts::NodeMounts,
     proof::SecretCache,
     settings::NodeSettings,
     status::Cluster,

@@ -3,6 +3,11 @@
 //! The public async methods of a [`Node`] return boxed futures. So the compiler creates their code
 //! once, and not again in each crate that awaits them.
 
+pub(crate) mod cleanup;
+pub(crate) mod control;
+mod diagnostics;
+pub(crate) mod state;
+
 use std::{
     collections::BTreeMap,
     sync::{
@@ -25,11 +30,14 @@ use sys::{HaNode, MetricsFormat};
 use tokio::sync::Mutex;
 
 use crate::{
-    cleanup::Cleanup,
     errors::{barrier_error, no_longer_active, removed, seal_error, sealed},
-    metrics, pipeline,
+    metrics,
+    node::{
+        cleanup::Cleanup,
+        state::{Joining, SealedBy, State},
+    },
+    request::pipeline,
     settings::NodeSettings,
-    state::{Joining, SealedBy, State},
     status::{Cluster, Health, HealthState, InitStatus, NodeSealStatus, SealBackend},
     storage_calls::op,
 };

@@ -8,9 +8,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    intent_queue::OpenIntent,
+    active::intent_queue::OpenIntent,
+    background::work::Work,
     tests::server::{Server, TestRequest},
-    work::Work,
 };
 
 /// The limit of etcd on operations per batch.

@@ -16,7 +16,8 @@ use seal::{AutoSeal, Protection, WrapMode};
 use serde_json::json;
 
 use crate::{
-    HealthState, InitRequest, keyring,
+    HealthState, InitRequest,
+    background::keyring,
     tests::server::{FlakyStorage, Server, TestRequest},
 };
 

@@ -14,7 +14,7 @@ use tokio::task::{coop::has_budget_remaining, yield_now};
 
 use crate::{
     Node,
-    leases::{expire_leases, read_leases},
+    background::leases::{expire_leases, read_leases},
     tests::server::{Server, TestRequest},
 };
 

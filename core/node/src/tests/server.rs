@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 use crate::{
     DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeAddresses, NodeComponents,
     NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest, active::Active,
-    state::State,
+    node::state::State,
 };
 
 const MONTH: std::time::Duration = std::time::Duration::from_secs(2_764_800);

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use sys::SnapshotSchedule;
 
 use crate::{
-    HealthState, InitRequest, Node, UnsealRequest, snapshot_schedules,
+    HealthState, InitRequest, Node, UnsealRequest,
+    cluster::snapshot_schedules,
     tests::{
         READ, WRITE,
         replica::{Replica, TestCluster},

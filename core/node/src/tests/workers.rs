@@ -9,9 +9,11 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use crate::{
-    leases::expire_leases,
+    background::{
+        leases::expire_leases,
+        workers::{StepResult, repeat},
+    },
     tests::server::Server,
-    workers::{StepResult, repeat},
 };
 
 async fn leases(server: &Server) -> Vec<String> {

@@ -12,14 +12,19 @@ use mount::view::translate;
 use crate::{
     Node,
     active::{self, Active},
-    autopilot,
-    control::NodeControl,
+    background::{
+        intents, keyring,
+        leases::{expire_leases, read_leases},
+        periodic,
+        workers::{Workers, start},
+    },
+    cluster::{autopilot, leader, snapshot_schedules},
     errors::seal_error,
-    intents, keyring, leader,
-    leases::{expire_leases, read_leases},
-    periodic, reopen, seals, snapshot_schedules,
-    state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
-    workers::{Workers, start},
+    lifecycle::{reopen, seals},
+    node::{
+        control::NodeControl,
+        state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
+    },
 };
 
 impl Node {

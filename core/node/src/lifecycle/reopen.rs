@@ -1,5 +1,5 @@
 //! Replacement of an activation whose in-memory state is no longer reliable (see
-//! [`gate`](crate::gate)).
+//! [`gate`](crate::active::gate)).
 
 use std::sync::{Arc, Weak};
 
@@ -8,11 +8,10 @@ use logical::Result;
 
 use crate::{
     HealthState, Node,
-    active::Active,
+    active::{Active, gate::Invalidation},
+    background::workers::StepResult,
     errors::is_deposed,
-    gate::Invalidation,
-    state::{Activation, LeadershipCommand, SealedBy, State},
-    workers::StepResult,
+    node::state::{Activation, LeadershipCommand, SealedBy, State},
 };
 
 /// Reloads the node's state in memory as soon as it is unreliable, even if no request arrives.

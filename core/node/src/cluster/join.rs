@@ -26,9 +26,9 @@ use tokio::time::timeout;
 use crate::{
     JoinRequest, JoinResult, Node,
     errors::{removed, seal_error},
+    node::state::{JoinKey, State},
     proof::{Challenge, JoinSecret},
     settings::{ClusterContact, JoinTarget},
-    state::{JoinKey, State},
     storage_calls::{op, storage_error},
 };
 

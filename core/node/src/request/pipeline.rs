@@ -18,11 +18,12 @@ use mount::TransactionView;
 use policy::{AccessRequest, Decision, Verbatim};
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off},
-    contention::hold,
-    execute::execute,
-    intents,
-    stages::{Authorized, Decided, Identified, Routed, Target, capability},
+    active::{ATTEMPTS_MAX, Active, back_off, contention::hold},
+    background::intents,
+    request::{
+        execute::execute,
+        stages::{Authorized, Decided, Identified, Routed, Target, capability},
+    },
 };
 
 /// Number of attempts that a request makes before later writes to the same path must wait for it.

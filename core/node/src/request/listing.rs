@@ -4,7 +4,7 @@ use logical::{Operation, Request, Response, Result, View, budget};
 use policy::{Capability, Grant};
 use serde_json::Value;
 
-use crate::{active::Active, stages::Authorized};
+use crate::{active::Active, request::stages::Authorized};
 
 /// Name of the request parameter that holds the page size.
 const LIMIT: &str = "limit";

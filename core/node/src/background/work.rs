@@ -7,10 +7,12 @@ use mount::{Mount, PURGE_INTENTS, TransactionView};
 use tokio::time::timeout;
 
 use crate::{
-    active::{ATTEMPTS_MAX, Active, back_off},
+    active::{
+        ATTEMPTS_MAX, Active, back_off,
+        intent_queue::{ATTEMPT_TIME, OpenIntent},
+    },
+    background::workers::catch_panic,
     errors::no_longer_active,
-    intent_queue::{ATTEMPT_TIME, OpenIntent},
-    workers::catch_panic,
 };
 
 /// Number of failures after which the background work of a removed mount is dropped. Nobody can

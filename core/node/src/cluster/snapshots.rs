@@ -13,10 +13,9 @@ use tokio::{sync::mpsc, task::spawn_blocking};
 
 use crate::{
     Node,
-    active::{ACTIVATION, Active},
+    active::{ACTIVATION, Active, gate::Invalidation},
     errors::{no_longer_active, seal_error},
-    gate::Invalidation,
-    state::State,
+    node::state::State,
     storage_calls::storage_error,
 };
 

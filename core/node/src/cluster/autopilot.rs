@@ -29,8 +29,8 @@ use tokio::time::sleep;
 use crate::{
     Node,
     active::Active,
+    background::workers::StepResult,
     storage_calls::{member_error, op, storage_error},
-    workers::StepResult,
 };
 
 #[cfg(test)]

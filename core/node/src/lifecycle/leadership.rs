@@ -15,7 +15,7 @@ use crate::{
     Node,
     errors::lock_error,
     metrics,
-    state::{LeadershipCommand, State, Unsealed},
+    node::state::{LeadershipCommand, State, Unsealed},
     storage_calls::STORAGE_TIMEOUT,
 };
 

@@ -11,7 +11,8 @@ use sys::{
 };
 
 use crate::{
-    Node, active::Active, control::NodeControl, errors::no_longer_active, snapshot_schedules,
+    Node, active::Active, cluster::snapshot_schedules, errors::no_longer_active,
+    node::control::NodeControl,
 };
 
 impl NodeControl {

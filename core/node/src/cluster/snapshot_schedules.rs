@@ -20,7 +20,7 @@ use tokio::{
     time::sleep,
 };
 
-use crate::{Node, active::Active, workers::StepResult};
+use crate::{Node, active::Active, background::workers::StepResult};
 
 /// Time between two checks whether a snapshot is due.
 const PERIOD: Duration = Duration::from_secs(10);

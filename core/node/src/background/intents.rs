@@ -6,7 +6,7 @@
 //!
 //! An intent may change another system, such as a database. Such a call can take effect late, after
 //! this node has lost the HA lock. So an activation cancels its calls when it ends, and carries out
-//! the intents of the previous activation twice (see [`work`](crate::work)).
+//! the intents of the previous activation twice (see [`work`](crate::background::work)).
 
 use std::sync::Arc;
 
@@ -16,11 +16,15 @@ use mount::{TransactionView, view::is_store_failure};
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
-    active::Active,
+    active::{
+        Active,
+        intent_queue::{FOLDERS, OpenIntent},
+    },
+    background::{
+        work::{Work, data_prefix, run_in_time},
+        workers::StepResult,
+    },
     errors::{is_deposed, no_longer_active},
-    intent_queue::{FOLDERS, OpenIntent},
-    work::{Work, data_prefix, run_in_time},
-    workers::StepResult,
 };
 
 /// Maximum number of intents that the background worker carries out at the same time.

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use plugin_api::Member;
 use tokio::time::sleep;
 
-use crate::{Node, cluster_metrics, storage_calls::op};
+use crate::{Node, cluster::metrics, storage_calls::op};
 
 #[cfg(test)]
 mod tests;
@@ -35,7 +35,7 @@ impl Node {
                     for change in changes(&before, &members) {
                         tracing::info!("{change}");
                     }
-                    cluster_metrics::record_check(&before, &members, &this);
+                    metrics::record_check(&before, &members, &this);
                     failed_checks = log_majority(missing_majority(&members, &this), failed_checks);
                 }
                 sleep(PERIOD).await;

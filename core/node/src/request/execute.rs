@@ -6,7 +6,10 @@ use std::time::Instant;
 use access::{LoginContext, Registration, WrapRequest};
 use logical::{Envelope, Error, Outcome, Response, Result, View};
 
-use crate::{active::Active, listing, mounts::limits, stages::Authorized};
+use crate::{
+    active::{Active, mounts::limits},
+    request::{listing, stages::Authorized},
+};
 
 /// Returns the response to an authorized request. All writes go into the transaction of `view`.
 pub(crate) async fn execute(

@@ -22,9 +22,11 @@ use tokio::time::timeout;
 use crate::{
     ClusterContact, Node,
     active::Active,
-    cleanup::Cleanup,
     errors::{barrier_error, seal_error},
-    state::{SealedBy, State, Unsealed},
+    node::{
+        cleanup::Cleanup,
+        state::{SealedBy, State, Unsealed},
+    },
     status::{InitRequest, InitResult, InitStatus},
     storage_calls::{op, storage_error},
 };

@@ -7,7 +7,7 @@ use logical::Result;
 use mount::translate;
 use tokio::time::sleep;
 
-use crate::{active::Active, metrics, workers::StepResult};
+use crate::{active::Active, background::workers::StepResult, metrics};
 
 const PERIOD: Duration = Duration::from_secs(60);
 

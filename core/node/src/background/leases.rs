@@ -8,7 +8,10 @@ use logical::Result;
 use mount::{TransactionView, view::is_store_failure};
 use tokio::time::sleep;
 
-use crate::{active::Active, work::Work, workers::StepResult};
+use crate::{
+    active::Active,
+    background::{work::Work, workers::StepResult},
+};
 
 /// Maximum number of leases that one step revokes or reads.
 const BATCH_MAX: usize = 256;

@@ -8,11 +8,10 @@ use logical::{Error, Result};
 use seal::{SealName, UnsealOutcome};
 
 use crate::{
-    Node,
-    activation::has_seal_key,
-    active,
+    Node, active,
     errors::{barrier_error, removed, seal_error, sealed},
-    state::{LeadershipCommand, SealedBy, State, Unsealed},
+    lifecycle::activation::has_seal_key,
+    node::state::{LeadershipCommand, SealedBy, State, Unsealed},
     status::{NodeSealStatus, UnsealRequest},
 };
 

@@ -9,8 +9,10 @@ use tokio::time::sleep;
 
 use crate::{
     active::Active,
-    work::{Work, run_in_time},
-    workers::StepResult,
+    background::{
+        work::{Work, run_in_time},
+        workers::StepResult,
+    },
 };
 
 const PERIOD: Duration = Duration::from_secs(60);

@@ -11,7 +11,7 @@ use ha::HeldLock;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use crate::{active::Active, settings::JoinTarget, status::Cluster, workers::Workers};
+use crate::{active::Active, background::workers::Workers, settings::JoinTarget, status::Cluster};
 
 /// Lifecycle state of a node, such as sealed, standby or active.
 pub(crate) enum State {
@@ -61,7 +61,7 @@ pub(crate) struct Unsealed {
     command: watch::Sender<LeadershipCommand>,
 }
 
-/// Command for the task that holds the HA lock (see [`leadership`](crate::leadership)).
+/// Command for the task that holds the HA lock (see [`leadership`](crate::lifecycle::leadership)).
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum LeadershipCommand {
     /// Tells the node to hold the HA lock and be active, or to wait for the lock.

@@ -16,8 +16,8 @@ use crate::{
     Node,
     active::Active,
     errors::{removed, sealed},
+    node::state::{State, Unsealed},
     settings::{NodeAddresses, NodeSettings},
-    state::{State, Unsealed},
     status::{ActiveNode, Leader},
 };
 

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{ClusterSecret, ConnectError, connect};
+use ::cluster::{ClusterSecret, ConnectError, connect};
 use crypto::Secret;
 use futures_util::future::{BoxFuture, join_all};
 use logical::{Error, Result};
@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::{
     HealthState, Node,
-    cluster_monitor::{SILENCE_MAX, responds},
-    state::Unsealed,
+    cluster::monitor::{SILENCE_MAX, responds},
+    node::state::Unsealed,
     storage_calls::{op, storage_error},
 };
 

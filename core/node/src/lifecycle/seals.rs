@@ -13,7 +13,7 @@ use logical::Result;
 use seal::{ConfiguredSeal, KeyChange, NextStep, SHAMIR};
 use tokio::time::timeout;
 
-use crate::{Node, active::Active, errors::seal_error, workers::StepResult};
+use crate::{Node, active::Active, background::workers::StepResult, errors::seal_error};
 
 /// Time between two checks whether a KMS has a new version of its key.
 const PERIOD: Duration = Duration::from_secs(3600);

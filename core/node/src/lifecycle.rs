@@ -1,0 +1,14 @@
+//! Changes between the states of a node: uninitialized, sealed, standby and active.
+//!
+//! `init` creates the keys, and `unseal` opens and closes the barrier. `leadership` decides when the
+//! node becomes active, and `activation` loads its state and starts the background workers. `reopen`
+//! loads the state again after the storage has failed to confirm a write. `seals` and
+//! `audit_stanzas` apply changes of the configuration.
+
+mod activation;
+mod audit_stanzas;
+mod init;
+mod leadership;
+mod reopen;
+mod seals;
+mod unseal;
