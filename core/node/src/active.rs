@@ -1,33 +1,32 @@
 //! The [`Active`] state: everything that an unsealed node needs to serve requests.
 //!
-//! Requests and background work share this state. Their commits pass the `gate`, and add their
-//! intents to the `intent_queue`.
+//! Requests and background work share this state. Mounts, policies, tokens and leases belong to one
+//! of the `namespaces`. Each commit passes the `gate`, and adds its intents to the `intent_queue`.
 
 pub(crate) mod contention;
 pub(crate) mod gate;
 pub(crate) mod intent_queue;
 pub(crate) mod mounts;
+pub(crate) mod namespaces;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use access::Access;
 use audit::{Broker, DeclaredDevice};
 use barrier::{Barrier, Claim, Transaction};
 use ha::{LeaderLease, LeaderLeaseState};
 use logical::{Clock, Code, Error, Result, View};
-use mount::{MountTable, TransactionView, view::translate};
+use mount::{TransactionView, view::translate};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use sys::{Control, MemberState, ScheduleStatus, Services, Sys};
+use sys::{Control, MemberState, ScheduleStatus};
 
 use crate::{
     active::{
         contention::Contention,
         gate::{Gate, Invalidation},
         intent_queue::IntentQueue,
-        mounts::NodeMounts,
+        namespaces::{Namespaces, SharedServices},
     },
-    catalog::catalog,
     errors::no_longer_active,
     metrics::Metrics,
     proof::SecretCache,
@@ -45,8 +44,8 @@ pub(crate) const ACTIVATION: &str = "core/activation";
 /// Maximum number of attempts when commits keep failing with conflicts.
 pub(crate) const ATTEMPTS_MAX: u32 = 24;
 
-/// The mount table, tokens, leases, policies and audit devices of one activation, that is, one
-/// period in which this node is active. A new activation reads them from the storage again.
+/// The namespaces and audit devices of one activation, that is, one period in which this node is
+/// active. A new activation reads them from the storage again.
 pub(crate) struct Active {
     pub(crate) cluster: Cluster,
     pub(crate) clock: Clock,
@@ -56,8 +55,7 @@ pub(crate) struct Active {
     /// Fencing token that each commit checks. `None` if the storage accepted no writes when this
     /// node became active.
     pub(crate) claim: Option<Claim>,
-    pub(crate) mounts: Arc<MountTable>,
-    pub(crate) access: Access,
+    pub(crate) namespaces: Namespaces,
     pub(crate) audit: Arc<Broker>,
     pub(crate) intents: Arc<IntentQueue>,
     /// Gate that runs every commit of the active node, and detects when the state in memory may
@@ -97,19 +95,14 @@ impl Active {
         let view = TransactionView(&transaction);
         let now = clock.now();
         let cluster = open_cluster(&view, settings).await?;
-        let mounts = Arc::new(MountTable::new(settings.ttls));
-        let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts) });
-        let access = Access::open(&view, lookup, Arc::new(barrier.clone()), now).await?;
         let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
         audit.load(&view, declared_audit).await?;
         // Without a claim, the storage accepts no writes.
         if claim.is_some() {
             audit.store_declared(&view, declared_audit).await?;
         }
-        let services =
-            Services::new(&mounts, &access, Arc::clone(&audit), barrier.clone(), control);
-        let sys = Sys::new(services, settings.sys);
-        mounts.load(&view, catalog(Arc::new(sys), access.token_backend())).await?;
+        let shared = SharedServices { barrier: &barrier, audit: &audit, control, settings };
+        let namespaces = Namespaces::open(&transaction, &shared, now).await?;
         transaction.commit().await.map_err(translate)?;
         let active = Self {
             cluster,
@@ -117,8 +110,7 @@ impl Active {
             barrier,
             leader_lease,
             claim,
-            mounts,
-            access,
+            namespaces,
             audit,
             intents: Arc::new(IntentQueue::new()),
             gate: Gate::new(),
@@ -129,7 +121,9 @@ impl Active {
             metrics: Metrics::new(),
             address: settings.identity.api_addr.clone(),
         };
-        active.access.leases.load(&TransactionView(&active.begin())).await?;
+        for namespace in active.namespaces.all() {
+            namespace.access.leases.load(&namespace.view(&active.begin())).await?;
+        }
         Ok(active)
     }
 

@@ -7,7 +7,7 @@ use std::{collections::HashMap, time::Instant};
 
 use logical::Operation;
 use metrics::{Gauge, Histogram, gauge, histogram};
-use mount::{MountClass, MountTable};
+use mount::MountClass;
 use parking_lot::RwLock;
 
 /// Maximum number of mounts with their own metrics. Requests to further mounts appear only in the
@@ -79,12 +79,12 @@ impl Drop for InFlight<'_> {
 }
 
 /// Updates the gauges of an active node. The keyring worker calls this once a minute.
-pub(crate) fn gauges(leases: usize, mounts: &MountTable) {
+pub(crate) fn gauges(leases: usize, mounts: impl Fn(MountClass) -> usize) {
     #[expect(clippy::cast_precision_loss, reason = "a count far below 2^52")]
     let count = |number: usize| number as f64;
     gauge!("vault.expire.num_leases").set(count(leases));
     for (class, kind) in [(MountClass::Secret, "logical"), (MountClass::Auth, "auth")] {
-        let entries = count(mounts.list(class).len());
+        let entries = count(mounts(class));
         gauge!("vault.core.mount_table.num_entries", "type" => kind).set(entries);
     }
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use access::{LoginContext, TtlLimits};
 use bytes::Bytes;
-use logical::{Code, Login, Operation, Wrap, WrapFormat};
+use logical::{Code, Login, Namespace, Operation, Wrap, WrapFormat};
 use mount::TransactionView;
 use plugin_api::{Op, Storage};
 use serde_json::{Value, json};
@@ -215,7 +215,7 @@ async fn a_token_is_rejected_from_other_addresses() {
     let login = Login { bound_cidrs: vec!["10.0.0.0/8".to_owned()], ..Login::default() };
     let limits = TtlLimits { default: Duration::from_secs(60), max: Duration::from_secs(60) };
     let at = LoginContext { path: "auth/test/login", limits, now: active.clock.now() };
-    let (auth, _) = active.access.tokens.login(&view, &login, at).await.unwrap();
+    let (auth, _) = active.namespaces.root().access.tokens.login(&view, &login, at).await.unwrap();
     active.commit(transaction).await.unwrap();
     let request = TestRequest {
         token: auth.client_token.expose(),
@@ -286,4 +286,13 @@ async fn the_future_of_a_request_is_small() {
     let server = Server::start().await;
     let bytes = size_of_val(&*server.send(TestRequest::new(READ, "kv/a")));
     assert!(bytes <= 8 << 10, "the future has {bytes} bytes");
+}
+
+#[tokio::test]
+async fn an_unknown_namespace_does_not_resolve_to_the_root() {
+    let active = Server::start().await.active();
+    assert!(active.namespaces.resolve(&Namespace::root()).unwrap().namespace.is_root());
+    let unknown = Namespace { id: "abcdef".into(), path: "team/".into() };
+    let error = active.namespaces.resolve(&unknown).err().unwrap();
+    assert_eq!(error.code, Code::NotFound);
 }

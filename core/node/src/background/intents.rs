@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use barrier::Transaction;
 use logical::{Code, Error, Result, View, Walk};
-use mount::{TransactionView, view::is_store_failure};
+use mount::view::is_store_failure;
 use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
@@ -34,7 +34,9 @@ const RUNNING_MAX: usize = 16;
 /// being active or reloads its state.
 pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     let transaction = active.begin();
-    active.intents.add_inherited(find(&TransactionView(&transaction)).await?);
+    for namespace in active.namespaces.all() {
+        active.intents.add_inherited(find(&namespace.view(&transaction)).await?);
+    }
     let mut running = JoinSet::new();
     loop {
         while running.len() < RUNNING_MAX
@@ -100,7 +102,8 @@ fn unfinished(error: &Error) -> Error {
 async fn run(active: &Active, open: &OpenIntent) -> Result<()> {
     let work = async {
         let _guard = active.intents.lock(&open.key).await;
-        Work::Resume(open).run(active, active.clock.now()).await
+        let namespace = active.namespaces.owner_of(&open.key);
+        Work::Resume(open).run(active, namespace, active.clock.now()).await
     };
     run_in_time(active, work).await
 }
@@ -125,6 +128,6 @@ async fn attempt(active: Arc<Active>, open: OpenIntent) {
 /// Returns the path of the mount that created an intent, or an empty string if the mount was
 /// removed.
 fn mount_path(active: &Active, key: &str) -> String {
-    let mount = active.mounts.by_data_prefix(data_prefix(key));
+    let mount = active.namespaces.owner_of(key).mounts.by_data_prefix(data_prefix(key));
     mount.map(|mount| mount.path().to_owned()).unwrap_or_default()
 }

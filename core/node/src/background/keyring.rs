@@ -18,7 +18,8 @@ const UPGRADE_MAX: Duration = Duration::from_secs(120);
 /// Updates the metric gauges of the active node. After one interval, stores the encryption counters
 /// and rotates the key if necessary.
 pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
-    metrics::gauges(active.access.leases.count(), &active.mounts);
+    let count = |class| active.namespaces.all().map(|it| it.mounts.list(class).len()).sum();
+    metrics::gauges(active.namespaces.lease_count(), count);
     sleep(PERIOD).await;
     update(&active, active.clock.now()).await?;
     Ok(StepResult::Repeat)

@@ -8,7 +8,7 @@ use mount::Mount;
 use tokio::time::sleep;
 
 use crate::{
-    active::Active,
+    active::{Active, namespaces::NamespaceState},
     background::{
         work::{Work, run_in_time},
         workers::StepResult,
@@ -23,14 +23,20 @@ const RUNNING_MAX: usize = 16;
 /// mount.
 pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
     sleep(PERIOD).await;
-    let mounts = active.mounts.routes().all().to_vec();
-    let runs = mounts.into_iter().map(|mount| run_mount(Arc::clone(&active), mount));
+    let mut mounts = Vec::new();
+    for namespace in active.namespaces.all() {
+        let routes = namespace.mounts.routes();
+        mounts.extend(routes.all().iter().map(|mount| (Arc::clone(namespace), Arc::clone(mount))));
+    }
+    let runs = mounts
+        .into_iter()
+        .map(|(namespace, mount)| run_mount(Arc::clone(&active), namespace, mount));
     stream::iter(runs).for_each_concurrent(RUNNING_MAX, |run| run).await;
     Ok(StepResult::Repeat)
 }
 
-async fn run_mount(active: Arc<Active>, mount: Arc<Mount>) {
-    let maintenance = Work::Periodic(&mount).run(&active, active.clock.now());
+async fn run_mount(active: Arc<Active>, namespace: Arc<NamespaceState>, mount: Arc<Mount>) {
+    let maintenance = Work::Periodic(&mount).run(&active, &namespace, active.clock.now());
     if let Err(error) = run_in_time(&active, maintenance).await
         && error.code != Code::Standby
     {

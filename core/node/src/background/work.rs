@@ -3,13 +3,14 @@
 use access::{LeaseId, REVOKE_INTENTS};
 use jiff::Timestamp;
 use logical::{BackgroundCall, Error, INTENTS, Result, View, budget};
-use mount::{Mount, PURGE_INTENTS, TransactionView};
+use mount::{Mount, PURGE_INTENTS};
 use tokio::time::timeout;
 
 use crate::{
     active::{
         ATTEMPTS_MAX, Active, back_off,
         intent_queue::{ATTEMPT_TIME, OpenIntent},
+        namespaces::NamespaceState,
     },
     background::workers::catch_panic,
     errors::no_longer_active,
@@ -19,7 +20,7 @@ use crate::{
 /// correct that mount's settings any more.
 const REMOVED_FAILURES_MAX: u32 = 10;
 
-/// Background work that fits into one transaction.
+/// Background work of one namespace that fits into one transaction.
 #[derive(Clone, Copy)]
 pub(crate) enum Work<'w> {
     /// Background work that revokes an expired lease.
@@ -34,13 +35,19 @@ pub(crate) enum Work<'w> {
 
 impl Work<'_> {
     /// Does the background work in a transaction and commits it. Retries after conflicts.
-    pub(crate) async fn run(self, active: &Active, now: Timestamp) -> Result<()> {
+    pub(crate) async fn run(
+        self,
+        active: &Active,
+        namespace: &NamespaceState,
+        now: Timestamp,
+    ) -> Result<()> {
         let mut tried = 0;
         loop {
             // The maintenance of thousands of mounts may read nothing, but must yield too.
             budget::spend(1).await;
             let transaction = active.begin();
-            let done = catch_panic(self.attempt(active, &TransactionView(&transaction), now)).await;
+            let view = namespace.view(&transaction);
+            let done = catch_panic(self.attempt(active, namespace, &view, now)).await;
             let done = match done {
                 Ok(()) => active.commit(transaction).await,
                 Err(error) => Err(error),
@@ -53,12 +60,18 @@ impl Work<'_> {
         }
     }
 
-    async fn attempt(self, active: &Active, view: &dyn View, now: Timestamp) -> Result<()> {
-        let leases = &active.access.leases;
+    async fn attempt(
+        self,
+        active: &Active,
+        namespace: &NamespaceState,
+        view: &dyn View,
+        now: Timestamp,
+    ) -> Result<()> {
+        let leases = &namespace.access.leases;
         match self {
             Self::Expire(id) => leases.expire(view, id, now).await,
             Self::Failed(id, error) => leases.record_failure(view, id, error, now).await,
-            Self::Resume(open) => resume(active, view, open, now).await,
+            Self::Resume(open) => resume(active, namespace, view, open, now).await,
             Self::Periodic(mount) => {
                 let mount_view = mount.view(view);
                 let call = BackgroundCall { mount: &mount.info, view: &mount_view, now };
@@ -89,13 +102,19 @@ pub(crate) async fn run_in_time(
 /// The previous activation may have sent a call to another system that takes effect after the
 /// present call. An intent of that activation therefore stays stored, and is carried out again a
 /// minute later. If a request replaces it in the meantime, the new work is carried out twice.
-async fn resume(active: &Active, view: &dyn View, open: &OpenIntent, now: Timestamp) -> Result<()> {
+async fn resume(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    open: &OpenIntent,
+    now: Timestamp,
+) -> Result<()> {
     let key = open.key.as_str();
     if key.starts_with(REVOKE_INTENTS) {
-        return active.access.leases.resume(view, key, now).await;
+        return namespace.access.leases.resume(view, key, now).await;
     }
     if key.starts_with(PURGE_INTENTS) {
-        if is_needed(active, view, key).await? {
+        if is_needed(namespace, view, key).await? {
             active.intents.retry(open.clone());
             return Ok(());
         }
@@ -103,9 +122,9 @@ async fn resume(active: &Active, view: &dyn View, open: &OpenIntent, now: Timest
     }
     let Some(work) = view.get(key).await? else { return Ok(()) };
     let prefix = data_prefix(key);
-    let mount = match active.mounts.by_data_prefix(prefix) {
+    let mount = match namespace.mounts.by_data_prefix(prefix) {
         Some(mount) => mount,
-        None => match active.mounts.removed(view, prefix).await? {
+        None => match namespace.mounts.removed(view, prefix).await? {
             Some(mount) if open.failures < REMOVED_FAILURES_MAX => mount,
             _ => {
                 tracing::error!(
@@ -126,12 +145,12 @@ async fn resume(active: &Active, view: &dyn View, open: &OpenIntent, now: Timest
 
 /// Reports whether a removed mount still has intents or leases, whose backend needs the data of the
 /// mount. `key` is the key of the intent to delete that data.
-async fn is_needed(active: &Active, view: &dyn View, key: &str) -> Result<bool> {
+async fn is_needed(namespace: &NamespaceState, view: &dyn View, key: &str) -> Result<bool> {
     let Some(prefix) = view.get(key).await? else { return Ok(false) };
     let prefix = String::from_utf8_lossy(&prefix);
-    let Some(mount) = active.mounts.removed(view, &prefix).await? else { return Ok(false) };
+    let Some(mount) = namespace.mounts.removed(view, &prefix).await? else { return Ok(false) };
     // Leases are checked first, because the revocation of a lease may create an intent.
-    if active.access.leases.has_any_of(view, &prefix, mount.path()).await? {
+    if namespace.access.leases.has_any_of(view, &prefix, mount.path()).await? {
         return Ok(true);
     }
     Ok(!view.list(&format!("{INTENTS}{prefix}"), "", 1).await?.keys.is_empty())

@@ -11,7 +11,7 @@ use mount::view::translate;
 
 use crate::{
     Node,
-    active::{self, Active},
+    active::{self, Active, namespaces::NamespaceState},
     background::{
         intents, keyring,
         leases::{expire_leases, read_leases},
@@ -87,9 +87,7 @@ impl Node {
 
     fn start_workers(&self, active: &Arc<Active>) -> Workers {
         let node = &self.weak_self;
-        Workers(vec![
-            start(active, "reading leases", read_leases),
-            start(active, "revoking expired leases", expire_leases),
+        let mut tasks = vec![
             start(active, "reading unfinished background work", intents::carry_out),
             start(active, "periodic maintenance of mounts", periodic::run),
             start(active, "keyring maintenance", keyring::run),
@@ -101,7 +99,14 @@ impl Node {
                 "reloading the server state from the storage",
                 with_node(node, reopen::run),
             ),
-        ])
+        ];
+        for namespace in active.namespaces.all() {
+            tasks.extend([
+                start(active, "reading leases", in_namespace(namespace, read_leases)),
+                start(active, "revoking expired leases", in_namespace(namespace, expire_leases)),
+            ]);
+        }
+        Workers(tasks)
     }
 
     /// Makes an active node a standby. From then on, the node answers no requests from memory.
@@ -168,6 +173,16 @@ fn with_node<F>(
 ) -> impl Fn(Arc<Active>) -> F + Send + use<F> {
     let node = node.clone();
     move |active| step(active, node.clone())
+}
+
+/// Adapts a function that works in one namespace, so that a background worker can call it
+/// repeatedly.
+fn in_namespace<F>(
+    namespace: &Arc<NamespaceState>,
+    step: fn(Arc<Active>, Arc<NamespaceState>) -> F,
+) -> impl Fn(Arc<Active>) -> F + Send + use<F> {
+    let namespace = Arc::clone(namespace);
+    move |active| step(active, Arc::clone(&namespace))
 }
 
 async fn store_seal_key(active: &Active, key: &Secret<Vec<u8>>) -> Result<()> {

@@ -14,7 +14,6 @@ use crypto::PgpKey;
 use futures_util::future::{BoxFuture, join_all};
 use ha::{HeldLock, LeaderLease};
 use logical::{Error, Result};
-use mount::TransactionView;
 use plugin_api::{Membership, Secret};
 use seal::{InitParams, SplitRequest};
 use tokio::time::timeout;
@@ -177,7 +176,8 @@ impl Node {
         let unsealed = Unsealed::new(barrier, prepared.seal_key.clone());
         let active = self.activate(&unsealed, lease, None).await?;
         let transaction = active.begin();
-        let root = active.access.tokens.create_root(&TransactionView(&transaction), now).await?;
+        let namespace = active.namespaces.root();
+        let root = namespace.access.tokens.create_root(&namespace.view(&transaction), now).await?;
         let root_token = match token_key {
             None => root.token,
             Some(key) => {

@@ -17,7 +17,7 @@ impl Node {
         if let Some(active) = self.state.load().active() {
             let devices: Vec<_> = active.audit.list().into_iter().map(|it| it.path).collect();
             lines.push(format!("audit devices: {devices:?}"));
-            lines.push(format!("leases: {}", active.access.leases.count()));
+            lines.push(format!("leases: {}", active.namespaces.lease_count()));
             for standby in self.cluster_nodes() {
                 let Some(time) = standby.last_echo else { continue };
                 lines.push(format!("standby {}: last heartbeat at {time}", standby.api_address));

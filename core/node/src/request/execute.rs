@@ -28,9 +28,9 @@ pub(crate) async fn execute(
     let handled = target.mount.backend.handle(call).await;
     active.metrics.routed(*operation, target.mount.path(), start);
     let mut response = handled?;
-    listing::filter(active, authorized, view, &mut response).await?;
+    listing::filter(authorized, view, &mut response).await?;
     if response.lease.is_some() || response.login.is_some() {
-        response = Box::pin(register(active, authorized, view, response)).await?;
+        response = Box::pin(register(authorized, view, response)).await?;
     }
     match identified.routed.request.wrap {
         Some(_) => Box::pin(wrap(active, authorized, view, response)).await,
@@ -40,13 +40,13 @@ pub(crate) async fn execute(
 
 /// Creates the lease of a secret, or the token of a login.
 async fn register(
-    active: &Active,
     authorized: &Authorized<'_>,
     view: &dyn View,
     mut response: Response,
 ) -> Result<Response> {
     let Authorized { identified, target, .. } = authorized;
     let path = identified.routed.request.path.as_str();
+    let access = &identified.namespace().access;
     let (limits, now) = (limits(&target.mount), identified.now);
     // The response to a renewal names a lease that exists already.
     if response.lease_id.is_empty()
@@ -55,14 +55,14 @@ async fn register(
     {
         let mount = target.mount.data_prefix();
         let registration = Registration { identity, path, mount, limits, terms, now };
-        let registered = active.access.leases.register(view, registration).await?;
+        let registered = access.leases.register(view, registration).await?;
         response.lease_id = registered.lease_id;
         response.lease = Some(registered.terms);
         response.warnings.extend(registered.warnings);
     }
     if let Some(login) = response.login.take() {
         let at = LoginContext { path, limits, now };
-        let (auth, warnings) = active.access.tokens.login(view, &login, at).await?;
+        let (auth, warnings) = access.tokens.login(view, &login, at).await?;
         response.auth = Some(Box::new(auth));
         response.warnings.extend(warnings);
     }
@@ -103,7 +103,7 @@ async fn wrap(
         address: &active.address,
         now: identified.now,
     };
-    let info = active.access.wrapping.wrap(view, request).await?;
+    let info = identified.namespace().access.wrapping.wrap(view, request).await?;
     Ok(Response {
         wrap_info: Some(Box::new(info)),
         awaited_intent: response.awaited_intent,

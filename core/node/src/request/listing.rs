@@ -4,7 +4,7 @@ use logical::{Operation, Request, Response, Result, View, budget};
 use policy::{Capability, Grant};
 use serde_json::Value;
 
-use crate::{active::Active, request::stages::Authorized};
+use crate::request::stages::Authorized;
 
 /// Name of the request parameter that holds the page size.
 const LIMIT: &str = "limit";
@@ -20,7 +20,6 @@ pub(crate) fn limited(request: &Request, grant: &Grant) -> Option<Request> {
 
 /// Removes the names that the caller may not see from a list or scan response.
 pub(crate) async fn filter(
-    active: &Active,
     authorized: &Authorized<'_>,
     view: &dyn View,
     response: &mut Response,
@@ -34,7 +33,8 @@ pub(crate) async fn filter(
     let Some(data) = &mut response.data else { return Ok(()) };
     // Each name needs a lookup in the policies.
     budget::spend(data.get("keys").and_then(Value::as_array).map_or(0, Vec::len)).await;
-    let acl = active.access.policies.acl_of(view, &caller.policies, identified.now).await?;
+    let policies = &identified.namespace().access.policies;
+    let acl = policies.acl_of(view, &caller.policies, identified.now).await?;
     let listed = identified.routed.request.path.as_str();
     // A scan must not reveal folders that the caller may not list.
     let current = authorized.target.current_path();

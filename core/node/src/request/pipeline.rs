@@ -8,13 +8,12 @@
 //! Steps that few requests need are boxed. A future is as large as its largest step, and the future
 //! of each request is copied and wiped.
 
-use std::{ops::Range, pin::pin, time::Instant};
+use std::{ops::Range, pin::pin, sync::Arc, time::Instant};
 
 use access::Use;
 use audit::{AuditedResult, Trail};
 use barrier::Transaction;
 use logical::{Code, Error, Operation, Request, Response, Result, View, WriteTarget, budget};
-use mount::TransactionView;
 use policy::{AccessRequest, Decision, Verbatim};
 
 use crate::{
@@ -105,20 +104,20 @@ async fn attempt<'r>(
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
-    let routed = route(active, request);
+    let routed = route(active, request)?;
     let invalid = match routed.takes_wrapping_token() {
-        true => Box::pin(check_wrapping_token(active, request)).await?,
+        true => Box::pin(check_wrapping_token(active, &routed)).await?,
         false => None,
     };
     let start = Instant::now();
     let transaction = active.begin();
-    let view = TransactionView(&transaction);
+    let view = routed.namespace.view(&transaction);
     let identified = identify(active, routed, &view).await?;
     let (used, decided) = match invalid {
         Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
         None => {
-            let used = count_token_use(active, &identified, &view).await?;
-            (used, authorize(active, identified, &view).await?)
+            let used = count_token_use(&identified, &view).await?;
+            (used, authorize(identified, &view).await?)
         }
     };
     active.metrics.checked_token(start);
@@ -135,7 +134,7 @@ async fn attempt<'r>(
     }
     if result.is_ok() || matches!(decided, Decided::Refused(_)) {
         if used == Use::Last {
-            Box::pin(end_token(active, decided, &view)).await?;
+            Box::pin(end_token(decided, &view)).await?;
         }
         let has_writes = transaction.has_writes();
         intents::commit(active, transaction, decided.awaited_intent(&result)).await?;
@@ -169,13 +168,14 @@ async fn detect_stale_read(transaction: &Transaction, error: Error) -> Error {
 /// Returns an error if the given wrapping token is invalid. Clients get this error whether or not
 /// they are authorized. The check has its own transaction, because the transaction of the request
 /// must read the caller's token first.
-async fn check_wrapping_token(active: &Active, request: &Request) -> Result<Option<Error>> {
+async fn check_wrapping_token(active: &Active, routed: &Routed<'_>) -> Result<Option<Error>> {
+    let Routed { request, namespace, .. } = routed;
     let given = request.data.get("token").and_then(|token| token.as_str());
     let own = || request.token.as_ref().map_or("", |token| token.expose().as_str());
     let token = given.filter(|token| !token.is_empty()).unwrap_or_else(own);
     let transaction = active.begin();
-    let view = TransactionView(&transaction);
-    match active.access.wrapping.validate(&view, token, active.clock.now()).await {
+    let view = namespace.view(&transaction);
+    match namespace.access.wrapping.validate(&view, token, active.clock.now()).await {
         Ok(()) => Ok(None),
         Err(error @ Error { code: Code::InvalidRequest | Code::PermissionDenied, .. }) => {
             Ok(Some(error))
@@ -185,13 +185,14 @@ async fn check_wrapping_token(active: &Active, request: &Request) -> Result<Opti
     }
 }
 
-/// Finds the mount and the endpoint of a request's path.
-fn route<'r>(active: &Active, request: &'r Request) -> Routed<'r> {
-    let target = active.mounts.resolve(&request.path).map(|(mount, path)| {
+/// Finds the namespace of a request, and the mount and the endpoint of its path.
+fn route<'r>(active: &Active, request: &'r Request) -> Result<Routed<'r>> {
+    let namespace = Arc::clone(active.namespaces.resolve(&request.namespace)?);
+    let target = namespace.mounts.resolve(&request.path).map(|(mount, path)| {
         let endpoint = mount.backend.endpoint(path, request.operation);
         Target { mount, path, endpoint }
     });
-    Routed { request, target }
+    Ok(Routed { request, namespace, target })
 }
 
 /// Looks up the token of a request. The identity is `None` without a valid token, or if the token
@@ -206,11 +207,11 @@ async fn identify<'r>(
         Some(token) => {
             // A wrapping token in JWT format contains the actual token.
             let inside = match routed.takes_wrapping_token() {
-                true => active.access.wrapping.token_in_jwt(token.expose()),
+                true => routed.namespace.access.wrapping.token_in_jwt(token.expose()),
                 false => None,
             };
             let token = inside.as_ref().unwrap_or(token).expose();
-            active.access.tokens.identify(view, token, now).await?
+            routed.namespace.access.tokens.identify(view, token, now).await?
         }
         None => None,
     };
@@ -220,25 +221,17 @@ async fn identify<'r>(
 }
 
 /// Counts one use of the token, unless the path requires no token.
-async fn count_token_use(
-    active: &Active,
-    identified: &Identified<'_>,
-    view: &dyn View,
-) -> Result<Use> {
+async fn count_token_use(identified: &Identified<'_>, view: &dyn View) -> Result<Use> {
     match &identified.identity {
         Some(identity) if !identified.routed.is_open() => {
-            active.access.tokens.use_once(view, identity).await
+            identified.namespace().access.tokens.use_once(view, identity).await
         }
         Some(_) | None => Ok(Use::Unlimited),
     }
 }
 
 /// Checks whether the policies of a request's token allow the request.
-async fn authorize<'r>(
-    active: &Active,
-    mut identified: Identified<'r>,
-    view: &dyn View,
-) -> Result<Decided<'r>> {
+async fn authorize<'r>(mut identified: Identified<'r>, view: &dyn View) -> Result<Decided<'r>> {
     let refuse = |identified, error| Ok(Decided::refused(identified, error));
     if identified.identity.is_none() && !identified.routed.is_open() {
         return refuse(identified, Error::no_token());
@@ -248,7 +241,7 @@ async fn authorize<'r>(
         Err(error) if error.is_conflict() => return Err(error),
         Err(error) => return refuse(identified, error),
     };
-    let grant = match check_policies(active, &identified, operation, view).await? {
+    let grant = match check_policies(&identified, operation, view).await? {
         Decision::Granted(grant) => grant,
         Decision::Denied => return refuse(identified, Error::denied()),
     };
@@ -306,7 +299,6 @@ async fn effective_operation(identified: &Identified<'_>, view: &dyn View) -> Re
 }
 
 async fn check_policies(
-    active: &Active,
     identified: &Identified<'_>,
     operation: Operation,
     view: &dyn View,
@@ -323,7 +315,7 @@ async fn check_policies(
     };
     let identity = identified.identity.as_ref().filter(|_| !identified.routed.is_open());
     let Some(identity) = identity else { return Ok(policy::decide(None, &access)) };
-    let acl = active.access.policies.acl(view, identity, identified.now).await?;
+    let acl = identified.namespace().access.policies.acl(view, identity, identified.now).await?;
     let current = target.and_then(Target::current_path);
     if current.is_some_and(|path| acl.denies(&path, access.capability)) {
         return Ok(Decision::Denied);
@@ -340,11 +332,16 @@ async fn check_policies(
 }
 
 /// Revokes a token after its last permitted use.
-async fn end_token(active: &Active, decided: &Decided<'_>, view: &dyn View) -> Result<()> {
+async fn end_token(decided: &Decided<'_>, view: &dyn View) -> Result<()> {
     let identified = decided.identified();
     match identified.caller() {
         Some(caller) => {
-            active.access.tokens.revoke(view, &caller.token_id, identified.now).await?;
+            identified
+                .namespace()
+                .access
+                .tokens
+                .revoke(view, &caller.token_id, identified.now)
+                .await?;
             Ok(())
         }
         None => Ok(()),
@@ -354,10 +351,11 @@ async fn end_token(active: &Active, decided: &Decided<'_>, view: &dyn View) -> R
 /// Counts the token use of a failed request in a separate transaction.
 async fn count_failed_use(active: &Active, decided: &Decided<'_>) -> Result<()> {
     let Some(identity) = &decided.identified().identity else { return Ok(()) };
+    let namespace = decided.identified().namespace();
     let transaction = active.begin();
-    let view = TransactionView(&transaction);
-    if active.access.tokens.use_once(&view, identity).await? == Use::Last {
-        end_token(active, decided, &view).await?;
+    let view = namespace.view(&transaction);
+    if namespace.access.tokens.use_once(&view, identity).await? == Use::Last {
+        end_token(decided, &view).await?;
     }
     active.commit(transaction).await
 }

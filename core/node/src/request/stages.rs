@@ -18,9 +18,12 @@ use mount::{Mount, Scope};
 use policy::{Capability, Grant};
 use sys::TOKEN_REQUIRED;
 
-/// A request with the mount that handles its path, if there is one.
+use crate::active::namespaces::NamespaceState;
+
+/// A request with its namespace, and with the mount that handles its path, if there is one.
 pub(crate) struct Routed<'r> {
     pub(crate) request: &'r Request,
+    pub(crate) namespace: Arc<NamespaceState>,
     pub(crate) target: Option<Target<'r>>,
 }
 
@@ -111,6 +114,10 @@ impl Target<'_> {
 // === impl Identified ===
 
 impl Identified<'_> {
+    pub(crate) fn namespace(&self) -> &NamespaceState {
+        &self.routed.namespace
+    }
+
     pub(crate) fn caller(&self) -> Option<&Caller> {
         self.identity.as_ref().map(|identity| &identity.caller)
     }

@@ -86,7 +86,7 @@ async fn start(engine: Arc<dyn Backend>) -> Server {
     let catalog =
         Arc::new(BackendCatalog::new(vec![BackendType::new("kv", MountClass::Secret, "v1", open)]));
     let transaction = active.begin();
-    active.mounts.load(&TransactionView(&transaction), catalog).await.unwrap();
+    active.namespaces.root().mounts.load(&TransactionView(&transaction), catalog).await.unwrap();
     active.commit(transaction).await.unwrap();
     server
 }

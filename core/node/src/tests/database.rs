@@ -59,7 +59,7 @@ impl Database {
     /// Mounts the test database engine at `db/` and returns its database.
     pub(super) async fn mount(server: &Server) -> Arc<Self> {
         server.write("sys/mounts/db", json!({"type": "database"})).await;
-        let uuid = server.active().mounts.at("db").unwrap().record.uuid.clone();
+        let uuid = server.namespace().mounts.at("db").unwrap().record.uuid.clone();
         DATABASES.lock()[&uuid].clone()
     }
 
@@ -125,7 +125,7 @@ async fn wait_until(done: impl AsyncFn() -> bool) {
 
 /// Returns the storage prefix of the mount at `db/`, and the folder of its intents.
 fn folders(server: &Server) -> (String, String) {
-    let prefix = server.active().mounts.at("db").unwrap().data_prefix().to_owned();
+    let prefix = server.namespace().mounts.at("db").unwrap().data_prefix().to_owned();
     let intents = format!("{INTENTS}{prefix}");
     (prefix, intents)
 }

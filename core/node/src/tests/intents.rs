@@ -31,7 +31,7 @@ async fn start() -> Server {
 }
 
 fn data_prefix(server: &Server) -> String {
-    server.active().mounts.at("kv").unwrap().data_prefix().to_owned()
+    server.namespace().mounts.at("kv").unwrap().data_prefix().to_owned()
 }
 
 async fn delete(server: &Server, path: &str) -> bool {
@@ -98,8 +98,16 @@ async fn failing_intents_do_not_block_other_intents() {
             key: format!("{intents}{number}"),
             failures,
         };
-        assert!(Work::Resume(&open(1)).run(&active, active.clock.now()).await.is_err());
-        Work::Resume(&open(100)).run(&active, active.clock.now()).await.unwrap();
+        assert!(
+            Work::Resume(&open(1))
+                .run(&active, &server.namespace(), active.clock.now())
+                .await
+                .is_err()
+        );
+        Work::Resume(&open(100))
+            .run(&active, &server.namespace(), active.clock.now())
+            .await
+            .unwrap();
     }
     wait_for(&server, &prefix, 0).await;
 }

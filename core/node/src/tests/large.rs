@@ -59,7 +59,7 @@ async fn add_tokens(server: &Server, now: Timestamp) {
     let transaction = active.begin();
     for _ in 0..COUNT {
         let (view, login) = (TransactionView(&transaction), Login::default());
-        active.access.tokens.login(&view, &login, at).await.unwrap();
+        active.namespaces.root().access.tokens.login(&view, &login, at).await.unwrap();
     }
     active.commit(transaction).await.unwrap();
 }
@@ -81,7 +81,7 @@ async fn large_lists_yield() {
     {
         server.write(&format!("sys/mounts/{mount}"), json!({ "type": kind })).await;
         server.write(path, json!({"data": {"k": "v"}})).await;
-        let mount = server.active().mounts.at(mount).unwrap();
+        let mount = server.namespace().mounts.at(mount).unwrap();
         copy(&server, &format!("{}{folder}", mount.data_prefix()), "0").await;
     }
     copy(&server, "sys/policy/", "default").await;
@@ -149,11 +149,11 @@ async fn background_work_on_many_leases_yields() {
     let active = server.active();
     let transaction = active.begin();
     let view: &dyn View = &TransactionView(&transaction);
-    let (loaded, yields) = count_yields(active.access.leases.load(view)).await;
+    let (loaded, yields) = count_yields(active.namespaces.root().access.leases.load(view)).await;
     assert!(loaded.is_ok() && yields >= COUNT / 128, "{yields}");
-    let (read, yields) = count_yields(read_leases(server.active())).await;
+    let (read, yields) = count_yields(read_leases(server.active(), server.namespace())).await;
     assert!(read.is_ok() && yields > 0);
-    let (expired, yields) = count_yields(expire_leases(server.active())).await;
+    let (expired, yields) = count_yields(expire_leases(server.active(), server.namespace())).await;
     assert!(expired.is_ok() && yields > 0);
 }
 

@@ -57,7 +57,7 @@ async fn batch_tokens_are_invalid_without_their_auth_method() {
         let transaction = active.begin();
         let at = LoginContext { path, limits, now: active.clock.now() };
         let login = Login { token_type: TokenType::Batch, ..Login::default() };
-        let tokens = &active.access.tokens;
+        let tokens = &active.namespaces.root().access.tokens;
         let (auth, _) = tokens.login(&TransactionView(&transaction), &login, at).await.unwrap();
         let token = auth.client_token.expose();
         let request =

@@ -22,7 +22,8 @@ use tokio::sync::Notify;
 
 use crate::{
     DeviceRestrictions, InitRequest, JoinSettings, Lock, Node, NodeAddresses, NodeComponents,
-    NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest, active::Active,
+    NodeSealStatus, NodeSettings, SysSettings, SystemTtls, UnsealRequest,
+    active::{Active, namespaces::NamespaceState},
     node::state::State,
 };
 
@@ -197,6 +198,10 @@ impl Server {
 
     pub(super) fn active(&self) -> Arc<Active> {
         Arc::clone(self.node.state.load().active().unwrap())
+    }
+
+    pub(super) fn namespace(&self) -> Arc<NamespaceState> {
+        Arc::clone(self.active().namespaces.root())
     }
 
     /// Stops the background workers, so that a test can run their steps itself.

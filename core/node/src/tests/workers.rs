@@ -45,7 +45,7 @@ async fn a_panic_in_one_revocation_does_not_block_other_leases() {
     server.storage.panic_at(&names[1]);
     // Waits until all leases have expired.
     sleep(Duration::from_secs(1)).await;
-    expire_leases(server.active()).await.unwrap();
+    expire_leases(server.active(), server.namespace()).await.unwrap();
     assert_eq!(leases(&server).await, names[1..2]);
 }
 
