@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
+use jiff::Timestamp;
 use logical::{Data, LeaseTerms, Result, View};
 
 use crate::{Lease, TtlLimits};
@@ -17,16 +18,23 @@ pub trait MountLookup: Send + Sync {
     /// Returns the folder of all cubbyholes, `logical/<uuid>/`.
     fn cubbyhole(&self) -> String;
 
-    /// Lets the backend that handles a path renew a secret or a login. Returns the new lease terms.
+    /// Lets the backend that made a lease renew it. Returns the new lease terms.
     async fn renew(
         &self,
         view: &dyn View,
-        path: &str,
+        lease: &Lease,
         internal: &Data,
         increment: Duration,
+        now: Timestamp,
     ) -> Result<LeaseTerms>;
 
     /// Lets the backend that made a lease revoke it, also if its mount was removed. `internal` is
     /// what the backend keeps with the lease. The call is repeated if its outcome is not known.
-    async fn revoke(&self, view: &dyn View, lease: &Lease, internal: &Data) -> Result<()>;
+    async fn revoke(
+        &self,
+        view: &dyn View,
+        lease: &Lease,
+        internal: &Data,
+        now: Timestamp,
+    ) -> Result<()>;
 }

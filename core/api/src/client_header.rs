@@ -22,7 +22,7 @@ pub(crate) fn take(headers: &mut HeaderMap) -> Option<Peer> {
     let value = headers.remove(&CLIENT)?;
     let (address, serial) = value.to_str().ok()?.split_once(' ')?;
     let certificate_serial = (serial != "-").then(|| serial.to_owned());
-    Some(Peer { address: address.parse().ok()?, certificate_serial })
+    Some(Peer { address: address.parse().ok()?, certificate_serial, ..Peer::default() })
 }
 
 #[cfg(test)]
@@ -34,7 +34,8 @@ mod tests {
         for (address, certificate_serial) in
             [("192.0.2.1:50000", None), ("[2001:db8::1]:1", Some("0a:bc".to_owned()))]
         {
-            let client = Peer { address: address.parse().unwrap(), certificate_serial };
+            let client =
+                Peer { address: address.parse().unwrap(), certificate_serial, ..Peer::default() };
             let mut headers = HeaderMap::new();
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.1:1 00"));
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.2:1 00"));

@@ -71,7 +71,7 @@ pub(crate) async fn serve(
         _ = stop.wait_for(|stop| *stop) => None,
     };
     let Some(address) = address else { return };
-    let peer = Peer { address, certificate_serial: None };
+    let peer = Peer { address, ..Peer::default() };
     let Some(loaded) = loaded else {
         return http1(stream, peer, activity, router, stop).await;
     };

@@ -141,6 +141,7 @@ impl RequestHead<'_> {
             wrap: wrap(headers)?,
             peer: self.peer.clone(),
             upload: None,
+            body: None,
         })
     }
 }

@@ -86,4 +86,30 @@ pub struct Login {
     pub bound_cidrs: Vec<String>,
     /// Data that the auth method gets back when the token is renewed.
     pub internal: crate::Data,
+    /// Name of the user in the auth method, which links the login to an identity.
+    pub alias: Option<Alias>,
+    /// Groups of the user in the auth method.
+    pub groups: Vec<Alias>,
+}
+
+/// The name of a user or a group in an auth method.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Alias {
+    /// Name that is unique within the mount.
+    pub name: String,
+    /// Further facts about the user or group.
+    pub metadata: BTreeMap<String, String>,
+}
+
+/// The terms on which an auth method renews the token of a login.
+#[derive(Clone, Debug, Default)]
+pub struct LoginTerms {
+    /// TTL of the token if the client asks for none; zero for the default of the mount.
+    pub ttl: Duration,
+    /// Maximum TTL including renewals; zero for the maximum of the mount.
+    pub max_ttl: Duration,
+    /// Renewal period of a periodic token; zero for an ordinary token.
+    pub period: Duration,
+    /// Present groups of the user, if the auth method has looked them up again.
+    pub groups: Option<Vec<Alias>>,
 }

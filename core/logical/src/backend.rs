@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 
 use crate::{
-    Call, Data, EndpointInfo, Error, LeaseTerms, MountInfo, Operation, Response, Result, View,
-    WriteTarget,
+    BackendDescription, Call, Data, EndpointInfo, Error, LeaseTerms, LoginTerms, Memo, MountInfo,
+    Operation, Peer, Response, Result, View, WriteTarget,
 };
 
 /// A secrets engine, an auth method or a built-in backend such as `sys/`.
@@ -17,6 +17,11 @@ pub trait Backend: Send + Sync {
     fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
         let _ = (path, operation);
         EndpointInfo::default()
+    }
+
+    /// Describes the backend and its endpoints.
+    fn describe(&self) -> BackendDescription {
+        BackendDescription::default()
     }
 
     /// Returns the current path of an endpoint that was requested under an older or second path. A
@@ -40,6 +45,12 @@ pub trait Backend: Send + Sync {
     /// Extends a lease by up to `increment` and returns the new terms.
     async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {
         let _ = (call, increment);
+        Err(Error::invalid("lease is not renewable"))
+    }
+
+    /// Checks that the user of a login may go on, and returns the new terms of the token.
+    async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
+        let _ = call;
         Err(Error::invalid("lease is not renewable"))
     }
 
@@ -80,6 +91,10 @@ pub trait Backend: Send + Sync {
         let _ = call;
         Ok(())
     }
+
+    /// Ends the backend's connections to other systems. The node calls this when the mount is
+    /// removed or opened anew, and when the node stops being active.
+    async fn close(&self) {}
 }
 
 /// Parameters of a backend call that is not part of a request.
@@ -104,4 +119,29 @@ pub struct LeaseCall<'a> {
     pub mount: &'a MountInfo,
     /// The backend's part of the storage.
     pub view: &'a dyn View,
+    /// Time at which the lease was created.
+    pub issued: Timestamp,
+    /// Time of the renewal or revocation.
+    pub now: Timestamp,
+}
+
+/// Parameters of the renewal of a token that a login has created.
+#[derive(Clone, Copy)]
+pub struct LoginRenewal<'a> {
+    /// Path of the login, relative to the mount.
+    pub path: &'a str,
+    /// Data that the auth method stored with the token.
+    pub internal: &'a Data,
+    /// The mount of the auth method.
+    pub mount: &'a MountInfo,
+    /// The auth method's part of the storage.
+    pub view: &'a dyn View,
+    /// Policies that the login gave to the token, sorted.
+    pub policies: &'a [String],
+    /// The client that asks for the renewal.
+    pub peer: &'a Peer,
+    /// Time of the renewal.
+    pub now: Timestamp,
+    /// Results of slow work in earlier attempts of the request.
+    pub memo: &'a Memo,
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use policy::Grant;
 
-use crate::{Data, Operation, Request, TokenType, View};
+use crate::{Data, Memo, Operation, Request, TokenType, View};
 
 /// An authorized request with its context, as a backend receives it. The grant proves that the
 /// request is allowed: only [`policy::decide`] creates grants.
@@ -28,6 +28,8 @@ pub struct Call<'a> {
     pub grant: &'a Grant,
     /// Time of the request.
     pub now: Timestamp,
+    /// Results of slow work in earlier attempts of the request.
+    pub memo: &'a Memo,
 }
 
 /// The target of a write request. The node asks the backend whether the target exists before it

@@ -18,6 +18,33 @@ pub struct EndpointInfo {
     /// Whether the endpoint takes a wrapping token, either as the parameter `token` or as the token
     /// of the request.
     pub takes_wrapping_token: bool,
+    /// Which data the requested operation may change.
+    pub writes: Writes,
+    /// The binary request body that the endpoint takes instead of parameters.
+    pub body: Option<BinaryBody>,
+}
+
+/// The data that a handler may change. No commit can span two clusters, so a handler never writes
+/// both local and shared data.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub enum Writes {
+    /// The handler changes no stored data.
+    Nothing,
+    /// The handler changes only data of this cluster: tokens, leases, and the data below
+    /// [`View::local`](crate::View::local).
+    Local,
+    /// The handler changes data that all clusters share.
+    #[default]
+    Shared,
+}
+
+/// A request body that is neither JSON nor a form.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct BinaryBody {
+    /// Media type of the body, such as `application/ocsp-request`.
+    pub media_type: &'static str,
+    /// Maximum size of the body.
+    pub bytes_max: usize,
 }
 
 /// Converts parameters as the endpoint does, so that no other spelling evades a policy rule.

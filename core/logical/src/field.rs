@@ -23,6 +23,8 @@ pub struct Field {
     pub format: ValueFormat,
     /// The current name of the parameter, if `name` is an older name.
     pub alias_of: Option<&'static str>,
+    /// Whether the handler tells `null` from a missing parameter.
+    pub keeps_null: bool,
 }
 
 /// The format of a parameter value beyond its type. Policies compare the value in the form that the
@@ -42,7 +44,14 @@ pub enum ValueFormat {
 impl Field {
     /// Declares an endpoint's parameter.
     pub const fn new(name: &'static str, kind: FieldType, description: &'static str) -> Self {
-        Self { name, kind, description, format: ValueFormat::Plain, alias_of: None }
+        Self {
+            name,
+            kind,
+            description,
+            format: ValueFormat::Plain,
+            alias_of: None,
+            keeps_null: false,
+        }
     }
 
     /// Sets the format of the parameter's value.
@@ -81,6 +90,8 @@ pub enum FieldType {
     Map,
     /// An object with string values, also accepted as a list of `key=value` strings.
     Pairs,
+    /// Any JSON value, which is not converted.
+    Any,
 }
 
 /// The converted parameters of a request, including the captures of its path.
@@ -192,6 +203,7 @@ impl FieldType {
                 other => Err(unconvertible("map[string]interface {}", other)),
             },
             Self::Pairs => pairs(value),
+            Self::Any => Ok(value.clone()),
         }
     }
 }

@@ -13,15 +13,19 @@ pub mod budget;
 mod call;
 mod clock;
 mod data;
+mod description;
 pub mod duration;
 mod endpoint;
 mod envelope;
 mod error;
 mod field;
+mod memo;
 mod namespace;
 mod operation;
+mod parsed;
 mod path;
 mod pattern;
+mod prefix_view;
 mod request;
 mod response;
 mod table;
@@ -29,7 +33,7 @@ mod table;
 pub mod testing;
 mod view;
 
-pub use hcl::units::boolean;
+pub use hcl::{network, units::boolean};
 pub use plugin_api::{
     Page,
     walk::{KeyTree, Walk},
@@ -37,20 +41,25 @@ pub use plugin_api::{
 pub use policy::PathAuth;
 
 pub use crate::{
-    auth::{Auth, Login, TokenType},
-    backend::{Backend, BackgroundCall, LeaseCall},
+    auth::{Alias, Auth, Login, LoginTerms, TokenType},
+    backend::{Backend, BackgroundCall, LeaseCall, LoginRenewal},
     call::{Call, Caller, MountInfo, WriteTarget},
     clock::Clock,
     data::Data,
-    endpoint::EndpointInfo,
+    description::{BackendDescription, EndpointDescription, OperationDescription},
+    endpoint::{BinaryBody, EndpointInfo, Writes},
     envelope::Envelope,
     error::{Code, Error, Result},
     field::{Field, FieldType, Fields, ValueFormat},
+    memo::Memo,
     namespace::Namespace,
     operation::Operation,
+    parsed::{Parse, Parsed, Parser},
     path::{Exists, Handler, HandlerFuture, Path},
+    pattern::Pattern,
+    prefix_view::{LOCAL, PrefixView},
     request::{Peer, Request, Upload, Wrap, WrapFormat},
-    response::{LeaseTerms, NodeAction, Outcome, Raw, Response, WrapInfo},
+    response::{LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo},
     table::Table,
-    view::{INTENTS, PeekView, PrefixView, View},
+    view::{INTENTS, PeekView, View},
 };

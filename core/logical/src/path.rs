@@ -120,6 +120,7 @@ impl<B> Path<B> {
             fields: self.fields,
             ignores_case: self.ignores_case,
             takes_wrapping_token: self.takes_wrapping_token,
+            ..EndpointInfo::default()
         }
     }
 

@@ -8,12 +8,12 @@ use crate::Data;
 /// matches the part before the literal end and must not be empty. A trailing slash of the path is
 /// ignored, unless the pattern ends in `:name*`.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Pattern(pub(crate) &'static str);
+pub struct Pattern(pub &'static str);
 
 impl Pattern {
     /// Reports whether `path` matches, and calls `capture(name, text)` for each named segment. The
     /// callback may run even if the path does not match.
-    pub(crate) fn matches<'p>(
+    pub fn matches<'p>(
         &self,
         path: &'p str,
         mut capture: impl FnMut(&'static str, &'p str),
@@ -47,6 +47,12 @@ impl Pattern {
                 (Some(next), Some(left)) => (pattern, rest) = (next, left),
             }
         }
+    }
+
+    /// Returns the names of the pattern's named segments.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        let named = self.0.split('/').filter_map(|segment| segment.strip_prefix(':'));
+        named.map(|name| name.trim_end_matches('*'))
     }
 
     /// Returns the named segments of a matching path as parameters.

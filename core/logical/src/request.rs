@@ -3,6 +3,7 @@
 use std::{fmt, fs::File, net::SocketAddr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use plugin_api::Secret;
 
 use crate::{Data, Namespace, Operation, Result};
@@ -30,6 +31,8 @@ pub struct Request {
     pub peer: Peer,
     /// Body of a request to an endpoint that takes a large file. `data` is then empty.
     pub upload: Option<Arc<dyn Upload>>,
+    /// Body of a request to an endpoint that takes a [`BinaryBody`](crate::BinaryBody).
+    pub body: Option<Bytes>,
 }
 
 /// A request body that may be too large for the memory. The client sends it only when the handler
@@ -54,11 +57,18 @@ pub struct Peer {
     pub address: SocketAddr,
     /// Serial number of the client's TLS certificate, in the form `aa:bb:…`.
     pub certificate_serial: Option<String>,
+    /// Certificates that the client has presented, in DER, its own first. The client has proved that
+    /// it holds the key of the first one. The chain may be unverified.
+    pub certificates: Arc<[Bytes]>,
 }
 
 impl Default for Peer {
     fn default() -> Self {
-        Self { address: SocketAddr::from(([0, 0, 0, 0], 0)), certificate_serial: None }
+        Self {
+            address: SocketAddr::from(([0, 0, 0, 0], 0)),
+            certificate_serial: None,
+            certificates: Arc::default(),
+        }
     }
 }
 

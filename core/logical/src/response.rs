@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use plugin_api::Secret;
 use serde_json::Value;
 
-use crate::{Auth, Data, Login};
+use crate::{Auth, Code, Data, Login};
 
 /// The response of a request handler. An empty response means success for a write, and "not found"
 /// for a read.
@@ -34,6 +34,8 @@ pub struct Response {
     pub auth: Option<Box<Auth>>,
     /// A successful login, for which the pipeline creates a token.
     pub login: Option<Box<Login>>,
+    /// An error that the client gets after the writes of the handler are committed.
+    pub refusal: Option<Box<Refusal>>,
     /// The wrapping token, if the response is wrapped.
     pub wrap_info: Option<Box<WrapInfo>>,
     /// Warnings that the response returns to the client.
@@ -60,6 +62,15 @@ pub struct Response {
     pub unwrapped: bool,
     /// Action that the node takes after the request is committed and audited.
     pub then: Option<NodeAction>,
+}
+
+/// An error that keeps the writes of the request, such as the count of failed logins.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Refusal {
+    /// Error code that determines the HTTP status.
+    pub code: Code,
+    /// Error text for the client.
+    pub text: String,
 }
 
 /// A change of the node's state that a request asks for.

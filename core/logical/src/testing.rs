@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Page, Result, View};
+use crate::{Page, PrefixView, Result, View};
 
 type Effect = Box<dyn FnOnce() + Send>;
 
@@ -25,6 +25,16 @@ impl Memory {
     pub fn commit(&self) {
         let effects = std::mem::take(&mut *lock(&self.effects));
         effects.into_iter().for_each(|effect| effect());
+    }
+
+    /// Returns a storage with the same entries and no commit hooks.
+    pub fn fork(&self) -> Self {
+        Self { entries: Mutex::new(self.entries()), effects: Mutex::default() }
+    }
+
+    /// Returns all entries.
+    pub fn entries(&self) -> BTreeMap<String, Bytes> {
+        lock(&self.entries).clone()
     }
 
     /// Returns all keys of the in-memory storage in order.
@@ -70,6 +80,10 @@ impl View for Memory {
 
     fn on_commit(&self, effect: Effect) {
         lock(&self.effects).push(effect);
+    }
+
+    fn local(&self) -> PrefixView<'_> {
+        PrefixView::local_of(self)
     }
 }
 

@@ -1,11 +1,11 @@
 //! Access of a backend to its own part of the storage, within one transaction.
 
-use std::{any::Any, borrow::Cow};
+use std::any::Any;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Error, KeyTree, Page, Result};
+use crate::{Error, KeyTree, Page, Parsed, Parser, PrefixView, Result};
 
 #[cfg(test)]
 mod tests;
@@ -25,6 +25,12 @@ pub trait View: Send + Sync {
     /// Returns the value of a storage key. The commit fails with a conflict if the value has
     /// changed by then.
     async fn get(&self, key: &str) -> Result<Option<Bytes>>;
+
+    /// Reads a key like [`get`](Self::get), and parses its value. A view may return the result of an
+    /// earlier call if the entry is unchanged. Handlers call `get_parsed`, which uses this method.
+    async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
+        self.get(key).await?.map(|value| (parser.parse)(key, value)).transpose()
+    }
 
     /// Returns the value of a key without checking at commit whether it has changed. Use this for
     /// lists, which read more entries than one commit can check.
@@ -51,6 +57,10 @@ pub trait View: Send + Sync {
 
     /// Registers a commit hook, which updates in-memory state such as caches after the commit.
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>);
+
+    /// Returns the view of the local data, which is never copied to another cluster. Data that grows
+    /// with usage belongs there, such as counters of failed logins.
+    fn local(&self) -> PrefixView<'_>;
 
     /// Returns the barrier transaction, which `sys/` uses to change the encryption keys. Only a
     /// view of the whole storage returns one.
@@ -96,60 +106,8 @@ impl View for PeekView<'_> {
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
         self.0.on_commit(effect);
     }
-}
 
-/// A view of the storage keys below a prefix.
-#[derive(Clone)]
-pub struct PrefixView<'a> {
-    inner: &'a dyn View,
-    prefix: Cow<'a, str>,
-}
-
-impl<'a> PrefixView<'a> {
-    /// Creates a view of the keys below `prefix`, which is empty or ends in `/`.
-    pub fn new(inner: &'a dyn View, prefix: impl Into<Cow<'a, str>>) -> Self {
-        Self { inner, prefix: prefix.into() }
-    }
-
-    fn key(&self, key: &str) -> String {
-        let mut full = String::with_capacity(self.prefix.len() + key.len());
-        full.push_str(&self.prefix);
-        full.push_str(key);
-        full
-    }
-}
-
-#[async_trait]
-impl View for PrefixView<'_> {
-    async fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        self.inner.get(&self.key(key)).await
-    }
-
-    async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
-        self.inner.peek(&self.key(key)).await
-    }
-
-    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
-        self.inner.list(&self.key(prefix), after, limit).await
-    }
-
-    fn put(&self, key: &str, value: Bytes) -> Result<()> {
-        self.inner.put(&self.key(key), value)
-    }
-
-    fn delete(&self, key: &str) -> Result<()> {
-        self.inner.delete(&self.key(key))
-    }
-
-    fn add_intent(&self, name: &str, work: Bytes) -> Result<()> {
-        self.inner.add_intent(&self.key(name), work)
-    }
-
-    fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
-        self.inner.on_commit(effect);
-    }
-
-    fn transaction(&self) -> Option<&dyn Any> {
-        self.inner.transaction().filter(|_| self.prefix.is_empty())
+    fn local(&self) -> PrefixView<'_> {
+        self.0.local().peeking()
     }
 }

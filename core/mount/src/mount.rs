@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use logical::{Backend, MountInfo, PrefixView, View};
+use logical::{Backend, MountInfo, PrefixView, View, Writes};
 
 use crate::{BackendType, MountClass, MountRecord, Scope, SystemTtls, ttl};
 
@@ -73,6 +73,15 @@ impl Mount {
             Scope::Mount => self.prefix.as_str(),
         };
         PrefixView::new(barrier, prefix)
+    }
+
+    /// Returns the [`view`](Self::view) for a handler that declares these writes. A backend of the
+    /// whole barrier finds local and shared data in the same folders.
+    pub fn view_for<'a>(&'a self, barrier: &'a dyn View, writes: Writes) -> PrefixView<'a> {
+        match (self.scope, writes) {
+            (Scope::Barrier, Writes::Local | Writes::Shared) => self.view(barrier),
+            (Scope::Mount, _) | (_, Writes::Nothing) => self.view(barrier).allowing(writes),
+        }
     }
 }
 

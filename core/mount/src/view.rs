@@ -5,7 +5,7 @@ use std::any::Any;
 use async_trait::async_trait;
 use barrier::Transaction;
 use bytes::Bytes;
-use logical::{Code, Error, Page, Result, View, budget};
+use logical::{Code, Error, Page, PrefixView, Result, View, budget};
 use plugin_api::ErrorKind;
 
 #[cfg(test)]
@@ -52,6 +52,10 @@ impl View for TransactionView<'_> {
     fn delete(&self, key: &str) -> Result<()> {
         self.0.delete(key);
         Ok(())
+    }
+
+    fn local(&self) -> PrefixView<'_> {
+        PrefixView::local_of(self)
     }
 
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use engines::{cubbyhole, kv};
+use engine_kv::{cubbyhole, kv};
 use logical::{Backend, Result};
 use mount::{BackendCatalog, BackendType, MountClass, Scope, UnsupportedBackend};
 

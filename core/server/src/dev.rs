@@ -158,6 +158,7 @@ async fn write(node: &Node, token: &Secret<String>, path: &str, data: Value) -> 
         wrap: None,
         peer: Peer::default(),
         upload: None,
+        body: None,
     };
     node.handle(request).await.map(drop).map_err(failed)
 }

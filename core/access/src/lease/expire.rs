@@ -64,7 +64,7 @@ impl Leases {
         match &lease.subject {
             LeaseSubject::Token => self.end_token(view, id, &lease, now, &mut Budget::full()).await,
             LeaseSubject::Secret(internal) => {
-                self.mounts.revoke(view, &lease, internal).await?;
+                self.mounts.revoke(view, &lease, internal, now).await?;
                 self.records.remove(view, id, &lease)
             }
         }

@@ -196,7 +196,7 @@ impl Leases {
         }
         let limits = self.mounts.limits(&lease.path).ok_or(Error::LeaseNotFound)?;
         let increment = if increment.is_zero() { lease.ttl } else { increment };
-        let terms = self.mounts.renew(view, &lease.path, internal, increment).await?;
+        let terms = self.mounts.renew(view, &lease, internal, increment, now).await?;
         let ttl = if terms.ttl.is_zero() { increment } else { terms.ttl };
         let max = if terms.max_ttl.is_zero() { lease.max_ttl } else { terms.max_ttl };
         let mut lifetime =
@@ -299,7 +299,7 @@ impl Leases {
         budget.spend(SECRET_WRITES);
         let ended = match mode {
             RevokeMode::Inline => {
-                self.mounts.revoke(view, lease, internal).await?;
+                self.mounts.revoke(view, lease, internal, now).await?;
                 return self.records.remove(view, id, lease);
             }
             // This also repeats the revocation of irrevocable leases.

@@ -56,14 +56,21 @@ impl MountLookup for TestMounts {
     async fn renew(
         &self,
         _view: &dyn View,
-        _path: &str,
+        _lease: &Lease,
         _internal: &Data,
         increment: Duration,
+        _now: Timestamp,
     ) -> Result<LeaseTerms> {
         Ok(LeaseTerms { ttl: increment, renewable: true, ..LeaseTerms::default() })
     }
 
-    async fn revoke(&self, _view: &dyn View, lease: &Lease, _internal: &Data) -> Result<()> {
+    async fn revoke(
+        &self,
+        _view: &dyn View,
+        lease: &Lease,
+        _internal: &Data,
+        _now: Timestamp,
+    ) -> Result<()> {
         if *self.refuses.lock() {
             return Err(Error::new(Code::Upstream, "the database does not answer"));
         }
@@ -229,6 +236,7 @@ impl TestServer {
             caller: Some(&identity.caller),
             view,
             grant: &grant,
+            memo: &logical::Memo::default(),
             now,
         };
         self.backend.handle(call).await
@@ -247,6 +255,7 @@ fn request(token: &str, operation: Operation, path: &str, data: Data) -> Request
         wrap: None,
         peer: Peer::default(),
         upload: None,
+        body: None,
     }
 }
 

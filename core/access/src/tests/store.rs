@@ -173,6 +173,10 @@ impl View for Transaction {
         Ok(())
     }
 
+    fn local(&self) -> logical::PrefixView<'_> {
+        logical::PrefixView::local_of(self)
+    }
+
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
         self.state.lock().effects.push(effect);
     }

@@ -46,7 +46,7 @@ impl Tokens {
             }
             Some(internal) => {
                 let limits = self.mounts.limits(&entry.path).ok_or(Error::NotRenewable)?;
-                let terms = self.mounts.renew(view, &entry.path, internal, increment).await?;
+                let terms = self.mounts.renew(view, &lease, internal, increment, now).await?;
                 let request = TtlRequest {
                     ttl: if terms.ttl.is_zero() { increment } else { terms.ttl },
                     period: entry.period,

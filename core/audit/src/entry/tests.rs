@@ -163,8 +163,9 @@ fn request(line: &Value) -> Request {
             ttl: std::time::Duration::from_secs(ttl),
             format: WrapFormat::Token,
         }),
-        peer: Peer { address: "127.0.0.1:4321".parse().unwrap(), certificate_serial: None },
+        peer: Peer { address: "127.0.0.1:4321".parse().unwrap(), ..Peer::default() },
         upload: None,
+        body: None,
     }
 }
 

@@ -49,6 +49,7 @@ fn request() -> Request {
         wrap: None,
         peer: Peer::default(),
         upload: None,
+        body: None,
     }
 }
 

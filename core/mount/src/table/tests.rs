@@ -224,7 +224,9 @@ async fn requests_of_a_missing_backend_return_the_reason() {
     assert_eq!(mount.record.kind, "transit");
     // A lease that nobody can revoke is kept.
     let internal = logical::Data::new();
-    let call = LeaseCall { path: "", internal: &internal, mount: &mount.info, view: &store };
+    let (issued, now) = (Default::default(), Default::default());
+    let call =
+        LeaseCall { path: "", internal: &internal, mount: &mount.info, view: &store, issued, now };
     let error = mount.backend.revoke(call).await.unwrap_err();
     assert!(error.public.contains("the mount t/ cannot be used"), "{error}");
 }

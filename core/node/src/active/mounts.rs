@@ -7,6 +7,7 @@ use std::{
 
 use access::{Lease, MountLookup, TtlLimits};
 use async_trait::async_trait;
+use jiff::Timestamp;
 use logical::{Data, Error, LeaseCall, LeaseTerms, Result, View};
 use mount::{Mount, MountTable};
 
@@ -37,18 +38,32 @@ impl MountLookup for NodeMounts {
     async fn renew(
         &self,
         view: &dyn View,
-        path: &str,
+        lease: &Lease,
         internal: &Data,
         increment: Duration,
+        now: Timestamp,
     ) -> Result<LeaseTerms> {
         let gone = || Error::invalid("the mount of this lease was removed");
-        let (mount, path) = self.find(path).ok_or_else(gone)?;
+        let (mount, path) = self.find(&lease.path).ok_or_else(gone)?;
         let mount_view = mount.view(view);
-        let call = LeaseCall { path, internal, mount: &mount.info, view: &mount_view };
+        let call = LeaseCall {
+            path,
+            internal,
+            mount: &mount.info,
+            view: &mount_view,
+            issued: lease.issued,
+            now,
+        };
         mount.backend.renew(call, increment).await
     }
 
-    async fn revoke(&self, view: &dyn View, lease: &Lease, internal: &Data) -> Result<()> {
+    async fn revoke(
+        &self,
+        view: &dyn View,
+        lease: &Lease,
+        internal: &Data,
+        now: Timestamp,
+    ) -> Result<()> {
         let Some(mounts) = self.mounts.upgrade() else { return Ok(()) };
         let mount = match lease.mount.as_str() {
             "" => mounts.resolve(&lease.path).map(|(mount, _)| mount),
@@ -62,7 +77,14 @@ impl MountLookup for NodeMounts {
         let mount_view = mount.view(view);
         mount
             .backend
-            .revoke(LeaseCall { path, internal, mount: &mount.info, view: &mount_view })
+            .revoke(LeaseCall {
+                path,
+                internal,
+                mount: &mount.info,
+                view: &mount_view,
+                issued: lease.issued,
+                now,
+            })
             .await
     }
 }

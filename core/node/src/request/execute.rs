@@ -4,7 +4,8 @@
 use std::time::Instant;
 
 use access::{LoginContext, Registration, WrapRequest};
-use logical::{Envelope, Error, Outcome, Response, Result, View};
+use logical::{Envelope, Error, Memo, Outcome, Response, Result, View};
+use mount::{Mount, MountClass, Scope};
 
 use crate::{
     active::{Active, mounts::limits},
@@ -16,11 +17,12 @@ pub(crate) async fn execute(
     active: &Active,
     authorized: &Authorized<'_>,
     view: &dyn View,
+    memo: &Memo,
 ) -> Result<Response> {
     let Authorized { identified, target, operation, grant } = authorized;
-    let mount_view = target.mount.view(view);
+    let mount_view = target.mount.view_for(view, target.endpoint.writes);
     let limited = listing::limited(identified.routed.request, grant);
-    let mut call = identified.call(target, *operation, &mount_view, grant);
+    let mut call = identified.call(target, *operation, &mount_view, grant, memo);
     if let Some(request) = &limited {
         call.request = request;
     }
@@ -28,6 +30,10 @@ pub(crate) async fn execute(
     let handled = target.mount.backend.handle(call).await;
     active.metrics.routed(*operation, target.mount.path(), start);
     let mut response = handled?;
+    check_privileges(&target.mount, &response)?;
+    if response.refusal.is_some() {
+        return Ok(Response { refusal: response.refusal, ..Response::none() });
+    }
     listing::filter(authorized, view, &mut response).await?;
     if response.lease.is_some() || response.login.is_some() {
         response = Box::pin(register(authorized, view, response)).await?;
@@ -36,6 +42,23 @@ pub(crate) async fn execute(
         Some(_) => Box::pin(wrap(active, authorized, view, response)).await,
         None => Ok(response),
     }
+}
+
+/// Checks that only an auth method logs a client in, and that only the server's own backends return
+/// tokens or act on the node.
+fn check_privileges(mount: &Mount, response: &Response) -> Result<()> {
+    let is_privileged = response.auth.is_some()
+        || response.wrap_info.is_some()
+        || response.then.is_some()
+        || response.unwrapped
+        || !response.lease_id.is_empty();
+    if (is_privileged && mount.scope != Scope::Barrier)
+        || (response.login.is_some() && mount.class != MountClass::Auth)
+    {
+        let path = mount.path();
+        return Err(Error::internal(format!("the backend at {path} exceeds its privileges")));
+    }
+    Ok(())
 }
 
 /// Creates the lease of a secret, or the token of a login.

@@ -13,7 +13,7 @@ use std::{ops::Range, pin::pin, sync::Arc, time::Instant};
 use access::Use;
 use audit::{AuditedResult, Trail};
 use barrier::Transaction;
-use logical::{Code, Error, Operation, Request, Response, Result, View, WriteTarget, budget};
+use logical::{Code, Error, Memo, Operation, Request, Response, Result, View, WriteTarget, budget};
 use policy::{AccessRequest, Decision, Verbatim};
 
 use crate::{
@@ -28,10 +28,12 @@ use crate::{
 /// Number of attempts that a request makes before later writes to the same path must wait for it.
 const SHARED_ATTEMPTS: u32 = 3;
 
-/// The audit trail of a request, and the authorization decision of the latest attempt.
+/// What the attempts of a request share: its audit trail, the latest authorization decision, and the
+/// results of slow work.
 struct RequestAudit<'r> {
     trail: Trail,
     decided: Decided<'r>,
+    memo: Memo,
 }
 
 /// Runs a request through the pipeline and returns the response.
@@ -121,9 +123,9 @@ async fn attempt<'r>(
         }
     };
     active.metrics.checked_token(start);
-    let decided = write_request_entry(active, audited, decided).await?;
+    let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
     let mut result = match decided {
-        Decided::Allowed(authorized) => execute(active, authorized, &view).await,
+        Decided::Allowed(authorized) => execute(active, authorized, &view, memo).await,
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
     if let Err(error) = result {
@@ -149,7 +151,15 @@ async fn attempt<'r>(
     if result.as_ref().is_ok_and(|response| response.auth.is_some()) {
         active.metrics.logged_in(start);
     }
-    result
+    result.and_then(unless_refused)
+}
+
+/// Returns the error of a handler that has refused the request and kept its writes.
+fn unless_refused(mut response: Response) -> Result<Response> {
+    match response.refusal.take() {
+        Some(refusal) => Err(Error::new(refusal.code, refusal.text)),
+        None => Ok(response),
+    }
 }
 
 /// Turns an internal error of a handler into a conflict if data that it read has changed in the
@@ -264,16 +274,16 @@ async fn write_request_entry<'a, 'r>(
     active: &Active,
     audited: &'a mut Option<RequestAudit<'r>>,
     decided: Decided<'r>,
-) -> Result<&'a Decided<'r>> {
+) -> Result<&'a RequestAudit<'r>> {
     match audited {
         Some(audited) => {
             audited.trail.retried();
             audited.decided = decided;
-            Ok(&audited.decided)
+            Ok(audited)
         }
         None => {
             let trail = active.audit.open(&decided.audit_info(), decided.error()).await?;
-            Ok(&audited.insert(RequestAudit { trail, decided }).decided)
+            Ok(audited.insert(RequestAudit { trail, decided, memo: Memo::default() }))
         }
     }
 }
@@ -367,7 +377,7 @@ async fn write_response_entry(
     result: Result<Response>,
     committed: bool,
 ) -> Result<Response> {
-    let RequestAudit { trail, decided } = audited;
+    let RequestAudit { trail, decided, .. } = audited;
     let issued = result.as_ref().ok().and_then(|response| response.auth.as_ref());
     let issued_to = issued.map_or("", |auth| auth.display_name.as_str());
     let outcome = AuditedResult { result: result.as_ref(), issued_to };

@@ -11,8 +11,8 @@ use access::Identity;
 use audit::{AuditedMount, AuditedRequest, Permission};
 use jiff::Timestamp;
 use logical::{
-    Call, Caller, EndpointInfo, Error, INTENTS, Operation, PathAuth, Request, Response, Result,
-    View,
+    Call, Caller, EndpointInfo, Error, INTENTS, Memo, Operation, PathAuth, Request, Response,
+    Result, View,
 };
 use mount::{Mount, Scope};
 use policy::{Capability, Grant};
@@ -128,6 +128,7 @@ impl Identified<'_> {
         operation: Operation,
         view: &'c dyn View,
         grant: &'c Grant,
+        memo: &'c Memo,
     ) -> Call<'c> {
         Call {
             request: self.routed.request,
@@ -138,6 +139,7 @@ impl Identified<'_> {
             view,
             grant,
             now: self.now,
+            memo,
         }
     }
 }

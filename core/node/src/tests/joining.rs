@@ -67,6 +67,7 @@ impl ClusterContact for TestContact {
             wrap: None,
             peer: Peer::default(),
             upload: None,
+            body: None,
         };
         let response = node.handle(request).await?;
         let mut data = Value::Object(response.data.unwrap_or_default());

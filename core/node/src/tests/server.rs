@@ -224,6 +224,7 @@ impl Server {
             wrap: request.wrap,
             peer: Peer::default(),
             upload: None,
+            body: None,
         };
         self.node.handle(request)
     }

@@ -86,6 +86,7 @@ impl SingleNode {
             wrap: None,
             peer: Peer::default(),
             upload: upload.map(|upload| Arc::new(upload) as Arc<dyn Upload>),
+            body: None,
         };
         self.node.handle(request).await
     }

@@ -175,6 +175,7 @@ impl Server {
             wrap: None,
             peer: Peer::default(),
             upload: None,
+            body: None,
         };
         let call = Call {
             request: &request,
@@ -184,6 +185,7 @@ impl Server {
             caller: caller.as_ref(),
             view,
             grant: &grant,
+            memo: &logical::Memo::default(),
             now,
         };
         mount.backend.handle(call).await
@@ -311,11 +313,18 @@ impl MountLookup for TestMounts {
         mount.map_or_else(String::new, |mount| mount.data_prefix().to_owned())
     }
 
-    async fn renew(&self, _: &dyn View, _: &str, _: &Data, _: Duration) -> Result<LeaseTerms> {
+    async fn renew(
+        &self,
+        _: &dyn View,
+        _: &access::Lease,
+        _: &Data,
+        _: Duration,
+        _: Timestamp,
+    ) -> Result<LeaseTerms> {
         Err(Error::unsupported_operation())
     }
 
-    async fn revoke(&self, _: &dyn View, _: &access::Lease, _: &Data) -> Result<()> {
+    async fn revoke(&self, _: &dyn View, _: &access::Lease, _: &Data, _: Timestamp) -> Result<()> {
         Ok(())
     }
 }

@@ -12,7 +12,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
     ("foundation", &["config", "hcl", "logical", "policy", "crypto", "tls", "plugin-api"]),
     ("infrastructure", &["storage", "snapshot", "cluster", "outbound", "plugin-host"]),
     ("security", &["barrier", "seal", "ha"]),
-    ("features", &["engines", "mount", "access", "audit"]),
+    ("features", &["sdk", "engine-kv", "auth-userpass", "mount", "access", "audit"]),
     ("node", &["node", "sys"]),
     ("interfaces", &["cli", "server", "plugin-tools", "api", "client"]),
 ];

@@ -25,6 +25,7 @@ fn check(data: Value, text: &'static str, want: &str) {
         wrap: None,
         peer: Peer::default(),
         upload: None,
+        body: None,
     };
     let info = AuditedRequest {
         request: &request,

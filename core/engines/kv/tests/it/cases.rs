@@ -1,6 +1,6 @@
 //! Tests of secrets engine behavior that the recorded calls do not cover.
 
-use engines::path::PATH_BYTES_MAX;
+use engine_kv::path::PATH_BYTES_MAX;
 use jiff::SignedDuration;
 use logical::{
     Operation,
@@ -151,7 +151,7 @@ async fn invalid_secret_paths_are_rejected() {
     for (m, data, list) in [
         (Mount::kv("1"), "", ""),
         (Mount::kv("2"), "data/", "metadata/"),
-        (Mount::of(engines::cubbyhole::open()), "", ""),
+        (Mount::of(engine_kv::cubbyhole::open()), "", ""),
     ] {
         let body = json!({"data": {"k": "v"}});
         for bad in ["a//b", "a/../b", "./a", "a\0b", &longer] {
@@ -195,13 +195,13 @@ async fn a_corrupt_entry_is_named_and_not_shown() {
 
 #[tokio::test]
 async fn batch_tokens_have_no_cubbyhole() {
-    let m = Mount::of(engines::cubbyhole::open());
+    let m = Mount::of(engine_kv::cubbyhole::open());
     assert_eq!(m.send_as("", Read, "a", json!({})).await.status, 400);
 }
 
 #[tokio::test]
 async fn reading_a_wrapped_response_causes_a_warning() {
-    let mut m = Mount::of(engines::cubbyhole::open());
+    let mut m = Mount::of(engine_kv::cubbyhole::open());
     for path in ["response", "other"] {
         assert_eq!(m.send(Update, path, json!({"response": "{}"})).await.status, 204);
     }
@@ -220,7 +220,7 @@ async fn reading_a_wrapped_response_causes_a_warning() {
 fn unknown_engine_versions_are_rejected() {
     let check = |version: Option<&str>, exists| {
         let options = version.map(|v| ("version".to_owned(), v.to_owned())).into_iter().collect();
-        assert_eq!(engines::kv::open(&options).is_ok(), exists, "{version:?}");
+        assert_eq!(engine_kv::kv::open(&options).is_ok(), exists, "{version:?}");
     };
     check(None, true);
     check(Some("1"), true);

@@ -33,7 +33,7 @@ impl Mount {
     /// Creates a KV mount of this version.
     pub(crate) fn kv(version: &str) -> Self {
         let options = BTreeMap::from([("version".to_owned(), version.to_owned())]);
-        Self::of(engines::kv::open(&options).expect("a version that exists"))
+        Self::of(engine_kv::kv::open(&options).expect("a version that exists"))
     }
 
     /// Creates a test mount of this engine with an empty store.
@@ -98,6 +98,7 @@ impl Mount {
             caller: Some(&caller),
             view: &self.memory,
             grant: &grant,
+            memo: &logical::Memo::default(),
             now: self.now,
         };
         if operation == Operation::Update {
@@ -142,6 +143,7 @@ fn request(operation: Operation, path: &str, data: Data) -> Request {
         wrap: None,
         peer: logical::Peer::default(),
         upload: None,
+        body: None,
     }
 }
 

@@ -234,7 +234,7 @@ async fn recorded_kv2_requests_get_the_same_responses() {
 
 #[tokio::test]
 async fn recorded_cubbyhole_requests_get_the_same_responses() {
-    let mount = Mount::of(engines::cubbyhole::open());
+    let mount = Mount::of(engine_kv::cubbyhole::open());
     replay("cubbyhole", CUBBYHOLE, Server::new([("cubbyhole", mount)])).await;
 }
 

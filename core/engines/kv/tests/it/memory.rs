@@ -60,6 +60,10 @@ impl View for Memory {
         self.inner.delete(key)
     }
 
+    fn local(&self) -> logical::PrefixView<'_> {
+        logical::PrefixView::local_of(self)
+    }
+
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
         effect();
     }

@@ -1,0 +1,1 @@
+//! The auth method `userpass`: logins with a user name and a password.

@@ -1,0 +1,122 @@
+//! A view of the keys below a prefix, which can refuse writes.
+
+use std::{any::Any, borrow::Cow};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+
+use crate::{Error, Page, Parsed, Parser, Result, View, Writes};
+
+/// Storage folder of the data that stays in one cluster. Below it, each mount has the same prefix
+/// as for its shared data.
+pub const LOCAL: &str = "local/";
+
+/// A view of the storage keys below a prefix.
+#[derive(Clone)]
+pub struct PrefixView<'a> {
+    inner: &'a dyn View,
+    prefix: Cow<'a, str>,
+    is_local: bool,
+    /// Whether [`View::get`] reads like [`View::peek`].
+    peeks: bool,
+    /// The only data that may be written. `None` allows shared and local data.
+    writes: Option<Writes>,
+}
+
+impl<'a> PrefixView<'a> {
+    /// Creates a view of the keys below `prefix`, which is empty or ends in `/`.
+    pub fn new(inner: &'a dyn View, prefix: impl Into<Cow<'a, str>>) -> Self {
+        Self { inner, prefix: prefix.into(), is_local: false, peeks: false, writes: None }
+    }
+
+    /// Creates the result of [`View::local`] for a view of the whole storage.
+    pub fn local_of(storage: &'a dyn View) -> Self {
+        Self { is_local: true, ..Self::new(storage, LOCAL) }
+    }
+
+    /// Makes the view refuse all writes that an endpoint has not declared.
+    #[must_use]
+    pub fn allowing(self, writes: Writes) -> Self {
+        let agrees = self.writes.is_none_or(|before| before == writes);
+        Self { writes: Some(if agrees { writes } else { Writes::Nothing }), ..self }
+    }
+
+    /// Makes the view read-only, and keeps its reads out of the checks of the commit.
+    pub(crate) fn peeking(self) -> Self {
+        Self { peeks: true, ..self.allowing(Writes::Nothing) }
+    }
+
+    fn key(&self, key: &str) -> String {
+        let mut full = String::with_capacity(self.prefix.len() + key.len());
+        full.push_str(&self.prefix);
+        full.push_str(key);
+        full
+    }
+
+    fn writable_key(&self, key: &str) -> Result<String> {
+        let needed = if self.is_local { Writes::Local } else { Writes::Shared };
+        match self.writes {
+            Some(declared) if declared != needed => Err(Error::internal(format!(
+                "a handler that declares Writes::{declared:?} needs Writes::{needed:?}"
+            ))),
+            Some(_) | None => Ok(self.key(key)),
+        }
+    }
+}
+
+#[async_trait]
+impl View for PrefixView<'_> {
+    async fn get(&self, key: &str) -> Result<Option<Bytes>> {
+        match self.peeks {
+            true => self.peek(key).await,
+            false => self.inner.get(&self.key(key)).await,
+        }
+    }
+
+    async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
+        match self.peeks {
+            true => self.peek(key).await?.map(|value| (parser.parse)(key, value)).transpose(),
+            false => self.inner.get_with(&self.key(key), parser).await,
+        }
+    }
+
+    async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
+        self.inner.peek(&self.key(key)).await
+    }
+
+    async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
+        self.inner.list(&self.key(prefix), after, limit).await
+    }
+
+    fn put(&self, key: &str, value: Bytes) -> Result<()> {
+        self.inner.put(&self.writable_key(key)?, value)
+    }
+
+    fn delete(&self, key: &str) -> Result<()> {
+        self.inner.delete(&self.writable_key(key)?)
+    }
+
+    fn add_intent(&self, name: &str, work: Bytes) -> Result<()> {
+        self.inner.add_intent(&self.writable_key(name)?, work)
+    }
+
+    fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
+        self.inner.on_commit(effect);
+    }
+
+    fn local(&self) -> PrefixView<'_> {
+        if self.is_local {
+            return self.clone();
+        }
+        let mut local = self.inner.local();
+        local.prefix.to_mut().push_str(&self.prefix);
+        match self.writes {
+            Some(writes) => local.allowing(writes),
+            None => local,
+        }
+    }
+
+    fn transaction(&self) -> Option<&dyn Any> {
+        self.inner.transaction().filter(|_| self.prefix.is_empty())
+    }
+}

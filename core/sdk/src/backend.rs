@@ -1,0 +1,160 @@
+//! The [`Backend`] of an engine: finds the endpoint of a request and calls its handler.
+
+use std::{any::Any, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use logical::{
+    Backend, BackendDescription, BackgroundCall, Call, Code, EndpointInfo, Error, LeaseCall,
+    LeaseTerms, LoginRenewal, LoginTerms, Operation, PathAuth, Pattern, Response, Result,
+    WriteTarget, Writes,
+};
+use parking_lot::Mutex;
+
+use crate::{
+    Context, Endpoint, Engine, Routes,
+    params::{VALIDATION_FAILED, Values},
+    slow::Queue,
+};
+
+/// The routes of each type of engine that was mounted. All its mounts share them.
+static ROUTES: Mutex<Vec<&'static (dyn Any + Send + Sync)>> = Mutex::new(Vec::new());
+
+/// Returns the backend for one mount of an engine.
+pub fn backend<E: Engine>(engine: E) -> Arc<dyn Backend> {
+    let mut known = ROUTES.lock();
+    let routes = known.iter().find_map(|&routes| routes.downcast_ref::<Routes<E>>());
+    let routes = routes.unwrap_or_else(|| {
+        let routes: &'static Routes<E> = Box::leak(Box::new(Routes::of_engine()));
+        known.push(routes);
+        routes
+    });
+    Arc::new(Mounted { engine, routes, queue: Queue::new() })
+}
+
+struct Mounted<E: 'static> {
+    engine: E,
+    routes: &'static Routes<E>,
+    queue: Queue,
+}
+
+impl<E: Engine> Mounted<E> {
+    fn endpoints(&self) -> impl Iterator<Item = &'static Endpoint<E>> {
+        self.routes.endpoints.iter().filter(|endpoint| (endpoint.is_enabled)(&self.engine))
+    }
+
+    /// Returns the first endpoint that handles a path, and its matching pattern.
+    fn find(&self, path: &str) -> Option<(&'static Endpoint<E>, Pattern)> {
+        self.endpoints().find_map(|endpoint| {
+            let pattern = endpoint.patterns.iter().find(|it| it.matches(path, |_, _| ()))?;
+            Some((endpoint, *pattern))
+        })
+    }
+}
+
+#[async_trait]
+impl<E: Engine> Backend for Mounted<E> {
+    fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
+        let endpoint = self.find(path).map(|(endpoint, _)| endpoint);
+        let mut info = endpoint.map(|endpoint| endpoint.info).unwrap_or_default();
+        let route = endpoint.and_then(|endpoint| endpoint.route(operation));
+        info.writes = route.map_or(Writes::Nothing, |route| route.writes);
+        if E::needs_sudo(path, operation) {
+            info.auth = PathAuth::Sudo;
+        }
+        info
+    }
+
+    fn describe(&self) -> BackendDescription {
+        let shown = self.endpoints().filter(|endpoint| !endpoint.is_hidden);
+        let endpoints = shown
+            .flat_map(|endpoint| endpoint.patterns.iter().map(|it| endpoint.describe(*it)))
+            .collect();
+        BackendDescription { help: E::HELP, endpoints }
+    }
+
+    fn current_path(&self, path: &str) -> Option<String> {
+        E::current_path(path)
+    }
+
+    async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
+        let Some((endpoint, pattern)) = self.find(target.path) else { return Ok(None) };
+        let Some(exists) = &endpoint.exists else { return Ok(None) };
+        let values = Values::convert(endpoint.info.fields, target.data, pattern, target.path)
+            .map_err(without_validation_prefix)?;
+        exists(&self.engine, target, &values).await.map(Some)
+    }
+
+    async fn handle(&self, call: Call<'_>) -> Result<Response> {
+        if let Some(result) = E::intercept(&call) {
+            return Ok(result?.into_response());
+        }
+        let (endpoint, pattern) = self.find(call.path).ok_or_else(Error::unsupported_path)?;
+        let route = endpoint.route(call.operation).ok_or_else(Error::unsupported_operation)?;
+        check_body(&endpoint.info, &call)?;
+        let values = Values::convert(endpoint.info.fields, &call.request.data, pattern, call.path)?;
+        let context = Context::new(call, call.memo, &self.queue);
+        let mut response = (route.handle)(&self.engine, context, &values).await?;
+        route.hide_sensitive(&mut response);
+        if !endpoint.is_free_form && !response.is_empty() && response.raw.is_none() {
+            response.warnings.extend(values.warning(call.operation));
+        }
+        Ok(response)
+    }
+
+    async fn renew(&self, call: LeaseCall<'_>, increment: Duration) -> Result<LeaseTerms> {
+        (self.routes.lease_kind(call.internal)?.renew)(&self.engine, call, increment).await
+    }
+
+    async fn renew_login(&self, call: LoginRenewal<'_>) -> Result<LoginTerms> {
+        let mut routes = self.routes.endpoints.iter().flat_map(|endpoint| &endpoint.routes);
+        let renew = routes.find_map(|route| route.renew_login);
+        drop(routes);
+        let renew = renew.ok_or_else(|| Error::invalid("lease is not renewable"))?;
+        renew(&self.engine, Context::new(call, call.memo, &self.queue)).await
+    }
+
+    async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
+        if self.routes.leases.is_empty() {
+            return Ok(());
+        }
+        (self.routes.lease_kind(call.internal)?.revoke)(&self.engine, call).await
+    }
+
+    async fn resume(&self, work: &[u8], call: BackgroundCall<'_>) -> Result<()> {
+        let task = self.routes.task.as_ref();
+        let task = task.ok_or_else(|| Error::internal("the engine has no handler for tasks"))?;
+        task(&self.engine, call, work).await
+    }
+
+    fn has_internal_intents(&self) -> bool {
+        self.routes.has_internal_tasks
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        self.engine.periodic(call).await
+    }
+
+    async fn close(&self) {
+        self.engine.close().await;
+    }
+}
+
+/// Checks the size of a binary request body.
+fn check_body(info: &EndpointInfo, call: &Call<'_>) -> Result<()> {
+    match (info.body, &call.request.body) {
+        (Some(rule), Some(body)) if body.len() > rule.bytes_max => {
+            let (size, limit) = (body.len(), rule.bytes_max);
+            let text = format!("the request body has {size} bytes, the limit is {limit}");
+            Err(Error::new(Code::TooLarge, text))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Shortens the error of a parameter to the text that clients expect from an existence check.
+fn without_validation_prefix(mut error: Error) -> Error {
+    if let Some(text) = error.public.strip_prefix(VALIDATION_FAILED) {
+        error.public = text.to_owned().into();
+    }
+    error
+}

@@ -1,0 +1,165 @@
+//! Typed records in the storage: a [`Collection`] by name, or a single [`Item`].
+
+use std::{marker::PhantomData, sync::Arc};
+
+use bytes::Bytes;
+use logical::{Error, Page, Parse, Result, View};
+use serde::{Serialize, de::DeserializeOwned};
+
+/// Maximum length of the name of a record.
+pub const NAME_BYTES_MAX: usize = 1024;
+
+/// Initial capacity for a serialized value, in bytes. A buffer that grows is copied and wiped.
+const VALUE_BYTES: usize = 1024;
+
+/// A type that is stored as JSON. A field that a later release adds needs `#[serde(default)]`.
+pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {}
+
+impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> Record for T {}
+
+/// The records of one type in a folder of the storage.
+pub struct Collection<T> {
+    folder: &'static str,
+    record: PhantomData<fn() -> T>,
+}
+
+impl<T: Record> Collection<T> {
+    /// Declares a collection. `folder` ends in `/`.
+    pub const fn new(folder: &'static str) -> Self {
+        Self { folder, record: PhantomData }
+    }
+
+    /// Reads a record.
+    pub async fn get(&self, view: &dyn View, name: &str) -> Result<Option<T>> {
+        get(view, &self.key(name)?).await
+    }
+
+    /// Reads a record and converts it to `P`. The result is reused while the record is unchanged.
+    pub async fn get_parsed<P>(&self, view: &dyn View, name: &str) -> Result<Option<Arc<P>>>
+    where
+        P: TryFrom<T, Error = Error> + Send + Sync + 'static,
+    {
+        get_parsed::<T, P>(view, &self.key(name)?).await
+    }
+
+    /// Reports whether a record exists.
+    pub async fn contains(&self, view: &dyn View, name: &str) -> Result<bool> {
+        Ok(view.get(&self.key(name)?).await?.is_some())
+    }
+
+    /// Creates or replaces a record.
+    pub fn put(&self, view: &dyn View, name: &str, record: &T) -> Result<()> {
+        let key = self.key(name)?;
+        view.put(&key, encode(&key, record)?)
+    }
+
+    /// Deletes a record, if it exists.
+    pub fn delete(&self, view: &dyn View, name: &str) -> Result<()> {
+        view.delete(&self.key(name)?)
+    }
+
+    /// Lists at most `limit` names after `after`, in byte order. A `limit` of 0 lists all names.
+    pub async fn page(&self, view: &dyn View, after: &str, limit: usize) -> Result<Page> {
+        view.list(self.folder, after, limit).await
+    }
+
+    /// Returns the storage key of a record. No name can address an entry outside the folder.
+    fn key(&self, name: &str) -> Result<String> {
+        if name.len() > NAME_BYTES_MAX {
+            let text = format!("the name has {} bytes, the limit is {NAME_BYTES_MAX}", name.len());
+            return Err(Error::invalid(text));
+        }
+        if matches!(name, "" | "." | "..") || name.contains(|it: char| it == '/' || it.is_control())
+        {
+            return Err(Error::invalid(
+                "a name must not be empty, \".\" or \"..\", nor contain \"/\" or a control character",
+            ));
+        }
+        Ok(format!("{}{name}", self.folder))
+    }
+}
+
+impl<T> Clone for Collection<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Collection<T> {}
+
+/// A single record, such as the configuration of a mount.
+pub struct Item<T> {
+    key: &'static str,
+    record: PhantomData<fn() -> T>,
+}
+
+impl<T: Record> Item<T> {
+    /// Declares the record at a storage key.
+    pub const fn new(key: &'static str) -> Self {
+        Self { key, record: PhantomData }
+    }
+
+    /// Reads the record.
+    pub async fn get(&self, view: &dyn View) -> Result<Option<T>> {
+        get(view, self.key).await
+    }
+
+    /// Reads the record and converts it to `P`. The result is reused while the record is unchanged.
+    pub async fn get_parsed<P>(&self, view: &dyn View) -> Result<Option<Arc<P>>>
+    where
+        P: TryFrom<T, Error = Error> + Send + Sync + 'static,
+    {
+        get_parsed::<T, P>(view, self.key).await
+    }
+
+    /// Creates or replaces the record.
+    pub fn put(&self, view: &dyn View, record: &T) -> Result<()> {
+        view.put(self.key, encode(self.key, record)?)
+    }
+
+    /// Deletes the record, if it exists.
+    pub fn delete(&self, view: &dyn View) -> Result<()> {
+        view.delete(self.key)
+    }
+}
+
+async fn get<T: Record>(view: &dyn View, key: &str) -> Result<Option<T>> {
+    view.get(key).await?.map(|value| decode(key, &value)).transpose()
+}
+
+async fn get_parsed<T, P>(view: &dyn View, key: &str) -> Result<Option<Arc<P>>>
+where
+    T: Record,
+    P: TryFrom<T, Error = Error> + Send + Sync + 'static,
+{
+    let converted = view.get_parsed::<Converted<T, P>>(key).await?;
+    Ok(converted.map(|converted| Arc::clone(&converted.0)))
+}
+
+/// A record of the type `T`, converted to `P`.
+struct Converted<T, P>(Arc<P>, PhantomData<T>);
+
+impl<T: Record, P: TryFrom<T, Error = Error> + Send + Sync + 'static> Parse for Converted<T, P> {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        Ok(Self(Arc::new(decode::<T>(key, &value)?.try_into()?), PhantomData))
+    }
+}
+
+/// Parses a stored JSON value. An error contains the key, but no part of the value.
+pub fn decode<T: DeserializeOwned>(key: &str, value: &[u8]) -> Result<T> {
+    // The text of a JSON error may quote the value, so only the position is reported.
+    let corrupt = |column: usize| {
+        Error::internal(format!("the storage entry \"{key}\" is corrupt at column {column}"))
+    };
+    // One check of the whole value is faster than the parser's check of each string.
+    let text = str::from_utf8(value).map_err(|error| corrupt(error.valid_up_to() + 1))?;
+    serde_json::from_str(text).map_err(|error| corrupt(error.column()))
+}
+
+/// Serializes the value of a storage entry as JSON.
+pub fn encode<T: Serialize>(key: &str, content: &T) -> Result<Bytes> {
+    let mut value = Vec::with_capacity(VALUE_BYTES);
+    serde_json::to_writer(&mut value, content)
+        .map_err(|_| Error::internal(format!("the storage entry \"{key}\" cannot be encoded")))?;
+    Ok(value.into())
+}

@@ -1,0 +1,76 @@
+//! What a handler knows about its request.
+
+use std::{ops::Deref, panic::Location, sync::Arc};
+
+use logical::{Call, LoginRenewal, Memo, Result};
+
+use crate::slow::{self, Queue};
+
+/// The context of a handler. It dereferences to the [`Call`], which has the request, the caller, the
+/// time and the view of the storage.
+///
+/// A conflict with another request runs the handler again. So slow work goes through
+/// [`compute`](Self::compute) or [`once`](Self::once), which keep their results.
+#[derive(Clone, Copy)]
+pub struct Context<'a, C = Call<'a>> {
+    call: C,
+    memo: &'a Memo,
+    queue: &'a Queue,
+}
+
+/// The context of the renewal of a login's token.
+pub type Renewal<'a> = Context<'a, LoginRenewal<'a>>;
+
+impl<'a, C> Context<'a, C> {
+    pub(crate) fn new(call: C, memo: &'a Memo, queue: &'a Queue) -> Self {
+        Self { call, memo, queue }
+    }
+
+    /// Runs work that needs the processor for long, such as a password hash or the generation of a
+    /// key, on a separate thread. Fails with the code `Unavailable` if too many requests of the
+    /// mount wait for such work.
+    ///
+    /// A repeated handler gets the first result if its `input` is equal. So `input` must contain
+    /// everything that the result depends on.
+    #[track_caller]
+    pub fn compute<I, T>(
+        &self,
+        input: I,
+        work: fn(&I) -> Result<T>,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+    {
+        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
+        let input = Arc::clone(&key.1);
+        slow::remember(self.memo, key, queue.compute(move || work(&input)))
+    }
+
+    /// Awaits a call that reads from another system, such as the check of a password by a
+    /// directory. Fails after 30 s, or if too many requests of the mount wait for such calls.
+    ///
+    /// A repeated handler gets the first result or error if its `input` is equal, and `call` is not
+    /// awaited. A change of another system belongs into a task ([`add_task`](crate::add_task)).
+    #[track_caller]
+    pub fn once<I, T, F>(
+        &self,
+        input: I,
+        call: F,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T, F>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+        F: Future<Output = Result<T>> + Send,
+    {
+        slow::remember(self.memo, (Location::caller(), input), self.queue.call(call))
+    }
+}
+
+impl<C> Deref for Context<'_, C> {
+    type Target = C;
+
+    fn deref(&self) -> &C {
+        &self.call
+    }
+}

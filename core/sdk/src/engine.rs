@@ -1,0 +1,60 @@
+//! The trait of secrets engines and auth methods.
+
+use logical::{BackgroundCall, Call, Operation, Result, View};
+use serde::Serialize;
+
+use crate::{Nothing, Reply, Routes, encode};
+
+/// A secrets engine or an auth method. Each mount has one value of this type.
+///
+/// The value holds no stored state: another node may have changed the storage. A handler reads what
+/// it needs from its view, with `get_parsed` if parsing is expensive.
+pub trait Engine: Send + Sync + Sized + 'static {
+    /// What the engine does, in a few sentences for `path-help`.
+    const HELP: &'static str;
+
+    /// Declares the endpoints. The first pattern that matches a path handles the request. This
+    /// function runs once in the life of the server.
+    fn routes(routes: &mut Routes<Self>);
+
+    /// Does regular maintenance. The active node calls this about once a minute for each mount.
+    fn periodic(&self, call: BackgroundCall<'_>) -> impl Future<Output = Result<()>> + Send {
+        let _ = call;
+        async { Ok(()) }
+    }
+
+    /// Ends the connections to other systems. The node calls this when the mount is removed or
+    /// opened anew, and when the node stops being active.
+    fn close(&self) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// Returns the current path of an endpoint that was requested under an older or second path. A
+    /// policy that denies the current path then also denies the requested path.
+    fn current_path(path: &str) -> Option<String> {
+        let _ = path;
+        None
+    }
+
+    /// Reports whether a request needs `sudo` although its endpoint does not always need it.
+    fn needs_sudo(path: &str, operation: Operation) -> bool {
+        let _ = (path, operation);
+        false
+    }
+
+    /// Answers an authorized request before its endpoint is looked up, for a rule that holds for
+    /// many endpoints. `None` passes the request on.
+    fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {
+        let _ = call;
+        None
+    }
+}
+
+/// Stores a task for the handler that was declared with [`Routes::task`]. The node runs the task
+/// after the commit, and repeats it until it succeeds, also after a restart or a failover.
+///
+/// Use tasks to change other systems, and for writes that do not fit into one commit. `name` is a
+/// single key segment. An open task with the same name is replaced.
+pub fn add_task<T: Serialize>(view: &dyn View, name: &str, task: &T) -> Result<()> {
+    view.add_intent(name, encode(name, task)?)
+}

@@ -1,0 +1,82 @@
+//! Secrets with a lease, such as database users.
+
+use std::time::Duration;
+
+use logical::{Data, Error, LeaseCall, LeaseTerms, Result};
+use serde_json::Value;
+
+use crate::{Engine, Record, Reply, Routes, routes::BoxFuture};
+
+/// Member of a lease's stored data that names its kind.
+const KIND: &str = "kind";
+/// Member of a lease's stored data that holds the engine's record.
+const RECORD: &str = "record";
+
+/// What an engine keeps with a lease, to renew and to revoke its secret. Both write only local data.
+pub trait Leased: Record {
+    /// The engine that issues the lease.
+    type Engine: Engine;
+
+    /// Name of this kind of lease. It is stored, so it must never change.
+    const KIND: &'static str;
+
+    /// Returns the terms for a renewal by `increment`. The node limits them to the mount's maximum.
+    fn renew(
+        self,
+        engine: &Self::Engine,
+        call: LeaseCall<'_>,
+        increment: Duration,
+    ) -> impl Future<Output = Result<LeaseTerms>> + Send;
+
+    /// Revokes the secret. The node repeats the call if its outcome is unknown. If another system
+    /// fails, the error must have the code `Upstream`.
+    fn revoke(
+        self,
+        engine: &Self::Engine,
+        call: LeaseCall<'_>,
+    ) -> impl Future<Output = Result<()>> + Send;
+}
+
+/// The methods of a [`Leased`] type.
+pub(crate) struct LeaseKind<E> {
+    name: &'static str,
+    pub(crate) renew: for<'a> fn(&'a E, LeaseCall<'a>, Duration) -> BoxFuture<'a, LeaseTerms>,
+    pub(crate) revoke: for<'a> fn(&'a E, LeaseCall<'a>) -> BoxFuture<'a, ()>,
+}
+
+impl<E: Engine> Routes<E> {
+    /// Declares a kind of lease that the handlers return with [`Reply::with_lease`].
+    pub fn lease<L: Leased<Engine = E>>(&mut self) {
+        self.leases.push(LeaseKind {
+            name: L::KIND,
+            renew: |engine, call, increment| {
+                Box::pin(async move { record::<L>(call)?.renew(engine, call, increment).await })
+            },
+            revoke: |engine, call| {
+                Box::pin(async move { record::<L>(call)?.revoke(engine, call).await })
+            },
+        });
+    }
+
+    /// Returns the kind of a stored lease.
+    pub(crate) fn lease_kind(&self, internal: &Data) -> Result<&LeaseKind<E>> {
+        let name = internal.get(KIND).and_then(Value::as_str).unwrap_or_default();
+        let found = self.leases.iter().find(|kind| kind.name == name);
+        found.ok_or_else(|| Error::internal(format!("the engine has no lease of kind \"{name}\"")))
+    }
+}
+
+impl<T> Reply<T> {
+    /// Gives the data a lease. The endpoint must declare `Writes::Local`.
+    pub fn with_lease<L: Leased>(self, leased: &L, terms: LeaseTerms) -> Result<Self> {
+        let record = serde_json::to_value(leased).map_err(Error::internal)?;
+        let internal = Data::from_iter([(KIND.into(), L::KIND.into()), (RECORD.into(), record)]);
+        let lease = LeaseTerms { internal: Some(internal), ..terms };
+        Ok(self.edit(|response| response.lease = Some(lease)))
+    }
+}
+
+fn record<L: Leased>(call: LeaseCall<'_>) -> Result<L> {
+    let record = call.internal.get(RECORD).and_then(|record| L::deserialize(record).ok());
+    record.ok_or_else(|| Error::internal(format!("a lease of kind \"{}\" is corrupt", L::KIND)))
+}

@@ -1,0 +1,45 @@
+//! The interface with which secrets engines, auth methods and `sys/` are written.
+//!
+//! An [`Engine`] declares its endpoints in [`Routes`]. A handler is an async function with a typed
+//! input and a typed [`Reply`]. Both are structs that derive `serde` and [`JsonSchema`]. The
+//! conversion of parameters, the checks of policies, the help texts and the OpenAPI document all
+//! come from these structs. [`backend`] turns the engine into the [`logical::Backend`] that the
+//! node calls.
+//!
+//! Start with `docs/engines.md`, which builds an engine and lists the rules for handlers.
+
+mod backend;
+mod collection;
+mod context;
+mod engine;
+mod lease;
+mod login;
+mod params;
+mod reply;
+mod resource;
+mod routes;
+mod slow;
+#[cfg(feature = "testing")]
+pub mod testing;
+
+pub use logical::{
+    Alias, Backend, BackgroundCall, Code, Data, Error, LeaseCall, LeaseTerms, LoginTerms, Outcome,
+    Parse, PathAuth, Result, View, WriteTarget, Writes,
+};
+pub use schemars::JsonSchema;
+
+pub use crate::{
+    backend::backend,
+    collection::{Collection, Item, NAME_BYTES_MAX, Record, decode, encode},
+    context::{Context, Renewal},
+    engine::{Engine, add_task},
+    lease::Leased,
+    login::{Accepted, AuthMethod, Verdict},
+    params::{
+        Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
+        Seconds, Sensitive, SignedSeconds,
+    },
+    reply::{Keys, Output, Reply},
+    resource::Resource,
+    routes::{Endpoint, Handler, Routes},
+};

@@ -1,0 +1,88 @@
+//! Logins. Only an [`AuthMethod`] can declare one.
+
+use logical::{
+    Code, Data, Error, Login, LoginTerms, Operation, PathAuth, Refusal, Response, Result, Writes,
+};
+use serde::Deserialize;
+
+use crate::{
+    Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal,
+    routes::{BoxFuture, Route},
+};
+
+/// Member of a token's stored data that holds the session.
+const SESSION: &str = "session";
+
+/// An engine whose logins issue tokens.
+pub trait AuthMethod: Engine {
+    /// What the method keeps with a token for its renewals, such as the name of the user.
+    type Session: Record;
+
+    /// Checks that the user may go on, and returns the new terms of the token.
+    fn renew(
+        &self,
+        cx: Renewal<'_>,
+        session: Self::Session,
+    ) -> impl Future<Output = Result<LoginTerms>> + Send;
+}
+
+/// The result of a login. Both variants commit the writes of the handler.
+pub enum Verdict<S> {
+    /// The node issues a token.
+    Accepted(Box<Accepted<S>>),
+    /// The client gets an error.
+    Refused(Refusal),
+}
+
+/// An accepted login.
+pub struct Accepted<S> {
+    /// The token, and the alias and groups of the user.
+    pub login: Login,
+    /// What [`AuthMethod::renew`] gets back.
+    pub session: S,
+}
+
+impl<S: Record> Verdict<S> {
+    /// Refuses a login.
+    pub fn refused(code: Code, text: impl Into<String>) -> Self {
+        Self::Refused(Refusal { code, text: text.into() })
+    }
+
+    fn into_response(self) -> Result<Response> {
+        Ok(match self {
+            Self::Refused(refusal) => {
+                Response { refusal: Some(Box::new(refusal)), ..Response::none() }
+            }
+            Self::Accepted(accepted) => {
+                let session = serde_json::to_value(&accepted.session).map_err(Error::internal)?;
+                let internal = Data::from_iter([(SESSION.to_owned(), session)]);
+                let login = Login { internal, ..accepted.login };
+                Response { login: Some(Box::new(login)), ..Response::none() }
+            }
+        })
+    }
+}
+
+/// [`AuthMethod::renew`] with a stored session.
+pub(crate) type RenewLogin<E> = for<'a> fn(&'a E, Renewal<'a>) -> BoxFuture<'a, LoginTerms>;
+
+impl<E: AuthMethod> Endpoint<E> {
+    /// Handles writes as logins. The endpoint needs no token, and writes only local data.
+    pub fn login<I: Input, H>(&mut self, handler: H) -> &mut Self
+    where
+        H: for<'a> Handler<'a, E, Context<'a>, I, Verdict<E::Session>>,
+    {
+        let mut route = Route::new::<I, Nothing>(Operation::Update, move |engine, cx, values| {
+            let running = values.parse().map(|input| handler.call(engine, cx, input));
+            Box::pin(async move { running?.await?.into_response() })
+        });
+        route.renew_login = Some(|engine, cx| Box::pin(renew(engine, cx)));
+        self.auth(PathAuth::None).add(route).writes(Writes::Local)
+    }
+}
+
+async fn renew<E: AuthMethod>(method: &E, cx: Renewal<'_>) -> Result<LoginTerms> {
+    let session = cx.internal.get(SESSION).and_then(|it| E::Session::deserialize(it).ok());
+    let session = session.ok_or_else(|| Error::internal("the session of a token is corrupt"))?;
+    method.renew(cx, session).await
+}

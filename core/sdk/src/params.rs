@@ -1,0 +1,50 @@
+//! Typed parameters.
+//!
+//! The input of a handler is a struct that derives `Deserialize` and `JsonSchema`. `schema` reads
+//! the names, types and descriptions of its fields. `values` converts what a client sends to these
+//! types as leniently as Vault does, and serde then fills the struct.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+mod changes;
+pub(crate) mod schema;
+mod types;
+mod values;
+
+pub(crate) use self::values::{VALIDATION_FAILED, Values};
+pub use self::{
+    changes::{Change, Changes},
+    types::{Base64, Cidr, DurationText, Object, PolicyNames, Seconds, Sensitive, SignedSeconds},
+};
+
+/// The parameters of a handler, including the named segments of the path.
+///
+/// The doc comment of a field is its help text. A field is required, unless it is an `Option` or has
+/// `#[serde(default)]`. `null` counts as missing, except for a [`Change`].
+/// `#[serde(flatten)]` includes the fields of another struct, and
+/// `#[schemars(extend("x-aliases" = ["old"]))]` accepts older names.
+pub trait Input: DeserializeOwned + JsonSchema + Send + 'static {}
+
+impl<T: DeserializeOwned + JsonSchema + Send + 'static> Input for T {}
+
+/// No parameters, or no data.
+#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema, Serialize)]
+pub struct Nothing {}
+
+/// The parameters of a list that comes in pages.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct Paging {
+    /// Name after which the list begins.
+    pub after: String,
+    /// Maximum number of names. 0 or less means all.
+    pub limit: i64,
+}
+
+impl Paging {
+    /// Returns the maximum number of names, or 0 for all.
+    pub fn limit(&self) -> usize {
+        usize::try_from(self.limit).unwrap_or(0)
+    }
+}

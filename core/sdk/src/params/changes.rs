@@ -1,0 +1,107 @@
+//! Parameters that change some fields of a record and keep the others.
+
+use std::{borrow::Cow, marker::PhantomData};
+
+use logical::{Data, Error, Result};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+
+use crate::params::{schema::KEEPS_NULL, values::parse};
+
+/// The fields of `T` that a request gives. All fields of `T` are parameters, and none is required.
+pub struct Changes<T> {
+    given: Data,
+    record: PhantomData<fn() -> T>,
+}
+
+impl<T: Serialize + DeserializeOwned> Changes<T> {
+    /// Returns `before` with the given fields replaced. Without `before`, the other fields get their
+    /// defaults.
+    pub fn apply(self, before: Option<&T>) -> Result<T> {
+        self.over(before.map(members).transpose()?.unwrap_or_default())
+    }
+
+    /// Applies the changes like [`apply`](Self::apply). A field that is `null` in the `request`
+    /// gets its default.
+    pub fn patch(self, before: &T, request: &Data) -> Result<T> {
+        let mut kept = members(before)?;
+        kept.retain(|name, _| request.get(name).is_none_or(|value| !value.is_null()));
+        self.over(kept)
+    }
+
+    /// Reports whether the request gives a field.
+    pub fn has(&self, name: &str) -> bool {
+        self.given.contains_key(name)
+    }
+
+    fn over(self, mut members: Data) -> Result<T> {
+        members.extend(self.given);
+        parse(members.iter().map(|(name, value)| (name.as_str(), value)))
+    }
+}
+
+fn members<T: Serialize>(record: &T) -> Result<Data> {
+    match serde_json::to_value(record).map_err(Error::internal)? {
+        Value::Object(members) => Ok(members),
+        _ => Err(Error::internal("a record is not an object")),
+    }
+}
+
+impl<'de, T> Deserialize<'de> for Changes<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self { given: Data::deserialize(deserializer)?, record: PhantomData })
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for Changes<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("Changes_of_{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = T::json_schema(generator);
+        schema.remove("required");
+        schema
+    }
+}
+
+/// A parameter that can be missing, `null` or set. Its field needs `#[serde(default)]`.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub enum Change<T> {
+    /// The request does not have the parameter.
+    #[default]
+    Keep,
+    /// The parameter is `null`.
+    Clear,
+    /// The parameter has a value.
+    Set(T),
+}
+
+impl<T> Change<T> {
+    /// Returns the value, if the parameter has one.
+    pub fn value(self) -> Option<T> {
+        match self {
+            Self::Set(value) => Some(value),
+            Self::Keep | Self::Clear => None,
+        }
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Change<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Option::deserialize(deserializer)?.map_or(Self::Clear, Self::Set))
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for Change<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("Change_of_{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let mut schema = Option::<T>::json_schema(generator);
+        schema.insert(KEEPS_NULL.to_owned(), true.into());
+        schema
+    }
+}

@@ -1,0 +1,115 @@
+//! The schemas of inputs and outputs, and the parameters that they declare.
+
+use logical::{Data, Field, FieldType, ValueFormat};
+use schemars::{JsonSchema, generate::SchemaSettings};
+use serde_json::Value;
+
+/// Keyword of a schema that lists the older names of a parameter.
+const ALIASES: &str = "x-aliases";
+/// Keyword of a schema that marks a parameter for which `null` has a meaning.
+pub(super) const KEEPS_NULL: &str = "x-keeps-null";
+/// Keyword of a schema that marks a value that responses leave out.
+const SENSITIVE: &str = "writeOnly";
+
+/// Returns the OpenAPI 3.0 schema of a type as it is deserialized.
+pub(crate) fn of_input<T: JsonSchema>() -> Value {
+    generate::<T>(SchemaSettings::openapi3().for_deserialize())
+}
+
+/// Returns the OpenAPI 3.0 schema of a type as it is serialized.
+pub(crate) fn of_output<T: JsonSchema>() -> Value {
+    generate::<T>(SchemaSettings::openapi3().for_serialize())
+}
+
+fn generate<T: JsonSchema>(mut settings: SchemaSettings) -> Value {
+    settings.inline_subschemas = true;
+    settings.meta_schema = None;
+    let mut schema = settings.into_generator().into_root_schema_for::<T>();
+    // These two come from the name and the doc comment of the Rust type.
+    schema.remove("title");
+    schema.remove("description");
+    schema.into()
+}
+
+/// Returns the parameters that the schema of an input declares. Their texts are never freed, so this
+/// runs once for each handler.
+pub(crate) fn fields(schema: &Value) -> Vec<Field> {
+    let mut fields = Vec::new();
+    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+        let (kind, format) = kind(property);
+        let field = Field {
+            name: name.clone().leak(),
+            kind,
+            description: "",
+            format,
+            alias_of: None,
+            keeps_null: property[KEEPS_NULL] == true,
+        };
+        let aliases = property[ALIASES].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let alias = |name: &str| Field {
+            name: name.to_owned().leak(),
+            alias_of: Some(field.name),
+            ..field
+        };
+        fields.push(field);
+        fields.extend(aliases.map(alias));
+    }
+    fields
+}
+
+/// Returns the type to which a parameter is converted, and the form in which policies compare it.
+fn kind(schema: &Value) -> (FieldType, ValueFormat) {
+    let item = |keyword: &str| kind(&schema[keyword]).0;
+    let format = schema["format"].as_str().unwrap_or_default();
+    let kind = match schema["type"].as_str().unwrap_or_default() {
+        "integer" if format == "duration" => FieldType::Duration,
+        "integer" => FieldType::Int,
+        "string" => FieldType::String,
+        "boolean" => FieldType::Bool,
+        "array" if item("items") == FieldType::String => FieldType::List,
+        "array" if item("items") == FieldType::Int => FieldType::IntList,
+        "object" if item("additionalProperties") == FieldType::String => FieldType::Pairs,
+        "object" => FieldType::Map,
+        // An enum with documented variants, or an `Option` of one.
+        _ => return alternatives(schema).next().map_or((FieldType::Any, ValueFormat::Plain), kind),
+    };
+    let format = match (kind, format) {
+        (FieldType::String, "duration") => ValueFormat::Duration,
+        (_, "policy-names") => ValueFormat::PolicyNames,
+        (_, "parameters") => ValueFormat::Parameters,
+        _ => ValueFormat::Plain,
+    };
+    (kind, format)
+}
+
+fn alternatives(schema: &Value) -> impl Iterator<Item = &Value> {
+    ["anyOf", "oneOf", "allOf"].into_iter().filter_map(|it| schema[it].as_array()).flatten()
+}
+
+/// Reports whether a schema has a sensitive value at any depth.
+pub(crate) fn has_sensitive(schema: &Value) -> bool {
+    match schema {
+        Value::Object(members) => schema[SENSITIVE] == true || members.values().any(has_sensitive),
+        Value::Array(items) => items.iter().any(has_sensitive),
+        _ => false,
+    }
+}
+
+/// Removes the sensitive members from an object with this schema, at any depth.
+pub(crate) fn remove_sensitive(schema: &Value, data: &mut Data) {
+    data.retain(|name, value| match schema["properties"].get(name) {
+        Some(property) => is_shown(property, value),
+        None => is_shown(&schema["additionalProperties"], value),
+    });
+    alternatives(schema).for_each(|alternative| remove_sensitive(alternative, data));
+}
+
+/// Removes the sensitive parts of a value, and reports whether the value itself may be shown.
+fn is_shown(schema: &Value, value: &mut Value) -> bool {
+    match value {
+        Value::Object(members) => remove_sensitive(schema, members),
+        Value::Array(items) => items.retain_mut(|item| is_shown(&schema["items"], item)),
+        _ => {}
+    }
+    schema[SENSITIVE] != true && alternatives(schema).all(|it| is_shown(it, value))
+}

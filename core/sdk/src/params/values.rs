@@ -1,0 +1,132 @@
+//! The parameters of one request, converted to the types that its endpoint declares.
+
+use std::borrow::Cow;
+
+use logical::{Data, Error, Field, FieldType, Operation, Pattern, Result};
+use serde::de::{DeserializeOwned, value::MapDeserializer};
+use serde_json::Value;
+
+/// Start of the error text for a parameter with a wrong value.
+pub(crate) const VALIDATION_FAILED: &str = "Field validation failed: ";
+
+/// The converted parameters of a request, including the named segments of its path.
+pub(crate) struct Values<'a> {
+    known: Vec<(&'static str, Cow<'a, Value>)>,
+    unknown: Vec<(&'a str, &'a Value)>,
+}
+
+impl<'a> Values<'a> {
+    /// Converts the parameters of a request whose `path` matches `pattern`.
+    pub(crate) fn convert(
+        fields: &[Field],
+        given: &'a Data,
+        pattern: Pattern,
+        path: &str,
+    ) -> Result<Self> {
+        let mut values = Self { known: Vec::new(), unknown: Vec::new() };
+        pattern.matches(path, |name, text| values.known.push((name, Cow::Owned(text.into()))));
+        let mut aliased = Vec::new();
+        for (name, value) in given {
+            // A segment of the path takes precedence over a parameter with its name.
+            if pattern.names().any(|segment| segment == name) {
+                continue;
+            }
+            match fields.iter().find(|field| field.name == name) {
+                None => values.unknown.push((name, value)),
+                Some(field) if value.is_null() && !field.keeps_null => {}
+                Some(field) => match field.alias_of {
+                    Some(current) => aliased.push((current, convert(field, value)?)),
+                    None => values.known.push((field.name, convert(field, value)?)),
+                },
+            }
+        }
+        for (current, value) in aliased {
+            match values.known.iter_mut().find(|(name, _)| *name == current) {
+                Some((_, known)) if known.as_str() == Some("") => *known = value,
+                Some(_) => {}
+                None => values.known.push((current, value)),
+            }
+        }
+        Ok(values)
+    }
+
+    /// Returns the input of a handler.
+    pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T> {
+        let members = self.known.iter().map(|(name, value)| (*name, value.as_ref()));
+        parse(members)
+    }
+
+    /// Returns the warning about parameters that the endpoint does not declare.
+    pub(crate) fn warning(&self, operation: Operation) -> Option<String> {
+        // `?list=true` turns a GET request into a list and is no parameter of the endpoint.
+        let selects_list = |name: &str, value: &Value| {
+            operation.lists() && matches!(name, "list" | "scan") && value.is_string()
+        };
+        let ignored = self.unknown.iter().filter(|(name, value)| !selects_list(name, value));
+        let names: Vec<&str> = ignored.map(|(name, _)| *name).collect();
+        let text =
+            || format!("Endpoint ignored these unrecognized parameters: [{}]", names.join(" "));
+        (!names.is_empty()).then(text)
+    }
+}
+
+fn convert<'a>(field: &Field, value: &'a Value) -> Result<Cow<'a, Value>> {
+    match (field.kind, value) {
+        (FieldType::String, Value::String(_))
+        | (FieldType::Map, Value::Object(_))
+        | (FieldType::Any, _)
+        | (_, Value::Null) => Ok(Cow::Borrowed(value)),
+        (kind, _) => kind.convert(value).map(Cow::Owned).map_err(|why| invalid(field.name, &why)),
+    }
+}
+
+/// Fills a struct from its members. An error names the parameter, but does not quote its value.
+pub(super) fn parse<'v, T: DeserializeOwned>(
+    members: impl Iterator<Item = (&'v str, &'v Value)> + Clone,
+) -> Result<T> {
+    let attempt = |skipped: Option<&str>| {
+        let kept = members.clone().filter(|(name, _)| Some(*name) != skipped);
+        T::deserialize(MapDeserializer::<_, serde_json::Error>::new(kept))
+            .map_err(|error| error.to_string())
+    };
+    let error = match attempt(None) {
+        Ok(input) => return Ok(input),
+        Err(error) => error,
+    };
+    if let Some(name) = error.strip_prefix("missing field `") {
+        return Err(Error::invalid(format!("missing {}", name.trim_end_matches('`'))));
+    }
+    // serde does not name the field. It is the one that fails alone, or whose absence changes the
+    // error.
+    let fails_alone = |member: &(&'v str, &'v Value)| {
+        let alone = MapDeserializer::<_, serde_json::Error>::new(std::iter::once(*member));
+        T::deserialize(alone).is_err_and(|own| own.to_string() == error)
+    };
+    let changes_error = |(name, _): &(&str, &Value)| match attempt(Some(name)) {
+        Ok(_) => true,
+        Err(other) => other != error && !other.starts_with("missing field `"),
+    };
+    let found = members.clone().find(fails_alone).or_else(|| members.clone().find(changes_error));
+    Err(match found {
+        Some((name, _)) => invalid(name, &expectation(&error)),
+        None => Error::invalid(format!("{VALIDATION_FAILED}{}", expectation(&error))),
+    })
+}
+
+/// Returns what an error of serde expects, without the value that it quotes.
+fn expectation(error: &str) -> String {
+    let Some((_, expected)) = error.rsplit_once(", expected ") else { return error.to_owned() };
+    let range = |least: i128, most: i128| format!("expected a number from {least} to {most}");
+    match expected {
+        "u8" => range(0, u8::MAX.into()),
+        "u16" => range(0, u16::MAX.into()),
+        "u32" => range(0, u32::MAX.into()),
+        "i32" => range(i32::MIN.into(), i32::MAX.into()),
+        "u64" | "usize" => "expected a number that is not negative".to_owned(),
+        other => format!("expected {}", other.replace('`', "\"")),
+    }
+}
+
+fn invalid(name: &str, why: &str) -> Error {
+    Error::invalid(format!("{VALIDATION_FAILED}error converting input for field \"{name}\": {why}"))
+}

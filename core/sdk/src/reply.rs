@@ -1,0 +1,137 @@
+//! The typed result of a handler.
+
+use std::marker::PhantomData;
+
+use bytes::Bytes;
+use logical::{Code, Data, Error, LeaseTerms, Outcome, Raw, Refusal, Response, Result};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::Nothing;
+
+/// A type that describes `data` in a response. The response leaves out its
+/// [`Sensitive`](crate::Sensitive) fields.
+pub trait Output: JsonSchema + 'static {}
+
+impl<T: JsonSchema + 'static> Output for T {}
+
+/// The names in the response to a list.
+#[derive(Debug, JsonSchema, Serialize)]
+pub struct Keys {
+    /// Names, in byte order. The name of a folder ends in a slash.
+    pub keys: Vec<String>,
+}
+
+/// The result of a handler. `T` is the type of its data.
+#[must_use]
+pub struct Reply<T = Nothing> {
+    response: Response,
+    data: PhantomData<fn() -> T>,
+}
+
+impl<T: Serialize> Reply<T> {
+    /// Creates a reply with data, which must serialize as an object.
+    pub fn new(data: &T) -> Result<Self> {
+        match serde_json::to_value(data).map_err(Error::internal)? {
+            Value::Object(data) => Ok(Self::untyped(Response::data(data))),
+            _ => Err(Error::internal("the data of a reply is not an object")),
+        }
+    }
+
+    /// Creates a reply with data, or "not found".
+    pub fn found(data: Option<T>) -> Result<Self> {
+        data.as_ref().map_or_else(|| Ok(Self::none()), Self::new)
+    }
+}
+
+impl Reply<Data> {
+    /// Creates a reply whose data has no fixed fields, such as a secret.
+    pub fn data(data: Data) -> Self {
+        Self::untyped(Response::data(data))
+    }
+}
+
+impl Reply<Keys> {
+    /// Creates the reply to a list. Without names, the client gets "not found".
+    pub fn keys(keys: Vec<String>) -> Self {
+        Self::untyped(Response::keys(keys))
+    }
+}
+
+impl<T> Reply<T> {
+    /// Creates an empty reply: success for a write, and "not found" for a read.
+    pub fn none() -> Self {
+        Self::untyped(Response::none())
+    }
+
+    /// Creates a reply that contains only a warning.
+    pub fn warning(text: impl Into<String>) -> Self {
+        Self::untyped(Response::warning(text))
+    }
+
+    /// Creates a reply whose body replaces the usual JSON format.
+    pub fn raw(status: u16, content_type: &str, body: impl Into<Bytes>) -> Self {
+        let raw = Raw { status, content_type: content_type.to_owned(), body: body.into() };
+        Self::untyped(Response { raw: Some(Box::new(raw)), ..Response::none() })
+    }
+
+    /// Creates a reply that commits the writes of the handler, and then gives the client an error.
+    /// An ordinary error discards the writes.
+    pub fn refused(code: Code, text: impl Into<String>) -> Self {
+        let refusal = Some(Box::new(Refusal { code, text: text.into() }));
+        Self::untyped(Response { refusal, ..Response::none() })
+    }
+
+    /// Adds a warning.
+    pub fn with_warning(self, text: impl Into<String>) -> Self {
+        self.edit(|response| response.warnings.push(text.into()))
+    }
+
+    /// Sets the outcome, which affects the HTTP status.
+    pub fn with_outcome(self, outcome: Outcome) -> Self {
+        self.edit(|response| response.outcome = outcome)
+    }
+
+    /// Tells the client for how long it may use the data. No lease is created.
+    pub fn with_ttl(self, ttl: std::time::Duration) -> Self {
+        self.edit(|response| response.lease = Some(LeaseTerms { ttl, ..LeaseTerms::default() }))
+    }
+
+    /// Adds an HTTP header. The client gets it if the mount's `allowed_response_headers` names it.
+    pub fn with_header(self, name: &str, value: impl Into<String>) -> Self {
+        self.edit(|response| drop(response.headers.insert(name.to_owned(), value.into())))
+    }
+
+    /// Makes the node run a task of this request ([`add_task`](crate::add_task)) before it answers.
+    pub fn awaiting(self, task: impl Into<String>) -> Self {
+        self.edit(|response| response.awaited_intent = Some(task.into()))
+    }
+
+    /// Names the fields, at any depth, that audit entries show in plain text. Everything inside
+    /// the fields `hashed` is hashed all the same, because it comes from clients.
+    pub fn audited(self, plain: &'static [&'static str], hashed: &'static [&'static str]) -> Self {
+        self.edit(|response| (response.audit_plain, response.audit_hashed) = (plain, hashed))
+    }
+
+    /// Repeats the fields of the data at the top level of the body, as older `sys/` endpoints do.
+    pub fn with_top_level_data(self) -> Self {
+        self.edit(|response| response.top_level_data = true)
+    }
+
+    /// Changes parts of the response that have no method here. The node accepts tokens, wrapping
+    /// tokens and actions only from the backends that belong to the server.
+    pub fn edit(mut self, change: impl FnOnce(&mut Response)) -> Self {
+        change(&mut self.response);
+        self
+    }
+
+    /// Wraps a response whose data has the form of `T`. Nothing checks this form.
+    pub(crate) fn untyped(response: Response) -> Self {
+        Self { response, data: PhantomData }
+    }
+
+    pub(crate) fn into_response(self) -> Response {
+        self.response
+    }
+}

@@ -1,0 +1,203 @@
+//! The declaration of one endpoint: its patterns, its properties and its handlers.
+
+use logical::{
+    BinaryBody, EndpointDescription, EndpointInfo, Field, Operation, PathAuth, Pattern,
+    WriteTarget, Writes,
+};
+
+use crate::{
+    Context, Engine, Handler, Input, Output, Reply,
+    params::{Values, schema},
+    routes::{BoxFuture, Route},
+};
+
+type Exists<E> =
+    dyn for<'a> Fn(&'a E, WriteTarget<'a>, &Values<'_>) -> BoxFuture<'a, bool> + Send + Sync;
+
+/// An endpoint of the engine `E`. Its parameters are the fields of the inputs of all its handlers.
+pub struct Endpoint<E> {
+    pub(crate) patterns: Vec<Pattern>,
+    pub(crate) info: EndpointInfo,
+    pub(crate) routes: Vec<Route<E>>,
+    pub(crate) exists: Option<Box<Exists<E>>>,
+    pub(crate) is_free_form: bool,
+    pub(crate) is_enabled: fn(&E) -> bool,
+    pub(crate) is_hidden: bool,
+    help: &'static str,
+}
+
+/// Defines the method that sets the handler of an operation.
+macro_rules! operation {
+    ($(#[$doc:meta])* $name:ident, $operation:ident) => {
+        $(#[$doc])*
+        pub fn $name<I: Input, O: Output, H>(&mut self, handler: H) -> &mut Self
+        where
+            H: for<'a> Handler<'a, E, Context<'a>, I, Reply<O>>,
+        {
+            self.on(Operation::$operation, handler)
+        }
+    };
+}
+
+impl<E: Engine> Endpoint<E> {
+    pub(crate) fn new(pattern: Pattern, help: &'static str) -> Self {
+        Self {
+            patterns: vec![pattern],
+            info: EndpointInfo::default(),
+            routes: Vec::new(),
+            exists: None,
+            is_free_form: false,
+            is_enabled: |_| true,
+            is_hidden: false,
+            help,
+        }
+    }
+
+    operation! {
+        /// Handles reads. The handler writes nothing, unless [`writes`](Self::writes) follows.
+        read, Read
+    }
+    operation! {
+        /// Handles writes, which create or update. The handler writes shared data, unless
+        /// [`writes`](Self::writes) follows.
+        write, Update
+    }
+    operation! {
+        /// Handles patches.
+        patch, Patch
+    }
+    operation! {
+        /// Handles deletions.
+        delete, Delete
+    }
+    operation! {
+        /// Handles lists of the direct children of a path.
+        list, List
+    }
+    operation! {
+        /// Handles lists of all descendants of a path.
+        scan, Scan
+    }
+
+    /// Sets the handler of an operation.
+    pub fn on<I: Input, O: Output, H>(&mut self, operation: Operation, handler: H) -> &mut Self
+    where
+        H: for<'a> Handler<'a, E, Context<'a>, I, Reply<O>>,
+    {
+        self.add(Route::new::<I, O>(operation, move |engine, cx, values| {
+            let running = values.parse().map(|input| handler.call(engine, cx, input));
+            Box::pin(async move { Ok(running?.await?.into_response()) })
+        }))
+    }
+
+    /// Declares which data the handler before this call may change. Its view refuses other writes.
+    pub fn writes(&mut self, writes: Writes) -> &mut Self {
+        if let Some(route) = self.routes.last_mut() {
+            route.writes = writes;
+        }
+        self
+    }
+
+    /// Sets the check whether the target of a write exists. Policies then distinguish between
+    /// `create` and `update`. The check runs before the request is authorized.
+    pub fn exists<I: Input, H>(&mut self, handler: H) -> &mut Self
+    where
+        H: for<'a> Handler<'a, E, WriteTarget<'a>, I, bool>,
+    {
+        self.exists = Some(Box::new(move |engine, target, values| {
+            let running = values.parse().map(|input| handler.call(engine, target, input));
+            Box::pin(async move { running?.await })
+        }));
+        self
+    }
+
+    /// Serves the endpoint under a further pattern.
+    pub fn also_at(&mut self, pattern: &'static str) -> &mut Self {
+        self.patterns.push(Pattern(pattern));
+        self
+    }
+
+    /// Sets which token the endpoint requires.
+    pub fn auth(&mut self, auth: PathAuth) -> &mut Self {
+        self.info.auth = auth;
+        self
+    }
+
+    /// Takes a request body of this media type, which the handler finds in `cx.request.body`.
+    pub fn body(&mut self, media_type: &'static str, bytes_max: usize) -> &mut Self {
+        self.info.body = Some(BinaryBody { media_type, bytes_max });
+        self
+    }
+
+    /// Accepts undeclared parameters without a warning. The handler finds them in
+    /// `cx.request.data`.
+    pub fn free_form(&mut self) -> &mut Self {
+        self.is_free_form = true;
+        self
+    }
+
+    /// Declares that the handlers ignore the case of the names in the path. Policies then must allow
+    /// the path in lower case, too.
+    pub fn ignoring_case(&mut self) -> &mut Self {
+        self.info.ignores_case = true;
+        self
+    }
+
+    /// Declares that the endpoint takes a wrapping token, which the node validates first.
+    pub fn taking_wrapping_token(&mut self) -> &mut Self {
+        self.info.takes_wrapping_token = true;
+        self
+    }
+
+    /// Serves the endpoint only for mounts that meet a condition.
+    pub fn only_if(&mut self, condition: fn(&E) -> bool) -> &mut Self {
+        self.is_enabled = condition;
+        self
+    }
+
+    /// Leaves the endpoint out of help texts and of the OpenAPI document.
+    pub fn hidden(&mut self) -> &mut Self {
+        self.is_hidden = true;
+        self
+    }
+
+    pub(crate) fn add(&mut self, route: Route<E>) -> &mut Self {
+        self.routes.push(route);
+        self
+    }
+
+    /// Collects the parameters of all handlers, except those that always come from the path.
+    pub(crate) fn finish(&mut self) {
+        let in_path = |name: &str| self.patterns.iter().all(|it| it.names().any(|it| it == name));
+        let mut fields: Vec<Field> = Vec::new();
+        for field in self.routes.iter().flat_map(|route| schema::fields(&(route.input)())) {
+            match fields.iter_mut().find(|known| known.name == field.name) {
+                Some(known) => known.keeps_null |= field.keeps_null,
+                None if in_path(field.name) => {}
+                None => fields.push(field),
+            }
+        }
+        self.info.fields = fields.leak();
+    }
+
+    /// Returns the handler of an operation. The handler for `Update` also handles `Create`.
+    pub(crate) fn route(&self, operation: Operation) -> Option<&Route<E>> {
+        let operation = if operation == Operation::Create { Operation::Update } else { operation };
+        self.routes.iter().find(|route| route.operation == operation)
+    }
+
+    pub(crate) fn describe(&self, pattern: Pattern) -> EndpointDescription {
+        let auth = |route: &Route<E>| match E::needs_sudo(pattern.0, route.operation) {
+            true => PathAuth::Sudo,
+            false => self.info.auth,
+        };
+        EndpointDescription {
+            pattern,
+            help: self.help,
+            distinguishes_create: self.exists.is_some(),
+            is_free_form: self.is_free_form,
+            body: self.info.body,
+            operations: self.routes.iter().map(|route| route.describe(auth(route))).collect(),
+        }
+    }
+}

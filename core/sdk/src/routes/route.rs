@@ -1,0 +1,70 @@
+//! One operation of an endpoint: its handler, without the types of its input and output.
+
+use std::any::TypeId;
+
+use logical::{Operation, OperationDescription, PathAuth, Response, Writes};
+use serde_json::Value;
+
+use crate::{
+    Context, Input, Nothing, Output,
+    login::RenewLogin,
+    params::{Values, schema},
+    routes::BoxFuture,
+};
+
+type Handle<E> =
+    dyn for<'a> Fn(&'a E, Context<'a>, &Values<'_>) -> BoxFuture<'a, Response> + Send + Sync;
+
+/// The handler of one operation.
+pub(crate) struct Route<E> {
+    pub(crate) operation: Operation,
+    pub(crate) writes: Writes,
+    pub(crate) handle: Box<Handle<E>>,
+    /// Set for a login.
+    pub(crate) renew_login: Option<RenewLogin<E>>,
+    pub(crate) input: fn() -> Value,
+    output: Option<fn() -> Value>,
+    /// Schema of the output, if it has fields that responses leave out.
+    sensitive: Option<Value>,
+}
+
+impl<E> Route<E> {
+    pub(crate) fn new<I: Input, O: Output>(
+        operation: Operation,
+        handle: impl for<'a> Fn(&'a E, Context<'a>, &Values<'_>) -> BoxFuture<'a, Response>
+        + Send
+        + Sync
+        + 'static,
+    ) -> Self {
+        let reads = operation.lists() || matches!(operation, Operation::Read | Operation::Header);
+        let has_output = TypeId::of::<O>() != TypeId::of::<Nothing>();
+        let output = has_output.then_some(schema::of_output::<O> as fn() -> Value);
+        Self {
+            operation,
+            writes: if reads { Writes::Nothing } else { Writes::Shared },
+            handle: Box::new(handle),
+            renew_login: None,
+            input: schema::of_input::<I>,
+            output,
+            sensitive: output.map(|output| output()).filter(schema::has_sensitive),
+        }
+    }
+
+    /// Removes the sensitive fields from the data of a response.
+    pub(crate) fn hide_sensitive(&self, response: &mut Response) {
+        if let (Some(schema), Some(data)) = (&self.sensitive, &mut response.data) {
+            schema::remove_sensitive(schema, data);
+        }
+    }
+
+    pub(crate) fn describe(&self, auth: PathAuth) -> OperationDescription {
+        OperationDescription {
+            operation: self.operation,
+            auth,
+            writes: self.writes,
+            is_login: self.renew_login.is_some(),
+            input: (self.input)(),
+            output: self.output.map(|output| output()),
+        }
+    }
+}

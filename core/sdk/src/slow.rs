@@ -1,0 +1,114 @@
+//! Limits for slow work, and its results for repeated handlers.
+//!
+//! Logins need no token, so anybody can ask for slow work. Each mount has a bounded queue, and all
+//! mounts together use at most half of the processors. So other requests are still served.
+
+use std::{
+    borrow::Cow,
+    num::NonZero,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use logical::{Code, Error, Memo, Result};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// Maximum number of requests of one mount that do slow work or wait for it.
+const WAITING_MAX: usize = 128;
+
+/// Time after which the call of another system is given up.
+const CALL_TIME_MAX: Duration = Duration::from_secs(30);
+
+/// The threads that may compute at the same time. Waiting requests get them in order.
+static THREADS: LazyLock<Semaphore> = LazyLock::new(|| {
+    let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
+    Semaphore::new(processors.div_ceil(2))
+});
+
+/// The queue of one mount for slow work.
+pub(crate) struct Queue {
+    places: Semaphore,
+    call_time_max: Duration,
+}
+
+impl Queue {
+    pub(crate) fn new() -> Self {
+        Self { places: Semaphore::new(WAITING_MAX), call_time_max: CALL_TIME_MAX }
+    }
+
+    /// Runs `work` on a separate thread as soon as one is free.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let _place = self.enter()?;
+        let thread = THREADS.acquire().await.map_err(Error::internal)?;
+        // The thread keeps the permit, because it goes on if this future is dropped.
+        let running = tokio::task::spawn_blocking(move || {
+            let _thread = thread;
+            work()
+        });
+        running.await.map_err(Error::internal)?
+    }
+
+    /// Awaits the call of another system, for at most [`CALL_TIME_MAX`].
+    pub(crate) async fn call<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
+        let _place = self.enter()?;
+        tokio::time::timeout(self.call_time_max, call).await.unwrap_or_else(|_| {
+            let text = format!(
+                "the service that this mount calls did not answer within {} s; check the service \
+                 and the address in the mount's configuration",
+                self.call_time_max.as_secs()
+            );
+            Err(Error::new(Code::Upstream, text))
+        })
+    }
+
+    fn enter(&self) -> Result<SemaphorePermit<'_>> {
+        self.places.try_acquire().map_err(|_| {
+            let text = format!(
+                "{WAITING_MAX} requests to this mount wait for slow work already; retry the \
+                 request later"
+            );
+            Error::new(Code::Unavailable, text)
+        })
+    }
+}
+
+/// A result that each attempt of a request gets. Only the first attempt gets the cause of an error.
+type Remembered<T> = Result<Arc<T>, (Code, Cow<'static, str>)>;
+
+/// Returns the result that `memo` has for `key`, or else awaits `work` and keeps its result.
+pub(crate) async fn remember<K, T>(
+    memo: &Memo,
+    key: K,
+    work: impl Future<Output = Result<T>>,
+) -> Result<Arc<T>>
+where
+    K: PartialEq + Send + 'static,
+    T: Send + Sync + 'static,
+{
+    if let Some(known) = memo.get::<K, Remembered<T>>(&key) {
+        return known.map_err(|(code, text)| Error::new(code, text));
+    }
+    let result = work.await.map(Arc::new);
+    match &result {
+        Ok(value) => memo.insert::<K, Remembered<T>>(key, Ok(Arc::clone(value))),
+        // A conflict comes from a read of the storage, which the next attempt must repeat.
+        Err(error) if error.is_conflict() => {}
+        Err(error) => memo.insert::<K, Remembered<T>>(key, Err((error.code, error.public.clone()))),
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_call_without_an_answer_is_given_up() {
+        let queue = Queue { call_time_max: Duration::from_millis(1), ..Queue::new() };
+        let error = queue.call(std::future::pending::<Result<()>>()).await.unwrap_err();
+        assert_eq!((error.code, queue.places.available_permits()), (Code::Upstream, WAITING_MAX));
+    }
+}
