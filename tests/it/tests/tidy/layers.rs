@@ -12,16 +12,19 @@ const LAYERS: [(&str, &[&str]); 6] = [
     ("foundation", &["config", "hcl", "logical", "policy", "crypto", "tls", "plugin-api"]),
     ("infrastructure", &["storage", "snapshot", "cluster", "outbound", "plugin-host"]),
     ("security", &["barrier", "seal", "ha"]),
-    ("features", &["sdk", "engine-kv", "auth-userpass", "mount", "access", "audit"]),
+    ("features", &["sdk", "engines", "auth", "mount", "access", "audit"]),
     ("node", &["node", "sys"]),
     ("interfaces", &["cli", "server", "plugin-tools", "api", "client"]),
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 9] = [
+const SAME_LAYER: [(&str, &[&str]); 12] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client"]),
     ("node", &["sys"]),
+    ("engines", &["sdk"]),
+    ("auth", &["sdk"]),
+    ("access", &["sdk"]),
     ("seal", &["barrier"]),
     ("config", &["hcl"]),
     ("policy", &["hcl"]),
@@ -31,7 +34,7 @@ const SAME_LAYER: [(&str, &[&str]); 9] = [
 ];
 
 /// Forbidden dependencies on lower layers: the first crate must not use the others.
-const FORBIDDEN: [(&str, &[&str]); 7] = [
+const FORBIDDEN: [(&str, &[&str]); 9] = [
     ("cli", &["node", "sys", "storage", "barrier", "seal", "plugin-host", "logical"]),
     ("plugin-tools", &["node", "sys", "barrier", "logical"]),
     ("api", &["storage", "barrier", "engines", "plugin-host", "seal", "mount", "access", "audit"]),
@@ -39,6 +42,8 @@ const FORBIDDEN: [(&str, &[&str]); 7] = [
     ("node", &["config", "hcl", "plugin-host"]),
     // Without `policy`, an engine cannot create a grant.
     ("engines", &["storage", "barrier", "seal", "policy"]),
+    ("auth", &["storage", "barrier", "seal", "policy"]),
+    ("sdk", &["storage", "barrier", "seal"]),
     ("storage", &["crypto"]),
 ];
 
@@ -50,7 +55,7 @@ const LARGE: [(&str, &[&str]); 16] = [
     ("hyper", &["api", "cluster", "bench"]),
     ("hyper-util", &["api", "cluster", "storage-etcd", "bench"]),
     // A plugin in a sandbox sends its HTTP requests through the host.
-    ("reqwest", &["client", "plugin-host", "outbound", "seal-awskms", "seal-azurekeyvault"]),
+    ("reqwest", &["client", "plugin-host", "outbound", "sdk", "seal-awskms", "seal-azurekeyvault"]),
     ("aws-lc-rs", &["crypto"]),
     ("pgp", &["crypto"]),
     (
@@ -79,6 +84,17 @@ struct Dependency {
     is_ours: bool,
 }
 
+/// Returns the name that the tables use for a package: that of its folder in `core/`.
+fn name_in_tables(package: &str) -> String {
+    let folder = match package.split_once('-') {
+        None if package == "strongroom" => "cli",
+        Some(("engine", _)) => "engines",
+        Some(("auth", _)) => "auth",
+        _ => package,
+    };
+    folder.to_owned()
+}
+
 fn dependencies() -> Vec<Dependency> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
@@ -92,15 +108,13 @@ fn dependencies() -> Vec<Dependency> {
     for package in metadata["packages"].as_array().unwrap() {
         let manifest = text(&package["manifest_path"]);
         let folder = manifest.rsplit('/').nth(2).unwrap_or_default();
-        // The tables name the package of the program by its folder.
-        let name = text(&package["name"]);
-        let crate_name = if name == "strongroom" { "cli" } else { &name };
+        let crate_name = name_in_tables(&text(&package["name"]));
         for dependency in package["dependencies"].as_array().unwrap() {
             if dependency["kind"] != "dev" {
                 all.push(Dependency {
-                    crate_name: crate_name.to_owned(),
+                    crate_name: crate_name.clone(),
                     folder: folder.to_owned(),
-                    name: text(&dependency["name"]),
+                    name: name_in_tables(&text(&dependency["name"])),
                     is_ours: dependency["path"].is_string(),
                 });
             }
