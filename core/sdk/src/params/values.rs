@@ -115,15 +115,13 @@ pub(super) fn parse<'v, T: DeserializeOwned>(
 
 /// Returns what an error of serde expects, without the value that it quotes.
 fn expectation(error: &str) -> String {
-    let Some((_, expected)) = error.rsplit_once(", expected ") else { return error.to_owned() };
-    let range = |least: i128, most: i128| format!("expected a number from {least} to {most}");
-    match expected {
-        "u8" => range(0, u8::MAX.into()),
-        "u16" => range(0, u16::MAX.into()),
-        "u32" => range(0, u32::MAX.into()),
-        "i32" => range(i32::MIN.into(), i32::MAX.into()),
-        "u64" | "usize" => "expected a number that is not negative".to_owned(),
-        other => format!("expected {}", other.replace('`', "\"")),
+    // The text for a number depends on whether its field is in a flattened struct.
+    if error == "invalid number" || error.starts_with("invalid value: integer") {
+        return "the number is negative or too large".to_owned();
+    }
+    match error.rsplit_once(", expected ") {
+        Some((_, expected)) => format!("expected {}", expected.replace('`', "\"")),
+        None => error.to_owned(),
     }
 }
 

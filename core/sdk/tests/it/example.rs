@@ -48,7 +48,7 @@ async fn wrong_records_are_not_stored() {
     for (path, parameters, text) in [
         ("banners/a", json!({}), "missing text"),
         ("banners/a", json!({ "text": " " }), "text must not be empty"),
-        ("banners/a", json!({ "text": "t", "ttl": -1 }), "\"ttl\": expected a number that is not"),
+        ("banners/a", json!({ "text": "t", "ttl": -1 }), "\"ttl\": the number is negative"),
         ("banners/..", json!({ "text": "t" }), "a name must not be"),
         ("banners/a\n", json!({ "text": "t" }), "a name must not be"),
         (&long, json!({ "text": "t" }), "the limit is 1024"),

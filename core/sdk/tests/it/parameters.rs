@@ -114,7 +114,8 @@ async fn the_current_name_of_a_parameter_wins() {
 #[tokio::test]
 async fn errors_name_the_parameter_and_not_its_value() {
     for (name, value, why) in [
-        ("port", json!(70_000), "expected a number from 0 to 65535"),
+        ("port", json!(70_000), "the number is negative or too large"),
+        ("token_ttl", json!(-5), "the number is negative or too large"),
         ("mode", json!("hunter2"), "expected \"fast\" or \"safe\""),
         ("salt", json!("hunter2!"), "expected base64"),
         ("token_bound_cidrs", json!("hunter2"), "expected an address or a network like 10.0.0.0/8"),
