@@ -208,8 +208,17 @@ impl EntryFormat {
             secret.text("lease_id", &response.lease_id);
             secret.end();
         }
-        if let Some(data) = response.data.as_ref().filter(|data| !data.is_empty()) {
-            self.response_data(object.key("data"), info, response, data);
+        match response.members() {
+            Some(Ok(data)) if !data.is_empty() => {
+                self.response_data(object.key("data"), info, response, &data);
+            }
+            // The client gets this text, so the entry has it too, as one hashed value.
+            Some(Err(text)) => {
+                let mut data = ObjectWriter::begin(object.key("data"));
+                self.text(data.key("json"), text);
+                data.end();
+            }
+            Some(Ok(_)) | None => {}
         }
         object.texts("warnings", &response.warnings);
         object.end();

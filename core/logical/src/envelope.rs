@@ -4,7 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Serialize, Serializer, ser::SerializeMap};
+use serde::{
+    Serialize, Serializer,
+    ser::{Error as _, SerializeMap},
+};
 
 use crate::{Auth, Response, WrapInfo};
 
@@ -19,21 +22,25 @@ pub struct Envelope<'a> {
 impl Serialize for Envelope<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let response = self.response;
-        if let Some(data) = response.data.as_ref().filter(|_| response.only_data) {
+        let members = (response.only_data || response.top_level_data).then(|| response.members());
+        let members = members.flatten().transpose();
+        let members = members.map_err(|_| S::Error::custom("the encoded data cannot be parsed"))?;
+        if let Some(data) = members.as_deref().filter(|_| response.only_data) {
             return data.serialize(serializer);
         }
         let mut map = serializer.serialize_map(None)?;
-        if let Some(data) = response.data.as_ref().filter(|_| response.top_level_data) {
-            for (name, value) in data {
-                map.serialize_entry(name, value)?;
-            }
+        for (name, value) in members.as_deref().into_iter().flatten() {
+            map.serialize_entry(name, value)?;
         }
         let lease = response.lease.as_ref();
         map.serialize_entry("request_id", self.request_id)?;
         map.serialize_entry("lease_id", &response.lease_id)?;
         map.serialize_entry("renewable", &lease.is_some_and(|terms| terms.renewable))?;
         map.serialize_entry("lease_duration", &lease.map_or(0, |terms| terms.ttl.as_secs()))?;
-        map.serialize_entry("data", &response.data)?;
+        match &response.data {
+            Some(data) => map.serialize_entry("data", data)?,
+            None => map.serialize_entry("data", &response.encoded_data.as_deref())?,
+        }
         map.serialize_entry("wrap_info", &response.wrap_info.as_deref().map(WrapMember::new))?;
         let warnings = Some(&response.warnings).filter(|warnings| !warnings.is_empty());
         map.serialize_entry("warnings", &warnings)?;

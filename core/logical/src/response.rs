@@ -1,13 +1,13 @@
 //! The response types of request handlers, independent of HTTP.
 
-use std::{collections::BTreeMap, fs::File, sync::Arc, time::Duration};
+use std::{borrow::Cow, collections::BTreeMap, fs::File, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use jiff::Timestamp;
 use plugin_api::Secret;
-use serde_json::Value;
+use serde_json::{Value, value::RawValue};
 
-use crate::{Auth, Code, Data, Login};
+use crate::{Auth, Code, Data, Error, Login, Result};
 
 /// The response of a request handler. An empty response means success for a write, and "not found"
 /// for a read.
@@ -20,6 +20,10 @@ pub struct Response {
     pub outcome: Outcome,
     /// Members of `data` in the response body; `None` is shown as null.
     pub data: Option<Data>,
+    /// The data as the text of a JSON object, which is sent without being parsed. It counts only if
+    /// `data` is `None`. Code that inspects responses of any backend calls
+    /// [`members`](Self::members) or [`decode`](Self::decode), which cover both forms.
+    pub encoded_data: Option<Arc<RawValue>>,
     /// Whether the members of `data` also appear at the top level of the body, as older `sys/`
     /// endpoints do.
     pub top_level_data: bool,
@@ -139,9 +143,32 @@ impl Response {
         self
     }
 
+    /// Returns the members of the data, whichever form the data has. The error is the text of
+    /// encoded data that cannot be parsed, for example because it is nested too deeply.
+    pub fn members(&self) -> Option<Result<Cow<'_, Data>, &str>> {
+        match (&self.data, &self.encoded_data) {
+            (Some(data), _) => Some(Ok(Cow::Borrowed(data))),
+            (None, Some(text)) => {
+                Some(serde_json::from_str(text.get()).map(Cow::Owned).map_err(|_| text.get()))
+            }
+            (None, None) => None,
+        }
+    }
+
+    /// Moves encoded data into `data`, so that the caller can change it.
+    pub fn decode(&mut self) -> Result<()> {
+        if self.data.is_none() {
+            let failed = |_| Error::internal("the encoded data of a response cannot be parsed");
+            self.data = self.members().transpose().map_err(failed)?.map(Cow::into_owned);
+        }
+        self.encoded_data = None;
+        Ok(())
+    }
+
     /// Reports whether the response has no content.
     pub fn is_empty(&self) -> bool {
         self.data.is_none()
+            && self.encoded_data.is_none()
             && self.auth.is_none()
             && self.wrap_info.is_none()
             && self.warnings.is_empty()

@@ -2,7 +2,10 @@
 
 use crypto::{Hmac, Secret};
 use logical::{Auth, Caller, Namespace, Operation, Peer, TokenType, Wrap, WrapFormat};
-use serde_json::Value;
+use serde_json::{
+    Value,
+    value::{RawValue, to_raw_value},
+};
 
 use super::*;
 use crate::Permission;
@@ -232,7 +235,7 @@ fn permission(line: &Value) -> Result<Vec<String>, Permission<'static>> {
     }
 }
 
-fn reformat(device: &str, line: &Value) -> Vec<u8> {
+fn reformat(device: &str, line: &Value, change: impl FnOnce(Response) -> Response) -> Vec<u8> {
     let format = format(device);
     let (request, caller, error) = (request(line), caller(&line["auth"]), error(line));
     let granted = permission(line);
@@ -270,10 +273,35 @@ fn reformat(device: &str, line: &Value) -> Vec<u8> {
     if line["type"] == "request" {
         return format.request(&info, &parts, error.as_ref(), now());
     }
-    let response = response(line);
+    let response = change(response(line));
     let issued_to = text(&line["response"]["auth"], "display_name");
     let result = error.as_ref().map_or(Ok(&response), Err);
     format.response(&info, &parts, &AuditedResult { result, issued_to: &issued_to }, now())
+}
+
+#[test]
+fn encoded_data_is_logged_like_its_members() {
+    let encode = |mut response: Response| {
+        let text = response.data.take().map(|data| to_raw_value(&data).unwrap().into());
+        Response { encoded_data: text, ..response }
+    };
+    for row in CORPUS.lines().map(|row| serde_json::from_str::<Value>(row).unwrap()) {
+        let (device, line) = (row["device"].as_str().unwrap(), &row["line"]);
+        if line["type"] == "response" {
+            assert_eq!(reformat(device, line, encode), reformat(device, line, |it| it), "{row}");
+        }
+    }
+}
+
+#[test]
+fn encoded_data_that_cannot_be_parsed_is_hashed_as_a_whole() {
+    let text = format!(r#"{{"a":{}"hunter2"{}}}"#, "[".repeat(200), "]".repeat(200));
+    let encoded_data = Some(RawValue::from_string(text.clone()).unwrap().into());
+    let mut rows = CORPUS.lines().map(|row| serde_json::from_str::<Value>(row).unwrap());
+    let row = rows.find(|row| row["line"]["response"]["data"]["metadata"].is_object()).unwrap();
+    let entry = reformat("main", &row["line"], |_| Response { encoded_data, ..Response::none() });
+    let entry: Value = serde_json::from_slice(&entry).unwrap();
+    assert_eq!(entry["response"]["data"], serde_json::json!({"json": format("main").hash(&text)}));
 }
 
 #[test]
@@ -290,7 +318,7 @@ fn entries_equal_recorded_ones() {
         for (theirs, ours) in STRICTER.iter().filter(|_| device != "raw") {
             want = want.replace(theirs, ours);
         }
-        let line = reformat(device, &parsed["line"]);
+        let line = reformat(device, &parsed["line"], |response| response);
         assert_eq!(masked(line, &want), want, "line {n}");
         made += 1;
     }
