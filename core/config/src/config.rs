@@ -7,6 +7,7 @@ use crate::{
     audit::{self, AuditStanza},
     env::Environment,
     error::{Error, Location, Result},
+    ha_lock,
     listener::{self, Bind, ListenerStanza, RequestLimits},
     log::{self, LogSettings},
     permissions,
@@ -25,6 +26,9 @@ pub struct Config {
     pub storage: Stanza,
     /// HA lock, if the storage does not provide it.
     pub ha_storage: Option<Stanza>,
+    /// Time to live of the HA lock while this node holds it. If the node stops without releasing
+    /// the lock, another node can become active after this time.
+    pub ha_lock_ttl: Duration,
     /// Settings for joining a cluster, if the storage is `raft`.
     pub raft: Option<RaftJoin>,
     /// The `seal` stanzas of the configuration. If none is enabled, the server has a Shamir seal.
@@ -195,6 +199,7 @@ impl Config {
             plugin_cache_directory: root.text("plugin_cache_directory")?.map(PathBuf::from),
             disable_plugin_cache: is_on(root, "disable_plugin_cache")?,
             pid_file: root.text("pid_file")?.map(PathBuf::from),
+            ha_lock_ttl: ha_lock::read_ttl(root, storages.raft.is_some(), &mut warnings)?,
             storage: storages.storage,
             ha_storage: storages.ha_storage,
             raft: storages.raft,

@@ -16,6 +16,7 @@ mod audit;
 mod config;
 mod env;
 mod error;
+mod ha_lock;
 mod limits;
 mod listener;
 mod load;
@@ -37,6 +38,7 @@ pub use crate::{
     audit::AuditStanza,
     config::{Config, LoadedConfig},
     error::{Error, Location, Result},
+    ha_lock::HA_LOCK_TTL,
     limits::{FILES_MAX, SEALS_MAX},
     listener::*,
     log::{LogFormat, LogLevel, LogSettings},

@@ -65,7 +65,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     diagnostics::start(telemetry.clone())?;
     // Listeners come before the storage: a wrong address or certificate must not leave it open.
     let flag = generated.as_ref().map(|_| "-dev-listen-address");
-    let shared = listeners::shared_state(&config, open_files, setup::LOCK_TTL);
+    let shared = listeners::shared_state(&config, open_files);
     let listeners = listeners::bind(&config, &shared, flag).await?;
     let plugins = plugins::load(&config)?;
     let peers = listeners::peer_transport(&config)?;

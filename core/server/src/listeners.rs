@@ -24,8 +24,11 @@ pub(crate) const VERSION: &str = concat!("1.21.4+strongroom.", env!("CARGO_PKG_V
 const ACTIVATION_MAX: Duration = Duration::from_secs(5);
 
 /// Creates the state that all listeners share. `open_files` is the limit of open files of the
-/// process, and `lock_ttl` is the time to live of the HA lock.
-pub(crate) fn shared_state(config: &Config, open_files: u64, lock_ttl: Duration) -> SharedState {
+/// process.
+pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
+    // A short time to live does not shorten the wait: the active node may have the default one, and
+    // all standbys may pause for as long after a step-down.
+    let lock_ttl = config.ha_lock_ttl.max(config::HA_LOCK_TTL);
     let limits = config.listeners.iter().map(|listener| &listener.limits);
     SharedState {
         build: BuildInfo { version: VERSION.into(), ..BuildInfo::default() },

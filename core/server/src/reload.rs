@@ -99,6 +99,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         disable_cache,
         disable_clustering,
         disable_mlock,
+        ha_lock_ttl,
         max_lease_ttl,
         raw_storage_endpoint,
         unsafe_allow_api_audit_creation,

@@ -29,9 +29,6 @@ use crate::{
     telemetry::Telemetry,
 };
 
-/// Time to live of the HA lock. If the active node stops without releasing the lock, another node
-/// can become active after this time.
-pub(crate) const LOCK_TTL: Duration = Duration::from_secs(10);
 /// Time between two attempts to open a provider whose service cannot be reached.
 const OPEN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -149,7 +146,7 @@ async fn open_lock(
     } else if capabilities.clustered && config.ha_storage.is_none() {
         return Ok(Some(Lock::clustered(lock)));
     } else {
-        return Ok(Some(Lock::new(lock, LOCK_TTL)));
+        return Ok(Some(Lock::new(lock, config.ha_lock_ttl)));
     };
     Err(Error::at(&config.storage.location, problem))
 }

@@ -14,7 +14,7 @@ const REQUEST_BYTES_RANGE: std::ops::RangeInclusive<usize> = (256 << 10)..=(32 <
 
 /// Settings of Vault that are accepted but change nothing, and the reason.
 const WITHOUT_EFFECT: [(&str, &str); 5] = [
-    ("lock_timeout", "the server sets the time to live of its lock"),
+    ("lock_timeout", "the top-level key \"ha_lock_ttl\" sets the time to live of the lock"),
     ("max_receive_size", "listings do not read values, so responses are small"),
     ("max_send_size", "\"max_request_bytes\" limits the size of requests"),
     ("discovery_srv", "\"address\" lists the members"),

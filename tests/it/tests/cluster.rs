@@ -17,6 +17,7 @@ mod forming;
 mod history;
 mod linearizability;
 mod load_balancer;
+mod lock_ttl;
 mod lost_majority;
 mod maintenance;
 mod members;

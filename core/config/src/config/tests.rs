@@ -8,6 +8,7 @@ use crate::{
 };
 
 mod files;
+mod ha_lock;
 mod listeners;
 mod raft;
 

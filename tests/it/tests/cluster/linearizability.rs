@@ -6,7 +6,7 @@ use client::ApiRequest;
 
 use super::{
     faults::{DISK_FAULTS, FAULTS, Fault, RAFT_FAULTS},
-    nodes::{Cluster, NODES},
+    nodes::{Cluster, NODES, SHORT_LOCK_TTLS},
     raft::RaftSettings,
     store::{Store, StoreKind},
     workload::Workload,
@@ -18,12 +18,12 @@ const DURATION: Duration = Duration::from_secs(30);
 
 #[tokio::test]
 async fn clients_on_etcd_see_one_state_during_faults() {
-    check(Cluster::start(StoreKind::Etcd).await, &FAULTS).await;
+    check(Cluster::start_with_ttls(StoreKind::Etcd, SHORT_LOCK_TTLS).await, &FAULTS).await;
 }
 
 #[tokio::test]
 async fn clients_on_postgresql_see_one_state_during_faults() {
-    check(Cluster::start(StoreKind::Postgresql).await, &FAULTS).await;
+    check(Cluster::start_with_ttls(StoreKind::Postgresql, SHORT_LOCK_TTLS).await, &FAULTS).await;
 }
 
 #[tokio::test]
@@ -33,7 +33,8 @@ async fn clients_on_postgresql_see_one_state_with_the_lock_in_etcd() {
     for kind in kinds {
         stores.push(Store::start(kind).await);
     }
-    check(Cluster::start_on(stores).await, &FAULTS).await;
+    // Each node has another time to live of the lock.
+    check(Cluster::start_on(stores, [Some(4), Some(5), Some(6)]).await, &FAULTS).await;
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 use tokio::time::sleep;
 
 use super::{
-    nodes::{Cluster, NODES},
+    nodes::{Cluster, NODES, SHORT_LOCK_TTLS},
     store::StoreKind,
 };
 use crate::support::{KillOnDrop, free_address};
@@ -72,7 +72,7 @@ impl LoadBalancer {
 
 #[tokio::test]
 async fn clients_behind_a_load_balancer_see_no_error_while_nodes_on_postgresql_are_killed() {
-    check(Cluster::start(StoreKind::Postgresql).await).await;
+    check(Cluster::start_with_ttls(StoreKind::Postgresql, SHORT_LOCK_TTLS).await).await;
 }
 
 #[tokio::test]

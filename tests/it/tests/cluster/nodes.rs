@@ -15,12 +15,20 @@ use crate::support::{TestServer, create_token, free_address};
 
 /// Usual number of nodes in a cluster.
 pub(crate) const NODES: usize = 3;
+/// Values of `ha_lock_ttl` for tests that wait until the lock expires. A lower value would expire
+/// by itself when the processors are busy.
+pub(crate) const SHORT_LOCK_TTLS: LockTtls = [Some(4); NODES];
+/// Leaves `ha_lock_ttl` at its default of 10 s on all nodes.
+const DEFAULT_LOCK_TTLS: LockTtls = [None; NODES];
 /// Maximum time until a node has the expected state. A takeover needs about 10 s.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// Time that a node has to report its health. A stopped process does not answer.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time after which the unseal key is entered again if the node is still sealed.
 const UNSEAL_PERIOD: Duration = Duration::from_secs(5);
+
+/// The setting `ha_lock_ttl` of each node, in seconds.
+pub(crate) type LockTtls = [Option<u64>; NODES];
 
 /// A cluster whose nodes are unsealed, with a KV engine of version 2 at `kv/`.
 pub(crate) struct Cluster {
@@ -53,28 +61,34 @@ pub(crate) enum Health {
 impl Cluster {
     /// Starts a storage server and three nodes.
     pub(crate) async fn start(kind: StoreKind) -> Self {
-        Self::start_on(vec![Store::start(kind).await]).await
+        Self::start_with_ttls(kind, DEFAULT_LOCK_TTLS).await
+    }
+
+    /// Starts a storage server and three nodes with these times to live of the HA lock.
+    pub(crate) async fn start_with_ttls(kind: StoreKind, ttls: LockTtls) -> Self {
+        Self::start_on(vec![Store::start(kind).await], ttls).await
     }
 
     /// Starts a test cluster of three nodes on external stores. The first store has the data, and
     /// the last one has the HA lock.
-    pub(crate) async fn start_on(stores: Vec<Store>) -> Self {
+    pub(crate) async fn start_on(stores: Vec<Store>, ttls: LockTtls) -> Self {
         let names = ["storage", "ha_storage"];
         let stanzas = stores.iter().zip(names).map(|(store, name)| store.stanza(name));
-        Self::start_with(&stanzas.collect::<String>(), stores).await
+        Self::start_with(&stanzas.collect::<String>(), stores, ttls).await
     }
 
     /// Starts three nodes whose storage is an etcd cluster with three members. Each member is one
     /// of the test cluster's stores.
     pub(crate) async fn start_on_etcd_members() -> Self {
         let members = Store::start_members(StoreKind::Etcd, 3).await;
-        Self::start_with(&members[0].stanza("storage"), members).await
+        Self::start_with(&members[0].stanza("storage"), members, DEFAULT_LOCK_TTLS).await
     }
 
-    async fn start_with(stanzas: &str, stores: Vec<Store>) -> Self {
+    async fn start_with(stanzas: &str, stores: Vec<Store>, ttls: LockTtls) -> Self {
         let mut servers = Vec::new();
-        for _ in 0..NODES {
-            servers.push(start_server(stanzas).await);
+        for ttl in ttls {
+            let setting = ttl.map(|ttl| format!("ha_lock_ttl = {ttl}\n")).unwrap_or_default();
+            servers.push(start_server(&format!("{stanzas}{setting}")).await);
         }
         Self::form(servers, stores).await
     }

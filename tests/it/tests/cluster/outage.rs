@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::{nodes::Cluster, store::StoreKind};
 
-/// Duration of the storage outage. The HA lock's time to live is 10 s.
+/// Duration of the storage outage. The HA lock has its default time to live of 10 s.
 const OUTAGE: Duration = Duration::from_secs(12);
 /// Maximum time until a node is active after the outage. etcd keeps the lock of the previous active
 /// node for 10 s after its restart, so this node must release it.

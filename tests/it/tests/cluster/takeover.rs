@@ -7,21 +7,21 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::{
-    nodes::{Cluster, NODES},
+    nodes::{Cluster, NODES, SHORT_LOCK_TTLS},
     store::StoreKind,
 };
 
 /// Lifetime of a token that expires while the node is stopped, unless another node renews it.
-const TOKEN_TTL: Duration = Duration::from_secs(30);
+const TOKEN_TTL: Duration = Duration::from_secs(20);
 
 #[tokio::test]
 async fn a_stopped_node_on_etcd_does_not_use_its_old_state() {
-    check(Cluster::start(StoreKind::Etcd).await).await;
+    check(Cluster::start_with_ttls(StoreKind::Etcd, SHORT_LOCK_TTLS).await).await;
 }
 
 #[tokio::test]
 async fn a_stopped_node_on_postgresql_does_not_use_its_old_state() {
-    check(Cluster::start(StoreKind::Postgresql).await).await;
+    check(Cluster::start_with_ttls(StoreKind::Postgresql, SHORT_LOCK_TTLS).await).await;
 }
 
 #[tokio::test]
