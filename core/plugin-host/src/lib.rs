@@ -10,6 +10,7 @@
 //!
 //! Start with `catalog.rs`, `load.rs` and `runtime.rs`.
 
+mod cache_folder;
 mod catalog;
 #[cfg(any(feature = "native", feature = "wasm"))]
 mod check;
@@ -36,6 +37,7 @@ mod wasm;
 #[cfg(feature = "wasm")]
 pub use crate::wasm::ComponentError;
 pub use crate::{
+    cache_folder::cache_folder,
     catalog::Catalog,
     earlier::EarlierContract,
     error::Error,

@@ -1,6 +1,6 @@
 //! Loads the plugins of the configuration at the start, and reloads them on SIGHUP.
 
-use std::{path::PathBuf, sync::Arc};
+use std::sync::Arc;
 
 use config::{Config, Stanza};
 use logical::Data;
@@ -40,7 +40,7 @@ pub(crate) fn load(config: &Config) -> Result<Arc<Runtime>> {
 
 fn specs(config: &Config) -> Result<Vec<PluginSpec>> {
     let folder = config.plugin_directory.as_deref();
-    let code_cache = code_cache(config);
+    let code_cache = plugin_host::cache_folder(Some(config));
     let mut specs: Vec<PluginSpec> = Vec::new();
     for stanza in &config.plugins {
         let mut spec = PluginSpec::from_stanza(stanza, folder)
@@ -56,21 +56,6 @@ fn specs(config: &Config) -> Result<Vec<PluginSpec>> {
         specs.push(spec);
     }
     Ok(specs)
-}
-
-/// Returns the folder for compiled plugins: the configured one, else the cache folder of systemd or
-/// of the server's user.
-pub(crate) fn code_cache(config: &Config) -> Option<PathBuf> {
-    let folder =
-        |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|it| it.is_absolute());
-    let default = || {
-        let of_user = || folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
-        let ours = folder("CACHE_DIRECTORY").or_else(|| Some(of_user()?.join("strongroom")));
-        Some(ours?.join("plugins"))
-    };
-    (!config.disable_plugin_cache)
-        .then(|| config.plugin_cache_directory.clone().or_else(default))
-        .flatten()
 }
 
 /// Replaces the plugins whose stanzas have changed. If that fails, the previous plugin stays in

@@ -199,7 +199,7 @@ fn audit_restrictions(config: &Config) -> DeviceRestrictions {
     let plugins = config.plugins.iter().filter_map(|plugin| plugin.settings.get("path"));
     let plugins = plugins.filter_map(|path| Some(Path::new(path).parent()?.to_owned()));
     let protected = storages.chain(plugins).chain(config.plugin_directory.clone());
-    let protected = protected.chain(plugins::code_cache(config));
+    let protected = protected.chain(plugin_host::cache_folder(Some(config)));
     DeviceRestrictions {
         allowed: config.unsafe_allow_api_audit_creation,
         folder: config.audit_directory.clone(),
