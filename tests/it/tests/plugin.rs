@@ -21,10 +21,13 @@ use crate::{
 /// Creates and builds a plugin project, runs the conformance suite on it, and starts a server with
 /// it.
 async fn check(kind: &str, lang: Lang) {
+    check_in(Projects::new(), kind, lang).await;
+}
+
+async fn check_in(projects: Projects, kind: &str, lang: Lang) {
     if !lang.is_installed() {
         return;
     }
-    let projects = Projects::new();
     let mut built = projects.build(kind, lang);
     // The seal in Python needs a KMS. Its template contains a small one.
     let kms = (kind == "seal" && lang == Lang::Python).then(Kms::start);
@@ -79,7 +82,9 @@ async fn check_in_server(projects: &Projects, kind: &str, built: &BuiltPlugin, l
             format!("{}\n{own}", &stanza[..end])
         }
     };
-    let server = TestServer::with_config(&config).await;
+    // `plugin test` has compiled a component already.
+    let cache = format!("plugin_cache_directory = {:?}", projects.code_cache());
+    let server = TestServer::with_config(&format!("{config}\n{cache}")).await;
     let init_request = match kind {
         "seal" => one_recovery_key(),
         _ => InitRequest::shamir(1, 1),
@@ -144,6 +149,31 @@ async fn a_seal_in_rust() {
 async fn components_in_rust() {
     for kind in ["storage", "ha-lock", "seal"] {
         check(kind, Lang::RustWasm).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn projects_in_rust_work_with_their_own_profile() {
+    for lang in [Lang::Rust, Lang::RustWasm] {
+        for kind in ["storage", "ha-lock", "seal"] {
+            check_in(Projects::optimised(), kind, lang).await;
+        }
+    }
+}
+
+#[test]
+fn the_suite_keeps_compiled_code_unless_the_cache_is_disabled() {
+    let projects = Projects::new();
+    let file = repository().join("tests/components/storage-rust-mem.wasm");
+    let test = format!("test -volatile -only=S01 -config=c.hcl {}", file.display());
+    for is_disabled in [true, false] {
+        let config = format!("storage \"inmem\" {{}}\ndisable_plugin_cache = {is_disabled}\n");
+        fs::write(projects.path("c.hcl"), config).unwrap();
+        projects.plugin(&test).exits(0);
+        // An entry consists of a folder and a file with its digest.
+        let files = fs::read_dir(projects.code_cache()).map_or(0, Iterator::count);
+        assert_eq!(files, if is_disabled { 0 } else { 2 });
     }
 }
 

@@ -406,19 +406,6 @@ pub(crate) fn cluster_listener() -> String {
     format!(" cluster_address = \"{}\"\n", free_address())
 }
 
-/// Builds a provider of this repository as a native library. Uses the target folder of this test,
-/// so that the cryptographic library is not built again, which takes minutes.
-pub(crate) fn native_library(package: &str) -> PathBuf {
-    let own = std::env::current_exe().unwrap();
-    // target/debug/deps/main-… → target
-    let target = own.ancestors().nth(3).unwrap();
-    let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(["rustc", "--quiet", "-p", package, "--features", "native"]);
-    cargo.args(["--crate-type", "cdylib"]).env("CARGO_TARGET_DIR", target);
-    assert!(cargo.current_dir(repository()).status().unwrap().success());
-    target.join(format!("debug/lib{}.so", package.replace('-', "_")))
-}
-
 /// Mounts a KV engine of version 1 at `kv/`.
 pub(crate) async fn mount_kv(root: &Client) {
     root.write("sys/mounts/kv", &json!({"type": "kv"})).await.unwrap();

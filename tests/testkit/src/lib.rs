@@ -7,6 +7,7 @@
     reason = "a test panics when it fails and prints when it is skipped"
 )]
 
+pub mod build;
 pub mod emulation;
 pub mod flaky;
 pub mod golden;

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf, process::Command};
 
 use plugin_api::digest;
 
-use crate::{repository, target};
+use crate::{build, repository, target};
 
 /// Returns the folder for the build output of tests.
 fn output_folder() -> PathBuf {
@@ -45,27 +45,12 @@ pub fn abi_0_2(defines: &[&str]) -> PathBuf {
     c("core/plugin-host/tests/native/abi_0_2.c", &options).unwrap()
 }
 
-/// Builds a plugin in Rust. It has its own target folder, because cargo may lock the usual one.
-fn rust(folder: &str, arguments: &[&str], name: &str) -> PathBuf {
-    let target = output_folder().join("libraries");
-    let output = Command::new(env!("CARGO"))
-        .current_dir(repository().join(folder))
-        .args(arguments)
-        .env("CARGO_TARGET_DIR", &target)
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    target.join("debug").join(name)
-}
-
 /// Builds the plugin in Rust that provides a storage, an HA lock and a seal.
 pub fn everything() -> PathBuf {
-    let folder = "core/plugin-host/tests/native/everything";
-    rust(folder, &["build", "--quiet"], "libeverything.so")
+    build::library("core/plugin-host/tests/native/everything")
 }
 
 /// Builds the file storage as a native plugin.
 pub fn storage_file() -> PathBuf {
-    let command = ["rustc", "--quiet", "-p", "storage-file", "--features", "native"];
-    rust(".", &[&command[..], &["--crate-type", "cdylib"]].concat(), "libstorage_file.so")
+    build::provider_library("storage-file")
 }

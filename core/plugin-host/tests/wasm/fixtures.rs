@@ -18,13 +18,6 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
 
-/// Returns the folder in which tests build WASM components. It is not Cargo's default folder, which
-/// the running `cargo test` may have locked.
-pub(crate) fn target_folder() -> PathBuf {
-    let folder = std::env::var_os("COMPONENTS_TARGET_DIR").map(PathBuf::from);
-    folder.unwrap_or_else(|| root().join("target/components"))
-}
-
 /// Returns the path of a compiled component in the repository.
 pub(crate) fn component(name: &str) -> PathBuf {
     root().join("tests/components").join(name)
@@ -40,7 +33,7 @@ pub(crate) fn spec(kind: ProviderKind, path: &Path) -> PluginSpec {
         sha256: Some(digest::sha256(&bytes)),
         trust_full: false,
         report: None,
-        code_cache: None,
+        code_cache: Some(testkit::build::code_cache()),
         grants: Vec::new(),
         limits: PluginLimits { call_time: Duration::from_secs(20), ..PluginLimits::default() },
     }

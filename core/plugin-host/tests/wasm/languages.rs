@@ -1,4 +1,5 @@
 //! Builds the example storages in Python and JavaScript, and runs the conformance suite on them.
+//! The default run tests the same sources as templates of `plugin new`, in `tests/it`.
 //!
 //! The tests are skipped if the build tools are not installed. The variables `COMPONENTIZE_PY` and
 //! `COMPONENTIZE_JS` contain the paths of tools that are not in the `PATH`.
@@ -47,6 +48,7 @@ async fn conforms(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn python() {
     let install = "tests/run tools";
     let Some(tool) = tool("COMPONENTIZE_PY", "componentize-py", install) else { return };
@@ -64,6 +66,7 @@ async fn python() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn javascript() {
     let install = "tests/run tools";
     let Some(tool) = tool("COMPONENTIZE_JS", "componentize-js", install) else { return };

@@ -1,14 +1,15 @@
 //! Runs the conformance suite on storage plugins that are WASM components.
 
-use std::{path::PathBuf, process::Command, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use async_trait::async_trait;
-use conformance::storage::Factory;
+use conformance::{Options, storage::Factory};
 use parking_lot::Mutex;
 use plugin_api::{Result, Storage};
 use plugin_host::{LoadedPlugin, Loader, ProviderKind, load};
+use testkit::build;
 
-use crate::fixtures::{component, folder, op, open, root, spec, storage, target_folder};
+use crate::fixtures::{component, folder, op, open, spec, storage};
 
 /// Opens a WASM component for the conformance suite. All cases share one instance until it is
 /// reopened.
@@ -78,20 +79,9 @@ async fn in_memory() {
 /// Builds the file storage as a WASM component. Returns the prebuilt component if the
 /// target `wasm32-wasip2` is not installed.
 fn storage_file() -> PathBuf {
-    let target = target_folder();
-    let built = Command::new(env!("CARGO"))
-        .current_dir(root().join("plugins/storage-file"))
-        .args(["rustc", "--quiet", "--release", "--target", "wasm32-wasip2", "--features", "wasm"])
-        .args(["--crate-type", "cdylib", "--target-dir"])
-        .arg(&target)
-        .output()
-        .unwrap();
-    if built.status.success() {
-        return target.join("wasm32-wasip2/release/storage_file.wasm");
+    if build::has_wasm_target() {
+        return build::provider_component("storage-file");
     }
-    let stderr = String::from_utf8_lossy(&built.stderr);
-    let absent = stderr.contains("target may not be installed");
-    assert!(absent, "the file storage does not build as a component:\n{stderr}");
     println!(
         "the prebuilt component is tested; to build one, run: rustup target add wasm32-wasip2"
     );
@@ -100,12 +90,26 @@ fn storage_file() -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn file() {
+    // The case L07 fills a large folder, which is slow. Other components and the other forms of the
+    // file storage pass it in the default run.
+    let cases = "S L01 L02 L03 L04 L05 L06 L08 L09 V B U C D G F Y";
+    let only = cases.split(' ').map(str::to_owned).collect();
+    check_file(&Options { only, ..Options::from_environment() }).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn file_with_all_cases() {
+    check_file(&Options::from_environment()).await;
+}
+
+async fn check_file(options: &Options) {
     let data = tempfile::tempdir().unwrap();
     let mut spec = spec(ProviderKind::Storage, &storage_file());
     spec.grants = vec![folder("/data", data.path(), true)];
     let loaded = load(&spec).unwrap();
     let files = Components::new(loaded, &[("path", "/data")], true);
-    let report = conformance::storage::all(&files).await;
+    let report = conformance::storage::run(&files, options).await;
     println!("{report}");
     report.assert_ok();
 }

@@ -4,9 +4,10 @@
 use std::{fs, path::Path, process::Command};
 
 use tempfile::TempDir;
+use testkit::build;
 
 use super::{hsm, kms::Kms};
-use crate::support::{Variables, binary, native_library, repository};
+use crate::support::{Variables, binary, repository};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_seal_for_hsms_conforms_as_a_native_library() {
@@ -39,7 +40,7 @@ async fn a_cloud_seal_conforms_as_a_component() {
 
 /// Builds a seal as a native library, and runs the seal conformance cases on it.
 fn conforms_as_library(label: &str, seal: &str, variables: &Variables, option: &str) {
-    let library = native_library(&format!("seal-{label}"));
+    let library = build::provider_library(&format!("seal-{label}"));
     conforms(&library, label, "trust = \"full\"", seal, variables, option);
 }
 
@@ -61,6 +62,7 @@ fn conforms(
     fs::write(&config, text).unwrap();
     let mut command = Command::new(binary());
     command.args(["plugin", "test", "-only=K", option]).envs(variables.iter().cloned());
+    command.env("CACHE_DIRECTORY", folder.path().join("cache"));
     let output = command.arg("-config").arg(config).arg(file).output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);

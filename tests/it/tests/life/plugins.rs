@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use super::{data, mount_kv, status};
 use crate::{
     cluster::store::{Store, StoreKind},
-    support::{TestServer, native_library, repository},
+    support::{TestServer, repository},
 };
 
 fn sha256(file: &Path) -> String {
@@ -241,7 +241,7 @@ async fn a_server_does_not_start_with_an_invalid_plugin() {
 /// the lock, the node would not become active.
 #[tokio::test]
 async fn a_server_runs_on_postgresql_as_a_library() {
-    let library = native_library("storage-postgresql");
+    let library = testkit::build::provider_library("storage-postgresql");
     let store = Store::start(StoreKind::Postgresql).await;
     let text = format!(
         "plugin \"storage\" \"postgresql\" {{\n path = \"{}\"\n sha256 = \"{}\"\n \

@@ -9,12 +9,15 @@ use std::{
 
 use serde_json::Value;
 use tempfile::TempDir;
+use testkit::build;
 
 use crate::support::{binary, repository};
 
 /// A temporary folder for plugin projects.
 pub(super) struct Projects {
     folder: TempDir,
+    /// Whether projects in Rust are built with the optimisation of their `Cargo.toml`.
+    is_optimised: bool,
 }
 
 /// Result of a finished `strongroom plugin` command.
@@ -26,7 +29,17 @@ pub(super) struct CommandOutput {
 
 impl Projects {
     pub(super) fn new() -> Self {
-        Self { folder: TempDir::new().unwrap() }
+        Self { folder: TempDir::new().unwrap(), is_optimised: false }
+    }
+
+    /// Creates a folder whose projects in Rust are built as for a user: with optimisation and LTO.
+    pub(super) fn optimised() -> Self {
+        Self { is_optimised: true, ..Self::new() }
+    }
+
+    /// Returns the folder in which `strongroom plugin` keeps the machine code of components.
+    pub(super) fn code_cache(&self) -> PathBuf {
+        self.path("cache/plugins")
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -41,9 +54,12 @@ impl Projects {
     pub(super) fn run(&self, line: &str, more: impl FnOnce(&mut Command)) -> CommandOutput {
         let mut command = Command::new(binary());
         command.arg("plugin").args(line.split_whitespace()).current_dir(self.folder.path());
-        // All runs share one target folder, so that dependencies are built once.
-        command.env("CARGO_TARGET_DIR", target());
-        command.env_remove("STRONGROOM_SDK");
+        if self.is_optimised {
+            command.env("CARGO_TARGET_DIR", build::folder().join("optimised"));
+        } else {
+            build::use_shared_profile(&mut command);
+        }
+        command.env("CACHE_DIRECTORY", self.path("cache")).env_remove("STRONGROOM_SDK");
         more(&mut command);
         CommandOutput::of(&mut command)
     }
@@ -53,6 +69,7 @@ impl Projects {
         let mut command = Command::new("sh");
         let script = format!("strongroom() {{ \"$0\" \"$@\"; }}; {line}");
         command.arg("-c").arg(script).arg(binary()).current_dir(self.path(folder));
+        command.env("CACHE_DIRECTORY", self.path("cache"));
         CommandOutput::of(&mut command)
     }
 
@@ -90,6 +107,10 @@ impl Projects {
         if lang == Lang::Js {
             let modules = lang.tool().unwrap().ancestors().nth(2).unwrap().to_owned();
             symlink(modules, self.path(&name).join("node_modules")).unwrap();
+        }
+        if lang.word() == "rust" && !self.is_optimised {
+            // With the same versions, the project shares its dependencies with the other plugins.
+            fs::copy(repository().join("Cargo.lock"), self.path(&name).join("Cargo.lock")).unwrap();
         }
         let target = if lang == Lang::RustWasm { "-target=wasm " } else { "" };
         let built = self.with_tools(&format!("build {target}-format=json {name}"), lang);
@@ -154,7 +175,7 @@ impl Lang {
     pub(super) fn is_installed(self) -> bool {
         let here = match self {
             Self::C | Self::Rust => true,
-            Self::RustWasm => has_target(),
+            Self::RustWasm => build::has_wasm_target(),
             Self::Python | Self::Js => self.tool().is_some(),
         };
         if !here {
@@ -162,21 +183,6 @@ impl Lang {
         }
         here
     }
-}
-
-/// Reports whether Rust can compile components on this machine.
-fn has_target() -> bool {
-    let mut rustc = Command::new("rustc");
-    let output = rustc.args(["--print", "target-libdir", "--target", TARGET]).output().unwrap();
-    Path::new(String::from_utf8_lossy(&output.stdout).trim()).exists()
-}
-
-const TARGET: &str = "wasm32-wasip2";
-
-fn target() -> PathBuf {
-    // target/debug/deps/main-… → target/plugins
-    let own = std::env::current_exe().unwrap();
-    own.ancestors().nth(3).unwrap().join("plugins")
 }
 
 impl CommandOutput {
