@@ -36,7 +36,7 @@ pub fn client(trust: Trust, identity: Option<Identity>, proxies: Proxies) -> Res
     builder.build().map_err(creation_error)
 }
 
-fn creation_error(error: impl std::fmt::Display) -> Error {
+pub(crate) fn creation_error(error: impl std::fmt::Display) -> Error {
     Error::new(ErrorKind::ConfigInvalid, format!("cannot create an HTTP client: {error}"))
 }
 

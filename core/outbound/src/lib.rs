@@ -1,14 +1,17 @@
-//! HTTP clients with which bundled providers call a cloud service.
+//! HTTP clients with which bundled providers and engines call other systems.
 //!
 //! [`client`] creates a client that trusts the configured authorities, and uses the [`Proxies`] of
 //! the environment. A [`Pause`] holds calls back while the service has asked for this with
-//! `Retry-After`. Nothing here repeats a call, because the server does that.
+//! `Retry-After`. Nothing here repeats a call, because the server does that. Engines use a
+//! [`BoundedClient`].
 
+mod bounded;
 mod client;
 mod pause;
 mod proxy;
 
 pub use crate::{
+    bounded::{BoundedClient, Limits},
     client::{builder, client, connection_error, trust},
     pause::Pause,
     proxy::Proxies,
