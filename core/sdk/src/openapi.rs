@@ -1,0 +1,153 @@
+//! OpenAPI 3.0 documents, made from the descriptions of backends.
+//!
+//! The documents follow the conventions of Vault. A list is a GET request to a path that ends in a
+//! slash, and the schema of a response describes its member `data`.
+
+use std::collections::BTreeMap;
+
+use logical::{Data, EndpointDescription, Operation, OperationDescription, PathAuth, Pattern};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+mod operation;
+pub(crate) mod schemas;
+
+use self::schemas::Schemas;
+
+/// The place of a backend's endpoints in a [`Document`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Placement<'a> {
+    /// Text before the patterns, such as `secret/` or `auth/{userpass_mount_path}/`.
+    pub prefix: &'a str,
+    /// Name and default value of the parameter in `prefix`, if it has one.
+    pub parameter: Option<(&'a str, &'a str)>,
+    /// Name of the backend's type, such as `kv-v2`. Operation IDs and schema names begin with it.
+    pub name: &'a str,
+    /// Tag of the operations: `secrets`, `auth` or `system`.
+    pub tag: &'a str,
+    /// Text that is appended to the operation IDs, or empty.
+    pub context: &'a str,
+}
+
+/// An OpenAPI document. It serializes as JSON.
+#[derive(Serialize)]
+pub struct Document {
+    openapi: &'static str,
+    info: Value,
+    paths: BTreeMap<String, Data>,
+    components: Schemas,
+    /// Number of operations that have asked for each ID.
+    #[serde(skip)]
+    ids: BTreeMap<String, usize>,
+}
+
+impl Default for Document {
+    fn default() -> Self {
+        let info = json!({
+            "title": "Strongroom API",
+            "description": "The HTTP API of Strongroom. All paths are below `/v1/`.",
+            "version": env!("CARGO_PKG_VERSION"),
+            "license": { "name": env!("CARGO_PKG_LICENSE") },
+        });
+        let (paths, components, ids) = Default::default();
+        Self { openapi: "3.0.2", info, paths, components, ids }
+    }
+}
+
+impl Document {
+    /// Adds the operations of an endpoint. If the document has an operation already, the first one
+    /// stays, as the first matching pattern handles a request.
+    pub fn add(&mut self, place: &Placement<'_>, endpoint: &EndpointDescription) {
+        let has_list = endpoint.operations.iter().any(|it| it.operation == Operation::List);
+        for described in &endpoint.operations {
+            let method = match described.operation {
+                // One GET operation stands for the list and the scan.
+                Operation::Scan if has_list => continue,
+                Operation::Read | Operation::List | Operation::Scan => "get",
+                Operation::Create | Operation::Update => "post",
+                Operation::Patch => "patch",
+                Operation::Delete => "delete",
+                Operation::Header => "head",
+                Operation::Help => continue,
+            };
+            let mut path = format!("/{}{}", place.prefix, template(endpoint.pattern));
+            if described.operation.lists() && !path.ends_with('/') {
+                path.push('/');
+            }
+            let item = self.paths.entry(path).or_insert_with(|| path_item(place, endpoint));
+            if item.contains_key(method) {
+                continue;
+            }
+            let name = name(place, endpoint.pattern, described.operation);
+            let mut object = operation::object(&name, endpoint, described, &mut self.components);
+            object.insert("operationId".into(), unique(&mut self.ids, name, place.context).into());
+            object.insert("tags".into(), json!([place.tag]));
+            item.insert(method.into(), object.into());
+            mark(item, endpoint, described);
+        }
+    }
+}
+
+/// Returns a pattern with its parameters in braces, such as `data/{path}`.
+pub(crate) fn template(pattern: Pattern) -> String {
+    let segments = pattern.0.split('/').map(|segment| match segment.strip_prefix(':') {
+        Some(name) => format!("{{{}}}", name.trim_end_matches('*')),
+        None => segment.to_owned(),
+    });
+    segments.collect::<Vec<_>>().join("/")
+}
+
+/// Returns the members of a path's object that all its operations share.
+fn path_item(place: &Placement<'_>, endpoint: &EndpointDescription) -> Data {
+    let parameter = |name: &str, description: &str, schema: Value| {
+        json!({
+            "name": name, "description": description, "in": "path", "schema": schema,
+            "required": true,
+        })
+    };
+    let mount = place.parameter.map(|(name, default)| {
+        parameter(name, "Path of the mount.", json!({ "type": "string", "default": default }))
+    });
+    let own = endpoint.pattern.names().map(|name| {
+        let mut inputs = endpoint.operations.iter().map(|it| &it.input);
+        let text = inputs.find_map(|it| it["properties"].get(name)?["description"].as_str());
+        parameter(name, text.unwrap_or_default(), json!({ "type": "string" }))
+    });
+    let parameters: Vec<Value> = mount.into_iter().chain(own).collect();
+    let mut item = Data::from_iter([("description".to_owned(), endpoint.help.into())]);
+    if !parameters.is_empty() {
+        item.insert("parameters".into(), parameters.into());
+    }
+    item
+}
+
+/// Adds the extensions of Vault that an operation causes to the object of its path.
+fn mark(item: &mut Data, endpoint: &EndpointDescription, described: &OperationDescription) {
+    let creates = endpoint.distinguishes_create && described.operation == Operation::Update;
+    for (name, applies) in [
+        ("x-vault-sudo", described.auth == PathAuth::Sudo),
+        ("x-vault-unauthenticated", described.auth == PathAuth::None),
+        ("x-vault-createSupported", creates),
+    ] {
+        if applies {
+            item.insert(name.into(), true.into());
+        }
+    }
+}
+
+/// Returns the name of an operation, such as `kv-v2-read-data-path`.
+fn name(place: &Placement<'_>, pattern: Pattern, operation: Operation) -> String {
+    let verb = if operation == Operation::Update { "write" } else { operation.name() };
+    let words = [place.name, verb, pattern.0].into_iter();
+    let words = words.flat_map(|text| text.split(|it: char| !it.is_ascii_alphanumeric()));
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-")
+}
+
+/// Returns an operation ID that no other operation has. A name has no underscore, so an ID with a
+/// number never equals another name.
+fn unique(ids: &mut BTreeMap<String, usize>, name: String, context: &str) -> String {
+    let count = ids.entry(name.clone()).or_default();
+    *count += 1;
+    let id = if *count == 1 { name } else { format!("{name}_{count}") };
+    if context.is_empty() { id } else { format!("{id}-{context}") }
+}
