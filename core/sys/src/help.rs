@@ -1,0 +1,93 @@
+//! The help for the paths of all mounts, and the descriptions of mounts from which it is made.
+
+use logical::{
+    BackendDescription, EndpointDescription, Error, Operation, OperationDescription, PathAuth,
+    Pattern, Raw, Response, Result, Writes,
+};
+use mount::{Mount, MountClass};
+use sdk::{Help, openapi::Placement};
+use serde::Serialize;
+use serde_json::json;
+
+/// Type of the mount `sys/`.
+const SYSTEM: &str = "system";
+
+/// The endpoints below `sys/` that the HTTP layer answers itself. They need no token. Their fields
+/// are not described.
+const PUBLIC: [(&str, &[Operation], &str); 7] = [
+    ("health", &[Operation::Read, Operation::Header], "Reports the state of this node."),
+    ("init", &[Operation::Read, Operation::Update], "Initializes the storage, or reports this."),
+    ("leader", &[Operation::Read], "Returns the address of the active node."),
+    ("seal-backend-status", &[Operation::Read], "Reports whether the seals work."),
+    ("seal-status", &[Operation::Read], "Reports whether this node is sealed."),
+    ("storage/raft/join", &[Operation::Update], "Lets this node join a cluster."),
+    ("unseal", &[Operation::Update], "Enters an unseal key."),
+];
+
+/// Returns the response to a request for help. `path` is relative to the mount.
+pub fn help(mount: &Mount, path: &str) -> Result<Response> {
+    let place = Placement { name: &type_name(mount), tag: tag(mount), ..Placement::default() };
+    let raw = raw(&Help::new(&describe(mount), &place, path)?)?;
+    Ok(Response { raw: Some(raw), ..Response::none() })
+}
+
+/// Reports whether the HTTP layer answers a full path itself, without a token.
+pub fn is_public_path(path: &str) -> bool {
+    path.strip_prefix("sys/").is_some_and(|path| PUBLIC.iter().any(|(own, ..)| *own == path))
+}
+
+/// Returns the description of a mount's backend, with the public endpoints in the case of `sys/`.
+pub(crate) fn describe(mount: &Mount) -> BackendDescription {
+    let mut description = mount.backend.describe();
+    if mount.record.kind == SYSTEM {
+        description.endpoints.splice(..0, PUBLIC.map(public_endpoint));
+    }
+    description
+}
+
+fn public_endpoint(
+    (path, operations, help): (&'static str, &[Operation], &'static str),
+) -> EndpointDescription {
+    let describe = |&operation: &Operation| OperationDescription {
+        operation,
+        auth: PathAuth::None,
+        writes: if operation.writes() { Writes::Local } else { Writes::Nothing },
+        is_login: false,
+        input: json!({ "type": "object" }),
+        output: None,
+    };
+    EndpointDescription {
+        pattern: Pattern(path),
+        help,
+        distinguishes_create: false,
+        is_free_form: operations.contains(&Operation::Update),
+        body: None,
+        operations: operations.iter().map(describe).collect(),
+    }
+}
+
+/// Returns the name of a mount's type, such as `kv-v2`. Mounts with the same name have the same
+/// endpoints.
+pub(crate) fn type_name(mount: &Mount) -> String {
+    let kind = &mount.record.kind;
+    match mount.info.options.get("version") {
+        _ if mount.class == MountClass::Auth => format!("auth-{kind}"),
+        Some(version) if kind == "kv" && version == "2" => "kv-v2".to_owned(),
+        _ if kind == "kv" => "kv-v1".to_owned(),
+        _ => kind.clone(),
+    }
+}
+
+pub(crate) fn tag(mount: &Mount) -> &'static str {
+    match mount.class {
+        MountClass::Auth => "auth",
+        MountClass::Secret if mount.record.kind == SYSTEM => "system",
+        MountClass::Secret => "secrets",
+    }
+}
+
+/// Returns a JSON body without the usual envelope.
+pub(crate) fn raw(body: &impl Serialize) -> Result<Box<Raw>> {
+    let body = serde_json::to_vec(body).map_err(Error::internal)?.into();
+    Ok(Box::new(Raw { status: 200, content_type: "application/json".to_owned(), body }))
+}
