@@ -12,8 +12,12 @@ mod backend;
 mod collection;
 mod context;
 mod engine;
+mod help;
+#[cfg(feature = "http")]
+pub mod http;
 mod lease;
 mod login;
+pub mod openapi;
 mod params;
 mod reply;
 mod resource;
@@ -33,6 +37,7 @@ pub use crate::{
     collection::{Collection, Item, NAME_BYTES_MAX, Record, decode, encode},
     context::{Context, Renewal},
     engine::{Engine, add_task},
+    help::Help,
     lease::Leased,
     login::{Accepted, AuthMethod, Verdict},
     params::{

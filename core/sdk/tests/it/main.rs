@@ -8,6 +8,8 @@
 
 mod banners;
 mod example;
+mod help;
+mod http;
 mod leases;
 mod logins;
 mod parameters;
