@@ -12,6 +12,9 @@ use crate::{
     run::offload,
 };
 
+/// Size of a usual response body without its data.
+const ENVELOPE_BYTES: usize = 256;
+
 /// Parts of a request that are needed to encode its response.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestInfo {
@@ -31,8 +34,14 @@ impl RequestInfo {
 
 /// Encodes the response to a request.
 pub(crate) fn response(response: Response, info: &RequestInfo) -> HttpResponse {
-    let is_large = response.data.as_ref().map_or(0, budget::of_data) >= budget::LARGE;
+    let units = budget::of_bytes(encoded_bytes(&response));
+    let is_large = response.data.as_ref().map_or(units, budget::of_data) >= budget::LARGE;
     offload::computation(is_large, || encode(response, info))
+}
+
+/// Returns the size of the data that the backend has encoded itself.
+fn encoded_bytes(response: &Response) -> usize {
+    response.encoded_data.as_ref().map_or(0, |text| text.get().len())
 }
 
 fn encode(mut response: Response, info: &RequestInfo) -> HttpResponse {
@@ -101,7 +110,8 @@ pub(crate) fn raw(raw: Raw) -> HttpResponse {
 }
 
 fn envelope(response: &Response, info: &RequestInfo) -> Vec<u8> {
-    let mut out = Vec::with_capacity(BODY_BYTES);
+    // The allocator wipes the whole buffer when it is freed, so it is not larger than needed.
+    let mut out = Vec::with_capacity(BODY_BYTES.max(ENVELOPE_BYTES + encoded_bytes(response)));
     // The ID of the request is part of the wrapped response instead.
     let request_id = if response.wrap_info.is_some() { "" } else { &info.id };
     write(&mut out, &Envelope { request_id, response });

@@ -45,6 +45,14 @@ pub(crate) fn line(value: &impl Serialize) -> Bytes {
 struct HtmlSafe;
 
 impl Formatter for HtmlSafe {
+    fn write_raw_fragment<W>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()>
+    where
+        W: io::Write + ?Sized,
+    {
+        // In valid JSON, the characters that need an escape occur only inside strings.
+        self.write_string_fragment(writer, fragment)
+    }
+
     fn write_string_fragment<W>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()>
     where
         W: io::Write + ?Sized,

@@ -1,12 +1,15 @@
 //! The typed result of a handler.
 
-use std::marker::PhantomData;
+use std::{marker::PhantomData, sync::Arc};
 
 use bytes::Bytes;
 use logical::{Code, Data, Error, LeaseTerms, Outcome, Raw, Refusal, Response, Result};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{
+    Value,
+    value::{RawValue, to_raw_value},
+};
 
 use crate::Nothing;
 
@@ -21,6 +24,24 @@ impl<T: JsonSchema + 'static> Output for T {}
 pub struct Keys {
     /// Names, in byte order. The name of a folder ends in a slash.
     pub keys: Vec<String>,
+}
+
+/// The data of a reply as JSON text, which many replies can share. Keep it in a value of
+/// `get_parsed`, and a frequent read neither parses nor formats its data.
+pub struct Encoded<T> {
+    text: Arc<RawValue>,
+    data: PhantomData<fn() -> T>,
+}
+
+impl<T: Serialize> Encoded<T> {
+    /// Encodes data, which must serialize as an object. Clients get the fields in their order.
+    pub fn new(data: &T) -> Result<Self> {
+        let text = to_raw_value(data).map_err(Error::internal)?;
+        match text.get().starts_with('{') {
+            true => Ok(Self { text: text.into(), data: PhantomData }),
+            false => Err(Error::internal("the data of a reply is not an object")),
+        }
+    }
 }
 
 /// The result of a handler. `T` is the type of its data.
@@ -63,6 +84,11 @@ impl<T> Reply<T> {
     /// Creates an empty reply: success for a write, and "not found" for a read.
     pub fn none() -> Self {
         Self::untyped(Response::none())
+    }
+
+    /// Creates a reply with data that is encoded already.
+    pub fn encoded(data: &Encoded<T>) -> Self {
+        Self::untyped(Response { encoded_data: Some(Arc::clone(&data.text)), ..Response::none() })
     }
 
     /// Creates a reply that contains only a warning.

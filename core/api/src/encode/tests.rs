@@ -70,6 +70,19 @@ fn numbers_keep_their_text() {
 }
 
 #[test]
+fn encoded_data_gives_the_same_bytes_as_its_members() {
+    let data = object(json!({"<": ["<&>\u{2028}\u{2029}€\\<\"\n", 1], "b": {"c": null}}));
+    let text = serde_json::value::to_raw_value(&data).unwrap();
+    for (top_level_data, only_data) in [(false, false), (true, false), (false, true)] {
+        let empty = Response { top_level_data, only_data, ..Response::none() };
+        let members = Response { data: Some(data.clone()), ..empty.clone() };
+        let want = encode(members, "ID", Operation::Read).body;
+        let encoded = Response { encoded_data: Some(text.clone().into()), ..empty };
+        check(encoded, Operation::Read, 200, str::from_utf8(&want).unwrap());
+    }
+}
+
+#[test]
 fn lease_fields() {
     let lease =
         LeaseTerms { ttl: Duration::from_secs(60), renewable: true, ..LeaseTerms::default() };

@@ -26,6 +26,10 @@ pub(crate) async fn filter(
 ) -> Result<()> {
     let Authorized { identified, grant, operation, .. } = authorized;
     let filter = grant.list_filter();
+    // This filter, response wrapping and the HTTP status all depend on the names of a list.
+    if operation.lists() || filter.is_some() {
+        response.decode()?;
+    }
     let is_scan = *operation == Operation::Scan && !grant.is_root();
     let Some(caller) = identified.caller().filter(|_| filter.is_some() || is_scan) else {
         return Ok(());
