@@ -11,9 +11,11 @@ use crate::{
     Error, Result, SavedCount, Store,
     commit::{Batch, put, unchanged},
     detached::detached,
+    found::Value,
     journal::FOLDER,
     keyring::{KEYRING, Keyring, NEXT_KEYRING},
     listing::{Lister, PageRequest},
+    parsed::{ParsedCache, Source},
 };
 
 /// An open barrier. Clones share the same keys.
@@ -34,6 +36,7 @@ pub(crate) struct Inner {
     pub(crate) next: ArcSwapOption<Keyring>,
     /// Serializes changes of the keyring.
     pub(crate) change: tokio::sync::Mutex<KeyState>,
+    pub(crate) parsed: ParsedCache,
 }
 
 /// Cached entry of the stored keyring, and the pending undo of a failed change.
@@ -45,8 +48,8 @@ pub(crate) struct KeyState {
 }
 
 impl Barrier {
-    /// Wipes the keys at once, without waiting for the storage. Every later call that needs a key
-    /// fails with [`Error::Sealed`].
+    /// Wipes the keys and the parsed values at once, without waiting for the storage. Every later
+    /// call that needs a key fails with [`Error::Sealed`].
     ///
     /// Returns a write that saves the exact number of encryptions, if it has changed. The caller
     /// commits it with [`Transaction::write_plain`], which needs no key.
@@ -55,9 +58,16 @@ impl Barrier {
         let state = self.inner.change.try_lock().ok();
         let keyring = self.inner.keyring.swap(None);
         self.inner.next.store(None);
+        self.inner.parsed.reset(false);
         let (state, keyring) = (state?, keyring.filter(|keyring| keyring.has_unsaved_count())?);
         let entry = keyring.encrypted(SavedCount::Exact).ok()?;
         Some((unchanged(KEYRING.to_owned(), Some(&state.stored)), put(KEYRING, entry)))
+    }
+
+    /// Empties the cache of parsed values ([`Found::keep`](crate::Found::keep)), and sets whether it
+    /// takes new ones. The cache of a new barrier takes none.
+    pub fn reset_parsed_values(&self, is_enabled: bool) {
+        self.inner.parsed.reset(is_enabled);
     }
 
     /// Returns the decrypted value of a storage key.
@@ -97,7 +107,9 @@ impl Barrier {
         let keyring = ArcSwapOption::from_pointee(keyring);
         let change = tokio::sync::Mutex::new(KeyState { stored, undo: Vec::new() });
         let next = ArcSwapOption::empty();
-        Self { inner: Arc::new(Inner { store, keyring, next, change }) }
+        Self {
+            inner: Arc::new(Inner { store, keyring, next, change, parsed: ParsedCache::default() }),
+        }
     }
 
     /// Calls `work` with the current keyring.
@@ -121,6 +133,14 @@ impl Barrier {
         Ok(Some((stored.version, plaintext)))
     }
 
+    /// Returns the value of a key without decrypting it.
+    pub(crate) async fn load_encrypted(&self, key: &str) -> Result<Option<Value>> {
+        check_entry_key(key)?;
+        let began = self.inner.parsed.now();
+        let stored = self.inner.store.get(key).await?;
+        Ok(stored.map(|stored| Value::Encrypted(Source::new(&stored, began), stored.value)))
+    }
+
     /// Encrypts a write for the storage. `None` deletes the key.
     pub(crate) fn encrypt_write(&self, key: String, value: Option<Bytes>) -> Result<Write> {
         check_entry_key(&key)?;
@@ -134,9 +154,15 @@ impl Barrier {
     /// Commits a batch of writes. The commit holds no encryption key while it waits for the
     /// storage, so it does not delay sealing.
     pub(crate) async fn commit(&self, batch: Batch) -> Result<Vec<Version>> {
-        let store = &self.inner.store;
+        let Inner { store, parsed, .. } = &*self.inner;
+        let written: Vec<u64> = batch.writes.iter().map(|it| parsed.hash(it.key())).collect();
         let prepared = store.prepare(batch, self.inner.keyring.load().as_deref())?;
-        store.commit(prepared).await
+        let committed = store.commit(prepared).await;
+        // After any other error, the writes may have taken effect.
+        if !matches!(committed, Err(Error::Conflict)) {
+            parsed.forget(&written);
+        }
+        committed
     }
 
     /// Returns the interface for listing the stored keys, or an error if the barrier is sealed.

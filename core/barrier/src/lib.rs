@@ -6,7 +6,7 @@
 //! formats, but the records in the entries do not. [`Origin`] recognizes the data of Vault.
 //!
 //! Start with `barrier.rs`, then read `transaction.rs`. The keys are in `keyring.rs`, the atomic
-//! commits in `commit.rs` and `journal.rs`.
+//! commits in `commit.rs` and `journal.rs`, and the cache of parsed values in `parsed.rs`.
 
 // Each group of modules uses only the groups above it.
 
@@ -16,6 +16,7 @@ mod entry;
 mod error;
 mod keyring;
 mod listing;
+mod parsed;
 mod record;
 mod rotation;
 mod term;
@@ -30,6 +31,7 @@ mod store;
 mod barrier;
 mod change;
 mod claim;
+mod found;
 mod open;
 mod root_key;
 mod rotate;
@@ -43,7 +45,9 @@ pub use crate::{
     barrier::Barrier,
     claim::{Claim, FoundClaim},
     error::{Corruption, Error, Result},
+    found::Found,
     origin::Origin,
+    parsed::Parsed,
     rotation::{KeyInfo, RotationChange, RotationConfig, RotationReason},
     store::Store,
     term::Term,

@@ -9,12 +9,13 @@ use bytes::Bytes;
 use crypto::{RootKey, sha256};
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use plugin_api::{Check, Page, Version, Write};
+use plugin_api::{Check, Page, Write};
 
 use crate::{
     Barrier, Claim, Result, RotationChange,
     commit::Batch,
     detached::detached,
+    found::{Found, Value},
     keyring::UPGRADES,
     listing::{self, PageRequest},
     root_key::RootKeyChange,
@@ -53,8 +54,8 @@ struct State {
     callbacks: Vec<Callback>,
 }
 
-/// Version and plaintext that a transaction has read first for a key. `None` if the key was absent.
-type FirstRead = Option<(Version, Bytes)>;
+/// The value that a transaction has read first for a key. `None` if the key was absent.
+type FirstRead = Option<Value>;
 
 // === impl Barrier ===
 
@@ -93,25 +94,35 @@ impl Transaction {
     /// Returns the value of a key: the one that this transaction has written, or else the one that
     /// it has read first.
     pub async fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        if let Some(known) = self.state.lock().known(key) {
-            return Ok(known);
+        if let Some(known) = self.known(key) {
+            return self.plaintext(key, known);
         }
-        let found = self.barrier.load(key).await?;
-        let mut state = self.state.lock();
-        state.reads.entry(key.to_owned()).or_insert(found);
-        // Another task may have written or read the key in the meantime.
-        Ok(state.known(key).flatten())
+        let found = self.barrier.load_encrypted(key).await?;
+        let found = found.map(|value| value.decrypted(&self.barrier, key)).transpose()?;
+        let known = self.state.lock().record(key, found);
+        self.plaintext(key, known)
+    }
+
+    /// Reads a key like [`get`](Self::get), but does not decrypt its value yet. The caller may find
+    /// its parsed form in the cache.
+    pub async fn find<'a>(&'a self, key: &'a str) -> Result<Option<Found<'a>>> {
+        let found = |value| Found { barrier: &self.barrier, key, value };
+        if let Some(known) = self.known(key) {
+            return Ok(known.map(found));
+        }
+        let stored = self.barrier.load_encrypted(key).await?;
+        Ok(self.state.lock().record(key, stored).map(found))
     }
 
     /// Returns the value of a key like [`get`](Self::get), but the commit does not check it. A
     /// second call may return another value.
     pub async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
-        if let Some(known) = self.state.lock().known(key) {
-            return Ok(known);
+        if let Some(known) = self.known(key) {
+            return self.plaintext(key, known);
         }
         let found = self.barrier.get(key).await?;
         // Another task may have written the key in the meantime.
-        Ok(self.state.lock().known(key).unwrap_or(found))
+        self.known(key).map_or(Ok(found), |known| self.plaintext(key, known))
     }
 
     /// Buffers a storage write until the transaction commits.
@@ -264,6 +275,14 @@ impl Transaction {
         .await
     }
 
+    fn known(&self, key: &str) -> Option<Option<Value>> {
+        self.state.lock().known(key)
+    }
+
+    fn plaintext(&self, key: &str, value: Option<Value>) -> Result<Option<Bytes>> {
+        value.map(|value| value.plaintext(&self.barrier, key)).transpose()
+    }
+
     /// Records a keyring change that takes effect when the transaction commits.
     fn change_keys(&self, change: impl FnOnce(&mut KeyChange)) {
         change(self.state.lock().keys.get_or_insert_default());
@@ -272,9 +291,9 @@ impl Transaction {
 
 /// Returns the check that a key still has the value that was read.
 fn unchanged_read((key, found): (&String, &FirstRead)) -> Check {
-    match found {
+    match found.as_ref().and_then(Value::source) {
         None => Check::Absent(key.clone()),
-        Some((version, _)) => Check::VersionIs(key.clone(), *version),
+        Some(source) => Check::VersionIs(key.clone(), source.stamp.version),
     }
 }
 
@@ -287,10 +306,17 @@ impl State {
 
     /// Returns the value of a key that this transaction has written or read. The outer `None` means
     /// that it has done neither.
-    fn known(&self, key: &str) -> Option<Option<Bytes>> {
-        if let Some(written) = self.writes.get(key) {
-            return Some(written.clone());
+    fn known(&self, key: &str) -> Option<Option<Value>> {
+        match self.writes.get(key) {
+            Some(written) => Some(written.clone().map(Value::Written)),
+            None => self.reads.get(key).cloned(),
         }
-        self.reads.get(key).map(|found| found.as_ref().map(|(_, plaintext)| plaintext.clone()))
+    }
+
+    /// Records a read, and returns the value that the transaction has for the key. Another task may
+    /// have written or read the key in the meantime.
+    fn record(&mut self, key: &str, found: FirstRead) -> Option<Value> {
+        self.reads.entry(key.to_owned()).or_insert(found);
+        self.known(key).flatten()
     }
 }

@@ -3,9 +3,9 @@
 use std::any::Any;
 
 use async_trait::async_trait;
-use barrier::Transaction;
+use barrier::{Found, Transaction};
 use bytes::Bytes;
-use logical::{Code, Error, Page, PrefixView, Result, View, budget};
+use logical::{Code, Error, Page, Parsed, Parser, PrefixView, Result, View, budget};
 use plugin_api::ErrorKind;
 
 #[cfg(test)]
@@ -21,6 +21,18 @@ pub struct TransactionView<'a>(pub &'a Transaction);
 impl View for TransactionView<'_> {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
         spend_on(self.0.get(key).await.map_err(translate)?).await
+    }
+
+    async fn get_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
+        let found = self.0.find(key).await.map_err(translate)?;
+        budget::spend(1 + budget::of_bytes(found.as_ref().map_or(0, Found::bytes))).await;
+        let Some(found) = found else { return Ok(None) };
+        if let Some(parsed) = found.cached(parser.id) {
+            return Ok(Some(parsed));
+        }
+        let parsed = (parser.parse)(key, found.plaintext().map_err(translate)?)?;
+        found.keep(parser.id, &parsed);
+        Ok(Some(parsed))
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {

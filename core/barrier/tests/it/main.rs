@@ -9,6 +9,8 @@ mod keys;
 #[cfg(test)]
 mod listing;
 #[cfg(test)]
+mod parsed;
+#[cfg(test)]
 mod support;
 #[cfg(test)]
 mod transactions;
