@@ -94,7 +94,7 @@ impl<E: Engine> Backend for Mounted<E> {
         let values = Values::convert(endpoint.info.fields, &call.request.data, pattern, call.path)?;
         let context = Context::new(call, call.memo, &self.queue);
         let mut response = (route.handle)(&self.engine, context, &values).await?;
-        route.hide_sensitive(&mut response);
+        route.hide_sensitive(&mut response)?;
         if !endpoint.is_free_form && !response.is_empty() && response.raw.is_none() {
             response.warnings.extend(values.warning(call.operation));
         }

@@ -44,7 +44,7 @@ pub use crate::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
         Seconds, Sensitive, SignedSeconds,
     },
-    reply::{Keys, Output, Reply},
+    reply::{Encoded, Keys, Output, Reply},
     resource::Resource,
     routes::{Endpoint, Handler, Routes},
 };

@@ -39,8 +39,8 @@ pub struct Kit {
     pub peer: Peer,
     /// The time of all calls.
     pub now: Timestamp,
-    /// The pattern and operation of each handler that has succeeded.
-    handled: HashSet<(&'static str, Operation)>,
+    /// The path and operation of each request that has succeeded.
+    handled: HashSet<(String, Operation)>,
 }
 
 impl Kit {
@@ -94,13 +94,11 @@ impl Kit {
             let call = Call { request, operation, path, mount, caller, view, grant, now, memo };
             backend.handle(call).await
         };
-        let response = self.twice(Some(writes), attempt).await?;
+        let mut response = self.twice(Some(writes), attempt).await?;
+        response.decode()?;
         let has_lease = response.lease.as_ref().is_some_and(|terms| terms.internal.is_some());
         assert!(!has_lease || writes == Writes::Local, "{path} has a lease: declare Writes::Local");
-        let endpoints = backend.describe().endpoints;
-        if let Some(found) = endpoints.iter().find(|it| it.pattern.matches(path, |_, _| ())) {
-            self.handled.insert((found.pattern.0, request.operation));
-        }
+        self.handled.insert((path.to_owned(), request.operation));
         match response.refusal {
             Some(refusal) => Err(logical::Error::new(refusal.code, refusal.text)),
             None => Ok(response),
@@ -158,7 +156,12 @@ impl Kit {
         let declared = endpoints.iter().flat_map(|endpoint| {
             endpoint.operations.iter().map(|it| (endpoint.pattern.0, it.operation))
         });
-        let missing: Vec<_> = declared.filter(|it| !self.handled.contains(it)).collect();
+        let handler = |(path, operation): &(String, Operation)| {
+            let found = endpoints.iter().find(|it| it.pattern.matches(path, |_, _| ()))?;
+            Some((found.pattern.0, *operation))
+        };
+        let handled: HashSet<_> = self.handled.iter().filter_map(handler).collect();
+        let missing: Vec<_> = declared.filter(|it| !handled.contains(it)).collect();
         assert!(missing.is_empty(), "no test has run these handlers: {missing:?}");
     }
 

@@ -2,7 +2,7 @@
 
 use std::any::TypeId;
 
-use logical::{Operation, OperationDescription, PathAuth, Response, Writes};
+use logical::{Operation, OperationDescription, PathAuth, Response, Result, Writes};
 use serde_json::Value;
 
 use crate::{
@@ -51,10 +51,13 @@ impl<E> Route<E> {
     }
 
     /// Removes the sensitive fields from the data of a response.
-    pub(crate) fn hide_sensitive(&self, response: &mut Response) {
-        if let (Some(schema), Some(data)) = (&self.sensitive, &mut response.data) {
+    pub(crate) fn hide_sensitive(&self, response: &mut Response) -> Result<()> {
+        let Some(schema) = &self.sensitive else { return Ok(()) };
+        response.decode()?;
+        if let Some(data) = &mut response.data {
             schema::remove_sensitive(schema, data);
         }
+        Ok(())
     }
 
     pub(crate) fn describe(&self, auth: PathAuth) -> OperationDescription {

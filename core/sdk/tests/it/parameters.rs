@@ -66,7 +66,19 @@ impl Engine for Roles {
         routes.resource("role/:name", "A role.", roles.ignoring_case());
         routes.resource("whole/:name", "A role.", roles.replacing());
         routes.at("echo/:name", "Echo.").also_at("repeat/:name").write(echo);
+        routes.at("replica", "A replica.").read(replica);
     }
+}
+
+async fn replica(_: &Roles, _: Context<'_>, _: sdk::Nothing) -> Result<Reply<Replica>> {
+    let replica = Replica { host: "h".to_owned(), key: Some("hunter2".to_owned().into()) };
+    Ok(Reply::encoded(&sdk::Encoded::new(&replica)?))
+}
+
+#[tokio::test]
+async fn encoded_data_is_an_object_without_secrets() {
+    assert_eq!(kit().read("replica").await.unwrap(), json!({ "host": "h" }));
+    assert!(sdk::Encoded::new(&[1]).is_err());
 }
 
 async fn echo(_: &Roles, _: Context<'_>, input: Echo) -> Result<Reply<Data>> {
