@@ -234,7 +234,10 @@ impl Server {
     pub(super) async fn check(&self, request: TestRequest<'_>, want: Result<(&str, Value), Code>) {
         let path = request.path.to_owned();
         let got = self.send(request).await.map_err(|error| error.code);
-        let got = got.map(|response| Value::Object(response.data.unwrap_or_default()));
+        let got = got.map(|mut response| {
+            response.decode().unwrap();
+            Value::Object(response.data.unwrap_or_default())
+        });
         match (got, want) {
             (Ok(data), Ok((pointer, value))) => {
                 assert_eq!(data.pointer(pointer), Some(&value), "{path}: {data}");
