@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use crypto::Secret;
-use logical::{Call, Data, Error, Field, FieldType, Fields, Response, Result, View};
+use logical::Call;
+use sdk::{Error, JsonSchema, Reply, Result, View};
 use seal::{Authorization, Protection, Rekey, RekeyTarget};
-use serde_json::Value;
+use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use crate::{decode_key, token_cipher::TokenCipher};
@@ -18,11 +19,23 @@ use crate::{decode_key, token_cipher::TokenCipher};
 /// needs only keys. Clients cannot send it, because it is no valid name of an HTTP header.
 pub const TOKEN_REQUIRED: &str = ":token-required";
 
-/// Fields of a request that enters an unseal key or recovery key (see [`entered_key`]).
-pub(crate) const KEY_FIELDS: &[Field] = &[
-    Field::new("key", FieldType::String, "Unseal key or recovery key, in base64 or hexadecimal."),
-    Field::new("nonce", FieldType::String, "ID of the operation."),
-];
+/// The parameter that names a rekey or root token generation.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct OperationId {
+    /// ID of the operation.
+    #[serde(default)]
+    nonce: String,
+}
+
+/// The parameters of a request that enters an unseal key or recovery key.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct KeyEntry {
+    /// Unseal key or recovery key, in base64 or hexadecimal.
+    #[serde(default)]
+    key: String,
+    #[serde(flatten)]
+    pub(crate) operation: OperationId,
+}
 
 /// The rekey or root token generation that is in progress, if there is one.
 pub(crate) type Slot<T> = Arc<Mutex<Option<T>>>;
@@ -86,18 +99,9 @@ impl Api {
         self != Self::Token
     }
 
-    /// Creates a response with the members of several JSON objects. Each object has a condition
-    /// under which it is a part of the response.
-    pub(crate) fn respond(self, parts: impl IntoIterator<Item = (bool, Value)>) -> Response {
-        let mut data = Data::new();
-        for (is_included, part) in parts {
-            if let Value::Object(members) = part
-                && is_included
-            {
-                data.extend(members);
-            }
-        }
-        Response { only_data: self.has_old_format(), ..Response::data(data) }
+    /// Creates a reply with data, in the format of this family.
+    pub(crate) fn reply<T: Serialize>(self, data: &T) -> Result<Reply<T>> {
+        Ok(Reply::new(data)?.edit(|response| response.only_data = self.has_old_format()))
     }
 
     /// Checks that a client may cancel a rekey or root token generation. A client without a token
@@ -176,16 +180,20 @@ impl<T: Clone + Send + 'static> AttemptChange<T> {
     }
 }
 
-/// Decodes the unseal key or recovery key of a request: hexadecimal or base64.
-pub(crate) fn entered_key(fields: &Fields) -> Result<Secret<Vec<u8>>> {
-    let text = fields.str("key").trim();
-    if text.is_empty() {
-        return Err(Error::invalid("'key' must be specified in request body as JSON"));
+impl KeyEntry {
+    /// Decodes the unseal key or recovery key: hexadecimal or base64.
+    pub(crate) fn key(&self) -> Result<Secret<Vec<u8>>> {
+        let text = self.key.trim();
+        if text.is_empty() {
+            return Err(Error::invalid("'key' must be specified in request body as JSON"));
+        }
+        decode_key(text)
     }
-    decode_key(text)
 }
 
-/// Returns the nonce of a request, without the white space that may surround a pasted text.
-pub(crate) fn entered_nonce(fields: &Fields) -> &str {
-    fields.str("nonce").trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+impl OperationId {
+    /// Returns the nonce, without the white space that may surround a pasted text.
+    pub(crate) fn nonce(&self) -> &str {
+        self.nonce.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+    }
 }

@@ -1,119 +1,163 @@
 //! `sys/audit`, `sys/audit-hash` and `sys/config/auditing`: manage audit devices and the request
 //! headers in audit entries.
 
+use std::collections::BTreeMap;
+
 use audit::DeviceOptions;
-use logical::{
-    Call, Data, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result,
-};
-use serde_json::json;
+use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
 
 use crate::Services;
 
-const DEVICE_FIELDS: &[Field] = &[
-    Field::new("type", FieldType::String, "Device type: \"file\"."),
-    Field::new("description", FieldType::String, "Description for humans."),
-    Field::new("options", FieldType::Pairs, "Options of the device, such as \"file_path\"."),
-    Field::new("local", FieldType::Bool, "Stored, but has no effect."),
-];
-
-const HASH_FIELDS: &[Field] = &[Field::new("input", FieldType::String, "The text to hash.")];
-
-const HEADER_FIELDS: &[Field] =
-    &[Field::new("hmac", FieldType::Bool, "Whether audit entries hash the value.")];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("audit")
-            .auth(PathAuth::Sudo)
-            .help("Lists the audit devices.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(list(sys)) })),
-        Path::new("audit/:path*")
-            .fields(DEVICE_FIELDS)
-            .auth(PathAuth::Sudo)
-            .help("Enables or disables an audit device.")
-            .on(Operation::Update, |sys, call, fields| Box::pin(enable(sys, call, fields)))
-            .on(Operation::Delete, |sys, call, fields| Box::pin(disable(sys, call, fields))),
-        Path::new("audit-hash/:path*")
-            .fields(HASH_FIELDS)
-            .help("Returns the HMAC that an audit device writes for a text.")
-            .on(Operation::Update, |sys, _, fields| Box::pin(async move { hash(sys, &fields) })),
-        Path::new("config/auditing/request-headers")
-            .auth(PathAuth::Sudo)
-            .help("Lists the request headers that audit entries contain.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(list_headers(sys)) })),
-        Path::new("config/auditing/request-headers/:header")
-            .ignoring_case()
-            .fields(HEADER_FIELDS)
-            .auth(PathAuth::Sudo)
-            .help("Adds a request header to audit entries, or removes it.")
-            .on(Operation::Read, |sys, _, fields| {
-                Box::pin(async move { read_header(sys, &fields) })
-            })
-            .on(Operation::Update, |sys, call, fields| Box::pin(set_header(sys, call, fields)))
-            .on(Operation::Delete, |sys, call, fields| Box::pin(remove_header(sys, call, fields))),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct DevicePath {
+    /// Path of the audit device.
+    path: String,
 }
 
-fn list(sys: &Services) -> Response {
+#[derive(Deserialize, JsonSchema, Serialize)]
+struct Device {
+    /// Path of the audit device.
+    path: String,
+    /// Device type: "file".
+    #[serde(default, rename = "type")]
+    kind: String,
+    /// Description for humans.
+    #[serde(default)]
+    description: String,
+    /// Options of the device, such as `file_path`.
+    #[serde(default)]
+    options: BTreeMap<String, String>,
+    /// Stored, but has no effect.
+    #[serde(default)]
+    local: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct HashRequest {
+    /// Path of the audit device.
+    path: String,
+    /// The text to hash.
+    #[serde(default)]
+    input: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Hashed {
+    /// The text as audit entries of the device contain it.
+    hash: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct HeaderName {
+    /// Name of the request header.
+    header: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewHeader {
+    #[serde(flatten)]
+    name: HeaderName,
+    #[serde(flatten)]
+    settings: HeaderSettings,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+struct HeaderSettings {
+    /// Whether audit entries hash the value.
+    #[serde(default)]
+    hmac: bool,
+}
+
+/// Settings of request headers, by name.
+type Headers = BTreeMap<String, HeaderSettings>;
+
+#[derive(JsonSchema, Serialize)]
+struct HeaderList {
+    /// Settings of the audited request headers, by name.
+    headers: Headers,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("audit", "Lists the audit devices.").auth(PathAuth::Sudo).read(list);
+    routes
+        .at("audit/:path*", "Enables or disables an audit device.")
+        .auth(PathAuth::Sudo)
+        .write(enable)
+        .delete(disable);
+    routes
+        .at("audit-hash/:path*", "Returns the HMAC that an audit device writes for a text.")
+        .write(hash)
+        .writes(Writes::Nothing);
+    let help = "Lists the request headers that audit entries contain.";
+    routes.at("config/auditing/request-headers", help).auth(PathAuth::Sudo).read(list_headers);
+    let help = "Adds a request header to audit entries, or removes it.";
+    routes
+        .at("config/auditing/request-headers/:header", help)
+        .ignoring_case()
+        .auth(PathAuth::Sudo)
+        .read(read_header)
+        .write(set_header)
+        .delete(remove_header);
+}
+
+async fn list(
+    sys: &Services,
+    _: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<BTreeMap<String, Device>>> {
     let devices = sys.audit.list().into_iter().map(|device| {
-        let shown = json!({
-            "description": device.description,
-            "local": device.local,
-            "options": device.options,
-            "path": device.path,
-            "type": device.kind,
-        });
+        let shown = Device {
+            path: device.path.clone(),
+            kind: device.kind,
+            description: device.description,
+            options: device.options,
+            local: device.local,
+        };
         (device.path, shown)
     });
-    Response::data(devices.collect::<Data>()).with_top_level_data()
+    Ok(Reply::new(&devices.collect::<BTreeMap<_, _>>())?.with_top_level_data())
 }
 
-async fn enable(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let request = DeviceOptions {
-        kind: fields.str("type").to_owned(),
-        description: fields.str("description").to_owned(),
-        local: fields.bool("local").unwrap_or(false),
-        options: fields.pairs("options").unwrap_or_default(),
-    };
-    sys.audit.enable(call.view, fields.str("path"), request).await?;
-    Ok(Response::none())
+async fn enable(sys: &Services, cx: Context<'_>, input: Device) -> Result<Reply> {
+    let Device { path, kind, description, options, local } = input;
+    sys.audit.enable(cx.view, &path, DeviceOptions { kind, description, local, options }).await?;
+    Ok(Reply::none())
 }
 
-async fn disable(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    sys.audit.disable(call.view, fields.str("path")).await?;
-    Ok(Response::none())
+async fn disable(sys: &Services, cx: Context<'_>, input: DevicePath) -> Result<Reply> {
+    sys.audit.disable(cx.view, &input.path).await?;
+    Ok(Reply::none())
 }
 
-fn hash(sys: &Services, fields: &Fields) -> Result<Response> {
-    let input = fields.str("input");
-    if input.is_empty() {
+async fn hash(sys: &Services, _: Context<'_>, request: HashRequest) -> Result<Reply<Hashed>> {
+    if request.input.is_empty() {
         return Err(Error::invalid("the \"input\" parameter is empty"));
     }
-    let hash = sys.audit.hash(fields.str("path"), input)?;
-    Ok(Response::json(json!({ "hash": hash })).with_top_level_data())
+    let hash = sys.audit.hash(&request.path, &request.input)?;
+    Ok(Reply::new(&Hashed { hash })?.with_top_level_data())
 }
 
-fn list_headers(sys: &Services) -> Response {
-    let all = sys.audit.headers();
-    let shown: Data = all.into_iter().map(|(name, hmac)| (name, json!({ "hmac": hmac }))).collect();
-    Response::json(json!({ "headers": shown })).with_top_level_data()
+async fn list_headers(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<HeaderList>> {
+    let all = sys.audit.headers().into_iter();
+    let headers = all.map(|(name, hmac)| (name, HeaderSettings { hmac })).collect();
+    Ok(Reply::new(&HeaderList { headers })?.with_top_level_data())
 }
 
-fn read_header(sys: &Services, fields: &Fields) -> Result<Response> {
-    let name = fields.str("header");
-    match sys.audit.headers().get(&name.to_ascii_lowercase()) {
-        Some(hmac) => Ok(Response::json(json!({ name: { "hmac": hmac } })).with_top_level_data()),
-        None => Err(Error::invalid("Could not find header in config")),
-    }
+async fn read_header(sys: &Services, _: Context<'_>, input: HeaderName) -> Result<Reply<Headers>> {
+    let Some(hmac) = sys.audit.headers().remove(&input.header.to_ascii_lowercase()) else {
+        return Err(Error::invalid("Could not find header in config"));
+    };
+    let shown = Headers::from([(input.header, HeaderSettings { hmac })]);
+    Ok(Reply::new(&shown)?.with_top_level_data())
 }
 
-async fn set_header(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let hmac = fields.bool("hmac").unwrap_or(false);
-    sys.audit.show_header(call.view, fields.str("header"), hmac).await?;
-    Ok(Response::none())
+async fn set_header(sys: &Services, cx: Context<'_>, input: NewHeader) -> Result<Reply> {
+    sys.audit.show_header(cx.view, &input.name.header, input.settings.hmac).await?;
+    Ok(Reply::none())
 }
 
-async fn remove_header(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    sys.audit.hide_header(call.view, fields.str("header")).await?;
-    Ok(Response::none())
+async fn remove_header(sys: &Services, cx: Context<'_>, input: HeaderName) -> Result<Reply> {
+    sys.audit.hide_header(cx.view, &input.header).await?;
+    Ok(Reply::none())
 }

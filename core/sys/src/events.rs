@@ -9,6 +9,12 @@ pub(crate) fn log_on_commit(call: &Call<'_>, event: impl Into<String>) {
     call.view.on_commit(Box::new(move || tracing::info!(%client, "{event}")));
 }
 
+/// Logs an event that has taken effect outside the transaction of the request.
+pub(crate) fn log_now(call: &Call<'_>, event: &str) {
+    let client = call.request.peer.address.ip();
+    tracing::info!(%client, "{event}");
+}
+
 /// Logs that an operation of the key holders has refused a key.
 pub(crate) fn log_refused_key(call: &Call<'_>, operation: &str, error: &seal::Error) {
     let client = call.request.peer.address.ip();

@@ -1,39 +1,80 @@
 //! `sys/internal/ui`: the mounts and policies of the caller, for user interfaces and the CLI.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{
-    Call, Code, Data, Error, Fields, Operation, Path, PathAuth, Response, Result, budget,
-};
+use logical::{Call, budget};
 use mount::{Mount, MountClass};
 use policy::Acl;
-use serde_json::json;
+use sdk::{Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
-use crate::{Services, mount_info};
+use crate::{
+    Services,
+    mount_info::{self, MountDetails, MountSummary},
+};
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("internal/ui/mounts")
-            .auth(PathAuth::None)
-            .help("Lists the mounts that the caller can use. Without a token: the public mounts.")
-            .on(Operation::Read, |sys, call, _| Box::pin(mounts(sys, call))),
-        Path::new("internal/ui/mounts/:path*")
-            .auth(PathAuth::None)
-            .help("Returns the details of the mount that contains a path.")
-            .on(Operation::Read, |sys, call, fields| Box::pin(mount(sys, call, fields))),
-        Path::new("internal/ui/resultant-acl")
-            .help("Returns the combined permissions of the caller's policies.")
-            .on(Operation::Read, |sys, call, _| Box::pin(resultant(sys, call))),
-        Path::new("internal/ui/namespaces")
-            .auth(PathAuth::None)
-            .help("Lists the namespaces that the caller can use.")
-            .on(Operation::Read, |_, _, _| Box::pin(async { Ok(Response::data(Data::new())) })),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct ApiPath {
+    /// API path, without "/v1/".
+    path: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct VisibleMounts {
+    /// Auth methods, by path.
+    auth: BTreeMap<String, VisibleMount>,
+    /// Secrets engines, by path.
+    secret: BTreeMap<String, VisibleMount>,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+enum VisibleMount {
+    /// What a client with a token sees.
+    Details(Box<MountDetails>),
+    /// What a client without a token sees.
+    Summary(MountSummary),
+}
+
+#[derive(JsonSchema, Serialize)]
+struct FoundMount {
+    /// Path of the mount.
+    path: String,
+    #[serde(flatten)]
+    details: MountDetails,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct ResultantAcl {
+    /// Permissions of the rules for single paths, by path.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exact_paths: Option<Data>,
+    /// Permissions of the rules that end in "*", by prefix.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    glob_paths: Option<Data>,
+    /// Whether the caller has the root policy, which needs no rules.
+    root: bool,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    let help = "Lists the mounts that the caller can use. Without a token: the public mounts.";
+    routes.at("internal/ui/mounts", help).auth(PathAuth::None).read(mounts);
+    routes
+        .at("internal/ui/mounts/:path*", "Returns the details of the mount that contains a path.")
+        .auth(PathAuth::None)
+        .read(mount);
+    let help = "Returns the combined permissions of the caller's policies.";
+    routes.at("internal/ui/resultant-acl", help).read(resultant);
+    routes
+        .at("internal/ui/namespaces", "Lists the namespaces that the caller can use.")
+        .auth(PathAuth::None)
+        .read(namespaces);
 }
 
 /// Returns the caller's access control list, or `None` for a request without a token. An invalid
 /// token is an error.
-async fn acl(sys: &Services, call: &Call<'_>) -> Result<Option<Arc<Acl>>> {
+pub(crate) async fn acl(sys: &Services, call: &Call<'_>) -> Result<Option<Arc<Acl>>> {
     let policies = match (call.caller, &call.request.token) {
         (Some(caller), _) => &caller.policies,
         (None, None) => return Ok(None),
@@ -43,39 +84,34 @@ async fn acl(sys: &Services, call: &Call<'_>) -> Result<Option<Arc<Acl>>> {
     sys.policies.acl_of(call.view, policies, call.now).await.map(Some)
 }
 
-async fn mounts(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let acl = acl(sys, &call).await?;
+async fn mounts(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<VisibleMounts>> {
+    let acl = acl(sys, &cx).await?;
     let mounts = sys.mounts()?;
     budget::spend(mounts.routes().all().len()).await;
-    let of_class = |class| {
-        let mut shown = Data::new();
-        for mount in mounts.list(class) {
-            if let Some(data) = show(&mount, acl.as_deref()) {
-                shown.insert(mount.record.path.clone(), data.into());
-            }
-        }
-        shown
-    };
-    let data =
-        json!({ "auth": of_class(MountClass::Auth), "secret": of_class(MountClass::Secret) });
-    Ok(Response::json(data))
+    let entry =
+        |mount: &Arc<Mount>| Some((mount.record.path.clone(), show(mount, acl.as_deref())?));
+    let of_class = |class| mounts.list(class).iter().filter_map(entry).collect();
+    Reply::new(&VisibleMounts {
+        auth: of_class(MountClass::Auth),
+        secret: of_class(MountClass::Secret),
+    })
 }
 
 /// Returns the details of a mount that the caller may see, or `None` for a hidden mount.
-fn show(mount: &Mount, acl: Option<&Acl>) -> Option<Data> {
+fn show(mount: &Mount, acl: Option<&Acl>) -> Option<VisibleMount> {
     let is_public = mount.record.config.listing_visibility == "unauth";
     match acl {
         Some(acl) if is_public || acl.grants_below(mount.path()) => {
-            Some(mount_info::details(mount))
+            Some(VisibleMount::Details(Box::new(mount_info::details(mount))))
         }
-        None if is_public => Some(mount_info::unauthenticated_details(mount)),
+        None if is_public => Some(VisibleMount::Summary(mount_info::summary(mount))),
         Some(_) | None => None,
     }
 }
 
-async fn mount(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let acl = acl(sys, &call).await?.ok_or_else(Error::no_token)?;
-    let path = fields.str("path").trim_end_matches('/');
+async fn mount(sys: &Services, cx: Context<'_>, input: ApiPath) -> Result<Reply<FoundMount>> {
+    let acl = acl(sys, &cx).await?.ok_or_else(Error::no_token)?;
+    let path = input.path.trim_end_matches('/');
     let found = sys.mounts()?.resolve(path).map(|(mount, _)| mount);
     let Some(mount) = found.filter(|mount| acl.grants_below(mount.path())) else {
         return Err(Error::new(
@@ -86,14 +122,24 @@ async fn mount(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
             ),
         ));
     };
-    let mut data = mount_info::details(&mount);
-    data.insert("path".to_owned(), mount.path().into());
-    Ok(Response::data(data))
+    Reply::new(&FoundMount { path: mount.path().to_owned(), details: mount_info::details(&mount) })
 }
 
-async fn resultant(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let acl = acl(sys, &call).await?.ok_or_else(Error::no_token)?;
+async fn resultant(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<ResultantAcl>> {
+    let acl = acl(sys, &cx).await?.ok_or_else(Error::no_token)?;
     // The response has all rules of all policies, whose number is not known here.
     budget::spend(budget::LARGE).await;
-    Ok(Response::json(acl.resultant()))
+    let mut all = acl.resultant();
+    let root = all.get("root").and_then(Value::as_bool).unwrap_or(false);
+    let mut rules =
+        |name: &str| all.get_mut(name).and_then(Value::as_object_mut).map(std::mem::take);
+    Reply::new(&ResultantAcl {
+        exact_paths: rules("exact_paths"),
+        glob_paths: rules("glob_paths"),
+        root,
+    })
+}
+
+async fn namespaces(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(Vec::new()))
 }

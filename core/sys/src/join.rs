@@ -6,47 +6,57 @@
 //! `bootstrap` itself only returns an error. In OpenBao, it creates a cluster of nodes that use
 //! Raft only for the HA lock. Strongroom does not support this.
 
-use logical::{Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
 use plugin_api::{Candidate, NodeIdentity};
+use sdk::{Context, Data, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use serde::Deserialize;
 
 use crate::Services;
 
-const CHALLENGE_FIELDS: &[Field] = &[
-    Field::new("server_id", FieldType::String, "ID of the new node."),
-    Field::new("nonce", FieldType::String, "Random text, which proves that the response is new."),
-];
-const ANSWER_FIELDS: &[Field] = &[
-    Field::new("server_id", FieldType::String, "ID of the new node."),
-    Field::new("cluster_addr", FieldType::String, "Address of the new node, as host:port."),
-    Field::new("fingerprint", FieldType::String, "Fingerprint of the new node's key."),
-    Field::new("non_voter", FieldType::Bool, "Whether the new node never votes."),
-    Field::new("answer", FieldType::String, "Proof that the new node has solved the challenge."),
-];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("storage/raft/bootstrap")
-            .auth(PathAuth::None)
-            .help("Returns an error that says how to add a node.")
-            .on(Operation::Update, |sys, _, _| Box::pin(async move { bootstrap(sys) })),
-        Path::new("storage/raft/bootstrap/challenge")
-            .auth(PathAuth::None)
-            .fields(CHALLENGE_FIELDS)
-            .help("Returns a challenge for a node that wants to join the cluster.")
-            .on(Operation::Update, |sys, _, fields| {
-                Box::pin(async move { challenge(sys, &fields).await })
-            }),
-        Path::new("storage/raft/bootstrap/answer")
-            .auth(PathAuth::None)
-            .fields(ANSWER_FIELDS)
-            .help("Adds a node that has solved the challenge to the cluster.")
-            .on(Operation::Update, |sys, _, fields| {
-                Box::pin(async move { answer(sys, &fields).await })
-            }),
-    ]
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct ChallengeRequest {
+    /// ID of the new node.
+    server_id: String,
+    /// Random text, which proves that the response is new.
+    nonce: String,
 }
 
-fn bootstrap(sys: &Services) -> Result<Response> {
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Solution {
+    /// ID of the new node.
+    server_id: String,
+    /// Address of the new node, as host:port.
+    cluster_addr: String,
+    /// Fingerprint of the new node's key.
+    fingerprint: String,
+    /// Whether the new node never votes.
+    non_voter: bool,
+    /// Proof that the new node has solved the challenge.
+    answer: String,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("storage/raft/bootstrap", "Returns an error that says how to add a node.")
+        .auth(PathAuth::None)
+        .write(bootstrap)
+        .writes(Writes::Nothing);
+    let help = "Returns a challenge for a node that wants to join the cluster.";
+    routes
+        .at("storage/raft/bootstrap/challenge", help)
+        .auth(PathAuth::None)
+        .write(challenge)
+        .writes(Writes::Local);
+    let help = "Adds a node that has solved the challenge to the cluster.";
+    routes
+        .at("storage/raft/bootstrap/answer", help)
+        .auth(PathAuth::None)
+        .write(answer)
+        .writes(Writes::Local);
+}
+
+async fn bootstrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     sys.control.storage_cluster()?;
     Err(Error::invalid(
         "no bootstrap is needed, because sys/init creates the cluster; to add a node, use \
@@ -54,28 +64,23 @@ fn bootstrap(sys: &Services) -> Result<Response> {
     ))
 }
 
-async fn challenge(sys: &Services, fields: &Fields) -> Result<Response> {
-    let server_id = fields.str("server_id");
-    if server_id.is_empty() {
+async fn challenge(sys: &Services, _: Context<'_>, input: ChallengeRequest) -> Result<Reply<Data>> {
+    if input.server_id.is_empty() {
         return Err(Error::invalid("no server id provided"));
     }
-    Ok(Response::data(sys.control.challenge(server_id, fields.str("nonce")).await?))
+    Ok(Reply::data(sys.control.challenge(&input.server_id, &input.nonce).await?))
 }
 
-async fn answer(sys: &Services, fields: &Fields) -> Result<Response> {
-    let text = |name: &str| fields.str(name).to_owned();
+async fn answer(sys: &Services, _: Context<'_>, input: Solution) -> Result<Reply> {
     let node = NodeIdentity {
-        id: text("server_id"),
-        address: text("cluster_addr"),
-        fingerprint: text("fingerprint"),
+        id: input.server_id,
+        address: input.cluster_addr,
+        fingerprint: input.fingerprint,
     };
     if node.id.is_empty() {
         return Err(Error::invalid("no server_id provided"));
     }
-    let candidate = match fields.bool("non_voter") {
-        Some(true) => Candidate::NonVoter,
-        Some(false) | None => Candidate::Voter,
-    };
-    sys.control.admit(node, candidate, fields.str("answer")).await?;
-    Ok(Response::none())
+    let candidate = if input.non_voter { Candidate::NonVoter } else { Candidate::Voter };
+    sys.control.admit(node, candidate, &input.answer).await?;
+    Ok(Reply::none())
 }

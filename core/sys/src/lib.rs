@@ -2,12 +2,12 @@
 //! response wrapping, key rotation, plugins, metrics, and the members and snapshots of a clustered
 //! storage.
 //!
-//! [`Sys`] is a [`logical::Backend`], as every secrets engine is. [`Services`] contains the
-//! services that the endpoints administer. The endpoints reach the node only through the trait
-//! [`Control`].
+//! [`Services`] contains the services that the endpoints administer. It is an [`sdk::Engine`], as
+//! every secrets engine is, and [`backend`] mounts it. The endpoints reach the node only through
+//! the trait [`Control`].
 //!
-//! Start with `sys.rs`. Most other files define the paths and handlers of one family of endpoints;
-//! `seal.rs` is a short one.
+//! Start with `sys.rs`. Most other files define the routes, parameters and handlers of one family
+//! of endpoints; `seal.rs` is a short one.
 
 mod attempts;
 mod audit_devices;
@@ -41,6 +41,7 @@ mod storage_cluster;
 mod sys;
 mod token_cipher;
 mod unwrapped;
+mod values;
 mod wrapping;
 
 pub use crate::{
@@ -54,5 +55,5 @@ pub use crate::{
     storage_cluster::{
         MemberChange, MemberState, ScheduleStatus, StorageCluster, failure_tolerance,
     },
-    sys::{Sys, SysSettings},
+    sys::{SysSettings, backend},
 };

@@ -1,63 +1,90 @@
 //! `sys/storage/raft/configuration`, `promote`, `demote` and `remove-peer`: the members of a
 //! clustered storage.
 
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, Response, Result};
-use serde_json::{Value, json};
+use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
 
-use crate::{MemberChange, MemberState, Services, events::log_on_commit};
+use crate::{MemberChange, MemberState, Services, events::log_now};
 
-const FIELDS: &[Field] = &[Field::new("server_id", FieldType::String, "Node ID of the member.")];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("storage/raft/configuration")
-            .help("Lists the members of the storage.")
-            .on(Operation::Read, |sys, _, _| Box::pin(list(sys))),
-        Path::new("storage/raft/promote")
-            .fields(FIELDS)
-            .help("Gives a member a vote.")
-            .on(Operation::Update, |sys, call, fields| {
-                Box::pin(change(sys, call, fields, MemberChange::Promote))
-            }),
-        Path::new("storage/raft/demote")
-            .fields(FIELDS)
-            .help("Takes the vote from a member. The member keeps the data.")
-            .on(Operation::Update, |sys, call, fields| {
-                Box::pin(change(sys, call, fields, MemberChange::Demote))
-            }),
-        Path::new("storage/raft/remove-peer")
-            .fields(FIELDS)
-            .help("Removes a member from the storage.")
-            .on(Operation::Update, |sys, call, fields| {
-                Box::pin(change(sys, call, fields, MemberChange::Remove))
-            }),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct MemberId {
+    /// Node ID of the member.
+    #[serde(default)]
+    server_id: String,
 }
 
-async fn list(sys: &Services) -> Result<Response> {
-    let show = |MemberState { member, .. }: &MemberState| {
-        json!({
-            "address": member.node.address,
-            "leader": member.leader,
-            "node_id": member.node.id,
-            "protocol_version": "3",
-            "voter": member.voter,
-        })
+#[derive(JsonSchema, Serialize)]
+struct Configuration {
+    /// The configuration of the cluster.
+    config: Membership,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Membership {
+    /// Always 0.
+    index: u64,
+    /// The members of the cluster.
+    servers: Vec<Server>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Server {
+    /// Cluster address of the member.
+    address: String,
+    /// Whether the member is the leader.
+    leader: bool,
+    /// Node ID of the member.
+    node_id: String,
+    /// Always "3".
+    protocol_version: &'static str,
+    /// Whether the member votes.
+    voter: bool,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("storage/raft/configuration", "Lists the members of the storage.").read(list);
+    routes
+        .at("storage/raft/promote", "Gives a member a vote.")
+        .write(promote)
+        .writes(Writes::Local);
+    routes
+        .at("storage/raft/demote", "Takes the vote from a member. The member keeps the data.")
+        .write(demote)
+        .writes(Writes::Local);
+    routes
+        .at("storage/raft/remove-peer", "Removes a member from the storage.")
+        .write(remove)
+        .writes(Writes::Local);
+}
+
+async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Configuration>> {
+    let show = |MemberState { member, .. }: MemberState| Server {
+        address: member.node.address,
+        leader: member.leader,
+        node_id: member.node.id,
+        protocol_version: "3",
+        voter: member.voter,
     };
     let members = sys.control.storage_cluster()?.members().await?;
-    let servers: Vec<Value> = members.iter().map(show).collect();
-    Ok(Response::json(json!({ "config": { "index": 0, "servers": servers } })))
+    let servers = members.into_iter().map(show).collect();
+    Reply::new(&Configuration { config: Membership { index: 0, servers } })
+}
+
+async fn promote(sys: &Services, cx: Context<'_>, input: MemberId) -> Result<Reply> {
+    change(sys, cx, &input.server_id, MemberChange::Promote).await
+}
+
+async fn demote(sys: &Services, cx: Context<'_>, input: MemberId) -> Result<Reply> {
+    change(sys, cx, &input.server_id, MemberChange::Demote).await
+}
+
+async fn remove(sys: &Services, cx: Context<'_>, input: MemberId) -> Result<Reply> {
+    change(sys, cx, &input.server_id, MemberChange::Remove).await
 }
 
 /// Promotes, demotes or removes a cluster member. A repeated call after a conflict of the request
 /// has no further effect.
-async fn change(
-    sys: &Services,
-    call: Call<'_>,
-    fields: Fields,
-    change: MemberChange,
-) -> Result<Response> {
-    let id = fields.str("server_id");
+async fn change(sys: &Services, cx: Context<'_>, id: &str, change: MemberChange) -> Result<Reply> {
     if id.is_empty() {
         return Err(Error::invalid("no server id provided"));
     }
@@ -77,7 +104,7 @@ async fn change(
     };
     if !is_done {
         cluster.change_member(id, change).await?;
-        log_on_commit(&call, format!("a client has {} the cluster member {id:?}", change.verb()));
+        log_now(&cx, &format!("a client has {} the cluster member {id:?}", change.verb()));
     }
-    Ok(Response::none())
+    Ok(Reply::none())
 }

@@ -1,37 +1,37 @@
 //! `sys/metrics` and `sys/config/state`: metrics and configuration of this server.
 
-use logical::{Call, Field, FieldType, Fields, Operation, Path, Raw, Response, Result};
+use sdk::{Context, Data, JsonSchema, Nothing, Reply, Result, Routes};
+use serde::Deserialize;
 
 use crate::{MetricsFormat, Services};
 
-const FORMAT: &[Field] =
-    &[Field::new("format", FieldType::String, "\"prometheus\" or \"json\" (default).")];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("metrics")
-            .fields(FORMAT)
-            .help("Returns the metrics of this process.")
-            .on(Operation::Read, |sys, call, fields| {
-                Box::pin(async move { metrics(sys, &call, &fields) })
-            }),
-        Path::new("config/state/sanitized")
-            .help("Returns the configuration without its secrets.")
-            .on(Operation::Read, |sys, _, _| {
-                Box::pin(async { Ok(Response::data(sys.control.config_state())) })
-            }),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct MetricsRequest {
+    /// "prometheus" or "json" (default).
+    #[serde(default)]
+    format: String,
 }
 
-fn metrics(sys: &Services, call: &Call<'_>, fields: &Fields) -> Result<Response> {
-    let accept = call.request.header("accept").unwrap_or_default();
-    let raw = match MetricsFormat::choose(fields.str("format"), accept) {
-        Ok(format) => sys.control.metrics(format)?,
-        Err(other) => Raw {
-            status: 400,
-            content_type: "text/plain".to_owned(),
-            body: format!("metric response format {other:?} unknown").into(),
-        },
-    };
-    Ok(Response { raw: Some(Box::new(raw)), ..Response::none() })
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("metrics", "Returns the metrics of this process.").read(metrics);
+    routes
+        .at("config/state/sanitized", "Returns the configuration without its secrets.")
+        .read(config);
+}
+
+async fn metrics(sys: &Services, cx: Context<'_>, input: MetricsRequest) -> Result<Reply> {
+    let accept = cx.request.header("accept").unwrap_or_default();
+    Ok(match MetricsFormat::choose(&input.format, accept) {
+        Ok(format) => {
+            let raw = sys.control.metrics(format)?;
+            Reply::raw(raw.status, &raw.content_type, raw.body)
+        }
+        Err(other) => {
+            Reply::raw(400, "text/plain", format!("metric response format {other:?} unknown"))
+        }
+    })
+}
+
+async fn config(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Data>> {
+    Ok(Reply::data(sys.control.config_state()))
 }

@@ -1,115 +1,180 @@
-//! Converts mounts to the JSON objects of the API.
+//! Mounts as the responses of the API show them.
 
-use logical::Data;
-use mount::{Lockout, Mount, MountClass, MountConfig, SystemTtls};
-use serde_json::{Value, json};
+use std::{collections::BTreeMap, time::Duration};
 
-/// Returns all public details of a mount, as in the response of `sys/mounts`.
-pub(crate) fn details(mount: &Mount) -> Data {
+use mount::{Lockout, Mount, MountClass, SystemTtls};
+use sdk::JsonSchema;
+use serde::Serialize;
+
+/// The details of a mount that clients without a token see if `listing_visibility` is `unauth`.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct MountSummary {
+    /// Description for humans.
+    description: String,
+    /// Options of the backend, such as "version" for kv.
+    options: Option<BTreeMap<String, String>>,
+    /// Backend type, such as "kv".
+    #[serde(rename = "type")]
+    kind: String,
+}
+
+/// All public details of a mount.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct MountDetails {
+    #[serde(flatten)]
+    summary: MountSummary,
+    /// Accessor of the mount.
+    accessor: String,
+    /// Settings of the mount. A lease time of 0 selects the server's value.
+    config: Config,
+    /// Stored, but has no effect.
+    external_entropy_access: bool,
+    /// Stored, but has no effect: mounts are not replicated.
+    local: bool,
+    /// Plugin version that was requested.
+    plugin_version: String,
+    /// Version of the backend that runs.
+    running_plugin_version: String,
+    /// Always empty.
+    running_sha256: &'static str,
+    /// Stored, but has no effect.
+    seal_wrap: bool,
+    /// UUID that names the mount's part of the storage.
+    uuid: String,
+    /// "supported", unless the mount is a part of the server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deprecation_status: Option<&'static str>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Config {
+    #[serde(flatten)]
+    settings: Settings,
+    /// Lockout of users after failed logins.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user_lockout_config: Option<UserLockout>,
+}
+
+/// The settings of a mount, with the system's lease times where none are set.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct TuneSettings {
+    #[serde(flatten)]
+    settings: Settings,
+    /// Description for humans.
+    description: String,
+    /// Options of the backend, such as "version" for kv.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    options: Option<BTreeMap<String, String>>,
+    #[serde(flatten)]
+    lockout: Option<UserLockout>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Settings {
+    /// Default lease time in seconds.
+    default_lease_ttl: i64,
+    /// Stored, but has no effect.
+    force_no_cache: bool,
+    /// Maximum lease time in seconds.
+    max_lease_ttl: i64,
+    /// Response headers the backend can set.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    allowed_response_headers: Vec<String>,
+    /// Request fields that audit entries contain in clear text.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    audit_non_hmac_request_keys: Vec<String>,
+    /// Response fields that audit entries contain in clear text.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    audit_non_hmac_response_keys: Vec<String>,
+    /// Request headers the backend receives.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    passthrough_request_headers: Vec<String>,
+    /// "unauth" shows the mount to clients without a token.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    listing_visibility: String,
+    /// Type of the tokens that logins create. Only auth methods have it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_type: Option<&'static str>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct UserLockout {
+    /// Seconds without a failed login after which the count starts again.
+    #[serde(rename = "user_lockout_counter_reset_duration")]
+    counter_reset: i64,
+    /// Whether users are never locked out.
+    #[serde(rename = "user_lockout_disable")]
+    disable: bool,
+    /// Seconds for which a user is locked out.
+    #[serde(rename = "user_lockout_duration")]
+    duration: i64,
+    /// Number of failed logins that lock a user out.
+    #[serde(rename = "user_lockout_threshold")]
+    threshold: u64,
+}
+
+pub(crate) fn summary(mount: &Mount) -> MountSummary {
     let record = &mount.record;
-    let mut data = object(json!({
-        "accessor": record.accessor,
-        "config": config(mount),
-        "description": record.description,
-        "external_entropy_access": record.external_entropy_access,
-        "local": record.local,
-        "options": record.options,
-        "plugin_version": record.config.plugin_version,
-        "running_plugin_version": &*mount.running_version,
-        "running_sha256": "",
-        "seal_wrap": record.seal_wrap,
-        "type": record.kind,
-        "uuid": record.uuid,
-    }));
-    if !mount.builtin {
-        data.insert("deprecation_status".to_owned(), "supported".into());
+    MountSummary {
+        description: record.description.clone(),
+        options: record.options.clone(),
+        kind: record.kind.clone(),
     }
-    data
 }
 
-/// Returns the details of a mount that clients without a token see if `listing_visibility` is
-/// `unauth`.
-pub(crate) fn unauthenticated_details(mount: &Mount) -> Data {
+pub(crate) fn details(mount: &Mount) -> MountDetails {
     let record = &mount.record;
-    object(json!({
-        "description": record.description,
-        "options": record.options,
-        "type": record.kind,
-    }))
+    let user_lockout_config = record.config.user_lockout.as_ref().map(user_lockout);
+    MountDetails {
+        summary: summary(mount),
+        accessor: record.accessor.clone(),
+        config: Config { settings: settings(mount), user_lockout_config },
+        external_entropy_access: record.external_entropy_access,
+        local: record.local,
+        plugin_version: record.config.plugin_version.clone(),
+        running_plugin_version: String::from(&*mount.running_version),
+        running_sha256: "",
+        seal_wrap: record.seal_wrap,
+        uuid: record.uuid.clone(),
+        deprecation_status: (!mount.builtin).then_some("supported"),
+    }
 }
 
-/// Returns the response of `tune`: a mount's settings, with the system's lease times where none are
-/// set.
-pub(crate) fn tune_settings(mount: &Mount, system: SystemTtls) -> Data {
-    let config = &mount.record.config;
-    let or_default = |seconds: i64, system: std::time::Duration| match seconds {
-        0 => Value::from(system.as_secs()),
-        set => Value::from(set),
+pub(crate) fn tune_settings(mount: &Mount, system: SystemTtls) -> TuneSettings {
+    let record = &mount.record;
+    let or_default = |seconds: i64, system: Duration| match seconds {
+        0 => i64::try_from(system.as_secs()).unwrap_or(i64::MAX),
+        set => set,
     };
-    let mut data = settings(mount.class, config);
-    let mut put = |name: &str, value: Value| data.insert(name.to_owned(), value);
-    put("default_lease_ttl", or_default(config.default_lease_ttl, system.default));
-    put("max_lease_ttl", or_default(config.max_lease_ttl, system.max));
-    put("description", mount.record.description.as_str().into());
-    if let Some(options) = mount.record.options.as_ref().filter(|all| !all.is_empty()) {
-        put("options", json!(options));
+    TuneSettings {
+        settings: Settings {
+            default_lease_ttl: or_default(record.config.default_lease_ttl, system.default),
+            max_lease_ttl: or_default(record.config.max_lease_ttl, system.max),
+            ..settings(mount)
+        },
+        description: record.description.clone(),
+        options: record.options.clone().filter(|all| !all.is_empty()),
+        lockout: record.config.user_lockout.as_ref().map(user_lockout),
     }
-    if let Some(lockout) = &config.user_lockout {
-        data.extend(user_lockout(lockout));
-    }
-    data
 }
 
-fn config(mount: &Mount) -> Data {
+fn settings(mount: &Mount) -> Settings {
     let config = &mount.record.config;
-    let mut data = settings(mount.class, config);
-    if let Some(lockout) = &config.user_lockout {
-        data.insert("user_lockout_config".to_owned(), user_lockout(lockout).into());
+    let is_auth = mount.class == MountClass::Auth;
+    Settings {
+        default_lease_ttl: config.default_lease_ttl,
+        force_no_cache: config.force_no_cache,
+        max_lease_ttl: config.max_lease_ttl,
+        allowed_response_headers: config.allowed_response_headers.clone(),
+        audit_non_hmac_request_keys: config.audit_non_hmac_request_keys.clone(),
+        audit_non_hmac_response_keys: config.audit_non_hmac_response_keys.clone(),
+        passthrough_request_headers: config.passthrough_request_headers.clone(),
+        listing_visibility: config.listing_visibility.clone(),
+        token_type: is_auth.then(|| config.token_type.unwrap_or_default().name()),
     }
-    data
 }
 
-/// Returns the settings of a mount. Empty lists and texts are left out.
-fn settings(class: MountClass, config: &MountConfig) -> Data {
-    let mut data = object(json!({
-        "default_lease_ttl": config.default_lease_ttl,
-        "force_no_cache": config.force_no_cache,
-        "max_lease_ttl": config.max_lease_ttl,
-    }));
-    let lists = [
-        ("allowed_response_headers", &config.allowed_response_headers),
-        ("audit_non_hmac_request_keys", &config.audit_non_hmac_request_keys),
-        ("audit_non_hmac_response_keys", &config.audit_non_hmac_response_keys),
-        ("passthrough_request_headers", &config.passthrough_request_headers),
-    ];
-    for (name, list) in lists {
-        if !list.is_empty() {
-            data.insert(name.to_owned(), json!(list));
-        }
-    }
-    if !config.listing_visibility.is_empty() {
-        data.insert("listing_visibility".to_owned(), config.listing_visibility.as_str().into());
-    }
-    if class == MountClass::Auth {
-        let word = config.token_type.unwrap_or_default().name();
-        data.insert("token_type".to_owned(), word.into());
-    }
-    data
-}
-
-fn user_lockout(lockout: &Lockout) -> Data {
-    object(json!({
-        "user_lockout_counter_reset_duration": lockout.counter_reset,
-        "user_lockout_disable": lockout.disable,
-        "user_lockout_duration": lockout.duration,
-        "user_lockout_threshold": lockout.threshold,
-    }))
-}
-
-/// Returns the members of a JSON object, or an empty map for any other value.
-pub(crate) fn object(value: Value) -> Data {
-    match value {
-        Value::Object(data) => data,
-        _ => Data::new(),
-    }
+fn user_lockout(lockout: &Lockout) -> UserLockout {
+    let &Lockout { threshold, duration, counter_reset, disable } = lockout;
+    UserLockout { counter_reset, disable, duration, threshold }
 }

@@ -1,124 +1,130 @@
 //! Reads the request parameters that enable or tune a mount.
 
-use logical::{Data, Error, Field, FieldType, Fields, Result, ValueFormat, duration};
+use std::collections::BTreeMap;
+
+use logical::{FieldType, duration};
 use mount::{EnableRequest, IssuedTokens, LockoutChanges, MountClass, MountConfig, TuneRequest};
+use sdk::{Data, DurationText, Error, JsonSchema, Result};
+use serde::Deserialize;
 use serde_json::Value;
+
+use crate::values::sent_text;
 
 #[cfg(test)]
 mod tests;
 
 /// Parameters of requests that enable a mount.
-pub(crate) const ENABLE: &[Field] = &[
-    Field::new("type", FieldType::String, "Backend type, such as \"kv\"."),
-    Field::new("description", FieldType::String, "Description for humans."),
-    Field::new("config", FieldType::Map, "Settings, such as lease times, headers and visibility.")
-        .format(ValueFormat::Parameters),
-    Field::new("local", FieldType::Bool, "Stored, but has no effect: mounts are not replicated."),
-    Field::new("seal_wrap", FieldType::Bool, "Stored, but has no effect."),
-    Field::new("external_entropy_access", FieldType::Bool, "Stored, but has no effect."),
-    Field::new("plugin_name", FieldType::String, "Backend type, if \"type\" is \"plugin\".")
-        .alias_of("type"),
-    Field::new("plugin_version", FieldType::String, "Plugin version."),
-    Field::new("options", FieldType::Pairs, "Options of the backend, such as \"version\" for kv."),
-];
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Enable {
+    /// Path of the mount.
+    pub(crate) path: String,
+    /// Backend type, such as "kv". If it is "plugin", then `plugin_name` names the backend type.
+    #[serde(default, rename = "type")]
+    #[schemars(extend("x-aliases" = ["plugin_name"]))]
+    kind: String,
+    /// Description for humans.
+    #[serde(default)]
+    description: String,
+    /// Settings as for tuning, such as lease times, headers and visibility.
+    #[schemars(extend("format" = "parameters"))]
+    config: Option<Data>,
+    /// Stored, but has no effect: mounts are not replicated.
+    #[serde(default)]
+    local: bool,
+    /// Stored, but has no effect.
+    #[serde(default)]
+    seal_wrap: bool,
+    /// Stored, but has no effect.
+    #[serde(default)]
+    external_entropy_access: bool,
+    /// Plugin version.
+    #[serde(default)]
+    plugin_version: String,
+    /// Options of the backend, such as "version" for kv.
+    #[serde(default)]
+    options: BTreeMap<String, String>,
+}
 
 /// Parameters of requests that tune a mount.
-pub(crate) const TUNE: &[Field] = &[
-    Field::new(
-        "default_lease_ttl",
-        FieldType::String,
-        "Default lease time. \"system\" or 0 selects the server's default.",
-    )
-    .format(ValueFormat::Duration),
-    Field::new(
-        "max_lease_ttl",
-        FieldType::String,
-        "Maximum lease time. \"system\" or 0 selects the server's maximum.",
-    )
-    .format(ValueFormat::Duration),
-    Field::new("description", FieldType::String, "Description for humans."),
-    Field::new(
-        "audit_non_hmac_request_keys",
-        FieldType::List,
-        "Request fields that audit entries contain in clear text.",
-    ),
-    Field::new(
-        "audit_non_hmac_response_keys",
-        FieldType::List,
-        "Response fields that audit entries contain in clear text.",
-    ),
-    Field::new(
-        "options",
-        FieldType::Pairs,
-        "Backend options to change. Other options stay the same.",
-    ),
-    Field::new(
-        "listing_visibility",
-        FieldType::String,
-        "\"unauth\" shows the mount to clients without a token; \"hidden\" or empty does not.",
-    ),
-    Field::new(
-        "passthrough_request_headers",
-        FieldType::List,
-        "Request headers the backend receives.",
-    ),
-    Field::new(
-        "allowed_response_headers",
-        FieldType::List,
-        "Response headers the backend can set.",
-    ),
-    Field::new("token_type", FieldType::String, "Type of the tokens that logins create."),
-    Field::new("user_lockout_config", FieldType::Map, "Lockout of users after failed logins."),
-    Field::new("plugin_version", FieldType::String, "Plugin version."),
-    Field::new("allowed_managed_keys", FieldType::List, "Accepted, but has no effect."),
-];
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Tune {
+    /// Path of the mount.
+    pub(crate) path: String,
+    /// Default lease time. "system" or 0 selects the server's default.
+    default_lease_ttl: Option<DurationText>,
+    /// Maximum lease time. "system" or 0 selects the server's maximum.
+    max_lease_ttl: Option<DurationText>,
+    /// Description for humans.
+    description: Option<String>,
+    /// Request fields that audit entries contain in clear text.
+    audit_non_hmac_request_keys: Option<Vec<String>>,
+    /// Response fields that audit entries contain in clear text.
+    audit_non_hmac_response_keys: Option<Vec<String>>,
+    /// Backend options to change. Other options stay the same.
+    options: Option<BTreeMap<String, String>>,
+    /// "unauth" shows the mount to clients without a token; "hidden" or empty does not.
+    listing_visibility: Option<String>,
+    /// Request headers the backend receives.
+    passthrough_request_headers: Option<Vec<String>>,
+    /// Response headers the backend can set.
+    allowed_response_headers: Option<Vec<String>>,
+    /// Type of the tokens that logins create.
+    token_type: Option<String>,
+    /// Lockout of users after failed logins: `lockout_threshold`, `lockout_duration`,
+    /// `lockout_counter_reset_duration` and `lockout_disable`.
+    user_lockout_config: Option<Data>,
+    /// Plugin version.
+    plugin_version: Option<String>,
+    /// Accepted, but has no effect.
+    #[serde(rename = "allowed_managed_keys")]
+    _allowed_managed_keys: Option<Vec<String>>,
+}
 
-/// Reads the parameters of a new mount.
-pub(crate) fn enable(class: MountClass, fields: &Fields) -> Result<EnableRequest> {
-    let kind = match (fields.str("type"), fields.str("plugin_name")) {
+/// Reads the parameters of a new mount. `request` has them as the client sent them.
+pub(crate) fn enable(class: MountClass, input: Enable, request: &Data) -> Result<EnableRequest> {
+    // Policies treat `plugin_name` as `type`, but it replaces only the type "plugin".
+    let kind = match (sent_text(request, "type").as_str(), sent_text(request, "plugin_name")) {
         ("", _) => return Err(Error::invalid("backend type must be specified as a string")),
-        ("plugin", "") => {
+        ("plugin", name) if name.is_empty() => {
             return Err(Error::invalid("plugin_name must be provided for plugin backend"));
         }
         ("plugin", name) => name,
-        (kind, _) => kind,
+        _ => input.kind,
     };
-    let mut config = match fields.map("config") {
+    let mut config = match &input.config {
         Some(params) => config(class, params)?,
         None => MountConfig::default(),
     };
-    if !fields.str("plugin_version").is_empty() {
-        config.plugin_version = fields.str("plugin_version").to_owned();
+    if !input.plugin_version.is_empty() {
+        config.plugin_version = input.plugin_version;
     }
-    let flag = |name: &str| fields.bool(name).unwrap_or(false);
     Ok(EnableRequest {
-        kind: kind.to_owned(),
-        description: fields.str("description").to_owned(),
+        kind,
+        description: input.description,
         config,
-        options: fields.pairs("options").unwrap_or_default(),
-        local: flag("local"),
-        seal_wrap: flag("seal_wrap"),
-        external_entropy_access: flag("external_entropy_access"),
+        options: input.options,
+        local: input.local,
+        seal_wrap: input.seal_wrap,
+        external_entropy_access: input.external_entropy_access,
     })
 }
 
 /// Reads the changed settings of a mount. Parameters that are missing stay `None`.
-pub(crate) fn tune(fields: &Fields) -> Result<TuneRequest> {
-    let text = |name: &str| fields.has(name).then(|| fields.str(name).to_owned());
-    let time = |name: &str| text(name).map(|text| seconds(&text)).transpose();
+pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
+    let time = |text: Option<DurationText>| text.map(|text| seconds(&text.0)).transpose();
     Ok(TuneRequest {
-        default_lease_ttl: time("default_lease_ttl")?,
-        max_lease_ttl: time("max_lease_ttl")?,
-        description: text("description"),
-        audit_non_hmac_request_keys: fields.list("audit_non_hmac_request_keys"),
-        audit_non_hmac_response_keys: fields.list("audit_non_hmac_response_keys"),
-        listing_visibility: text("listing_visibility"),
-        passthrough_request_headers: fields.list("passthrough_request_headers"),
-        allowed_response_headers: fields.list("allowed_response_headers"),
-        token_type: text("token_type"),
-        options: fields.pairs("options"),
-        user_lockout: fields.map("user_lockout_config").map(lockout).transpose()?,
-        plugin_version: text("plugin_version"),
+        default_lease_ttl: time(input.default_lease_ttl)?,
+        max_lease_ttl: time(input.max_lease_ttl)?,
+        description: input.description,
+        audit_non_hmac_request_keys: input.audit_non_hmac_request_keys,
+        audit_non_hmac_response_keys: input.audit_non_hmac_response_keys,
+        listing_visibility: input.listing_visibility,
+        passthrough_request_headers: input.passthrough_request_headers,
+        allowed_response_headers: input.allowed_response_headers,
+        token_type: input.token_type,
+        options: input.options,
+        user_lockout: input.user_lockout_config.as_ref().map(lockout).transpose()?,
+        plugin_version: input.plugin_version,
     })
 }
 

@@ -1,76 +1,72 @@
 //! `sys/mounts` and `sys/auth`: list, enable, tune and disable secrets engines and auth methods.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use access::RevokeMode;
-use logical::{Call, Data, Error, Fields, Operation, Path, PathAuth, Response, Result, budget};
+use logical::budget;
 use mount::{Mount, MountClass};
+use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use serde::Deserialize;
 
-use crate::{Services, mount_info, mount_params};
+use crate::{
+    Services,
+    mount_info::{self, MountDetails, TuneSettings},
+    mount_params::{self, Enable, Tune},
+};
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("mounts")
-            .help("Lists the secrets engines.")
-            .on(Operation::Read, |sys, _, _| Box::pin(list(sys, MountClass::Secret))),
-        Path::new("mounts/:path*/tune")
-            .fields(mount_params::TUNE)
-            .help("Reads or changes the settings of a mount.")
-            .on(Operation::Read, |sys, _, fields| {
-                Box::pin(async move { read_tune(sys, fields.str("path")) })
-            })
-            .on(Operation::Update, |sys, call, fields| Box::pin(tune(sys, call, "", fields))),
-        Path::new("mounts/:path*")
-            .fields(mount_params::ENABLE)
-            .help("Enables, reads or disables a secrets engine.")
-            .on(Operation::Read, |sys, _, fields| {
-                Box::pin(async move { read(sys, MountClass::Secret, &fields) })
-            })
-            .on(Operation::Update, |sys, call, fields| {
-                Box::pin(enable(sys, call, MountClass::Secret, fields))
-            })
-            .on(Operation::Delete, |sys, call, fields| {
-                Box::pin(disable(sys, call, MountClass::Secret, fields))
-            }),
-        Path::new("auth")
-            .help("Lists the auth methods.")
-            .on(Operation::Read, |sys, _, _| Box::pin(list(sys, MountClass::Auth))),
-        Path::new("auth/:path*/tune")
-            .fields(mount_params::TUNE)
-            .auth(PathAuth::Sudo)
-            .help("Reads or changes the settings of an auth method.")
-            .on(Operation::Read, |sys, _, fields| {
-                Box::pin(async move { read_tune(sys, &format!("auth/{}", fields.str("path"))) })
-            })
-            .on(Operation::Update, |sys, call, fields| Box::pin(tune(sys, call, "auth/", fields))),
-        Path::new("auth/:path*")
-            .fields(mount_params::ENABLE)
-            .auth(PathAuth::Sudo)
-            .help("Enables, reads or disables an auth method.")
-            .on(Operation::Read, |sys, _, fields| {
-                Box::pin(async move { read(sys, MountClass::Auth, &fields) })
-            })
-            .on(Operation::Update, |sys, call, fields| {
-                Box::pin(enable(sys, call, MountClass::Auth, fields))
-            })
-            .on(Operation::Delete, |sys, call, fields| {
-                Box::pin(disable(sys, call, MountClass::Auth, fields))
-            }),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct MountPath {
+    /// Path of the mount.
+    path: String,
 }
 
-async fn list(sys: &Services, class: MountClass) -> Result<Response> {
-    let mounts = sys.mounts()?.list(class);
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("mounts", "Lists the secrets engines.").read(list);
+    routes
+        .at("mounts/:path*/tune", "Reads or changes the settings of a mount.")
+        .read(read_tune)
+        .write(tune);
+    routes
+        .at("mounts/:path*", "Enables, reads or disables a secrets engine.")
+        .read(read)
+        .write(enable)
+        .delete(disable);
+    routes.at("auth", "Lists the auth methods.").read(list);
+    routes
+        .at("auth/:path*/tune", "Reads or changes the settings of an auth method.")
+        .auth(PathAuth::Sudo)
+        .read(read_tune)
+        .write(tune);
+    routes
+        .at("auth/:path*", "Enables, reads or disables an auth method.")
+        .auth(PathAuth::Sudo)
+        .read(read)
+        .write(enable)
+        .delete(disable);
+}
+
+/// Returns the class of mounts that the endpoint of a request manages.
+fn class(cx: &Context<'_>) -> MountClass {
+    if cx.path.starts_with("auth") { MountClass::Auth } else { MountClass::Secret }
+}
+
+async fn list(
+    sys: &Services,
+    cx: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<BTreeMap<String, MountDetails>>> {
+    let mounts = sys.mounts()?.list(class(&cx));
     budget::spend(mounts.len()).await;
-    let show = |mount: &Arc<Mount>| (mount.record.path.clone(), mount_info::details(mount).into());
-    Ok(Response::data(mounts.iter().map(show).collect::<Data>()).with_top_level_data())
+    let show = |mount: &Arc<Mount>| (mount.record.path.clone(), mount_info::details(mount));
+    let shown: BTreeMap<_, _> = mounts.iter().map(show).collect();
+    Ok(Reply::new(&shown)?.with_top_level_data())
 }
 
-fn read(sys: &Services, class: MountClass, fields: &Fields) -> Result<Response> {
-    let path = fields.str("path").trim_end_matches('/');
+async fn read(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Reply<MountDetails>> {
+    let (class, path) = (class(&cx), input.path.trim_end_matches('/'));
     let mount = sys.mounts()?.at(&format!("{}{path}", class.prefix()));
     match mount.filter(|mount| mount.class == class) {
-        Some(mount) => Ok(Response::data(mount_info::details(&mount)).with_top_level_data()),
+        Some(mount) => Ok(Reply::new(&mount_info::details(&mount))?.with_top_level_data()),
         None => Err(Error::invalid(match class {
             MountClass::Secret => format!("No secret engine mount at {path}/"),
             MountClass::Auth => format!("No auth engine at {path}/"),
@@ -78,48 +74,43 @@ fn read(sys: &Services, class: MountClass, fields: &Fields) -> Result<Response> 
     }
 }
 
-fn read_tune(sys: &Services, path: &str) -> Result<Response> {
+async fn read_tune(
+    sys: &Services,
+    cx: Context<'_>,
+    input: MountPath,
+) -> Result<Reply<TuneSettings>> {
+    let path = format!("{}{}", class(&cx).prefix(), input.path);
     let mounts = sys.mounts()?;
-    let Some(mount) = mounts.at(path) else {
+    let Some(mount) = mounts.at(&path) else {
         let path = path.trim_end_matches('/');
         return Err(Error::invalid(format!("cannot fetch sysview for path \"{path}/\"")));
     };
-    Ok(Response::data(mount_info::tune_settings(&mount, mounts.system_ttls()))
-        .with_top_level_data())
+    Ok(Reply::new(&mount_info::tune_settings(&mount, mounts.system_ttls()))?.with_top_level_data())
 }
 
-async fn tune(sys: &Services, call: Call<'_>, prefix: &str, fields: Fields) -> Result<Response> {
-    let path = format!("{prefix}{}", fields.str("path"));
-    let changes = mount_params::tune(&fields)?;
-    let warnings = sys.mounts()?.tune(call.view, &path, changes).await?;
-    Ok(Response { warnings, ..Response::none() })
+async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
+    let path = format!("{}{}", class(&cx).prefix(), input.path);
+    let changes = mount_params::tune(input)?;
+    let warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
+    Ok(warnings.into_iter().fold(Reply::none(), Reply::with_warning))
 }
 
-async fn enable(
-    sys: &Services,
-    call: Call<'_>,
-    class: MountClass,
-    fields: Fields,
-) -> Result<Response> {
-    let request = mount_params::enable(class, &fields)?;
-    sys.mounts()?.enable(call.view, class, fields.str("path"), request).await?;
-    Ok(Response::none())
+async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {
+    let (class, path) = (class(&cx), input.path.clone());
+    let request = mount_params::enable(class, input, &cx.request.data)?;
+    sys.mounts()?.enable(cx.view, class, &path, request).await?;
+    Ok(Reply::none())
 }
 
-async fn disable(
-    sys: &Services,
-    call: Call<'_>,
-    class: MountClass,
-    fields: Fields,
-) -> Result<Response> {
-    let path = fields.str("path");
+async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Reply> {
+    let (class, path) = (class(&cx), input.path.as_str());
     let mounts = sys.mounts()?;
     let full = format!("{}{}", class.prefix(), path.trim_end_matches('/'));
     if let Some(mount) = mounts.at(&full).filter(|mount| mount.class == class && !mount.builtin) {
         // Revoking a lease calls the backend, so the leases end before the mount is removed.
         let prefix = mount.path();
-        sys.leases.revoke_prefix(call.view, prefix, RevokeMode::Inline, call.now).await?;
+        sys.leases.revoke_prefix(cx.view, prefix, RevokeMode::Inline, cx.now).await?;
     }
-    mounts.disable(call.view, class, path).await?;
-    Ok(Response::none())
+    mounts.disable(cx.view, class, path).await?;
+    Ok(Reply::none())
 }

@@ -1,51 +1,54 @@
 //! `sys/plugins/runtime`: status of the providers and plugins that this server uses.
 
-use logical::{
-    Code, Data, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result,
-};
-use serde_json::{Value, json};
+use sdk::{Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::Services;
 
-const PLUGIN_FIELDS: &[Field] = &[
-    Field::new("name", FieldType::String, "Label of the stanza in the configuration."),
-    Field::new("kind", FieldType::String, "\"storage\" or \"seal\", if both have this label."),
-];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("plugins/runtime")
-            .auth(PathAuth::Sudo)
-            .help("Returns the status of all providers and plugins of this node.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(read_all(sys)) }))
-            .on(Operation::List, |sys, _, _| Box::pin(async { Ok(names(sys)) })),
-        Path::new("plugins/runtime/:name")
-            .auth(PathAuth::Sudo)
-            .fields(PLUGIN_FIELDS)
-            .help("Returns the file, permissions and call statistics of a provider.")
-            .on(Operation::Read, |sys, _, fields| Box::pin(async move { read_one(sys, &fields) })),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct Selector {
+    /// Label of the stanza in the configuration.
+    name: String,
+    /// "storage" or "seal", if both have this label.
+    #[serde(default)]
+    kind: String,
 }
 
-fn read_all(sys: &Services) -> Response {
-    let plugins: Vec<Value> = sys.control.plugins().into_iter().map(Value::Object).collect();
-    Response::json(json!({ "plugins": plugins }))
+#[derive(JsonSchema, Serialize)]
+struct PluginList {
+    /// Status of each provider, with `kind`, `name` and the details that its runtime reports.
+    plugins: Vec<Data>,
 }
 
-fn names(sys: &Services) -> Response {
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("plugins/runtime", "Returns the status of all providers and plugins of this node.")
+        .auth(PathAuth::Sudo)
+        .read(read_all)
+        .list(names);
+    let help = "Returns the file, permissions and call statistics of a provider.";
+    routes.at("plugins/runtime/:name", help).auth(PathAuth::Sudo).read(read_one);
+}
+
+async fn read_all(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<PluginList>> {
+    Reply::new(&PluginList { plugins: sys.control.plugins() })
+}
+
+async fn names(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
     let mut keys: Vec<String> = sys.control.plugins().iter().map(name).collect();
     keys.sort();
     keys.dedup();
-    Response::json(json!({ "keys": keys }))
+    Reply::new(&Keys { keys })
 }
 
-fn read_one(sys: &Services, fields: &Fields) -> Result<Response> {
-    let (wanted, kind) = (fields.str("name"), fields.str("kind"));
+async fn read_one(sys: &Services, _: Context<'_>, input: Selector) -> Result<Reply<Data>> {
+    let Selector { name: wanted, kind } = input;
     let is_requested =
         |plugin: &Data| name(plugin) == wanted && (kind.is_empty() || text(plugin, "kind") == kind);
     let found = sys.control.plugins().into_iter().find(is_requested);
     let not_found = || Error::new(Code::NotFound, format!("this node has no plugin \"{wanted}\""));
-    found.map(Response::data).ok_or_else(not_found)
+    found.map(Reply::data).ok_or_else(not_found)
 }
 
 fn name(plugin: &Data) -> String {

@@ -2,22 +2,10 @@
 //! enable the endpoint.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
-use serde_json::json;
+use sdk::{Context, Error, JsonSchema, Keys, Paging, PathAuth, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
 
 use crate::Services;
-
-const FIELDS: &[Field] = &[
-    Field::new("value", FieldType::String, "Value of the entry."),
-    Field::new("encoding", FieldType::String, "\"base64\", or empty for text."),
-    Field::new(
-        "compressed",
-        FieldType::Bool,
-        "Accepted, but has no effect: values are not compressed.",
-    ),
-    Field::new("after", FieldType::String, "Lists only names that sort after this name."),
-    Field::new("limit", FieldType::Int, "Maximum number of names in a list."),
-];
 
 /// Prefixes of the storage entries that `sys/raw` refuses. These entries contain keys, or a wrong
 /// value can make the store unusable.
@@ -34,65 +22,102 @@ const PROTECTED: &[&str] = &[
     "core/retired-root-key",
 ];
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("raw/:path*")
-            .fields(FIELDS)
-            .auth(PathAuth::Sudo)
-            .help("Reads, writes, deletes or lists decrypted entries of the store.")
-            .on(Operation::Read, |_, call, fields| Box::pin(read(call, fields)))
-            .on(Operation::Update, |_, call, fields| Box::pin(async move { write(call, &fields) }))
-            .on(Operation::Delete, |_, call, fields| Box::pin(async move { delete(call, &fields) }))
-            .on(Operation::List, |_, call, fields| Box::pin(list(call, fields))),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct Location {
+    /// Storage key of the entry or folder.
+    path: String,
 }
 
-fn key(fields: &Fields) -> Result<&str> {
-    let key = fields.str("path").trim_end_matches('/');
+#[derive(Deserialize, JsonSchema)]
+struct Entry {
+    #[serde(flatten)]
+    location: Location,
+    /// "base64", or empty for text.
+    #[serde(default)]
+    encoding: String,
+    /// Accepted, but has no effect: values are not compressed.
+    #[serde(rename = "compressed")]
+    _compressed: Option<bool>,
+}
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+struct Content {
+    /// Value of the entry.
+    #[serde(default)]
+    value: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct NewEntry {
+    #[serde(flatten)]
+    entry: Entry,
+    #[serde(flatten)]
+    content: Content,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Listing {
+    #[serde(flatten)]
+    location: Location,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("raw/:path*", "Reads, writes, deletes or lists decrypted entries of the store.")
+        .only_if(|sys| sys.settings.raw)
+        .auth(PathAuth::Sudo)
+        .read(read)
+        .write(write)
+        .delete(delete)
+        .list(list);
+}
+
+fn key(location: &Location) -> Result<&str> {
+    let key = location.path.trim_end_matches('/');
     if PROTECTED.iter().any(|protected| key.starts_with(protected)) {
         return Err(Error::invalid(format!("cannot access \"{key}\"")));
     }
     Ok(key)
 }
 
-async fn read(call: Call<'_>, fields: Fields) -> Result<Response> {
-    let key = key(&fields)?;
-    let value = match key {
+async fn read(_: &Services, cx: Context<'_>, input: Entry) -> Result<Reply<Content>> {
+    let value = match key(&input.location)? {
         "" => None,
-        key => call.view.get(key).await?,
+        key => cx.view.get(key).await?,
     };
-    let Some(value) = value else { return Ok(Response::none()) };
-    let text = match fields.str("encoding") {
+    let Some(value) = value else { return Ok(Reply::none()) };
+    let value = match input.encoding.as_str() {
         "base64" => BASE64_STANDARD.encode(&value),
         "" => String::from_utf8_lossy(&value).into_owned(),
         other => return Err(Error::invalid(format!("invalid encoding \"{other}\""))),
     };
-    Ok(Response::json(json!({ "value": text })))
+    Reply::new(&Content { value })
 }
 
-fn write(call: Call<'_>, fields: &Fields) -> Result<Response> {
-    let text = fields.str("value");
-    let value = match fields.str("encoding") {
+async fn write(_: &Services, cx: Context<'_>, input: NewEntry) -> Result<Reply> {
+    let text = input.content.value;
+    let value = match input.entry.encoding.as_str() {
         "base64" => BASE64_STANDARD
             .decode(text)
             .map_err(|_| Error::invalid("the value is not valid base64"))?,
-        "" => text.as_bytes().to_vec(),
+        "" => text.into_bytes(),
         other => return Err(Error::invalid(format!("invalid encoding \"{other}\""))),
     };
-    call.view.put(key(fields)?, value.into())?;
-    Ok(Response::none())
+    cx.view.put(key(&input.entry.location)?, value.into())?;
+    Ok(Reply::none())
 }
 
-fn delete(call: Call<'_>, fields: &Fields) -> Result<Response> {
-    call.view.delete(key(fields)?)?;
-    Ok(Response::none())
+async fn delete(_: &Services, cx: Context<'_>, input: Location) -> Result<Reply> {
+    cx.view.delete(key(&input)?)?;
+    Ok(Reply::none())
 }
 
-async fn list(call: Call<'_>, fields: Fields) -> Result<Response> {
-    let prefix = match key(&fields)? {
+async fn list(_: &Services, cx: Context<'_>, input: Listing) -> Result<Reply<Keys>> {
+    let prefix = match key(&input.location)? {
         "" => String::new(),
         key => format!("{key}/"),
     };
-    let limit = usize::try_from(fields.int("limit").unwrap_or(0)).unwrap_or(0);
-    Ok(Response::keys(call.view.list(&prefix, fields.str("after"), limit).await?.keys))
+    Ok(Reply::keys(cx.view.list(&prefix, &input.paging.after, input.paging.limit()).await?.keys))
 }

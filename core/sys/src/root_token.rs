@@ -6,13 +6,14 @@
 
 use access::SERVICE_TOKEN_LENGTH;
 use crypto::random;
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
+use logical::Call;
+use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use seal::{Authorization, Protection};
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use crate::{
     SealAccess, Services,
-    attempts::{Api, AttemptChange, KEY_FIELDS, TokenAttempt, entered_key, entered_nonce},
+    attempts::{Api, AttemptChange, KeyEntry, OperationId, TokenAttempt},
     errors::seal_error,
     events::{log_on_commit, log_refused_key},
     rotate::transaction,
@@ -22,44 +23,83 @@ use crate::{
 /// Name of the operation in the log.
 const OPERATION: &str = "root token generation";
 
-const ATTEMPT_FIELDS: &[Field] = &[
-    Field::new("otp", FieldType::String, "One-time password that encrypts the token."),
-    Field::new("pgp_key", FieldType::String, "PGP key that encrypts the token."),
-    Field::new("nonce", FieldType::String, "ID of the operation to cancel."),
-];
-const DECODE_FIELDS: &[Field] = &[
-    Field::new("encoded_token", FieldType::String, "Encrypted token."),
-    Field::new("otp", FieldType::String, "One-time password."),
-];
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct NewAttempt {
+    /// One-time password that encrypts the token.
+    otp: String,
+    /// PGP key that encrypts the token.
+    pgp_key: String,
+}
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    let attempts = |pattern, auth| {
-        Path::<Services>::new(pattern)
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Encoded {
+    /// Encrypted token.
+    #[serde(rename = "encoded_token")]
+    token: String,
+    /// One-time password.
+    otp: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Decoded {
+    /// The root token.
+    token: String,
+}
+
+/// The state of a root token generation. The endpoints of `generate-root` return all fields.
+#[derive(JsonSchema, Serialize)]
+struct Status {
+    /// Whether a generation is in progress.
+    started: bool,
+    /// Whether this request has entered the last required key.
+    complete: bool,
+    /// Number of keys that were entered.
+    progress: usize,
+    /// Number of keys that are needed.
+    required: usize,
+    /// One-time password, if the server has generated it for this request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    otp: Option<String>,
+    /// Length of a one-time password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    otp_length: Option<usize>,
+    /// ID of the operation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    nonce: Option<String>,
+    /// Fingerprint of the PGP key that encrypts the token, or empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pgp_fingerprint: Option<String>,
+    /// The encrypted token, if the generation is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encoded_token: Option<String>,
+    /// Older name of `encoded_token`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    encoded_root_token: Option<String>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    for (attempt_path, update_path, auth) in [
+        ("generate-root/attempt", "generate-root/update", PathAuth::None),
+        ("generate-root-token/attempt", "generate-root-token/update", PathAuth::Token),
+    ] {
+        routes
+            .at(attempt_path, "Begins, shows or cancels the generation of a root token.")
             .auth(auth)
-            .fields(ATTEMPT_FIELDS)
-            .help("Begins, shows or cancels the generation of a root token.")
-            .on(Operation::Read, |sys, call, _| Box::pin(status(sys, call)))
-            .on(Operation::Update, |sys, call, fields| Box::pin(begin(sys, call, fields)))
-            .on(Operation::Delete, |sys, call, fields| Box::pin(cancel(sys, call, fields)))
-    };
-    let keys = |pattern, auth| {
-        Path::<Services>::new(pattern)
-            .auth(auth)
-            .fields(KEY_FIELDS)
-            .help("Enters a key. The last required key returns the encrypted root token.")
-            .on(Operation::Update, |sys, call, fields| Box::pin(update(sys, call, fields)))
-    };
-    vec![
-        attempts("generate-root/attempt", PathAuth::None),
-        attempts("generate-root-token/attempt", PathAuth::Token),
-        keys("generate-root/update", PathAuth::None),
-        keys("generate-root-token/update", PathAuth::Token),
-        Path::new("decode-token")
-            .auth(PathAuth::None)
-            .fields(DECODE_FIELDS)
-            .help("Decrypts a root token with its one-time password.")
-            .on(Operation::Update, |_, _, fields| Box::pin(async move { decode(&fields) })),
-    ]
+            .read(status)
+            .write(begin)
+            .writes(Writes::Local)
+            .delete(cancel)
+            .writes(Writes::Local);
+        let help = "Enters a key. The last required key returns the encrypted root token.";
+        routes.at(update_path, help).auth(auth).write(update).writes(Writes::Local);
+    }
+    routes
+        .at("decode-token", "Decrypts a root token with its one-time password.")
+        .auth(PathAuth::None)
+        .write(decode)
+        .writes(Writes::Nothing);
 }
 
 fn api(call: &Call<'_>) -> Api {
@@ -68,41 +108,38 @@ fn api(call: &Call<'_>) -> Api {
 
 /// Describes a root token generation in progress, or that there is none. `otp` is the one-time
 /// password that the server has just generated, or empty.
-fn show(api: Api, attempt: Option<&TokenAttempt>, protection: &Protection, otp: &str) -> Response {
+fn show(api: Api, attempt: Option<&TokenAttempt>, protection: &Protection, otp: &str) -> Status {
     let authorization = attempt.map(|attempt| &attempt.authorization);
     let required = protection.authority().map_or(0, |authority| authority.threshold);
-    let always = json!({
-        "started": attempt.is_some(),
-        "complete": false,
-        "progress": authorization.map_or(0, Authorization::progress),
-        "required": required,
-        "otp": otp,
-        "otp_length": SERVICE_TOKEN_LENGTH,
-    });
-    let running = json!({
-        "nonce": authorization.map_or("", Authorization::nonce),
-        "pgp_fingerprint": attempt.map_or_else(String::new, |it| it.cipher.fingerprint()),
-    });
     let is_old = api.has_old_format();
-    api.respond([
-        (true, always),
-        (is_old || attempt.is_some(), running),
-        (is_old, json!({ "encoded_token": "", "encoded_root_token": "" })),
-    ])
+    let has_details = is_old || attempt.is_some();
+    let fingerprint = attempt.map_or_else(String::new, |it| it.cipher.fingerprint());
+    Status {
+        started: attempt.is_some(),
+        complete: false,
+        progress: authorization.map_or(0, Authorization::progress),
+        required,
+        otp: Some(otp.to_owned()),
+        otp_length: Some(SERVICE_TOKEN_LENGTH),
+        nonce: has_details.then(|| authorization.map_or("", Authorization::nonce).to_owned()),
+        pgp_fingerprint: has_details.then_some(fingerprint),
+        encoded_token: is_old.then(String::new),
+        encoded_root_token: is_old.then(String::new),
+    }
 }
 
-async fn status(sys: &Services, call: Call<'_>) -> Result<Response> {
-    let api = api(&call);
+async fn status(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Status>> {
+    let api = api(&cx);
     let protection = sys.control.seal()?.protection;
     let attempt = sys.attempts.root_token(api).lock().await;
     let running = attempt.as_ref().filter(|it| it.authorization.is_current(&protection));
-    Ok(show(api, running, &protection, ""))
+    api.reply(&show(api, running, &protection, ""))
 }
 
-async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let api = api(&call);
+async fn begin(sys: &Services, cx: Context<'_>, input: NewAttempt) -> Result<Reply<Status>> {
+    let api = api(&cx);
     let protection = sys.control.seal()?.protection;
-    let (otp, pgp_key) = (fields.str("otp"), fields.str("pgp_key"));
+    let (otp, pgp_key) = (input.otp.as_str(), input.pgp_key.as_str());
     let generated = match otp.is_empty() && pgp_key.is_empty() {
         true => random::base62(SERVICE_TOKEN_LENGTH),
         false => String::new(),
@@ -115,71 +152,73 @@ async fn begin(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Respons
     }
     let authorization = Authorization::begin(&protection).map_err(seal_error)?;
     let attempt = TokenAttempt { authorization, cipher };
-    let response = show(api, Some(&attempt), &protection, &generated);
-    log_on_commit(&call, format!("{OPERATION}: started"));
+    let status = show(api, Some(&attempt), &protection, &generated);
+    log_on_commit(&cx, format!("{OPERATION}: started"));
     change.next = Some(attempt);
-    change.on_commit(call.view);
-    Ok(response)
+    change.on_commit(cx.view);
+    api.reply(&status)
 }
 
-async fn cancel(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let api = api(&call);
+async fn cancel(sys: &Services, cx: Context<'_>, input: OperationId) -> Result<Reply> {
+    let api = api(&cx);
     let mut change = AttemptChange::begin(sys.attempts.root_token(api)).await;
     if let Some(attempt) = change.next.take() {
         let authorization = &attempt.authorization;
         let has_keys = authorization.progress() > 0;
-        api.check_cancel(entered_nonce(&fields), authorization.nonce(), has_keys)?;
-        log_on_commit(&call, format!("{OPERATION}: cancelled"));
+        api.check_cancel(input.nonce(), authorization.nonce(), has_keys)?;
+        log_on_commit(&cx, format!("{OPERATION}: cancelled"));
     }
-    change.on_commit(call.view);
-    Ok(Response::none())
+    change.on_commit(cx.view);
+    Ok(Reply::none())
 }
 
-async fn update(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let api = api(&call);
+async fn update(sys: &Services, cx: Context<'_>, input: KeyEntry) -> Result<Reply<Status>> {
+    let api = api(&cx);
     let SealAccess { protection, storage } = sys.control.seal()?;
-    let (key, nonce) = (entered_key(&fields)?, entered_nonce(&fields));
+    let (key, nonce) = (input.key()?, input.operation.nonce());
     let mut change = AttemptChange::begin(sys.attempts.root_token(api)).await;
     let running = change.next.as_mut().filter(|it| it.authorization.is_current(&protection));
     let Some(attempt) = running else {
         return Err(Error::invalid("no root generation in progress"));
     };
     let authorization = &mut attempt.authorization;
-    let entered = authorization
-        .enter_key(&protection, storage.as_ref(), transaction(&call)?, nonce, key)
-        .await;
-    let is_complete = match entered {
+    let entered =
+        authorization.enter_key(&protection, storage.as_ref(), transaction(&cx)?, nonce, key);
+    let is_complete = match entered.await {
         Ok(is_complete) => is_complete,
         Err(error) => {
             change.apply();
-            return Err(refused_key(&call, error));
+            return Err(refused_key(&cx, error));
         }
     };
     let required = authorization.required();
     let progress = if is_complete { required } else { authorization.progress() };
     let mut encrypted = String::new();
     if is_complete {
-        let issued = sys.tokens.create_root(call.view, call.now).await?;
+        let issued = sys.tokens.create_root(cx.view, cx.now).await?;
         encrypted = attempt.cipher.encrypt(issued.token.expose())?;
-        log_on_commit(&call, format!("{OPERATION}: finished, a new root token exists"));
+        log_on_commit(&cx, format!("{OPERATION}: finished, a new root token exists"));
     } else {
-        log_on_commit(&call, format!("{OPERATION}: key {progress} was entered"));
+        log_on_commit(&cx, format!("{OPERATION}: key {progress} was entered"));
     }
-    let always = json!({
-        "nonce": nonce,
-        "started": true,
-        "progress": progress,
-        "required": required,
-        "complete": is_complete,
-        "encoded_token": encrypted,
-        "pgp_fingerprint": attempt.cipher.fingerprint(),
-    });
-    let old = json!({ "encoded_root_token": encrypted, "otp": "", "otp_length": 0 });
+    let is_old = api.has_old_format();
+    let status = Status {
+        started: true,
+        complete: is_complete,
+        progress,
+        required,
+        otp: is_old.then(String::new),
+        otp_length: is_old.then_some(0),
+        nonce: Some(nonce.to_owned()),
+        pgp_fingerprint: Some(attempt.cipher.fingerprint()),
+        encoded_root_token: is_old.then(|| encrypted.clone()),
+        encoded_token: Some(encrypted),
+    };
     if is_complete {
         change.next = None;
     }
-    change.on_commit(call.view);
-    Ok(api.respond([(true, always), (api.has_old_format(), old)]))
+    change.on_commit(cx.view);
+    api.reply(&status)
 }
 
 /// Logs why a key was refused, and returns the error for the client.
@@ -191,10 +230,9 @@ fn refused_key(call: &Call<'_>, error: seal::Error) -> Error {
     }
 }
 
-fn decode(fields: &Fields) -> Result<Response> {
-    let (encoded, otp) = (fields.str("encoded_token"), fields.str("otp"));
-    if encoded.is_empty() || otp.is_empty() {
+async fn decode(_: &Services, _: Context<'_>, input: Encoded) -> Result<Reply<Decoded>> {
+    if input.token.is_empty() || input.otp.is_empty() {
         return Err(Error::invalid("provided 'encoded_token' or 'otp' is empty"));
     }
-    Ok(Response::json(json!({ "token": token_cipher::decrypt(encoded, otp)? })))
+    Reply::new(&Decoded { token: token_cipher::decrypt(&input.token, &input.otp)? })
 }

@@ -4,85 +4,102 @@
 use std::time::Duration;
 
 use barrier::{RotationChange, Transaction};
-use logical::{
-    Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result, duration,
+use logical::{Call, duration};
+use sdk::{
+    Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, SignedSeconds, Writes,
 };
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
-use crate::{Services, events::log_on_commit};
+use crate::{Services, events::log_on_commit, values::Time};
 
-const CONFIG_FIELDS: &[Field] = &[
-    Field::new("enabled", FieldType::Bool, "Whether the server rotates the key automatically."),
-    Field::new("max_operations", FieldType::Int, "Maximum number of encryptions with one key."),
-    Field::new("interval", FieldType::Duration, "Maximum age of a key. 0 means no maximum."),
-];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    let rotating = |pattern| {
-        Path::new(pattern)
-            .auth(PathAuth::Sudo)
-            .help("Rotates the encryption key: all new data is encrypted with a new key.")
-            .on(Operation::Update, |_, call, _| Box::pin(async move { rotate(&call) }))
-    };
-    let configuring = |pattern| {
-        Path::new(pattern)
-            .fields(CONFIG_FIELDS)
-            .help("Reads or changes the settings of the automatic key rotation.")
-            .on(Operation::Read, |sys: &Services, _, _| Box::pin(async { config(sys) }))
-            .on(Operation::Update, |_, call, fields| {
-                Box::pin(async move { configure(&call, &fields) })
-            })
-    };
-    vec![
-        Path::new("key-status")
-            .help("Returns the status of the active encryption key.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { status(sys) })),
-        rotating("rotate"),
-        rotating("rotate/keyring"),
-        configuring("rotate/config"),
-        configuring("rotate/keyring/config"),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct ConfigChanges {
+    /// Whether the server rotates the key automatically.
+    enabled: Option<bool>,
+    /// Maximum number of encryptions with one key.
+    max_operations: Option<i64>,
+    /// Maximum age of a key. 0 means no maximum.
+    interval: Option<SignedSeconds>,
 }
 
-fn status(sys: &Services) -> Result<Response> {
+#[derive(JsonSchema, Serialize)]
+struct Config {
+    /// Whether the server rotates the key automatically.
+    enabled: bool,
+    /// Maximum age of a key, such as "24h0m0s", or the number 0 if there is none.
+    interval: Interval,
+    /// Maximum number of encryptions with one key.
+    max_operations: u64,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+enum Interval {
+    Number(u64),
+    Text(String),
+}
+
+#[derive(JsonSchema, Serialize)]
+struct KeyStatus {
+    /// Number of encryptions with the key.
+    encryptions: u64,
+    /// Time when the key was created.
+    install_time: Time,
+    /// Number of the key, which each rotation increments.
+    term: u32,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("key-status", "Returns the status of the active encryption key.").read(status);
+    routes
+        .at("rotate", "Rotates the encryption key: all new data is encrypted with a new key.")
+        .also_at("rotate/keyring")
+        .auth(PathAuth::Sudo)
+        .write(rotate)
+        .writes(Writes::Local);
+    routes
+        .at("rotate/config", "Reads or changes the settings of the automatic key rotation.")
+        .also_at("rotate/keyring/config")
+        .read(config)
+        .write(configure)
+        .writes(Writes::Local);
+}
+
+async fn status(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<KeyStatus>> {
     let info = sys.barrier.key_info().map_err(mount::translate)?;
-    let data = json!({
-        "encryptions": info.encryptions,
-        "install_time": info.install_time.to_string(),
-        "term": info.term.get(),
-    });
-    Ok(Response { audit_plain: &["install_time"], ..Response::json(data).with_top_level_data() })
+    let status = KeyStatus {
+        encryptions: info.encryptions,
+        install_time: Time(info.install_time),
+        term: info.term.get(),
+    };
+    Ok(Reply::new(&status)?.with_top_level_data().audited(&["install_time"], &[]))
 }
 
-fn rotate(call: &Call<'_>) -> Result<Response> {
-    transaction(call)?.rotate(call.now);
-    log_on_commit(call, "the encryption key was rotated");
-    Ok(Response::none())
+async fn rotate(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    transaction(&cx)?.rotate(cx.now);
+    log_on_commit(&cx, "the encryption key was rotated");
+    Ok(Reply::none())
 }
 
-fn config(sys: &Services) -> Result<Response> {
+async fn config(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Config>> {
     let config = sys.barrier.rotation_config().map_err(mount::translate)?;
     let interval = match config.interval {
-        Duration::ZERO => Value::from(0),
-        set => Value::from(duration::text(set)),
+        Duration::ZERO => Interval::Number(0),
+        set => Interval::Text(duration::text(set)),
     };
-    Ok(Response::json(json!({
-        "enabled": config.enabled,
-        "interval": interval,
-        "max_operations": config.max_operations,
-    })))
+    Reply::new(&Config { enabled: config.enabled, interval, max_operations: config.max_operations })
 }
 
-fn configure(call: &Call<'_>, fields: &Fields) -> Result<Response> {
+async fn configure(_: &Services, cx: Context<'_>, input: ConfigChanges) -> Result<Reply> {
     let change = RotationChange {
-        enabled: fields.bool("enabled"),
-        max_operations: fields.int("max_operations").map(|max| u64::try_from(max).unwrap_or(0)),
-        interval: fields.duration("interval"),
+        enabled: input.enabled,
+        max_operations: input.max_operations.map(|max| u64::try_from(max).unwrap_or(0)),
+        interval: input.interval.map(SignedSeconds::or_zero),
     };
-    match transaction(call)?.configure_rotation(change) {
+    match transaction(&cx)?.configure_rotation(change) {
         Ok(()) => {
-            log_on_commit(call, "the settings of the automatic key rotation were changed");
-            Ok(Response::none())
+            log_on_commit(&cx, "the settings of the automatic key rotation were changed");
+            Ok(Reply::none())
         }
         Err(barrier::Error::RotationConfig(text)) => Err(Error::invalid(text)),
         Err(error) => Err(mount::translate(error)),

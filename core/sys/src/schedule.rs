@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use logical::{Error, Fields, Result, View};
+use sdk::{Error, JsonSchema, Result, SignedSeconds, View};
 use serde::{Deserialize, Serialize};
 
 /// Storage folder of the snapshot schedules.
@@ -14,7 +14,7 @@ const LAST_CHANGED: &str = "core/raft/snapshot-auto-changed";
 const INTERVAL_MIN: u64 = 60;
 
 /// A schedule for automatic snapshots.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Debug, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
 pub struct SnapshotSchedule {
     /// Time between two automatic snapshots, in seconds.
     pub interval: u64,
@@ -26,6 +26,23 @@ pub struct SnapshotSchedule {
     pub file_prefix: String,
     /// Maximum total size of the schedule's snapshots, in bytes. 0 means no maximum.
     pub local_max_space: u64,
+}
+
+/// The settings of a schedule that a request changes.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct ScheduleChanges {
+    /// Time between two snapshots, at least 1m.
+    interval: Option<SignedSeconds>,
+    /// Number of snapshots to keep. The default is 1.
+    retain: Option<i64>,
+    /// Must be "local".
+    storage_type: Option<String>,
+    /// Absolute path of an existing folder.
+    path_prefix: Option<String>,
+    /// Beginning of the file names. Schedules with the same folder need different ones.
+    file_prefix: Option<String>,
+    /// Maximum size of all snapshots of the schedule, in bytes. 0 means no maximum.
+    local_max_space: Option<i64>,
 }
 
 impl Default for SnapshotSchedule {
@@ -77,23 +94,20 @@ impl SnapshotSchedule {
     }
 
     /// Changes the given settings of a snapshot schedule, and checks all of them.
-    pub(crate) fn update(&mut self, fields: &Fields) -> Result<()> {
-        let number = |name: &str, current: &mut u64| {
-            if let Some(given) = fields.int(name) {
-                *current = u64::try_from(given).unwrap_or(0);
-            }
+    pub(crate) fn update(&mut self, changes: ScheduleChanges) -> Result<()> {
+        let number = |given: Option<i64>, current: u64| {
+            given.map_or(current, |given| u64::try_from(given).unwrap_or(0))
         };
-        number("interval", &mut self.interval);
-        number("retain", &mut self.retain);
-        number("local_max_space", &mut self.local_max_space);
-        for (name, current) in
-            [("path_prefix", &mut self.path_prefix), ("file_prefix", &mut self.file_prefix)]
-        {
-            if fields.has(name) {
-                fields.str(name).clone_into(current);
-            }
+        self.interval = number(changes.interval.map(|seconds| seconds.0), self.interval);
+        self.retain = number(changes.retain, self.retain);
+        self.local_max_space = number(changes.local_max_space, self.local_max_space);
+        if let Some(given) = changes.path_prefix {
+            self.path_prefix = given;
         }
-        let kind = fields.str("storage_type");
+        if let Some(given) = changes.file_prefix {
+            self.file_prefix = given;
+        }
+        let kind = changes.storage_type.as_deref().unwrap_or_default();
         let problem = if !matches!(kind, "" | "local") {
             "storage_type must be \"local\"; other types are not supported"
         } else if self.interval < INTERVAL_MIN {

@@ -1,67 +1,103 @@
 //! `sys/seal`, `sys/step-down` and `sys/ha-status`: seal this node, let another one become active,
 //! and list the nodes of the cluster.
 
-use logical::{NodeAction, Operation, Path, PathAuth, Response, Result};
-use serde_json::{Value, json};
+use logical::NodeAction;
+use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use serde::Serialize;
 
-use crate::{HaNode, NodeConnection, Services};
+use crate::{HaNode, NodeConnection, Services, values::Time};
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("seal")
-            .auth(PathAuth::Sudo)
-            .help("Seals this node.")
-            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(request(NodeAction::Seal)) })),
-        Path::new("step-down")
-            .auth(PathAuth::Sudo)
-            .help("Lets another node become active.")
-            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(request(NodeAction::StepDown)) })),
-        Path::new("ha-status")
-            .help("Lists the nodes of the cluster.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(nodes(sys)) })),
-        Path::new("ha-status/connectivity")
-            .help("Tests the connections to the nodes of the cluster.")
-            .on(Operation::Read, |sys, _, _| Box::pin(connectivity(sys))),
-    ]
+#[derive(JsonSchema, Serialize)]
+struct Nodes<T> {
+    /// The known nodes of the cluster.
+    nodes: Vec<T>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct NodeStatus {
+    /// Whether this is the active node.
+    active_node: bool,
+    /// Address at which clients reach the node.
+    api_address: String,
+    /// Address at which other nodes reach the node.
+    cluster_address: String,
+    /// Host name of the node.
+    hostname: String,
+    /// Time of the node's last heartbeat, or null for the active node.
+    last_echo: Option<Time>,
+    /// Server version that the node runs.
+    version: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Connectivity {
+    #[serde(flatten)]
+    node: NodeStatus,
+    /// Why the active node cannot connect to the node, or null.
+    connection_error: Option<String>,
+    /// ID of the node, if it is a member of a clustered storage.
+    node_id: Option<String>,
+    /// Whether the node is a sealed member of a clustered storage.
+    sealed: bool,
+    /// One sentence for each setting in which the node differs from the active node.
+    differences: Vec<String>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("seal", "Seals this node.").auth(PathAuth::Sudo).write(seal).writes(Writes::Local);
+    routes
+        .at("step-down", "Lets another node become active.")
+        .auth(PathAuth::Sudo)
+        .write(step_down)
+        .writes(Writes::Local);
+    routes.at("ha-status", "Lists the nodes of the cluster.").read(nodes);
+    routes
+        .at("ha-status/connectivity", "Tests the connections to the nodes of the cluster.")
+        .read(connectivity);
+}
+
+async fn seal(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    Ok(request(NodeAction::Seal))
+}
+
+async fn step_down(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    Ok(request(NodeAction::StepDown))
 }
 
 /// Returns a response that asks the node to seal itself or step down after the commit. A node that
 /// is no longer active could not commit.
-fn request(action: NodeAction) -> Response {
-    Response { then: Some(action), ..Response::none() }
+fn request(action: NodeAction) -> Reply {
+    Reply::none().edit(|response| response.then = Some(action))
 }
 
-fn nodes(sys: &Services) -> Response {
-    let nodes: Vec<Value> = sys.control.nodes().iter().map(show).collect();
-    let data = json!({ "nodes": nodes });
-    Response { audit_plain: &["last_echo"], ..Response::json(data).with_top_level_data() }
+async fn nodes(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Nodes<NodeStatus>>> {
+    let nodes = sys.control.nodes().into_iter().map(show).collect();
+    Ok(Reply::new(&Nodes { nodes })?.with_top_level_data().audited(&["last_echo"], &[]))
 }
 
-async fn connectivity(sys: &Services) -> Result<Response> {
-    let connections = sys.control.test_connections().await?;
-    let show =
-        |NodeConnection { node, error, member_id, is_sealed, differences }: &NodeConnection| {
-            let mut shown = show(node);
-            if let Value::Object(members) = &mut shown {
-                members.insert("connection_error".to_owned(), json!(error));
-                members.insert("node_id".to_owned(), json!(member_id));
-                members.insert("sealed".to_owned(), json!(is_sealed));
-                members.insert("differences".to_owned(), json!(differences));
-            }
-            shown
-        };
-    let nodes: Vec<Value> = connections.iter().map(show).collect();
-    let data = json!({ "nodes": nodes });
-    Ok(Response { audit_plain: &["last_echo"], ..Response::json(data) })
+async fn connectivity(
+    sys: &Services,
+    _: Context<'_>,
+    _: Nothing,
+) -> Result<Reply<Nodes<Connectivity>>> {
+    let show = |connection: NodeConnection| Connectivity {
+        node: show(connection.node),
+        connection_error: connection.error,
+        node_id: connection.member_id,
+        sealed: connection.is_sealed,
+        differences: connection.differences,
+    };
+    let nodes = sys.control.test_connections().await?.into_iter().map(show).collect();
+    Ok(Reply::new(&Nodes { nodes })?.audited(&["last_echo"], &[]))
 }
 
-fn show(node: &HaNode) -> Value {
-    json!({
-        "active_node": node.active,
-        "api_address": node.api_address,
-        "cluster_address": node.cluster_address,
-        "hostname": node.hostname,
-        "last_echo": node.last_echo.map(|time| time.to_string()),
-        "version": node.version,
-    })
+fn show(node: HaNode) -> NodeStatus {
+    NodeStatus {
+        active_node: node.active,
+        api_address: node.api_address,
+        cluster_address: node.cluster_address,
+        hostname: node.hostname,
+        last_echo: node.last_echo.map(Time),
+        version: node.version,
+    }
 }

@@ -3,90 +3,144 @@
 //! The configuration adds and removes seals with a KMS. A Shamir seal exists only in the unseal
 //! keys of its holders, so operators create and remove it here.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine, engine::general_purpose::STANDARD};
-use logical::{Call, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
+use crypto::Secret;
+use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use seal::{SealInfo, SealName, SplitRequest};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use crate::{SealAccess, Services, errors::seal_error, events::log_on_commit, rotate::transaction};
 
-const FIELDS: &[Field] = &[
-    Field::new("name", FieldType::String, "Name of the seal."),
-    Field::new("secret_shares", FieldType::Int, "Number of unseal keys."),
-    Field::new("secret_threshold", FieldType::Int, "Number of unseal keys that are needed."),
-    Field::new("pgp_keys", FieldType::List, "PGP keys that encrypt the unseal keys."),
-];
-
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("seals")
-            .auth(PathAuth::Sudo)
-            .help("Lists the seals. Any one of them can unseal the server.")
-            .on(Operation::List, |sys, _, _| Box::pin(async { list(sys) }))
-            .on(Operation::Read, |sys, _, _| Box::pin(async { list(sys) })),
-        Path::new("seals/:name")
-            .auth(PathAuth::Sudo)
-            .fields(FIELDS)
-            .help("Reads a seal, or creates or removes a Shamir seal.")
-            .on(Operation::Read, |sys, _, fields| Box::pin(async move { read(sys, &fields) }))
-            .on(Operation::Update, |sys, call, fields| Box::pin(create(sys, call, fields)))
-            .on(Operation::Delete, |sys, call, fields| Box::pin(remove(sys, call, fields))),
-    ]
+#[derive(Deserialize, JsonSchema)]
+struct Named {
+    /// Name of the seal.
+    name: String,
 }
 
-fn list(sys: &Services) -> Result<Response> {
+#[derive(Deserialize, JsonSchema)]
+struct NewSeal {
+    #[serde(flatten)]
+    seal: Named,
+    #[serde(flatten)]
+    split: Split,
+}
+
+/// The parameters that say how a new key is split into shares.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct Split {
+    /// Number of new keys.
+    secret_shares: i64,
+    /// Number of new keys that will be needed.
+    secret_threshold: i64,
+    /// PGP keys that encrypt the new keys, one for each.
+    pgp_keys: Vec<String>,
+}
+
+impl From<Split> for SplitRequest {
+    fn from(Split { secret_shares, secret_threshold, pgp_keys }: Split) -> Self {
+        Self { shares: secret_shares, threshold: secret_threshold, pgp_keys }
+    }
+}
+
+/// New unseal keys or recovery keys in a response.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct Shares {
+    /// The new keys in hexadecimal.
+    keys: Vec<String>,
+    /// The new keys in base64.
+    keys_base64: Vec<String>,
+}
+
+impl Shares {
+    pub(crate) fn encode(keys: &[Secret<Vec<u8>>]) -> Self {
+        Self {
+            keys: keys.iter().map(|key| hex::encode(key.expose())).collect(),
+            keys_base64: keys.iter().map(|key| STANDARD.encode(key.expose())).collect(),
+        }
+    }
+}
+
+#[derive(JsonSchema, Serialize)]
+struct SealList {
+    /// Names of the seals.
+    keys: Vec<String>,
+    /// Details of each seal, by name.
+    key_info: BTreeMap<String, SealDetails>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct SealDetails {
+    /// Type of the seal, such as "shamir".
+    #[serde(rename = "type")]
+    kind: String,
+    /// Whether this is the main seal of the store.
+    main: bool,
+    /// Whether the configuration of this node has the seal.
+    configured: bool,
+    /// Number of unseal keys.
+    secret_shares: usize,
+    /// Number of unseal keys that are needed.
+    secret_threshold: usize,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("seals", "Lists the seals. Any one of them can unseal the server.")
+        .auth(PathAuth::Sudo)
+        .list(list)
+        .read(list);
+    routes
+        .at("seals/:name", "Reads a seal, or creates or removes a Shamir seal.")
+        .auth(PathAuth::Sudo)
+        .read(read)
+        .write(create)
+        .writes(Writes::Local)
+        .delete(remove)
+        .writes(Writes::Local);
+}
+
+async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {
     let seals = sys.control.seal()?.protection.seals();
-    let names: Vec<&str> = seals.iter().map(|seal| seal.name.as_str()).collect();
-    let info = seals.iter().map(|seal| (seal.name.as_str().to_owned(), show(seal)));
-    let info = Value::Object(info.collect());
-    Ok(Response::json(json!({ "keys": names, "key_info": info })))
-}
-
-fn read(sys: &Services, fields: &Fields) -> Result<Response> {
-    let seals = sys.control.seal()?.protection.seals();
-    let found = seals.iter().find(|seal| seal.name.as_str() == fields.str("name"));
-    Ok(found.map_or_else(Response::none, |seal| Response::json(show(seal))))
-}
-
-fn show(seal: &SealInfo) -> Value {
-    json!({
-        "type": seal.config.kind,
-        "main": seal.is_main,
-        "configured": seal.is_configured,
-        "secret_shares": seal.config.shares,
-        "secret_threshold": seal.config.threshold,
+    let name = |seal: &SealInfo| seal.name.as_str().to_owned();
+    Reply::new(&SealList {
+        keys: seals.iter().map(name).collect(),
+        key_info: seals.iter().map(|seal| (name(seal), show(seal))).collect(),
     })
 }
 
-async fn create(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let SealAccess { protection, storage } = sys.control.seal()?;
-    let name = SealName::new(fields.str("name")).map_err(seal_error)?;
-    let request = split_request(&fields);
-    let created = protection.add_shamir(storage.as_ref(), transaction(&call)?, name, &request);
-    let keys = created.await.map_err(seal_error)?;
-    log_on_commit(&call, format!("the Shamir seal {:?} was created", fields.str("name")));
-    let in_hex = keys.iter().map(|key| hex::encode(key.expose()));
-    let in_base64 = keys.iter().map(|key| STANDARD.encode(key.expose()));
-    Ok(Response::json(json!({
-        "keys": in_hex.collect::<Vec<_>>(),
-        "keys_base64": in_base64.collect::<Vec<_>>(),
-    })))
+async fn read(sys: &Services, _: Context<'_>, input: Named) -> Result<Reply<SealDetails>> {
+    let seals = sys.control.seal()?.protection.seals();
+    Reply::found(seals.iter().find(|seal| seal.name.as_str() == input.name).map(show))
 }
 
-async fn remove(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let SealAccess { protection, storage } = sys.control.seal()?;
-    let name = SealName::new(fields.str("name")).map_err(seal_error)?;
-    let removed = protection.remove_shamir(storage.as_ref(), transaction(&call)?, &name);
-    removed.await.map_err(seal_error)?;
-    log_on_commit(&call, format!("the Shamir seal {:?} was removed", fields.str("name")));
-    Ok(Response::none())
-}
-
-/// Reads the number of new keys, their threshold and their PGP keys from a request.
-pub(crate) fn split_request(fields: &Fields) -> SplitRequest {
-    SplitRequest {
-        shares: fields.int("secret_shares").unwrap_or(0),
-        threshold: fields.int("secret_threshold").unwrap_or(0),
-        pgp_keys: fields.list("pgp_keys").unwrap_or_default(),
+fn show(seal: &SealInfo) -> SealDetails {
+    SealDetails {
+        kind: seal.config.kind.clone(),
+        main: seal.is_main,
+        configured: seal.is_configured,
+        secret_shares: seal.config.shares,
+        secret_threshold: seal.config.threshold,
     }
+}
+
+async fn create(sys: &Services, cx: Context<'_>, input: NewSeal) -> Result<Reply<Shares>> {
+    let SealAccess { protection, storage } = sys.control.seal()?;
+    let name = SealName::new(&input.seal.name).map_err(seal_error)?;
+    let request = SplitRequest::from(input.split);
+    let created = protection.add_shamir(storage.as_ref(), transaction(&cx)?, name, &request);
+    let keys = created.await.map_err(seal_error)?;
+    log_on_commit(&cx, format!("the Shamir seal {:?} was created", input.seal.name));
+    Reply::new(&Shares::encode(&keys))
+}
+
+async fn remove(sys: &Services, cx: Context<'_>, input: Named) -> Result<Reply> {
+    let SealAccess { protection, storage } = sys.control.seal()?;
+    let name = SealName::new(&input.name).map_err(seal_error)?;
+    let removed = protection.remove_shamir(storage.as_ref(), transaction(&cx)?, &name);
+    removed.await.map_err(seal_error)?;
+    log_on_commit(&cx, format!("the Shamir seal {:?} was removed", input.name));
+    Ok(Reply::none())
 }

@@ -8,7 +8,7 @@ use barrier::Barrier;
 use logical::{Code, Error, Result};
 use mount::MountTable;
 
-use crate::{Control, attempts::Attempts};
+use crate::{Control, SysSettings, attempts::Attempts};
 
 /// The services that the `sys/` endpoints administer.
 pub struct Services {
@@ -30,6 +30,7 @@ pub struct Services {
     pub control: Arc<dyn Control>,
     /// Rekeys and root token generations that are in progress.
     pub(crate) attempts: Attempts,
+    pub(crate) settings: SysSettings,
 }
 
 impl Services {
@@ -51,6 +52,7 @@ impl Services {
             barrier,
             control,
             attempts: Attempts::default(),
+            settings: SysSettings::default(),
         }
     }
 

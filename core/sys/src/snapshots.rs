@@ -3,35 +3,41 @@
 
 use std::sync::Arc;
 
-use logical::{Call, Error, NodeAction, Operation, Path, Response, Result};
+use logical::NodeAction;
+use sdk::{Context, Error, Nothing, Reply, Result, Routes, Writes};
 
 use crate::Services;
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("storage/raft/snapshot")
-            .help("Returns a snapshot of the storage, or restores one of the same cluster.")
-            .on(Operation::Read, |sys, _, _| Box::pin(save(sys)))
-            .on(Operation::Update, |sys, call, _| Box::pin(restore(sys, call, false))),
-        Path::new("storage/raft/snapshot-force")
-            .help("Restores a snapshot of any cluster.")
-            .on(Operation::Update, |sys, call, _| Box::pin(restore(sys, call, true))),
-    ]
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    let help = "Returns a snapshot of the storage, or restores one of the same cluster.";
+    routes.at("storage/raft/snapshot", help).read(save).write(restore_own).writes(Writes::Local);
+    routes
+        .at("storage/raft/snapshot-force", "Restores a snapshot of any cluster.")
+        .write(restore_any)
+        .writes(Writes::Local);
 }
 
-async fn save(sys: &Services) -> Result<Response> {
+async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
     let archive = sys.control.storage_cluster()?.create_snapshot().await?;
-    let headers = [("content-disposition".to_owned(), "attachment".to_owned())].into();
-    Ok(Response { archive: Some(archive), headers, ..Response::none() })
+    let reply = Reply::none().with_header("content-disposition", "attachment");
+    Ok(reply.edit(|response| response.archive = Some(archive)))
+}
+
+async fn restore_own(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    restore(sys, cx, false).await
+}
+
+async fn restore_any(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    restore(sys, cx, true).await
 }
 
 /// Receives and checks a snapshot archive. The node replaces its data only after the request is
 /// committed and audited, because the snapshot may contain other tokens and audit devices.
-async fn restore(sys: &Services, call: Call<'_>, force: bool) -> Result<Response> {
+async fn restore(sys: &Services, cx: Context<'_>, force: bool) -> Result<Reply> {
     let cluster = sys.control.storage_cluster()?;
-    let upload = call.request.upload.as_ref();
+    let upload = cx.request.upload.as_ref();
     let upload = upload.ok_or_else(|| Error::invalid("the request contains no snapshot"))?;
     let archive = upload.file().await?;
     cluster.check_snapshot(Arc::clone(&archive), force).await?;
-    Ok(Response { then: Some(NodeAction::Restore(archive)), ..Response::none() })
+    Ok(Reply::none().edit(|response| response.then = Some(NodeAction::Restore(archive))))
 }

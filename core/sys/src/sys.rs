@@ -1,10 +1,9 @@
-//! The backend of the `sys/` mount: combines the endpoints of all families in one path table.
+//! The backend of the `sys/` mount: combines the endpoints of all families.
 
-use async_trait::async_trait;
-use logical::{
-    Backend, BackgroundCall, Call, EndpointInfo, Error, Operation, Path, PathAuth, Response,
-    Result, Table,
-};
+use std::sync::Arc;
+
+use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
+use sdk::{Engine, Reply, Routes};
 
 use crate::{
     Services, audit_devices, autopilot, capabilities, internal, join, leases, members, metrics,
@@ -19,43 +18,9 @@ pub struct SysSettings {
     pub raw: bool,
 }
 
-/// The backend of the `sys/` mount.
-pub struct Sys {
-    services: Services,
-    table: Table<Services>,
-}
-
-impl Sys {
-    /// Creates the `sys/` backend for these services.
-    pub fn new(services: Services, settings: SysSettings) -> Self {
-        Self { services, table: Table::new(paths(settings)) }
-    }
-}
-
-fn paths(settings: SysSettings) -> Vec<Path<Services>> {
-    let mut paths = mounts::paths();
-    paths.extend(policies::paths());
-    paths.extend(leases::paths());
-    paths.extend(wrapping::paths());
-    paths.extend(capabilities::paths());
-    paths.extend(audit_devices::paths());
-    paths.extend(rotate::paths());
-    paths.extend(rekey::paths());
-    paths.extend(root_token::paths());
-    paths.extend(seal::paths());
-    paths.extend(seals::paths());
-    paths.extend(join::paths());
-    paths.extend(internal::paths());
-    paths.extend(metrics::paths());
-    paths.extend(plugins::paths());
-    paths.extend(members::paths());
-    paths.extend(autopilot::paths());
-    paths.extend(snapshots::paths());
-    paths.extend(snapshot_schedules::paths());
-    if settings.raw {
-        paths.extend(raw::paths());
-    }
-    paths
+/// Returns the backend of the `sys/` mount for these services.
+pub fn backend(services: Services, settings: SysSettings) -> Arc<dyn Backend> {
+    sdk::backend(Services { settings, ..services })
 }
 
 /// Paths below `sys/` that are rejected because of their trailing `/`. Clients must read these
@@ -78,19 +43,42 @@ const PATH_ALIASES: &[(&str, &str)] = &[
     ("rotate/keyring/", "rotate/"),
 ];
 
-#[async_trait]
-impl Backend for Sys {
-    fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
-        let info = self.table.endpoint(path);
+impl Engine for Services {
+    const HELP: &'static str = "The system backend administers the server: mounts, policies, \
+        leases, audit devices, response wrapping, keys, seals and the cluster.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        mounts::routes(routes);
+        policies::routes(routes);
+        leases::routes(routes);
+        wrapping::routes(routes);
+        capabilities::routes(routes);
+        audit_devices::routes(routes);
+        rotate::routes(routes);
+        rekey::routes(routes);
+        root_token::routes(routes);
+        seal::routes(routes);
+        seals::routes(routes);
+        join::routes(routes);
+        internal::routes(routes);
+        metrics::routes(routes);
+        plugins::routes(routes);
+        members::routes(routes);
+        autopilot::routes(routes);
+        snapshots::routes(routes);
+        snapshot_schedules::routes(routes);
+        raw::routes(routes);
+    }
+
+    fn needs_sudo(path: &str, operation: Operation) -> bool {
         // `mounts/auth/…` changes auth methods, which requires `sudo` as `auth/…` does.
         let sets_auth_method = path.starts_with("mounts/auth/");
         // Looking up one lease requires its ID, but a list reveals all IDs.
         let lists_leases = operation.lists() && path.starts_with("leases/lookup");
-        let auth = if sets_auth_method || lists_leases { PathAuth::Sudo } else { info.auth };
-        EndpointInfo { auth, ..info }
+        sets_auth_method || lists_leases
     }
 
-    fn current_path(&self, path: &str) -> Option<String> {
+    fn current_path(path: &str) -> Option<String> {
         // The slash lets a path without further segments, such as `policy`, match its prefix.
         let path = format!("{}/", path.strip_suffix('/').unwrap_or(path));
         let replace = |(alias, current): &(&str, &str)| {
@@ -100,15 +88,12 @@ impl Backend for Sys {
         Some(current.trim_end_matches('/').to_owned())
     }
 
-    async fn handle(&self, call: Call<'_>) -> Result<Response> {
-        if NO_TRAILING_SLASH.contains(&call.path) {
-            return Err(Error::unsupported_path());
-        }
-        self.table.handle(&self.services, call).await
+    fn intercept(call: &Call<'_>) -> Option<Result<Reply>> {
+        NO_TRAILING_SLASH.contains(&call.path).then(|| Err(Error::unsupported_path()))
     }
 
     async fn periodic(&self, _: BackgroundCall<'_>) -> Result<()> {
-        self.services.attempts.forget_finished(&self.services.control.seal()?.protection);
+        self.attempts.forget_finished(&self.control.seal()?.protection);
         Ok(())
     }
 }

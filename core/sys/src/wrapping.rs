@@ -1,80 +1,114 @@
 //! `sys/wrapping`: stores responses behind single-use tokens, and returns them.
 
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, PathAuth, Response, Result};
-use serde_json::json;
+use sdk::{
+    Context, Data, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes,
+};
+use serde::{Deserialize, Serialize};
 
-use crate::{Services, unwrapped};
+use crate::{Services, unwrapped, values::Time};
 
-const TOKEN_FIELDS: &[Field] =
-    &[Field::new("token", FieldType::String, "Wrapping token. Default: the token of the request.")];
+#[derive(Deserialize, JsonSchema)]
+struct WrappingToken {
+    /// Wrapping token. Default: the token of the request.
+    #[serde(default)]
+    token: String,
+}
 
-pub(crate) fn paths() -> Vec<Path<Services>> {
-    vec![
-        Path::new("wrapping/wrap")
-            .free_form()
-            .help("Wraps the parameters of the request.")
-            .on(Operation::Update, |_, call, _| Box::pin(async move { wrap(&call) })),
-        Path::new("wrapping/unwrap")
-            .fields(TOKEN_FIELDS)
-            .taking_wrapping_token()
-            .help("Returns a wrapped response. The wrapping token becomes invalid.")
-            .on(Operation::Read, |sys, call, fields| Box::pin(unwrap(sys, call, fields)))
-            .on(Operation::Update, |sys, call, fields| Box::pin(unwrap(sys, call, fields))),
-        Path::new("wrapping/lookup")
-            .fields(TOKEN_FIELDS)
-            .taking_wrapping_token()
-            .auth(PathAuth::None)
-            .help("Returns the path and creation time of a wrapped response.")
-            .on(Operation::Read, |sys, call, fields| Box::pin(lookup(sys, call, fields)))
-            .on(Operation::Update, |sys, call, fields| Box::pin(lookup(sys, call, fields))),
-        Path::new("wrapping/pubkey")
-            .auth(PathAuth::None)
-            .help("Returns the public key that verifies wrapping tokens in JWT format.")
-            .on(Operation::Read, |sys, _, _| Box::pin(async { Ok(public_key(sys)) })),
-        Path::new("wrapping/rewrap")
-            .fields(TOKEN_FIELDS)
-            .taking_wrapping_token()
-            .help("Moves a wrapped response to a new wrapping token.")
-            .on(Operation::Read, |sys, call, fields| Box::pin(rewrap(sys, call, fields)))
-            .on(Operation::Update, |sys, call, fields| Box::pin(rewrap(sys, call, fields))),
-    ]
+#[derive(JsonSchema, Serialize)]
+struct Details {
+    /// Path of the request whose response is wrapped.
+    #[serde(rename = "creation_path")]
+    path: String,
+    /// Time at which the response was wrapped.
+    #[serde(rename = "creation_time")]
+    time: Time,
+    /// Initial lifetime of the wrapping token.
+    #[serde(rename = "creation_ttl")]
+    ttl: Seconds,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct PublicKey {
+    /// Elliptic curve of the key.
+    #[serde(rename = "jwt_curve")]
+    curve: &'static str,
+    /// X coordinate of the key.
+    #[serde(rename = "jwt_x")]
+    x: String,
+    /// Y coordinate of the key.
+    #[serde(rename = "jwt_y")]
+    y: String,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("wrapping/wrap", "Wraps the parameters of the request.")
+        .free_form()
+        .write(wrap)
+        .writes(Writes::Local);
+    routes
+        .at("wrapping/unwrap", "Returns a wrapped response. The wrapping token becomes invalid.")
+        .taking_wrapping_token()
+        .read(unwrap)
+        .writes(Writes::Local)
+        .write(unwrap)
+        .writes(Writes::Local);
+    routes
+        .at("wrapping/lookup", "Returns the path and creation time of a wrapped response.")
+        .taking_wrapping_token()
+        .auth(PathAuth::None)
+        .read(lookup)
+        .write(lookup)
+        .writes(Writes::Nothing);
+    let help = "Returns the public key that verifies wrapping tokens in JWT format.";
+    routes.at("wrapping/pubkey", help).auth(PathAuth::None).read(public_key);
+    routes
+        .at("wrapping/rewrap", "Moves a wrapped response to a new wrapping token.")
+        .taking_wrapping_token()
+        .read(rewrap)
+        .writes(Writes::Local)
+        .write(rewrap)
+        .writes(Writes::Local);
 }
 
 /// Returns the wrapping token: the parameter `token`, or else the token of the request.
-fn token<'a>(call: &'a Call<'_>, fields: &'a Fields) -> &'a str {
-    match fields.str("token") {
-        "" => call.request.token.as_ref().map_or("", |token| token.expose()),
+fn token<'a>(cx: &'a Context<'_>, input: &'a WrappingToken) -> &'a str {
+    match input.token.as_str() {
+        "" => cx.request.token.as_ref().map_or("", |token| token.expose()),
         token => token,
     }
 }
 
-fn wrap(call: &Call<'_>) -> Result<Response> {
-    if call.request.wrap.is_none() {
+async fn wrap(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Data>> {
+    if cx.request.wrap.is_none() {
         return Err(Error::invalid("endpoint requires response wrapping to be used"));
     }
-    Ok(Response::data(call.request.data.clone()))
+    Ok(Reply::data(cx.request.data.clone()))
 }
 
-async fn unwrap(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let token = token(&call, &fields);
-    let body = sys.wrapping.unwrap(call.view, token, call.now).await?;
-    Ok(unwrapped::response(&body))
+async fn unwrap(sys: &Services, cx: Context<'_>, input: WrappingToken) -> Result<Reply<Data>> {
+    let body = sys.wrapping.unwrap(cx.view, token(&cx, &input), cx.now).await?;
+    Ok(Reply::none().edit(|response| *response = unwrapped::response(&body)))
 }
 
-async fn lookup(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let token = token(&call, &fields);
-    sys.wrapping.validate(call.view, token, call.now).await?;
-    let info = sys.wrapping.lookup(call.view, token, call.now).await?;
-    Ok(Response { audit_plain: &["creation_time"], ..Response::data(info.data()) })
+async fn lookup(sys: &Services, cx: Context<'_>, input: WrappingToken) -> Result<Reply<Details>> {
+    let token = token(&cx, &input);
+    sys.wrapping.validate(cx.view, token, cx.now).await?;
+    let info = sys.wrapping.lookup(cx.view, token, cx.now).await?;
+    let details = Details {
+        path: info.creation_path,
+        time: Time(info.creation_time),
+        ttl: info.creation_ttl.into(),
+    };
+    Ok(Reply::new(&details)?.audited(&["creation_time"], &[]))
 }
 
-fn public_key(sys: &Services) -> Response {
+async fn public_key(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<PublicKey>> {
     let point = sys.wrapping.public_point();
-    Response::json(json!({ "jwt_curve": "p521", "jwt_x": point.x, "jwt_y": point.y }))
+    Reply::new(&PublicKey { curve: "p521", x: point.x, y: point.y })
 }
 
-async fn rewrap(sys: &Services, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let token = token(&call, &fields);
-    let info = sys.wrapping.rewrap(call.view, token, call.now).await?;
-    Ok(Response { wrap_info: Some(Box::new(info)), ..Response::none() })
+async fn rewrap(sys: &Services, cx: Context<'_>, input: WrappingToken) -> Result<Reply> {
+    let info = sys.wrapping.rewrap(cx.view, token(&cx, &input), cx.now).await?;
+    Ok(Reply::none().edit(|response| response.wrap_info = Some(Box::new(info))))
 }

@@ -8,7 +8,7 @@ use barrier::{Barrier, Transaction};
 use jiff::Timestamp;
 use logical::{Code, Error, Namespace, Result};
 use mount::{MountTable, TransactionView};
-use sys::{Control, Services, Sys};
+use sys::{Control, Services};
 
 use crate::{active::mounts::NodeMounts, catalog::catalog, settings::NodeSettings};
 
@@ -89,8 +89,8 @@ impl NamespaceState {
         let access = Access::open(&view, lookup, Arc::new(shared.barrier.clone()), now).await?;
         let (audit, control) = (Arc::clone(shared.audit), Arc::clone(&shared.control));
         let services = Services::new(&mounts, &access, audit, shared.barrier.clone(), control);
-        let sys = Sys::new(services, shared.settings.sys);
-        mounts.load(&view, catalog(Arc::new(sys), access.token_backend())).await?;
+        let sys = sys::backend(services, shared.settings.sys);
+        mounts.load(&view, catalog(sys, access.token_backend())).await?;
         Ok(Self { namespace, mounts, access })
     }
 

@@ -1,12 +1,38 @@
 //! Tests of the mount parameters that real clients send.
 
+use std::sync::{Arc, Mutex};
+
+use sdk::{Context, Engine, Input, Reply, Routes, testing::Kit};
 use serde_json::json;
 
 use super::*;
 
-fn fields(known: &[Field], given: Value) -> Result<Fields> {
-    let given = given.as_object().cloned().unwrap_or_default();
-    Fields::convert(known, &given, Data::new()).map(|(fields, _)| fields)
+/// An engine that keeps the input of its only handler.
+struct Recorder<I>(Arc<Mutex<Option<I>>>);
+
+impl<I: Input> Engine for Recorder<I> {
+    const HELP: &'static str = "Keeps its input.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        routes.at(":path", "Keeps its input.").write(record::<I>);
+    }
+}
+
+async fn record<I: Input>(engine: &Recorder<I>, _: Context<'_>, input: I) -> Result<Reply> {
+    *engine.0.lock().unwrap() = Some(input);
+    Ok(Reply::none())
+}
+
+fn input<I: Input>(given: &Value) -> Result<I> {
+    let recorded = Arc::new(Mutex::new(None));
+    let mut kit = Kit::new(sdk::backend(Recorder::<I>(Arc::clone(&recorded))));
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    runtime.block_on(kit.write("mount", given.clone()))?;
+    Ok(recorded.lock().unwrap().take().unwrap())
+}
+
+fn enabled(class: MountClass, given: &Value) -> Result<EnableRequest> {
+    enable(class, input(given)?, given.as_object().unwrap())
 }
 
 fn message<T>(result: Result<T>) -> String {
@@ -16,13 +42,14 @@ fn message<T>(result: Result<T>) -> String {
 #[test]
 fn enable_parameters_are_checked() {
     let check = |class, given: Value, want: &str| {
-        let result = fields(ENABLE, given.clone()).and_then(|fields| enable(class, &fields));
+        let result = enabled(class, &given);
         assert_eq!(message(result), want, "{given}");
     };
     use MountClass::{Auth, Secret};
     let no_type = "backend type must be specified as a string";
     check(Secret, json!({}), no_type);
     check(Secret, json!({"type": ""}), no_type);
+    check(Secret, json!({"plugin_name": "kv"}), no_type);
     check(Secret, json!({"type": "plugin"}), "plugin_name must be provided for plugin backend");
     check(Auth, json!({"type": "plugin", "plugin_name": "approle"}), "ok");
     check(Secret, json!({"type": "kv", "options": {"version": 2}, "description": 5}), "ok");
@@ -48,7 +75,7 @@ fn settings_of_a_new_mount() {
         "audit_non_hmac_request_keys": ["a"], "audit_non_hmac_response_keys": "b,c",
         "listing_visibility": "unauth", "passthrough_request_headers": ["X-Foo"],
     }});
-    let request = enable(MountClass::Secret, &fields(ENABLE, given).unwrap()).unwrap();
+    let request = enabled(MountClass::Secret, &given).unwrap();
     let config = request.config;
     assert_eq!((config.default_lease_ttl, config.max_lease_ttl), (3600, 7200));
     assert!(config.force_no_cache);
@@ -59,7 +86,7 @@ fn settings_of_a_new_mount() {
 #[test]
 fn tune_parameters_are_checked() {
     let check = |given: Value, want: &str| {
-        assert_eq!(message(fields(TUNE, given.clone()).and_then(|f| tune(&f))), want, "{given}");
+        assert_eq!(message(input(&given).and_then(tune)), want, "{given}");
     };
     check(json!({"default_lease_ttl": "2h", "max_lease_ttl": 86400}), "ok");
     check(json!({"max_lease_ttl": "zz"}), "time: invalid duration \"zz\"");
@@ -75,8 +102,8 @@ fn tune_parameters_are_checked() {
 #[test]
 fn tune_accepts_system_and_negative_ttls() {
     let check = |given: Value, want: Option<i64>| {
-        let fields = fields(TUNE, json!({"default_lease_ttl": given})).unwrap();
-        assert_eq!(tune(&fields).unwrap().default_lease_ttl, want);
+        let changes = input(&json!({"default_lease_ttl": given})).unwrap();
+        assert_eq!(tune(changes).unwrap().default_lease_ttl, want);
     };
     check(json!("system"), Some(0));
     check(json!("-1h"), Some(-3600));

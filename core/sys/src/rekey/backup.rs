@@ -4,27 +4,39 @@ use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
-use logical::{Call, Data, Error, Operation, Path, Response, Result, View};
+use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, View, Writes};
 use seal::{RekeyStatus, RekeyTarget};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use super::target;
 use crate::Services;
 
-pub(super) fn paths() -> Vec<Path<Services>> {
-    let patterns = [
-        "rekey/backup",
-        "rekey/recovery-key-backup",
-        "rotate/root/backup",
-        "rotate/recovery/backup",
-    ];
-    let path = |pattern| {
-        Path::<Services>::new(pattern)
-            .help("Returns or deletes the copies of the unseal keys or recovery keys.")
-            .on(Operation::Read, |_, call, _| Box::pin(read(call)))
-            .on(Operation::Delete, |_, call, _| Box::pin(async move { delete(&call) }))
-    };
-    patterns.map(path).into()
+/// The stored form of a backup.
+#[derive(Deserialize, JsonSchema, Serialize)]
+struct Backup {
+    /// The encrypted keys in hexadecimal, by fingerprint of their PGP key.
+    keys: BTreeMap<String, Vec<String>>,
+    /// ID of the operation that created the keys.
+    nonce: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct BackupDetails {
+    #[serde(flatten)]
+    backup: Backup,
+    /// The encrypted keys in base64, by fingerprint of their PGP key.
+    keys_base64: BTreeMap<String, Vec<String>>,
+}
+
+pub(super) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("rekey/backup", "Returns or deletes the copies of the unseal keys or recovery keys.")
+        .also_at("rekey/recovery-key-backup")
+        .also_at("rotate/root/backup")
+        .also_at("rotate/recovery/backup")
+        .read(read)
+        .delete(delete)
+        .writes(Writes::Local);
 }
 
 const fn storage_key(target: RekeyTarget) -> &'static str {
@@ -42,37 +54,26 @@ pub(super) fn store(
     status: &RekeyStatus,
     shares: &[Secret<Vec<u8>>],
 ) -> Result<()> {
-    let mut keys: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    let mut keys: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (fingerprint, share) in status.fingerprints.iter().zip(shares) {
-        keys.entry(fingerprint).or_default().push(hex::encode(share.expose()));
+        keys.entry(fingerprint.clone()).or_default().push(hex::encode(share.expose()));
     }
-    let backup = json!({ "nonce": status.nonce, "keys": keys });
-    view.put(storage_key(target), backup.to_string().into())
+    let backup = Backup { keys, nonce: status.nonce.clone() };
+    view.put(storage_key(target), serde_json::to_vec(&backup).map_err(Error::internal)?.into())
 }
 
-async fn read(call: Call<'_>) -> Result<Response> {
-    let stored = call.view.get(storage_key(target(call.path))).await?;
+async fn read(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<BackupDetails>> {
+    let stored = cx.view.get(storage_key(target(cx.path))).await?;
     let stored = stored.ok_or_else(|| Error::invalid("no backed-up keys found"))?;
-    let mut backup: Data = serde_json::from_slice(&stored).map_err(Error::internal)?;
-    let keys = backup.get("keys").map(in_base64).unwrap_or_default();
-    backup.insert("keys_base64".to_owned(), keys);
-    Ok(Response::data(backup).with_top_level_data())
-}
-
-/// Converts all texts of a JSON value from hexadecimal to base64.
-fn in_base64(value: &Value) -> Value {
-    match value {
-        Value::String(text) => STANDARD.encode(hex::decode(text).unwrap_or_default()).into(),
-        Value::Array(items) => items.iter().map(in_base64).collect(),
-        Value::Object(members) => {
-            let members = members.iter().map(|(name, value)| (name.clone(), in_base64(value)));
-            Value::Object(members.collect())
-        }
-        other => other.clone(),
+    let backup: Backup = serde_json::from_slice(&stored).map_err(Error::internal)?;
+    let mut keys_base64 = backup.keys.clone();
+    for key in keys_base64.values_mut().flatten() {
+        *key = STANDARD.encode(hex::decode(&key).unwrap_or_default());
     }
+    Ok(Reply::new(&BackupDetails { backup, keys_base64 })?.with_top_level_data())
 }
 
-fn delete(call: &Call<'_>) -> Result<Response> {
-    call.view.delete(storage_key(target(call.path)))?;
-    Ok(Response::none())
+async fn delete(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    cx.view.delete(storage_key(target(cx.path)))?;
+    Ok(Reply::none())
 }

@@ -1,73 +1,156 @@
 //! Responses of the endpoints for new unseal keys and recovery keys.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
-use logical::Response;
+use sdk::JsonSchema;
 use seal::{Rekey, RekeyStatus};
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use crate::attempts::Api;
+use crate::{attempts::Api, seals::Shares};
+
+/// The result of a request that begins a rekey or enters a present key.
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+pub(super) enum Progress {
+    /// More keys are needed.
+    Running(Status),
+    /// The new keys exist.
+    Complete(IssuedKeys),
+}
+
+/// The state of a rekey. The endpoints of `rekey` also return the fields that do not apply.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Status {
+    /// Whether a rekey is in progress.
+    started: bool,
+    /// Number of new keys that will be needed.
+    t: usize,
+    /// Number of new keys.
+    n: usize,
+    /// Number of present keys that are needed.
+    required: usize,
+    #[serde(flatten)]
+    running: Option<Running>,
+    #[serde(flatten)]
+    pgp: Option<Pgp>,
+    /// ID of the verification of the new keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verification_nonce: Option<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Running {
+    /// ID of the operation.
+    nonce: String,
+    /// Number of present keys that were entered.
+    progress: usize,
+    /// Whether the new keys take effect only after their holders have entered them.
+    verification_required: bool,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Pgp {
+    /// Fingerprints of the PGP keys that encrypt the new keys.
+    #[serde(rename = "pgp_fingerprints")]
+    fingerprints: Option<Vec<String>>,
+    /// Whether the server keeps a copy of the encrypted keys.
+    backup: bool,
+}
+
+/// New unseal keys or recovery keys.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct IssuedKeys {
+    /// ID of the operation.
+    nonce: String,
+    /// Always true.
+    complete: bool,
+    #[serde(flatten)]
+    shares: Shares,
+    #[serde(flatten)]
+    pgp: Pgp,
+    /// Whether the new keys take effect only after their holders have entered them.
+    verification_required: bool,
+    /// ID of the verification of the new keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verification_nonce: Option<String>,
+}
+
+/// The result of a request that enters a new key.
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+pub(super) enum VerificationProgress {
+    /// More keys are needed.
+    Running(Verification),
+    /// The new keys are in effect.
+    Complete {
+        /// ID of the verification.
+        nonce: String,
+        /// Always true.
+        complete: bool,
+    },
+}
+
+/// The state of the verification of new keys.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Verification {
+    /// ID of the verification.
+    nonce: String,
+    /// Whether the new keys wait for their verification.
+    started: bool,
+    /// Number of new keys that are needed.
+    t: usize,
+    /// Number of new keys.
+    n: usize,
+    /// Number of new keys that were entered.
+    progress: usize,
+}
 
 /// Describes a rekey in progress, or that there is none. `required` is the number of present keys
 /// that are needed.
-pub(super) fn status(api: Api, rekey: Option<&Rekey>, required: usize) -> Response {
+pub(super) fn status(api: Api, rekey: Option<&Rekey>, required: usize) -> Status {
     let is_running = rekey.is_some();
     let status = rekey.map(Rekey::status).unwrap_or_default();
-    let always = json!({
-        "started": is_running,
-        "t": status.threshold,
-        "n": status.shares,
-        "required": required,
-    });
-    let progress = json!({
-        "nonce": status.nonce,
-        "progress": status.progress,
-        "verification_required": status.requires_verification,
-    });
-    let pgp = json!({ "pgp_fingerprints": fingerprints(&status), "backup": status.backup });
     let has_nonce = (api == Api::Token && is_running) || !status.verification_nonce.is_empty();
-    api.respond([
-        (true, always),
-        (api.has_old_format() || is_running, progress),
-        (api.has_old_format() || !status.fingerprints.is_empty(), pgp),
-        (has_nonce, json!({ "verification_nonce": status.verification_nonce })),
-    ])
+    Status {
+        started: is_running,
+        t: status.threshold,
+        n: status.shares,
+        required,
+        pgp: (api.has_old_format() || !status.fingerprints.is_empty()).then(|| pgp(&status)),
+        running: (api.has_old_format() || is_running).then_some(Running {
+            nonce: status.nonce,
+            progress: status.progress,
+            verification_required: status.requires_verification,
+        }),
+        verification_nonce: has_nonce.then_some(status.verification_nonce),
+    }
 }
 
 /// Returns the response that contains new unseal keys or recovery keys.
-pub(super) fn new_keys(api: Api, status: &RekeyStatus, shares: &[Secret<Vec<u8>>]) -> Response {
-    let in_hex = shares.iter().map(|share| hex::encode(share.expose()));
-    let in_base64 = shares.iter().map(|share| STANDARD.encode(share.expose()));
-    let always = json!({
-        "nonce": status.nonce,
-        "complete": true,
-        "keys": in_hex.collect::<Vec<_>>(),
-        "keys_base64": in_base64.collect::<Vec<_>>(),
-        "pgp_fingerprints": fingerprints(status),
-        "backup": status.backup,
-        "verification_required": status.requires_verification,
-    });
+pub(super) fn new_keys(api: Api, status: &RekeyStatus, shares: &[Secret<Vec<u8>>]) -> IssuedKeys {
     let has_nonce = api == Api::Token || !status.verification_nonce.is_empty();
-    let nonce = json!({ "verification_nonce": status.verification_nonce });
-    api.respond([(true, always), (has_nonce, nonce)])
+    IssuedKeys {
+        nonce: status.nonce.clone(),
+        complete: true,
+        shares: Shares::encode(shares),
+        pgp: pgp(status),
+        verification_required: status.requires_verification,
+        verification_nonce: has_nonce.then(|| status.verification_nonce.clone()),
+    }
 }
 
 /// Describes the verification of a rekey's new keys.
-pub(super) fn verification(api: Api, rekey: &Rekey) -> Response {
+pub(super) fn verification(rekey: &Rekey) -> Verification {
     let status = rekey.status();
-    let data = json!({
-        "nonce": status.verification_nonce,
-        "started": !status.verification_nonce.is_empty(),
-        "t": status.threshold,
-        "n": status.shares,
-        "progress": status.verification_progress,
-    });
-    api.respond([(true, data)])
+    Verification {
+        started: !status.verification_nonce.is_empty(),
+        nonce: status.verification_nonce,
+        t: status.threshold,
+        n: status.shares,
+        progress: status.verification_progress,
+    }
 }
 
-fn fingerprints(status: &RekeyStatus) -> Value {
-    match status.fingerprints.as_slice() {
-        [] => Value::Null,
-        fingerprints => json!(fingerprints),
-    }
+fn pgp(status: &RekeyStatus) -> Pgp {
+    let fingerprints = (!status.fingerprints.is_empty()).then(|| status.fingerprints.clone());
+    Pgp { fingerprints, backup: status.backup }
 }

@@ -8,8 +8,8 @@ use audit::{Broker, DeclaredDevice, DeviceRestrictions};
 use barrier::Barrier;
 use jiff::Timestamp;
 use logical::{
-    Backend, Call, Caller, Clock, Code, Data, Error, LeaseTerms, Namespace, Operation, Outcome,
-    PathAuth, Peer, Raw, Request, Response, Result, View, Wrap, WrapFormat,
+    Backend, Call, Caller, Clock, Code, Data, Error, LeaseTerms, Memo, Namespace, Operation,
+    Outcome, PathAuth, Peer, Raw, Request, Response, Result, View, Wrap, WrapFormat,
 };
 use mount::{
     BackendCatalog, BackendType, MountClass, MountTable, Scope, SystemTtls, TransactionView,
@@ -20,7 +20,7 @@ use policy::{AccessRequest, Capability, Grant};
 use seal::{InitParams, Protection, SplitRequest, store_seal_key};
 use serde_json::{Value, json};
 use sys::{
-    Control, HaNode, MetricsFormat, NodeConnection, SealAccess, Services, StorageCluster, Sys,
+    Control, HaNode, MetricsFormat, NodeConnection, SealAccess, Services, StorageCluster,
     SysSettings,
 };
 
@@ -91,7 +91,7 @@ impl Server {
         audit.load(&view, declared).await.unwrap();
         let control = Arc::new(TestNode { seal: SealAccess { protection, storage } });
         let services = Services::new(&mounts, &access, audit, barrier.clone(), control);
-        let sys = Arc::new(Sys::new(services, SysSettings { raw: true }));
+        let sys = sys::backend(services, SysSettings { raw: true });
         let catalog = Arc::new(catalog(sys, access.token_backend()));
         mounts.load(&view, catalog).await.unwrap();
         let root = access.tokens.create_root(&view, Timestamp::now()).await.unwrap();
@@ -99,6 +99,11 @@ impl Server {
         let names = [("$ROOT".to_owned(), root.token.expose().clone())].into();
         let unseal_keys = unseal_keys.iter().map(|key| hex::encode(key.expose())).collect();
         Self { barrier, mounts, access, names, unseal_keys }
+    }
+
+    /// Returns the backend of `sys/`.
+    pub(crate) fn sys(&self) -> Arc<dyn Backend> {
+        Arc::clone(&self.mounts.at("sys").unwrap().backend)
     }
 
     /// Sends a request to the test server. Returns the HTTP status and the JSON body.
@@ -138,15 +143,18 @@ impl Server {
         self.execute(sent).await.unwrap().wrap_info.unwrap().token.expose().clone()
     }
 
-    /// Handles a request and commits its transaction.
+    /// Handles a request and discards its transaction, as after a conflict. Then handles it again
+    /// and commits. So a test fails if a handler has an effect outside its transaction.
     async fn execute(&self, sent: TestRequest) -> Result<Response> {
+        let memo = Memo::default();
+        self.handle(&TransactionView(&self.barrier.begin()), &sent, &memo).await?;
         let transaction = self.barrier.begin();
-        let response = self.handle(&TransactionView(&transaction), sent).await?;
+        let response = self.handle(&TransactionView(&transaction), &sent, &memo).await?;
         transaction.commit().await.map_err(mount::translate)?;
         Ok(response)
     }
 
-    async fn handle(&self, view: &dyn View, sent: TestRequest) -> Result<Response> {
+    async fn handle(&self, view: &dyn View, sent: &TestRequest, memo: &Memo) -> Result<Response> {
         let now = Timestamp::now();
         let caller = match &sent.token {
             Some(token) => {
@@ -162,15 +170,15 @@ impl Server {
         };
         let (mount, path) =
             self.mounts.resolve(&sent.path).ok_or_else(|| Error::invalid("no mount"))?;
-        let auth = mount.backend.endpoint(path, sent.operation).auth;
-        let grant = self.authorize(view, caller.as_ref(), auth, &sent).await?;
+        let endpoint = mount.backend.endpoint(path, sent.operation);
+        let grant = self.authorize(view, caller.as_ref(), endpoint.auth, sent).await?;
         let request = Request {
             id: crypto::random::uuid(),
             operation: sent.operation,
             path: sent.path.clone(),
             namespace: Namespace::root(),
             token: sent.token.clone().map(crypto::Secret::new),
-            data: sent.data,
+            data: sent.data.clone(),
             headers: Vec::new(),
             wrap: None,
             peer: Peer::default(),
@@ -183,9 +191,9 @@ impl Server {
             path,
             mount: &mount.info,
             caller: caller.as_ref(),
-            view,
+            view: &mount.view_for(view, endpoint.writes),
             grant: &grant,
-            memo: &logical::Memo::default(),
+            memo,
             now,
         };
         mount.backend.handle(call).await
@@ -269,7 +277,7 @@ fn status(code: Code) -> u16 {
     }
 }
 
-fn catalog(sys: Arc<Sys>, tokens: Arc<dyn Backend>) -> BackendCatalog {
+fn catalog(sys: Arc<dyn Backend>, tokens: Arc<dyn Backend>) -> BackendCatalog {
     let simple = |name, class| {
         BackendType::new(name, class, VERSION, Box::new(|_| Ok(Arc::new(UnsupportedBackend))))
     };

@@ -1,0 +1,100 @@
+//! `sys/storage/raft/autopilot/state`: health of the members of a clustered storage.
+
+use std::collections::BTreeMap;
+
+use logical::duration;
+use plugin_api::{Candidate, Member};
+use sdk::{Context, JsonSchema, Nothing, Reply, Result};
+use serde::Serialize;
+
+use crate::{MemberState, Services, failure_tolerance, values::Time};
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct State {
+    /// Number of voters that can fail before the cluster loses its majority.
+    failure_tolerance: usize,
+    /// Whether all members are healthy.
+    healthy: bool,
+    /// Node ID of the leader.
+    leader: String,
+    /// Health of each member, by node ID.
+    servers: BTreeMap<String, Server>,
+    /// Node IDs of the voters, beginning with the leader.
+    voters: Vec<String>,
+    /// Node IDs of the members that never vote.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    non_voters: Vec<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Server {
+    /// Cluster address of the member.
+    address: String,
+    /// Whether the leader is in contact with the member, and the member has nearly all data.
+    healthy: bool,
+    /// Node ID of the member.
+    id: String,
+    /// Time since the last contact with the leader, such as "1.5s".
+    last_contact: String,
+    /// Index of the last write that the member has.
+    last_index: u64,
+    /// Term of the leader.
+    last_term: u64,
+    /// The same as "id".
+    name: String,
+    /// "alive" or "failed".
+    node_status: &'static str,
+    /// "voter", or "non-voter" for a member that never votes.
+    node_type: &'static str,
+    /// Time when the member last became healthy or unhealthy.
+    stable_since: Time,
+    /// "leader", "voter" or "non-voter".
+    status: &'static str,
+    /// Server version that the member runs. Empty if it is unknown.
+    version: String,
+}
+
+pub(super) async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<State>> {
+    let cluster = sys.control.storage_cluster()?;
+    let mut members = cluster.members().await?;
+    members.sort_by_key(|state| !state.member.leader);
+    let term = cluster.progress().term;
+    let servers = members.iter().map(|state| (state.member.node.id.clone(), show(state, term)));
+    let ids = |is_listed: fn(&Member) -> bool| -> Vec<String> {
+        let listed = members.iter().filter(|state| is_listed(&state.member));
+        listed.map(|state| state.member.node.id.clone()).collect()
+    };
+    let state = State {
+        failure_tolerance: failure_tolerance(&members),
+        healthy: members.iter().all(|state| state.healthy),
+        leader: ids(|member| member.leader).into_iter().next().unwrap_or_default(),
+        servers: servers.collect(),
+        voters: ids(|member| member.voter),
+        non_voters: ids(|member| member.candidate == Candidate::NonVoter),
+    };
+    Ok(Reply::new(&state)?.audited(&["stable_since"], &[]))
+}
+
+fn show(MemberState { member, healthy, since, version }: &MemberState, term: u64) -> Server {
+    Server {
+        address: member.node.address.clone(),
+        healthy: *healthy,
+        id: member.node.id.clone(),
+        last_contact: duration::text(member.last_contact.unwrap_or_default()),
+        last_index: member.last_index.unwrap_or_default(),
+        last_term: term,
+        name: member.node.id.clone(),
+        node_status: if *healthy { "alive" } else { "failed" },
+        node_type: match member.candidate {
+            Candidate::Voter => "voter",
+            Candidate::NonVoter => "non-voter",
+        },
+        stable_since: Time(*since),
+        status: match (member.leader, member.voter) {
+            (true, _) => "leader",
+            (false, true) => "voter",
+            (false, false) => "non-voter",
+        },
+        version: version.clone(),
+    }
+}
