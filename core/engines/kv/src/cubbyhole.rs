@@ -5,12 +5,10 @@
 
 use std::sync::Arc;
 
-use logical::{
-    Backend, Call, Caller, Data, Error, Operation, Path, PrefixView, Response, Result, Table, View,
-    WriteTarget,
-};
+use logical::{Caller, PrefixView};
+use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, View, WriteTarget};
 
-use crate::{entry, path};
+use crate::path::{self, AtPath, WholeSecret};
 
 /// Path at which the cubbyhole of a wrapping token holds the wrapped response.
 const WRAPPED_RESPONSE: &str = "response";
@@ -23,16 +21,26 @@ const DEPRECATION_WARNING: &str = "Reading from 'cubbyhole/response' is deprecat
     sys/wrapping/unwrap to unwrap responses, as it provides additional security checks and other \
     benefits.";
 
+struct Cubbyhole;
+
+impl Engine for Cubbyhole {
+    const HELP: &'static str = "Gives each token a private storage. No other token can read it, \
+        not even a root token. The data is deleted when the token expires or is revoked.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        routes
+            .at(":path*", "Stores data that only the token that wrote it can read.")
+            .read(read)
+            .write(write)
+            .delete(delete)
+            .list(list)
+            .exists(exists);
+    }
+}
+
 /// Creates the engine of the mount `cubbyhole/`.
 pub fn open() -> Arc<dyn Backend> {
-    let path = Path::new(":path*")
-        .help("Stores data that only the token that wrote it can read.")
-        .on(Operation::Read, |(), call, _| Box::pin(read(call)))
-        .on(Operation::Update, |(), call, _| Box::pin(write(call)))
-        .on(Operation::Delete, |(), call, _| Box::pin(delete(call)))
-        .on(Operation::List, |(), call, _| Box::pin(list(call)))
-        .exists(|(), target, _| Box::pin(exists(target)));
-    Arc::new(Table::new(vec![path]))
+    sdk::backend(Cubbyhole)
 }
 
 /// Returns the part of the store that belongs to the caller's token.
@@ -45,50 +53,49 @@ fn token_view<'a>(caller: Option<&Caller>, view: &'a dyn View) -> Result<PrefixV
     Ok(PrefixView::new(view, format!("{}/", caller.cubbyhole_id)))
 }
 
-async fn exists(target: WriteTarget<'_>) -> Result<bool> {
+async fn exists(_: &Cubbyhole, target: WriteTarget<'_>, input: AtPath) -> Result<bool> {
     let view = token_view(target.caller, target.view)?;
-    let Some(path) = path::secret(target.path)? else { return Ok(false) };
+    let Some(path) = path::secret(&input.path)? else { return Ok(false) };
     Ok(view.get(path).await?.is_some())
 }
 
-async fn read(call: Call<'_>) -> Result<Response> {
-    let view = token_view(call.caller, call.view)?;
-    let Some(path) = path::secret(call.path)? else { return Ok(Response::none()) };
-    let Some(value) = view.get(path).await? else { return Ok(Response::none()) };
-    let response = entry::decode::<Data>(path, &value).map(Response::data)?;
-    Ok(match path == WRAPPED_RESPONSE && is_wrapping(call) {
-        true => response.with_warning(DEPRECATION_WARNING),
-        false => response,
+async fn read(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Data>> {
+    let view = token_view(cx.caller, cx.view)?;
+    let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
+    let Some(value) = view.get(path).await? else { return Ok(Reply::none()) };
+    let reply = Reply::data(sdk::decode(path, &value)?);
+    Ok(match path == WRAPPED_RESPONSE && is_wrapping(cx.caller) {
+        true => reply.with_warning(DEPRECATION_WARNING),
+        false => reply,
     })
 }
 
 /// Reports whether the caller's token is a wrapping token.
-fn is_wrapping(call: Call<'_>) -> bool {
-    let policies = call.caller.map(|caller| caller.policies.as_slice());
-    policies.is_some_and(|policies| policies == [WRAPPING_POLICY])
+fn is_wrapping(caller: Option<&Caller>) -> bool {
+    caller.is_some_and(|caller| caller.policies == [WRAPPING_POLICY])
 }
 
-async fn write(call: Call<'_>) -> Result<Response> {
-    let view = token_view(call.caller, call.view)?;
-    let path = path::writable(call.path)?;
-    let data = &call.request.data;
+async fn write(_: &Cubbyhole, cx: Context<'_>, input: WholeSecret) -> Result<Reply> {
+    let view = token_view(cx.caller, cx.view)?;
+    let path = path::writable(&input.path)?;
+    let data = &cx.request.data;
     if data.is_empty() {
         return Err(Error::invalid("missing data fields"));
     }
-    view.put(path, entry::encode(path, data)?)?;
-    Ok(Response::none())
+    view.put(path, sdk::encode(path, data)?)?;
+    Ok(Reply::none())
 }
 
-async fn delete(call: Call<'_>) -> Result<Response> {
-    let view = token_view(call.caller, call.view)?;
-    if let Some(path) = path::secret(call.path)? {
+async fn delete(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply> {
+    let view = token_view(cx.caller, cx.view)?;
+    if let Some(path) = path::secret(&input.path)? {
         view.delete(path)?;
     }
-    Ok(Response::none())
+    Ok(Reply::none())
 }
 
-async fn list(call: Call<'_>) -> Result<Response> {
-    let view = token_view(call.caller, call.view)?;
-    let folder = path::folder(call.path)?;
-    Ok(Response::keys(view.list(&folder, "", 0).await?.keys))
+async fn list(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Keys>> {
+    let view = token_view(cx.caller, cx.view)?;
+    let folder = path::folder(&input.path)?;
+    Ok(Reply::keys(view.list(&folder, "", 0).await?.keys))
 }

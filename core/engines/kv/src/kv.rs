@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use logical::{Backend, Error, Result};
+use sdk::{Backend, Error, Result};
 
 pub mod v1;
 pub mod v2;
@@ -15,7 +15,7 @@ pub mod v2;
 pub fn open(options: &BTreeMap<String, String>) -> Result<Arc<dyn Backend>> {
     match options.get("version").map_or("", String::as_str) {
         "" | "1" => Ok(v1::open()),
-        "2" => Ok(Arc::new(v2::Kv2::new())),
+        "2" => Ok(sdk::backend(v2::Kv2::default())),
         _ => Err(Error::invalid("nil backend of type \"kv\" returned from factory")),
     }
 }

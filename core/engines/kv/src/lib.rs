@@ -1,16 +1,12 @@
 //! Secrets engines: KV version 1 and 2, and the cubbyhole.
 //!
-//! An engine implements [`logical::Backend`]. It handles requests within its own part of the store,
-//! and does not know mounts, tokens or the storage. The constructors are [`kv::open`] and
+//! An engine implements [`sdk::Engine`]. It handles requests within its own part of the store, and
+//! does not know mounts, tokens or the storage. The constructors are [`kv::open`] and
 //! [`cubbyhole::open`]; `core/node` lists the engines that clients can mount. Start reading at
 //! [`kv::v1`], the simplest engine.
 
 pub mod cubbyhole;
-mod entry;
-pub mod error;
 pub mod kv;
 pub mod path;
 mod scan;
 mod time;
-
-pub use crate::error::Error;

@@ -1,10 +1,26 @@
 //! Validation of paths of secrets and folders, which become storage keys.
 
-use logical::{Error, Result};
 use plugin_api::key::{KEY_BYTES_MAX, check_key};
+use sdk::{Error, JsonSchema, Result};
+use serde::Deserialize;
 
 /// Maximum length of a secret's path, in bytes. The rest of a storage key is for prefixes.
 pub const PATH_BYTES_MAX: usize = KEY_BYTES_MAX - 256;
+
+/// The input of a handler without parameters.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct AtPath {
+    /// Path of the secret, or of the folder for a list.
+    pub(crate) path: String,
+}
+
+/// The input of a write whose parameters are the secret. The handler reads them from the request.
+#[derive(Deserialize, JsonSchema)]
+#[schemars(extend("additionalProperties" = true))]
+pub(crate) struct WholeSecret {
+    /// Path of the secret.
+    pub(crate) path: String,
+}
 
 /// Validates the path to which a secret is written.
 pub(crate) fn writable(path: &str) -> Result<&str> {

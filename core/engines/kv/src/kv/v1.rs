@@ -3,13 +3,14 @@
 use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
-use logical::{
-    Backend, Call, Data, Error, FieldType, LeaseTerms, Operation, Path, Response, Result, Table,
-    WriteTarget,
-};
+use logical::FieldType;
+use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, WriteTarget};
 use serde::{Deserialize, Serialize};
 
-use crate::{entry, path, scan};
+use crate::{
+    path::{self, AtPath, WholeSecret},
+    scan,
+};
 
 /// Prefix of the storage keys of KV version 1 secrets.
 pub(super) const PREFIX: &str = "kv1/";
@@ -24,17 +25,27 @@ pub(super) struct StoredSecret<D> {
     pub(super) data: D,
 }
 
+struct Kv1;
+
+impl Engine for Kv1 {
+    const HELP: &'static str = "Stores secrets as JSON objects, without versions. A field ttl in a \
+        secret tells clients how often to read it again; the secret does not expire.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        routes
+            .at(":path*", "Stores secrets. A write replaces the whole secret.")
+            .read(read)
+            .write(write)
+            .delete(delete)
+            .list(list)
+            .scan(scan)
+            .exists(exists);
+    }
+}
+
 /// Creates the engine of a KV version 1 mount.
 pub fn open() -> Arc<dyn Backend> {
-    let path = Path::new(":path*")
-        .help("Stores secrets. A write replaces the whole secret.")
-        .on(Operation::Read, |(), call, _| Box::pin(read(call)))
-        .on(Operation::Update, |(), call, _| Box::pin(write(call)))
-        .on(Operation::Delete, |(), call, _| Box::pin(delete(call)))
-        .on(Operation::List, |(), call, _| Box::pin(list(call)))
-        .on(Operation::Scan, |(), call, _| Box::pin(scan(call)))
-        .exists(|(), target, _| Box::pin(exists(target)));
-    Arc::new(Table::new(vec![path]))
+    sdk::backend(Kv1)
 }
 
 /// Returns the storage key of a KV version 1 secret.
@@ -42,19 +53,18 @@ pub(super) fn key(path: &str) -> String {
     format!("{PREFIX}{path}")
 }
 
-async fn exists(target: WriteTarget<'_>) -> Result<bool> {
-    let Some(path) = path::secret(target.path)? else { return Ok(false) };
+async fn exists(_: &Kv1, target: WriteTarget<'_>, input: AtPath) -> Result<bool> {
+    let Some(path) = path::secret(&input.path)? else { return Ok(false) };
     Ok(target.view.get(&key(path)).await?.is_some())
 }
 
-async fn read(call: Call<'_>) -> Result<Response> {
-    let Some(path) = path::secret(call.path)? else { return Ok(Response::none()) };
+async fn read(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply<Data>> {
+    let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
     let key = key(path);
-    let Some(value) = call.view.get(&key).await? else { return Ok(Response::none()) };
-    let data = entry::decode::<StoredSecret<Data>>(&key, &value)?.data;
-    let ttl = lease_ttl(&data).unwrap_or(call.mount.default_ttl);
-    let lease = Some(LeaseTerms { ttl, ..LeaseTerms::default() });
-    Ok(Response { lease, ..Response::data(data) })
+    let Some(value) = cx.view.get(&key).await? else { return Ok(Reply::none()) };
+    let data = sdk::decode::<StoredSecret<Data>>(&key, &value)?.data;
+    let ttl = lease_ttl(&data).unwrap_or(cx.mount.default_ttl);
+    Ok(Reply::data(data).with_ttl(ttl))
 }
 
 /// Returns the lease time that the secret itself contains, in its field `ttl` or `lease`.
@@ -64,30 +74,30 @@ fn lease_ttl(data: &Data) -> Option<Duration> {
     seconds.as_u64().filter(|&seconds| seconds > 0).map(Duration::from_secs)
 }
 
-async fn write(call: Call<'_>) -> Result<Response> {
-    let path = path::writable(call.path)?;
-    let data = &call.request.data;
+async fn write(_: &Kv1, cx: Context<'_>, input: WholeSecret) -> Result<Reply> {
+    let path = path::writable(&input.path)?;
+    let data = &cx.request.data;
     if data.is_empty() {
         return Err(Error::invalid("missing data fields"));
     }
     let key = key(path);
-    call.view.put(&key, entry::encode(&key, &StoredSecret { written: call.now, data })?)?;
-    Ok(Response::none())
+    cx.view.put(&key, sdk::encode(&key, &StoredSecret { written: cx.now, data })?)?;
+    Ok(Reply::none())
 }
 
-async fn delete(call: Call<'_>) -> Result<Response> {
-    if let Some(path) = path::secret(call.path)? {
-        call.view.delete(&key(path))?;
+async fn delete(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply> {
+    if let Some(path) = path::secret(&input.path)? {
+        cx.view.delete(&key(path))?;
     }
-    Ok(Response::none())
+    Ok(Reply::none())
 }
 
-async fn list(call: Call<'_>) -> Result<Response> {
-    let folder = path::folder(call.path)?;
-    Ok(Response::keys(call.view.list(&key(&folder), "", 0).await?.keys))
+async fn list(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply<Keys>> {
+    let folder = path::folder(&input.path)?;
+    Ok(Reply::keys(cx.view.list(&key(&folder), "", 0).await?.keys))
 }
 
-async fn scan(call: Call<'_>) -> Result<Response> {
-    let folder = path::folder(call.path)?;
-    scan::keys(call.view, &key(&folder), "", 0).await.map(Response::keys)
+async fn scan(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply<Keys>> {
+    let folder = path::folder(&input.path)?;
+    scan::keys(cx.view, &key(&folder), "", 0).await.map(Reply::keys)
 }

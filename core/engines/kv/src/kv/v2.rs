@@ -3,11 +3,8 @@
 //! `data/` holds the secrets and `metadata/` their metadata. `delete/`, `undelete/` and `destroy/`
 //! change versions. `subkeys/` returns the keys inside a secret without the values.
 
-use async_trait::async_trait;
-use logical::{
-    Backend, BackgroundCall, Call, EndpointInfo, Error, Operation, Outcome, Path, Response, Result,
-    Table, WriteTarget,
-};
+use logical::{Call, Operation};
+use sdk::{BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Writes};
 
 mod background;
 mod cas;
@@ -18,6 +15,7 @@ mod delete;
 mod listing;
 mod merge;
 mod metadata;
+mod output;
 mod record;
 mod store;
 mod subkeys;
@@ -28,62 +26,44 @@ pub use crate::kv::v2::custom::{
 use crate::kv::v2::store::Store;
 
 /// Engine of a KV version 2 mount.
+#[derive(Default)]
 pub(super) struct Kv2 {
-    table: Table<Store>,
     store: Store,
 }
 
-impl Kv2 {
-    /// Creates the KV version 2 engine.
-    pub(super) fn new() -> Self {
-        let paths = vec![
-            config::path(),
-            data::path(),
-            delete::path_delete(),
-            delete::path_undelete(),
-            delete::path_destroy(),
-            metadata::path(),
-            listing::path_detailed(),
-            subkeys::path(),
-            path_unknown(),
-        ];
-        Self { table: Table::new(paths), store: Store::default() }
-    }
-}
+impl Engine for Kv2 {
+    const HELP: &'static str = "Stores secrets as JSON objects, and keeps their earlier versions. \
+        A deleted version can be restored until it is destroyed. With check-and-set, a write \
+        succeeds only if nobody has changed the secret in the meantime.";
 
-#[async_trait]
-impl Backend for Kv2 {
-    fn endpoint(&self, path: &str, _: Operation) -> EndpointInfo {
-        self.table.endpoint(path)
-    }
-
-    fn current_path(&self, path: &str) -> Option<String> {
-        // Both endpoints list the same names.
-        path.strip_prefix("detailed-metadata/").map(|rest| format!("metadata/{rest}"))
-    }
-
-    async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
-        self.table.exists(&self.store, target).await.map_err(strip_validation_prefix)
-    }
-
-    async fn handle(&self, call: Call<'_>) -> Result<Response> {
-        if !call.operation.lists() && is_root(call.path) {
-            let text = "Non-listing operations on the root of a K/V v2 mount are not supported.";
-            return Ok(Response::warning(text).with_outcome(Outcome::NotFound));
+    fn routes(routes: &mut Routes<Self>) {
+        data::routes(routes);
+        config::routes(routes);
+        delete::routes(routes);
+        metadata::routes(routes);
+        listing::routes(routes);
+        subkeys::routes(routes);
+        let unknown = routes.at(":path*", "Unknown path. Secrets are below data/ and metadata/.");
+        unknown.free_form().hidden();
+        for (operation, _) in COMMANDS {
+            unknown.on(operation, unknown_path).writes(Writes::Nothing);
         }
-        self.table.handle(&self.store, call).await
-    }
-
-    async fn resume(&self, work: &[u8], call: BackgroundCall<'_>) -> Result<()> {
-        background::resume(&self.store, call.view, work).await
-    }
-
-    fn has_internal_intents(&self) -> bool {
-        true
+        routes.internal_task(background::resume);
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         background::upgrade(&self.store, call.view).await
+    }
+
+    fn current_path(path: &str) -> Option<String> {
+        // Both endpoints list the same names.
+        path.strip_prefix("detailed-metadata/").map(|rest| format!("metadata/{rest}"))
+    }
+
+    fn intercept(call: &Call<'_>) -> Option<Result<Reply>> {
+        let text = "Non-listing operations on the root of a K/V v2 mount are not supported.";
+        (!call.operation.lists() && is_root(call.path))
+            .then(|| Ok(Reply::warning(text).with_outcome(Outcome::NotFound)))
     }
 }
 
@@ -95,33 +75,24 @@ fn is_root(path: &str) -> bool {
     )
 }
 
-/// Removes the prefix `Field validation failed: ` from an error, because clients do not expect it
-/// from an existence check.
-fn strip_validation_prefix(mut error: Error) -> Error {
-    if let Some(text) = error.public.strip_prefix("Field validation failed: ") {
-        error.public = text.to_owned().into();
-    }
-    error
-}
+/// The subcommand of `kv` for each operation.
+const COMMANDS: [(Operation, &str); 6] = [
+    (Operation::Read, "get"),
+    (Operation::Update, "put"),
+    (Operation::Patch, "patch"),
+    (Operation::Delete, "delete"),
+    (Operation::List, "list"),
+    (Operation::Scan, "scan"),
+];
 
 /// Handles all unknown paths of a KV version 2 mount. Usually the client treats the mount as
 /// version 1.
-fn path_unknown() -> Path<Store> {
-    Path::new(":path*")
-        .help("Unknown path. Secrets are below data/ and metadata/.")
-        .free_form()
-        .on(Operation::Read, |_, _, _| Box::pin(unknown_path("get")))
-        .on(Operation::Update, |_, _, _| Box::pin(unknown_path("put")))
-        .on(Operation::Patch, |_, _, _| Box::pin(unknown_path("patch")))
-        .on(Operation::Delete, |_, _, _| Box::pin(unknown_path("delete")))
-        .on(Operation::List, |_, _, _| Box::pin(unknown_path("list")))
-        .on(Operation::Scan, |_, _, _| Box::pin(unknown_path("scan")))
-}
-
-async fn unknown_path(verb: &str) -> Result<Response> {
+async fn unknown_path(_: &Kv2, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    let command = COMMANDS.iter().find(|(operation, _)| *operation == cx.operation);
+    let verb = command.map_or("put", |(_, verb)| verb);
     let text = format!(
         "Invalid path for a versioned K/V secrets engine. See the API docs for the appropriate \
          API endpoints to use. If using the OpenBao CLI, use 'bao kv {verb}' for this operation."
     );
-    Ok(Response::warning(text).with_outcome(Outcome::NotFound))
+    Ok(Reply::warning(text).with_outcome(Outcome::NotFound))
 }

@@ -1,18 +1,21 @@
 //! Tests of secrets engine behavior that the recorded calls do not cover.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use engine_kv::path::PATH_BYTES_MAX;
 use jiff::SignedDuration;
 use logical::{
     Operation,
     Operation::{Delete, List, Patch, Read, Scan, Update},
+    testing::Memory,
 };
 use serde_json::{Value, json};
 
-use crate::mount::Mount;
+use crate::{mount::Mount, watched::Watched};
 
 /// Makes a request, and checks the status and one part of the body of its response.
 async fn check(
-    mount: &Mount,
+    mount: &mut Mount,
     request: (Operation, &str, Value),
     status: u16,
     at: &str,
@@ -26,129 +29,131 @@ async fn check(
     assert_eq!(*got, want, "{operation:?} {path} at {at}");
 }
 
-async fn write(mount: &Mount, path: &str, data: Value) {
+async fn write(mount: &mut Mount, path: &str, data: Value) {
     let reply = mount.send(Update, path, data).await;
     assert!(reply.status < 300, "{path}: {reply:?}");
 }
 
 #[tokio::test]
 async fn older_versions_keep_their_data() {
-    let m = Mount::kv("2");
+    let mut m = Mount::kv("2");
     let big = json!({"n": serde_json::from_str::<Value>("12345678901234567890.10").unwrap()});
-    write(&m, "data/a", json!({"data": big})).await;
+    write(&mut m, "data/a", json!({"data": big})).await;
     for i in 2..=4 {
-        write(&m, "data/a", json!({"data": {"i": i}})).await;
+        write(&mut m, "data/a", json!({"data": {"i": i}})).await;
     }
-    check(&m, (Read, "data/a", json!({"version": 1})), 200, "/data/data", big).await;
-    check(&m, (Read, "data/a", json!({"version": 3})), 200, "/data/data/i", json!(3)).await;
-    check(&m, (Read, "data/a", json!({"version": 4})), 200, "/data/data/i", json!(4)).await;
-    check(&m, (Read, "data/a", json!({})), 200, "/data/data/i", json!(4)).await;
+    check(&mut m, (Read, "data/a", json!({"version": 1})), 200, "/data/data", big).await;
+    check(&mut m, (Read, "data/a", json!({"version": 3})), 200, "/data/data/i", json!(3)).await;
+    check(&mut m, (Read, "data/a", json!({"version": 4})), 200, "/data/data/i", json!(4)).await;
+    check(&mut m, (Read, "data/a", json!({})), 200, "/data/data/i", json!(4)).await;
     // The next write does not restore a destroyed current version.
-    check(&m, (Update, "destroy/a", json!({"versions": [4, 2]})), 204, "", Value::Null).await;
-    write(&m, "data/a", json!({"data": {"i": 5}})).await;
-    check(&m, (Read, "data/a", json!({"version": 4})), 404, "/data/data", Value::Null).await;
-    check(&m, (Read, "data/a", json!({"version": 2})), 404, "/data/data", Value::Null).await;
-    check(&m, (Read, "data/a", json!({"version": 3})), 200, "/data/data/i", json!(3)).await;
-    check(&m, (Delete, "metadata/a", json!({})), 204, "", Value::Null).await;
-    assert_eq!(m.memory.keys(), Vec::<String>::new());
+    check(&mut m, (Update, "destroy/a", json!({"versions": [4, 2]})), 204, "", Value::Null).await;
+    write(&mut m, "data/a", json!({"data": {"i": 5}})).await;
+    check(&mut m, (Read, "data/a", json!({"version": 4})), 404, "/data/data", Value::Null).await;
+    check(&mut m, (Read, "data/a", json!({"version": 2})), 404, "/data/data", Value::Null).await;
+    check(&mut m, (Read, "data/a", json!({"version": 3})), 200, "/data/data/i", json!(3)).await;
+    check(&mut m, (Delete, "metadata/a", json!({})), 204, "", Value::Null).await;
+    assert_eq!(m.kit.storage.keys(), Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn a_read_of_the_current_version_is_one_read_of_the_store() {
-    let m = Mount::kv("2");
-    write(&m, "data/a/b", json!({"data": {"i": 1}})).await;
-    write(&m, "data/a/b", json!({"data": {"i": 2}})).await;
-    m.memory.take_reads();
-    check(&m, (Read, "data/a/b", json!({})), 200, "/data/data/i", json!(2)).await;
-    assert_eq!(m.memory.take_reads(), 1);
+    let mut m = Mount::kv("2");
+    write(&mut m, "data/a/b", json!({"data": {"i": 1}})).await;
+    write(&mut m, "data/a/b", json!({"data": {"i": 2}})).await;
+    let watched = Watched::install(&mut m, usize::MAX, Memory::default());
+    check(&mut m, (Read, "data/a/b", json!({})), 200, "/data/data/i", json!(2)).await;
+    assert_eq!((watched.reads.load(Relaxed), watched.was_encoded.load(Relaxed)), (1, true));
 }
 
 #[tokio::test]
 async fn versions_of_nested_paths_do_not_collide() {
-    let m = Mount::kv("2");
+    let mut m = Mount::kv("2");
     for path in ["a", "a/1", "a/1/2"] {
         for i in 1..=3 {
-            write(&m, &format!("data/{path}"), json!({"data": {"at": format!("{path}.{i}")}}))
+            write(&mut m, &format!("data/{path}"), json!({"data": {"at": format!("{path}.{i}")}}))
                 .await;
         }
     }
     for path in ["a", "a/1", "a/1/2"] {
         for i in 1..=3 {
             let read = (Read, &*format!("data/{path}"), json!({"version": i}));
-            check(&m, read, 200, "/data/data/at", json!(format!("{path}.{i}"))).await;
+            check(&mut m, read, 200, "/data/data/at", json!(format!("{path}.{i}"))).await;
         }
     }
 }
 
 #[tokio::test]
 async fn data_of_removed_versions_is_deleted() {
-    let m = Mount::kv("2");
-    write(&m, "config", json!({"max_versions": 2})).await;
+    let mut m = Mount::kv("2");
+    write(&mut m, "config", json!({"max_versions": 2})).await;
     for i in 1..=5 {
-        write(&m, "data/a", json!({"data": {"i": i}})).await;
+        write(&mut m, "data/a", json!({"data": {"i": i}})).await;
     }
-    assert_eq!(m.memory.keys(), ["config", "keys/a", "versions/a/4"]);
-    check(&m, (Read, "metadata/a", json!({})), 200, "/data/oldest_version", json!(4)).await;
+    assert_eq!(m.kit.storage.keys(), ["config", "keys/a", "versions/a/4"]);
+    check(&mut m, (Read, "metadata/a", json!({})), 200, "/data/oldest_version", json!(4)).await;
     // A negative number keeps all versions.
-    write(&m, "config", json!({"max_versions": -1})).await;
+    write(&mut m, "config", json!({"max_versions": -1})).await;
     for i in 6..=30 {
-        write(&m, "data/a", json!({"data": {"i": i}})).await;
+        write(&mut m, "data/a", json!({"data": {"i": i}})).await;
     }
-    check(&m, (Read, "data/a", json!({"version": 4})), 200, "/data/data/i", json!(4)).await;
+    check(&mut m, (Read, "data/a", json!({"version": 4})), 200, "/data/data/i", json!(4)).await;
 }
 
 #[tokio::test]
 async fn earlier_deletion_time_applies() {
     let mut m = Mount::kv("2");
-    write(&m, "config", json!({"delete_version_after": "10s"})).await;
-    write(&m, "metadata/soon", json!({"delete_version_after": "5s"})).await;
-    write(&m, "metadata/late", json!({"delete_version_after": "1h"})).await;
+    write(&mut m, "config", json!({"delete_version_after": "10s"})).await;
+    write(&mut m, "metadata/soon", json!({"delete_version_after": "5s"})).await;
+    write(&mut m, "metadata/late", json!({"delete_version_after": "1h"})).await;
     for path in ["data/soon", "data/late", "data/plain"] {
-        write(&m, path, json!({"data": {}})).await;
+        write(&mut m, path, json!({"data": {}})).await;
     }
-    write(&m, "config", json!({"delete_version_after": -1})).await;
+    write(&mut m, "config", json!({"delete_version_after": -1})).await;
     let off = json!("-1s");
-    check(&m, (Read, "config", json!({})), 200, "/data/delete_version_after", off).await;
-    write(&m, "metadata/never", json!({"delete_version_after": "1s"})).await;
-    write(&m, "data/never", json!({"data": {}})).await;
-    m.now += SignedDuration::from_secs(5);
-    check(&m, (Read, "data/soon", json!({})), 404, "/data/data", Value::Null).await;
-    check(&m, (Read, "data/late", json!({})), 200, "/data/data", json!({})).await;
-    check(&m, (Read, "data/never", json!({})), 200, "/data/data", json!({})).await;
-    m.now += SignedDuration::from_secs(5);
-    check(&m, (Read, "data/late", json!({})), 404, "/data/data", Value::Null).await;
-    check(&m, (Read, "data/plain", json!({})), 404, "/data/data", Value::Null).await;
+    check(&mut m, (Read, "config", json!({})), 200, "/data/delete_version_after", off).await;
+    write(&mut m, "metadata/never", json!({"delete_version_after": "1s"})).await;
+    write(&mut m, "data/never", json!({"data": {}})).await;
+    m.kit.now += SignedDuration::from_secs(5);
+    check(&mut m, (Read, "data/soon", json!({})), 404, "/data/data", Value::Null).await;
+    check(&mut m, (Read, "data/late", json!({})), 200, "/data/data", json!({})).await;
+    check(&mut m, (Read, "data/never", json!({})), 200, "/data/data", json!({})).await;
+    m.kit.now += SignedDuration::from_secs(5);
+    check(&mut m, (Read, "data/late", json!({})), 404, "/data/data", Value::Null).await;
+    check(&mut m, (Read, "data/plain", json!({})), 404, "/data/data", Value::Null).await;
     // Undeleting a version clears its deletion time.
-    write(&m, "undelete/plain", json!({"versions": 1})).await;
-    m.now += SignedDuration::from_hours(99);
-    check(&m, (Read, "data/plain", json!({})), 200, "/data/data", json!({})).await;
+    write(&mut m, "undelete/plain", json!({"versions": 1})).await;
+    m.kit.now += SignedDuration::from_hours(99);
+    check(&mut m, (Read, "data/plain", json!({})), 200, "/data/data", json!({})).await;
 }
 
 #[tokio::test]
 async fn metadata_of_a_secret_can_be_changed() {
-    let m = Mount::kv("2");
-    check(&m, (Update, "metadata/a", json!({})), 204, "", Value::Null).await;
-    check(&m, (Read, "metadata/a", json!({})), 404, "/errors", json!([])).await;
+    let mut m = Mount::kv("2");
+    check(&mut m, (Update, "metadata/a", json!({})), 204, "", Value::Null).await;
+    check(&mut m, (Read, "metadata/a", json!({})), 404, "/errors", json!([])).await;
     let pairs = json!({"custom_metadata": {"x": "1"}, "max_versions": 3});
-    write(&m, "metadata/a", pairs).await;
-    check(&m, (Patch, "metadata/a", json!({"custom_metadata": null})), 204, "", Value::Null).await;
-    check(&m, (Read, "metadata/a", json!({})), 200, "/data/custom_metadata", Value::Null).await;
-    check(&m, (Read, "metadata/a", json!({})), 200, "/data/max_versions", json!(3)).await;
+    write(&mut m, "metadata/a", pairs).await;
+    check(&mut m, (Patch, "metadata/a", json!({"custom_metadata": null})), 204, "", Value::Null)
+        .await;
+    check(&mut m, (Read, "metadata/a", json!({})), 200, "/data/custom_metadata", Value::Null).await;
+    check(&mut m, (Read, "metadata/a", json!({})), 200, "/data/max_versions", json!(3)).await;
     let negative = (Patch, "metadata/a", json!({"delete_version_after": -1}));
-    check(&m, negative, 400, "/data", Value::Null).await;
-    write(&m, "config", json!({"metadata_cas_required": true})).await;
-    check(&m, (Patch, "metadata/a", json!({"max_versions": 1})), 400, "/data", Value::Null).await;
+    check(&mut m, negative, 400, "/data", Value::Null).await;
+    write(&mut m, "config", json!({"metadata_cas_required": true})).await;
+    check(&mut m, (Patch, "metadata/a", json!({"max_versions": 1})), 400, "/data", Value::Null)
+        .await;
     let named = (Patch, "metadata/a", json!({"max_versions": 1, "metadata_cas": 2}));
-    check(&m, named, 204, "", Value::Null).await;
+    check(&mut m, named, 204, "", Value::Null).await;
     // The secret has settings, but no version that could be patched.
-    check(&m, (Patch, "data/a", json!({"data": {"k": 1}})), 404, "", Value::Null).await;
+    check(&mut m, (Patch, "data/a", json!({"data": {"k": 1}})), 404, "", Value::Null).await;
 }
 
 #[tokio::test]
 async fn invalid_secret_paths_are_rejected() {
     let longest = "x".repeat(PATH_BYTES_MAX);
     let longer = "x".repeat(PATH_BYTES_MAX + 1);
-    for (m, data, list) in [
+    for (mut m, data, list) in [
         (Mount::kv("1"), "", ""),
         (Mount::kv("2"), "data/", "metadata/"),
         (Mount::of(engine_kv::cubbyhole::open()), "", ""),
@@ -157,36 +162,36 @@ async fn invalid_secret_paths_are_rejected() {
         for bad in ["a//b", "a/../b", "./a", "a\0b", &longer] {
             let (at, folder) = (format!("{data}{bad}"), format!("{list}{bad}"));
             for operation in [Read, Delete, Update] {
-                check(&m, (operation, &at, body.clone()), 400, "/data", Value::Null).await;
+                check(&mut m, (operation, &at, body.clone()), 400, "/data", Value::Null).await;
             }
-            check(&m, (List, &folder, json!({})), 400, "/data", Value::Null).await;
+            check(&mut m, (List, &folder, json!({})), 400, "/data", Value::Null).await;
         }
         let at = format!("{data}{longest}");
-        write(&m, &at, body.clone()).await;
-        write(&m, &at, body).await;
+        write(&mut m, &at, body.clone()).await;
+        write(&mut m, &at, body).await;
         assert_eq!(m.send(Read, &at, json!({})).await.status, 200);
     }
 }
 
 #[tokio::test]
 async fn scan_returns_pages() {
-    let m = Mount::kv("2");
+    let mut m = Mount::kv("2");
     for path in ["a", "b/x", "b/y", "c"] {
-        write(&m, &format!("data/{path}"), json!({"data": {}})).await;
+        write(&mut m, &format!("data/{path}"), json!({"data": {}})).await;
     }
     let page = |after: &str| (Scan, "metadata/", json!({"after": after, "limit": "2"}));
-    check(&m, page(""), 200, "/data/keys", json!(["a", "c"])).await;
-    check(&m, page("c"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
+    check(&mut m, page(""), 200, "/data/keys", json!(["a", "c"])).await;
+    check(&mut m, page("c"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
     // The last secret of the previous page was deleted in the meantime.
-    check(&m, page("b/w"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
-    check(&m, page("b/y"), 200, "/data", json!({})).await;
+    check(&mut m, page("b/w"), 200, "/data/keys", json!(["b/x", "b/y"])).await;
+    check(&mut m, page("b/y"), 200, "/data", json!({})).await;
 }
 
 #[tokio::test]
 async fn a_corrupt_entry_is_named_and_not_shown() {
-    let m = Mount::kv("2");
-    logical::View::put(&m.memory, "keys/a", "{\"created\": \"hunter2\"}".into()).unwrap();
-    let (result, _) = m.call("cubby1", Read, "data/a", logical::Data::new()).await;
+    let mut m = Mount::kv("2");
+    logical::View::put(&m.kit.storage, "keys/a", "{\"created\": \"hunter2\"}".into()).unwrap();
+    let result = m.kit.read("data/a").await;
     let error = result.expect_err("a corrupt entry");
     assert_eq!(error.code, logical::Code::Internal);
     let source = error.source.expect("a cause").to_string();
@@ -195,7 +200,7 @@ async fn a_corrupt_entry_is_named_and_not_shown() {
 
 #[tokio::test]
 async fn batch_tokens_have_no_cubbyhole() {
-    let m = Mount::of(engine_kv::cubbyhole::open());
+    let mut m = Mount::of(engine_kv::cubbyhole::open());
     assert_eq!(m.send_as("", Read, "a", json!({})).await.status, 400);
 }
 
@@ -210,8 +215,8 @@ async fn reading_a_wrapped_response_causes_a_warning() {
         ("response-wrapping", "other", false),
         ("default", "response", false),
     ] {
-        m.policies = vec![policy.to_owned()];
-        let (response, _) = m.call("cubby1", Read, path, logical::Data::new()).await;
+        m.kit.caller.as_mut().unwrap().policies = vec![policy.to_owned()];
+        let response = m.kit.send(Read, path, Value::Null).await;
         assert_eq!(!response.unwrap().warnings.is_empty(), warns, "{policy} {path}");
     }
 }
@@ -235,23 +240,23 @@ fn unknown_engine_versions_are_rejected() {
 #[tokio::test]
 async fn many_versions_are_removed_in_steps() {
     for way in ["max_versions", "destroy", "metadata"] {
-        let m = Mount::kv("2");
-        write(&m, "config", json!({"max_versions": 1000})).await;
+        let mut m = Mount::kv("2");
+        write(&mut m, "config", json!({"max_versions": 1000})).await;
         for i in 0..200 {
-            write(&m, "data/a", json!({"data": {"i": i}})).await;
+            write(&mut m, "data/a", json!({"data": {"i": i}})).await;
         }
         match way {
-            "max_versions" => write(&m, "config", json!({"max_versions": 1})).await,
+            "max_versions" => write(&mut m, "config", json!({"max_versions": 1})).await,
             "destroy" => {
                 let versions: Vec<_> = (1..=200).collect();
-                write(&m, "destroy/a", json!({ "versions": versions })).await;
+                write(&mut m, "destroy/a", json!({ "versions": versions })).await;
             }
             _ => assert_eq!(m.send(Delete, "metadata/a", json!({})).await.status, 204),
         }
         for i in 1..=100 {
-            write(&m, "data/a", json!({"data": {"new": i}})).await;
+            write(&mut m, "data/a", json!({"data": {"new": i}})).await;
         }
-        assert!(m.memory.keys().len() > 102, "{way}: nothing is left to remove");
+        assert!(m.kit.storage.keys().len() > 102, "{way}: nothing is left to remove");
         m.work().await;
         let (entries, oldest) = match way {
             // The current version is in the record. The other entry holds the settings of the
@@ -260,9 +265,9 @@ async fn many_versions_are_removed_in_steps() {
             "destroy" => (101, 201),
             _ => (101, 1),
         };
-        assert_eq!(m.memory.keys().len(), entries, "{way}");
+        assert_eq!(m.kit.storage.keys().len(), entries, "{way}");
         let read = (Read, "data/a", json!({ "version": oldest }));
         let want = if oldest == 300 { json!(100) } else { json!(1) };
-        check(&m, read, 200, "/data/data/new", want).await;
+        check(&mut m, read, 200, "/data/data/new", want).await;
     }
 }

@@ -3,10 +3,12 @@
 #[cfg(test)]
 mod cases;
 #[cfg(test)]
-mod memory;
+mod declarations;
 #[cfg(test)]
 mod mount;
 #[cfg(test)]
 mod replay;
 #[cfg(test)]
 mod upgrade;
+#[cfg(test)]
+mod watched;

@@ -1,24 +1,14 @@
 //! Calls an engine and converts its result to an HTTP status and body, as the server does.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
-use jiff::Timestamp;
-use logical::{
-    Backend, BackgroundCall, Call, Caller, Code, Data, INTENTS, MountInfo, Operation, Outcome,
-    Request, Response, Result, TokenType, View, WriteTarget,
-};
-use policy::{AccessRequest, Capability, Grant, PathAuth, Verbatim};
+use logical::{Backend, Code, Operation, Outcome, Response, Result};
+use sdk::testing::Kit;
 use serde_json::{Value, json};
 
-use crate::memory::Memory;
-
-/// A mount for tests: an engine with an in-memory store.
+/// A mount for tests: an engine in the test kit, which runs each handler with a conflict.
 pub(crate) struct Mount {
-    pub(crate) engine: Arc<dyn Backend>,
-    pub(crate) memory: Memory,
-    pub(crate) now: Timestamp,
-    /// Policies of the caller's token.
-    pub(crate) policies: Vec<String>,
+    pub(crate) kit: Kit,
 }
 
 /// Response as a client sees it.
@@ -38,130 +28,37 @@ impl Mount {
 
     /// Creates a test mount of this engine with an empty store.
     pub(crate) fn of(engine: Arc<dyn Backend>) -> Self {
-        let now = "2026-01-02T03:04:05.678901234Z".parse().expect("a time");
-        Self { engine, memory: Memory::default(), now, policies: Vec::new() }
+        let mut kit = Kit::new(engine);
+        kit.now = "2026-01-02T03:04:05.678901234Z".parse().expect("a time");
+        Self { kit }
+    }
+
+    /// Changes the mount to KV version 2, and keeps its store.
+    pub(crate) fn upgrade(&mut self) {
+        self.kit.backend = Self::kv("2").kit.backend;
     }
 
     /// Makes a request with a service token.
-    pub(crate) async fn send(&self, operation: Operation, path: &str, data: Value) -> Reply {
+    pub(crate) async fn send(&mut self, operation: Operation, path: &str, data: Value) -> Reply {
         self.send_as("cubby1", operation, path, data).await
     }
 
     /// Makes a request with the token that has this cubbyhole.
     pub(crate) async fn send_as(
-        &self,
+        &mut self,
         cubbyhole_id: &str,
         operation: Operation,
         path: &str,
         data: Value,
     ) -> Reply {
-        let data = data.as_object().cloned().unwrap_or_default();
-        let (result, operation) = self.call(cubbyhole_id, operation, path, data).await;
-        to_reply(result, operation)
+        self.kit.caller.as_mut().expect("a caller").cubbyhole_id = cubbyhole_id.to_owned();
+        let data = if data.is_object() { data } else { Value::Null };
+        to_reply(self.kit.send(operation, path, data).await, operation)
     }
 
     /// Runs the periodic work of the engine, and then carries out its intents.
-    pub(crate) async fn work(&self) {
-        let mount = MountInfo::default();
-        let call = BackgroundCall { mount: &mount, view: &self.memory, now: self.now };
-        self.engine.periodic(call).await.expect("periodic work");
-        let intent = || self.memory.keys().into_iter().find(|key| key.starts_with(INTENTS));
-        while let Some(key) = intent() {
-            let work = self.memory.get(&key).await.expect("a read").expect("an intent");
-            self.memory.delete(&key).expect("a removal");
-            self.engine.resume(&work, call).await.expect("work");
-        }
-    }
-
-    /// Sends a test request to the secrets engine and returns its response.
-    pub(crate) async fn call(
-        &self,
-        cubbyhole_id: &str,
-        operation: Operation,
-        path: &str,
-        data: Data,
-    ) -> (Result<Response>, Operation) {
-        let mut path = path.to_owned();
-        if operation.lists() && !path.is_empty() && !path.ends_with('/') {
-            path.push('/');
-        }
-        let request = request(operation, &path, data);
-        let mount =
-            MountInfo { default_ttl: Duration::from_secs(2_764_800), ..MountInfo::default() };
-        let grant = grant(&request);
-        let caller = Caller { policies: self.policies.clone(), ..caller(cubbyhole_id) };
-        let mut call = Call {
-            request: &request,
-            operation,
-            path: &path,
-            mount: &mount,
-            caller: Some(&caller),
-            view: &self.memory,
-            grant: &grant,
-            memo: &logical::Memo::default(),
-            now: self.now,
-        };
-        if operation == Operation::Update {
-            let target = WriteTarget {
-                path: &path,
-                data: &request.data,
-                caller: Some(&caller),
-                view: &self.memory,
-            };
-            match self.engine.exists(target).await {
-                Ok(Some(false)) => call.operation = Operation::Create,
-                Ok(Some(true) | None) => {}
-                Err(error) => return (Err(error), operation),
-            }
-        }
-        (self.engine.handle(call).await, call.operation)
-    }
-}
-
-/// Authorizes a test request as if its path needed no token, and returns the grant.
-fn grant(request: &Request) -> Grant {
-    let access_request = AccessRequest {
-        path: &request.path,
-        capability: Capability::Read,
-        auth: PathAuth::None,
-        parameters: &request.data,
-        endpoint: &Verbatim,
-        wrap_ttl: None,
-    };
-    policy::decide(None, &access_request).granted().expect("a grant")
-}
-
-fn request(operation: Operation, path: &str, data: Data) -> Request {
-    Request {
-        id: String::new(),
-        operation,
-        path: path.to_owned(),
-        namespace: logical::Namespace::root(),
-        token: None,
-        data,
-        headers: Vec::new(),
-        wrap: None,
-        peer: logical::Peer::default(),
-        upload: None,
-        body: None,
-    }
-}
-
-fn caller(cubbyhole_id: &str) -> Caller {
-    Caller {
-        accessor: String::new(),
-        display_name: "token".to_owned(),
-        policies: Vec::new(),
-        token_policies: Vec::new(),
-        identity_policies: Vec::new(),
-        metadata: BTreeMap::new(),
-        entity_id: String::new(),
-        token_type: TokenType::Service,
-        ttl: Duration::ZERO,
-        issued: Timestamp::UNIX_EPOCH,
-        num_uses: 0,
-        token_id: Arc::from(""),
-        cubbyhole_id: cubbyhole_id.to_owned(),
+    pub(crate) async fn work(&mut self) {
+        self.kit.work().await.expect("background work");
     }
 }
 

@@ -55,7 +55,7 @@ struct Line {
 }
 
 /// Replays all recorded API calls of a topic in order.
-async fn replay(topic: &str, text: &str, mut server: Server) {
+async fn replay(topic: &str, text: &str, mut server: Server) -> Server {
     let mut ran = 0;
     for line in text.lines() {
         let line: Line = serde_json::from_str(line).expect("a line of the corpus");
@@ -70,6 +70,7 @@ async fn replay(topic: &str, text: &str, mut server: Server) {
     let skipped: usize =
         SKIPPED.iter().filter(|(t, ..)| *t == topic).map(|(_, numbers, _)| numbers.len()).sum();
     assert_eq!(ran + skipped, text.lines().count(), "{topic}: a number to skip is not there");
+    server
 }
 
 struct Server {
@@ -109,28 +110,28 @@ impl Server {
             }
             ("kv2", 161) => {
                 let mount = self.mounts.get_mut("s").expect("the mount");
-                mount.now += SignedDuration::from_millis(1300);
+                mount.kit.now += SignedDuration::from_millis(1300);
             }
             ("kv2", 164) => {
                 self.write("up", "k", json!({"a": "b"})).await;
                 let mount = self.mounts.get_mut("up").expect("the mount");
-                mount.engine = Mount::kv("2").engine;
+                mount.upgrade();
             }
             ("kv2", 165) => {
-                let mount = self.mounts.get("up").expect("the mount");
+                let mount = self.mounts.get_mut("up").expect("the mount");
                 mount.work().await;
             }
             _ => {}
         }
     }
 
-    async fn write(&self, mount: &str, path: &str, data: Value) {
-        let mount = self.mounts.get(mount).expect("a mount");
+    async fn write(&mut self, mount: &str, path: &str, data: Value) {
+        let mount = self.mounts.get_mut(mount).expect("a mount");
         let reply = mount.send(Operation::Update, path, data).await;
         assert!(reply.status < 300, "writing {path}: {reply:?}");
     }
 
-    async fn send(&self, line: &Line) -> Reply {
+    async fn send(&mut self, line: &Line) -> Reply {
         let target = line.path.strip_prefix("/v1/").expect("the usual prefix");
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let path = decode(path);
@@ -159,7 +160,7 @@ impl Server {
         };
         let data = if operation.writes() { body } else { Value::Object(query) };
         let cubbyhole = line.headers.get("X-Vault-Token").expect("a token").trim_start_matches('$');
-        let mount = self.mounts.get(mount).expect("a mount of this topic");
+        let mount = self.mounts.get_mut(mount).expect("a mount of this topic");
         mount.send_as(cubbyhole, operation, path, data).await
     }
 }
@@ -224,18 +225,21 @@ fn decode(text: &str) -> String {
 
 #[tokio::test]
 async fn recorded_kv1_requests_get_the_same_responses() {
-    replay("kv1", KV1, Server::new([("kv", Mount::kv("1"))])).await;
+    let server = replay("kv1", KV1, Server::new([("kv", Mount::kv("1"))])).await;
+    server.mounts["kv"].kit.assert_all_handlers_ran();
 }
 
 #[tokio::test]
 async fn recorded_kv2_requests_get_the_same_responses() {
-    replay("kv2", KV2, Server::new([("s", Mount::kv("2")), ("up", Mount::kv("1"))])).await;
+    let server = Server::new([("s", Mount::kv("2")), ("up", Mount::kv("1"))]);
+    replay("kv2", KV2, server).await.mounts["s"].kit.assert_all_handlers_ran();
 }
 
 #[tokio::test]
 async fn recorded_cubbyhole_requests_get_the_same_responses() {
     let mount = Mount::of(engine_kv::cubbyhole::open());
-    replay("cubbyhole", CUBBYHOLE, Server::new([("cubbyhole", mount)])).await;
+    let server = replay("cubbyhole", CUBBYHOLE, Server::new([("cubbyhole", mount)])).await;
+    server.mounts["cubbyhole"].kit.assert_all_handlers_ran();
 }
 
 #[test]

@@ -4,15 +4,16 @@
 //! - **Removing versions**: the request removes the data of some versions, and an intent the rest.
 //! - **Upgrade from version 1**: an intent converts all secrets. The mount serves them meanwhile.
 
-use logical::{Result, View, Walk};
+use logical::Walk;
+use sdk::{BackgroundCall, Result, View};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::value::RawValue;
 
-use crate::{
-    entry,
-    kv::{
-        v1,
-        v2::store::{Store, version_key},
+use crate::kv::{
+    v1,
+    v2::{
+        Kv2,
+        store::{Store, version_key},
     },
 };
 
@@ -22,7 +23,7 @@ const REMOVED_MAX: usize = 64;
 
 /// Maximum number of secrets that one transaction converts to KV version 2. Each needs two checks
 /// and two writes.
-const CONVERTED_MAX: usize = 50;
+const CONVERTED_MAX: usize = 45;
 
 /// Maximum size of the secrets that one transaction converts, in bytes. A larger secret is converted
 /// alone. The smallest limit of etcd is 256 KiB per batch.
@@ -31,17 +32,11 @@ const CONVERTED_BYTES_MAX: usize = 128 << 10;
 /// Stored description of background work of a KV mount.
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Intent {
+pub(super) enum Intent {
     /// Removes the data of versions of a secret.
     Remove { path: String, versions: Vec<u64> },
     /// Converts all secrets of the mount from KV version 1 to version 2.
     Upgrade,
-}
-
-impl Intent {
-    fn put(&self, view: &dyn View, name: &str) -> Result<()> {
-        view.add_intent(name, entry::encode(name, self)?)
-    }
 }
 
 /// Removes the data of versions that the metadata record of a KV secret no longer contains.
@@ -53,20 +48,22 @@ pub(super) fn remove(view: &dyn View, path: &str, mut versions: Vec<u64>) -> Res
     }
     // The name is unique, because the secret may be written and deleted again before this intent is
     // done.
-    Intent::Remove { path: path.to_owned(), versions: rest }.put(view, &crypto::random::uuid())
+    let intent = Intent::Remove { path: path.to_owned(), versions: rest };
+    sdk::add_task(view, &crypto::random::uuid(), &intent)
 }
 
 /// Schedules background work that converts the secrets of KV version 1, if there are any.
 pub(super) async fn upgrade(store: &Store, view: &dyn View) -> Result<()> {
     match store.is_upgraded(view).await? {
         true => Ok(()),
-        false => Intent::Upgrade.put(view, "upgrade"),
+        false => sdk::add_task(view, "upgrade", &Intent::Upgrade),
     }
 }
 
 /// Carries out the next step of stored background work (an intent).
-pub(super) async fn resume(store: &Store, view: &dyn View, work: &[u8]) -> Result<()> {
-    match entry::decode("core/intents", work)? {
+pub(super) async fn resume(kv: &Kv2, call: BackgroundCall<'_>, intent: Intent) -> Result<()> {
+    let (store, view) = (&kv.store, call.view);
+    match intent {
         Intent::Remove { path, mut versions } => {
             // Versions that were created at the same path meanwhile keep their data.
             if let Some(record) = store.load::<IgnoredAny>(view, &path).await? {

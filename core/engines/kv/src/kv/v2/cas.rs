@@ -1,15 +1,29 @@
 //! Check-and-set: KV version 2 writes that succeed only if the secret has the expected version.
 
-use logical::{Error, FieldType, Fields, Result};
+use logical::FieldType;
+use sdk::{Change, Error, JsonSchema, Result};
+use serde::Deserialize;
+use serde_json::Value;
 
 use crate::kv::v2::{config::Config, record::Record};
 
-/// Returns the expected version from `options.cas`. 0 means that the secret must not exist.
-pub(super) fn expected(fields: &Fields) -> Result<Option<i64>> {
-    let Some(cas) = fields.map("options").and_then(|options| options.get("cas")) else {
-        return Ok(None);
+/// Options of a write.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Options {
+    /// Expected current version. The write fails if the secret has another one. 0 means that the
+    /// secret must not exist.
+    #[serde(default)]
+    #[schemars(with = "i64")]
+    cas: Change<Value>,
+}
+
+/// Returns the version that a write expects.
+pub(super) fn expected(options: Option<Options>) -> Result<Option<i64>> {
+    let number = match options.map(|options| options.cas).unwrap_or_default() {
+        Change::Keep => return Ok(None),
+        Change::Clear => None,
+        Change::Set(cas) => FieldType::Int.convert(&cas).ok().and_then(|number| number.as_i64()),
     };
-    let number = FieldType::Int.convert(cas).ok().and_then(|number| number.as_i64());
     number.map(Some).ok_or_else(|| Error::invalid("error parsing check-and-set parameter"))
 }
 

@@ -2,96 +2,65 @@
 
 use std::time::Duration;
 
-use logical::{
-    Call, Data, Field, FieldType, Fields, Operation, Path, Response, Result, View, duration,
+use logical::duration;
+use sdk::{
+    Changes, Context, DurationText, Item, JsonSchema, Nothing, Reply, Result, Routes,
+    SignedSeconds, View,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::entry;
+use crate::kv::v2::Kv2;
 
-const KEY: &str = "config";
+const CONFIG: Item<Config> = Item::new("config");
 
-const FIELDS: &[Field] = &[
-    Field::new(
-        "max_versions",
-        FieldType::Int,
-        "Number of versions to keep for each secret. 0 means 10.",
-    ),
-    Field::new("cas_required", FieldType::Bool, "Whether writes need the check-and-set parameter."),
-    Field::new(
-        "metadata_cas_required",
-        FieldType::Bool,
-        "Whether writes of metadata need the check-and-set parameter.",
-    ),
-    Field::new(
-        "delete_version_after",
-        FieldType::Duration,
-        "Time after which a version is deleted. 0 means never; a negative value also overrides secrets.",
-    ),
-];
-
-/// Settings of a KV version 2 mount.
-#[derive(Debug, Default, Deserialize, Serialize)]
-pub(super) struct Config {
-    /// Number of secret versions to keep. 0 means the default.
-    pub(super) max_versions: u32,
+/// Settings of a KV version 2 mount. `D` is the form of the duration, which responses have as text.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+pub(super) struct Config<D = SignedSeconds> {
+    /// Number of versions to keep for each secret. 0 means 10.
+    pub(super) max_versions: VersionCount,
     /// Whether writes need the check-and-set parameter.
     pub(super) cas_required: bool,
-    /// Whether writes of secret metadata need the check-and-set parameter.
+    /// Whether writes of metadata need the check-and-set parameter.
     pub(super) metadata_cas_required: bool,
-    /// Time in seconds after which a secret version is deleted. 0 means that the secret decides; a
-    /// negative number disables deletion for all secrets.
-    pub(super) delete_version_after: i64,
+    /// Time after which a version is deleted. With 0, the setting of the secret applies. A negative
+    /// value disables the deletion for all secrets.
+    pub(super) delete_version_after: D,
+}
+
+/// A number of versions. A negative number wraps around, as in OpenBao.
+#[derive(Clone, Copy, Default, Deserialize, JsonSchema, Serialize)]
+#[serde(from = "i64")]
+#[schemars(description = "")]
+pub(super) struct VersionCount(pub(super) u32);
+
+impl From<i64> for VersionCount {
+    fn from(number: i64) -> Self {
+        Self(u32::try_from(number.rem_euclid(1 << 32)).unwrap_or(u32::MAX))
+    }
 }
 
 impl Config {
     /// Loads the settings of a KV version 2 mount. Returns the default if they were never written.
     pub(super) async fn load(view: &dyn View) -> Result<Self> {
-        match view.get(KEY).await? {
-            Some(value) => entry::decode(KEY, &value),
-            None => Ok(Self::default()),
-        }
+        Ok(CONFIG.get(view).await?.unwrap_or_default())
     }
 }
 
-/// Returns the KV version 2 endpoint `config`. Its handlers do not use the backend `B`.
-pub(super) fn path<B>() -> Path<B> {
-    Path::new("config")
-        .help("Reads and writes the settings of the mount.")
-        .fields(FIELDS)
-        .on(Operation::Read, |_, call, _| Box::pin(read(call)))
-        .on(Operation::Update, |_, call, fields| Box::pin(write(call, fields)))
+/// Declares the endpoint `config`.
+pub(super) fn routes(routes: &mut Routes<Kv2>) {
+    routes.at("config", "Reads and writes the settings of the mount.").read(read).write(write);
 }
 
-/// Converts `max_versions` to 32 bits. A negative number wraps around, as in OpenBao.
-pub(super) fn wrap_to_u32(number: i64) -> u32 {
-    u32::try_from(number.rem_euclid(1 << 32)).unwrap_or(u32::MAX)
+async fn read(_: &Kv2, cx: Context<'_>, _: Nothing) -> Result<Reply<Config<DurationText>>> {
+    let Config { max_versions, cas_required, metadata_cas_required, delete_version_after } =
+        Config::load(cx.view).await?;
+    let sign = if delete_version_after.0 < 0 { "-" } else { "" };
+    let after = duration::text(Duration::from_secs(delete_version_after.0.unsigned_abs()));
+    let delete_version_after = DurationText(format!("{sign}{after}"));
+    Reply::new(&Config { max_versions, cas_required, metadata_cas_required, delete_version_after })
 }
 
-async fn read(call: Call<'_>) -> Result<Response> {
-    let config = Config::load(call.view).await?;
-    let sign = if config.delete_version_after < 0 { "-" } else { "" };
-    let after = Duration::from_secs(config.delete_version_after.unsigned_abs());
-    Ok(Response::data(Data::from_iter([
-        ("cas_required".to_owned(), config.cas_required.into()),
-        ("delete_version_after".to_owned(), format!("{sign}{}", duration::text(after)).into()),
-        ("max_versions".to_owned(), config.max_versions.into()),
-        ("metadata_cas_required".to_owned(), config.metadata_cas_required.into()),
-    ])))
-}
-
-async fn write(call: Call<'_>, fields: Fields) -> Result<Response> {
-    let before = Config::load(call.view).await?;
-    let config = Config {
-        max_versions: fields.int("max_versions").map_or(before.max_versions, wrap_to_u32),
-        cas_required: fields.bool("cas_required").unwrap_or(before.cas_required),
-        metadata_cas_required: fields
-            .bool("metadata_cas_required")
-            .unwrap_or(before.metadata_cas_required),
-        delete_version_after: fields
-            .seconds("delete_version_after")
-            .unwrap_or(before.delete_version_after),
-    };
-    call.view.put(KEY, entry::encode(KEY, &config)?)?;
-    Ok(Response::none())
+async fn write(_: &Kv2, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
+    CONFIG.put(cx.view, &changes.apply(Some(&Config::load(cx.view).await?))?)?;
+    Ok(Reply::none())
 }

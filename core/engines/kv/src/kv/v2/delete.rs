@@ -3,15 +3,24 @@
 //! A deleted version keeps its data and can be restored. Destroying a version removes its data.
 //! Secrets and versions that do not exist are ignored.
 
-use logical::{Call, Error, Field, FieldType, Fields, Operation, Path, Response, Result};
+use logical::Call;
+use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
+use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::{
-    kv::v2::{background, record::Record, store::Store},
-    path,
+    kv::v2::{Kv2, background, record::Record},
+    path::{self, AtPath},
 };
 
-const FIELDS: &[Field] = &[Field::new("versions", FieldType::IntList, "Version numbers.")];
+#[derive(Deserialize, JsonSchema)]
+struct Versions {
+    /// Path of the secret.
+    path: String,
+    /// Numbers of the versions.
+    #[serde(default)]
+    versions: Vec<i64>,
+}
 
 /// Action that a request applies to secret versions: delete, undelete or destroy.
 #[derive(Clone, Copy)]
@@ -21,78 +30,59 @@ enum Change {
     Destroy,
 }
 
-/// Returns the KV version 2 endpoint `delete/:path*`.
-pub(super) fn path_delete() -> Path<Store> {
-    Path::new("delete/:path*")
-        .help("Deletes versions of a secret. They can be restored.")
-        .fields(FIELDS)
-        .on(Operation::Update, |store, call, fields| {
-            Box::pin(change(store, call, fields, Change::Delete))
-        })
-}
-
-/// Returns the KV version 2 endpoint `undelete/:path*`.
-pub(super) fn path_undelete() -> Path<Store> {
-    Path::new("undelete/:path*")
-        .help("Restores deleted versions of a secret.")
-        .fields(FIELDS)
-        .on(Operation::Update, |store, call, fields| {
-            Box::pin(change(store, call, fields, Change::Undelete))
-        })
-}
-
-/// Returns the KV version 2 endpoint `destroy/:path*`.
-pub(super) fn path_destroy() -> Path<Store> {
-    Path::new("destroy/:path*")
-        .help("Permanently removes the data of versions of a secret.")
-        .fields(FIELDS)
-        .on(Operation::Update, |store, call, fields| {
-            Box::pin(change(store, call, fields, Change::Destroy))
-        })
+/// Declares the endpoints `delete/`, `undelete/` and `destroy/`.
+pub(super) fn routes(routes: &mut Routes<Kv2>) {
+    routes.at("delete/:path*", "Deletes versions of a secret. They can be restored.").write(delete);
+    routes.at("undelete/:path*", "Restores deleted versions of a secret.").write(undelete);
+    routes
+        .at("destroy/:path*", "Permanently removes the data of versions of a secret.")
+        .write(destroy);
 }
 
 /// Deletes the current secret version.
-pub(super) async fn delete_current(
-    store: &Store,
-    call: Call<'_>,
-    fields: Fields,
-) -> Result<Response> {
-    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
-    if let Some(mut record) = store.load(call.view, path).await? {
+pub(super) async fn delete_current(kv: &Kv2, cx: Context<'_>, input: AtPath) -> Result<Reply> {
+    let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
+    if let Some(mut record) = kv.store.load(cx.view, path).await? {
         let current = record.current;
-        mark(&mut record, current, &call, true);
-        store.save(call.view, path, &record)?;
+        mark(&mut record, current, &cx, true);
+        kv.store.save(cx.view, path, &record)?;
     }
-    Ok(Response::none())
+    Ok(Reply::none())
 }
 
-async fn change(
-    store: &Store,
-    call: Call<'_>,
-    fields: Fields,
-    change_kind: Change,
-) -> Result<Response> {
-    let path = path::writable(fields.str("path"))?;
-    let numbers = fields.ints("versions").unwrap_or_default();
-    if numbers.is_empty() {
+async fn delete(kv: &Kv2, cx: Context<'_>, input: Versions) -> Result<Reply> {
+    change(kv, cx, input, Change::Delete).await
+}
+
+async fn undelete(kv: &Kv2, cx: Context<'_>, input: Versions) -> Result<Reply> {
+    change(kv, cx, input, Change::Undelete).await
+}
+
+async fn destroy(kv: &Kv2, cx: Context<'_>, input: Versions) -> Result<Reply> {
+    change(kv, cx, input, Change::Destroy).await
+}
+
+async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change) -> Result<Reply> {
+    let path = path::writable(&input.path)?;
+    if input.versions.is_empty() {
         return Err(Error::invalid(match change_kind {
             Change::Delete | Change::Undelete => "No version number provided",
             Change::Destroy => "no version number provided",
         }));
     }
-    let Some(mut record) = store.load(call.view, path).await? else { return Ok(Response::none()) };
+    let Some(mut record) = kv.store.load(cx.view, path).await? else { return Ok(Reply::none()) };
     let mut destroyed = Vec::new();
-    for number in numbers.into_iter().filter_map(|number| u64::try_from(number).ok()) {
+    for number in input.versions.into_iter().filter_map(|number| u64::try_from(number).ok()) {
         match change_kind {
-            Change::Delete => mark(&mut record, number, &call, true),
-            Change::Undelete => mark(&mut record, number, &call, false),
+            Change::Delete => mark(&mut record, number, &cx, true),
+            Change::Undelete => mark(&mut record, number, &cx, false),
             Change::Destroy if record.destroy(number) => destroyed.push(number),
             Change::Destroy => {}
         }
     }
-    store.save(call.view, path, &record)?;
-    background::remove(call.view, path, destroyed)?;
-    Ok(Response::none())
+    kv.store.save(cx.view, path, &record)?;
+    background::remove(cx.view, path, destroyed)?;
+    Ok(Reply::none())
 }
 
 /// Sets or clears the deletion time of a secret version. Ignores destroyed versions.

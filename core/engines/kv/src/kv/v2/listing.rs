@@ -1,22 +1,45 @@
 //! Lists and scans secrets, with or without their metadata.
 
-use async_trait::async_trait;
-use futures_util::{StreamExt, stream};
-use logical::{
-    Call, Data, Error, Field, FieldType, Fields, KeyTree, Operation, Page, Path, PeekView,
-    Response, Result, View,
-};
-use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
 
-use crate::{kv::v2::store::Store, path, scan};
+use async_trait::async_trait;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use logical::{KeyTree, Operation, Page, PeekView};
+use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, View};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
+
+use crate::{
+    kv::v2::{Kv2, output::Metadata, store::Store},
+    path, scan,
+};
 
 /// Maximum number of concurrent reads for a list with metadata.
 const READS_MAX: usize = 16;
 
-const FIELDS: &[Field] = &[
-    Field::new("after", FieldType::String, "List names after this one."),
-    Field::new("limit", FieldType::Int, "Maximum number of names."),
-];
+/// The input of a list or scan.
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct List {
+    /// Path of the folder.
+    path: String,
+    #[serde(flatten)]
+    paging: Paging,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct DetailedKeys {
+    /// Metadata for each name. It is empty for a folder.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    key_info: BTreeMap<String, KeyInfo>,
+    /// Names of secrets and folders. The name of a folder ends in a slash.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    keys: Vec<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct KeyInfo {
+    #[serde(flatten)]
+    metadata: Option<Metadata>,
+}
 
 /// Tree of the paths of all KV secrets, including those that are not yet converted from version 1.
 struct SecretTree<'a> {
@@ -33,94 +56,53 @@ impl KeyTree for SecretTree<'_> {
     }
 }
 
-/// Returns the KV version 2 endpoint `detailed-metadata/:path*`.
-pub(super) fn path_detailed() -> Path<Store> {
-    Path::new("detailed-metadata/:path*")
-        .help("Lists secrets together with their metadata.")
-        .fields(FIELDS)
-        .on(Operation::List, |store, call, fields| Box::pin(list_detailed(store, call, fields)))
-        .on(Operation::Scan, |store, call, fields| Box::pin(scan_detailed(store, call, fields)))
+/// Declares the endpoint `detailed-metadata/`.
+pub(super) fn routes(routes: &mut Routes<Kv2>) {
+    routes
+        .at("detailed-metadata/:path*", "Lists secrets together with their metadata.")
+        .list(list_detailed)
+        .scan(list_detailed);
 }
 
-/// Lists the children of a folder of KV secrets.
-pub(super) async fn list(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let folder = path::folder(fields.str("path"))?;
-    children(store, &call, &folder, &fields).await.map(Response::keys)
+/// Handles a list or a scan of a folder of KV secrets.
+pub(super) async fn list(kv: &Kv2, cx: Context<'_>, input: List) -> Result<Reply<Keys>> {
+    let folder = path::folder(&input.path)?;
+    names(&kv.store, &cx, &folder, &input.paging).await.map(Reply::keys)
 }
 
-/// Handles a scan request of KV version 2: lists the secrets in a folder and its subfolders.
-pub(super) async fn scan(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let folder = path::folder(fields.str("path"))?;
-    descendants(store, &call, &folder, &fields).await.map(Response::keys)
+async fn list_detailed(kv: &Kv2, cx: Context<'_>, input: List) -> Result<Reply<DetailedKeys>> {
+    let folder = path::folder(&input.path)?;
+    let keys = names(&kv.store, &cx, &folder, &input.paging).await?;
+    let view = cx.view;
+    let reads = stream::iter(keys.clone()).map(|name| key_info(&kv.store, view, &folder, name));
+    let key_info = reads.buffered(READS_MAX).try_collect().await?;
+    Reply::new(&DetailedKeys { key_info, keys })
 }
 
-async fn list_detailed(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let folder = path::folder(fields.str("path"))?;
-    let keys = children(store, &call, &folder, &fields).await?;
-    detailed(store, &call, &folder, keys).await
-}
-
-async fn scan_detailed(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let folder = path::folder(fields.str("path"))?;
-    let keys = descendants(store, &call, &folder, &fields).await?;
-    detailed(store, &call, &folder, keys).await
-}
-
-async fn children(
+/// Returns the children of a folder for a list, and the secrets in all its subfolders for a scan.
+async fn names(
     store: &Store,
-    call: &Call<'_>,
+    cx: &Context<'_>,
     folder: &str,
-    fields: &Fields,
+    paging: &Paging,
 ) -> Result<Vec<String>> {
-    let entries = store.list(call.view, folder, fields.str("after"), limit(fields)).await?;
-    Ok(entries.keys)
-}
-
-async fn descendants(
-    store: &Store,
-    call: &Call<'_>,
-    top: &str,
-    fields: &Fields,
-) -> Result<Vec<String>> {
-    scan::keys(&SecretTree { store, view: call.view }, top, fields.str("after"), limit(fields))
-        .await
-}
-
-/// Returns the maximum number of names that a list or scan request asks for. 0 means no limit.
-fn limit(fields: &Fields) -> usize {
-    fields.int("limit").and_then(|limit| usize::try_from(limit).ok()).unwrap_or(0)
-}
-
-async fn detailed(
-    store: &Store,
-    call: &Call<'_>,
-    folder: &str,
-    keys: Vec<String>,
-) -> Result<Response> {
-    let mut details = Data::new();
-    let reads = stream::iter(keys.clone()).map(|name| metadata(store, call.view, folder, name));
-    let mut reads = reads.buffered(READS_MAX);
-    while let Some(read) = reads.next().await {
-        let (name, metadata) = read?;
-        details.insert(name, metadata.into());
+    let (view, after, limit) = (cx.view, &paging.after, paging.limit());
+    match cx.operation == Operation::Scan {
+        true => scan::keys(&SecretTree { store, view }, folder, after, limit).await,
+        false => Ok(store.list(view, folder, after, limit).await?.keys),
     }
-    let mut response = Response::keys(keys);
-    if let Some(data) = response.data.as_mut().filter(|_| !details.is_empty()) {
-        data.insert("key_info".to_owned(), details.into());
-    }
-    Ok(response)
 }
 
 /// Returns a listed name with the metadata of its secret. A folder has no metadata.
-async fn metadata(
+async fn key_info(
     store: &Store,
     view: &dyn View,
     folder: &str,
     name: String,
-) -> Result<(String, Data)> {
-    if name.ends_with('/') {
-        return Ok((name, Data::new()));
-    }
-    let record = store.load::<IgnoredAny>(&PeekView(view), &format!("{folder}{name}")).await?;
-    Ok((name, record.map(|record| record.metadata()).unwrap_or_default()))
+) -> Result<(String, KeyInfo)> {
+    let record = match name.ends_with('/') {
+        true => None,
+        false => store.load::<IgnoredAny>(&PeekView(view), &format!("{folder}{name}")).await?,
+    };
+    Ok((name, KeyInfo { metadata: record.as_ref().map(Metadata::of) }))
 }

@@ -1,141 +1,105 @@
 //! The endpoint `metadata/`: settings of a secret and information about its versions.
 
-use std::collections::BTreeMap;
-
-use logical::{Call, Data, Error, Field, FieldType, Fields, Operation, Path, Response, Result};
-use serde_json::{Value, value::RawValue};
+use logical::Operation;
+use sdk::{Change, Context, Data, Error, JsonSchema, Reply, Result, Routes, SignedSeconds};
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::value::RawValue;
 
 use crate::{
     kv::v2::{
-        background, cas,
-        config::{Config, wrap_to_u32},
+        Kv2, background, cas,
+        config::{Config, VersionCount},
         custom, data, listing,
         merge::merge,
+        output::{Metadata, audited},
         record::Record,
-        store::Store,
     },
-    path,
+    path::{self, AtPath},
 };
 
-const FIELDS: &[Field] = &[
-    Field::new(
-        "max_versions",
-        FieldType::Int,
-        "Number of versions to keep. 0 means the setting of the mount.",
-    ),
-    Field::new("cas_required", FieldType::Bool, "Whether writes need the check-and-set parameter."),
-    Field::new(
-        "metadata_cas_required",
-        FieldType::Bool,
-        "Whether writes of metadata need the check-and-set parameter.",
-    ),
-    Field::new("metadata_cas", FieldType::Int, "Expected current version of the metadata."),
-    Field::new(
-        "delete_version_after",
-        FieldType::Duration,
-        "Time after which a version is deleted.",
-    ),
-    Field::new("custom_metadata", FieldType::Map, "Key-value pairs for users."),
-    Field::new("after", FieldType::String, "List names after this one."),
-    Field::new("limit", FieldType::Int, "Maximum number of names."),
-];
-
-/// Returns the KV version 2 endpoint `metadata/:path*`.
-pub(super) fn path() -> Path<Store> {
-    Path::new("metadata/:path*")
-        .help("Reads and writes the metadata of a secret, and lists secrets.")
-        .fields(FIELDS)
-        .on(Operation::Read, |store, call, fields| Box::pin(read(store, call, fields)))
-        .on(Operation::Update, |store, call, fields| Box::pin(write(store, call, fields)))
-        .on(Operation::Patch, |store, call, fields| Box::pin(patch(store, call, fields)))
-        .on(Operation::Delete, |store, call, fields| Box::pin(delete(store, call, fields)))
-        .on(Operation::List, |store, call, fields| Box::pin(listing::list(store, call, fields)))
-        .on(Operation::Scan, |store, call, fields| Box::pin(listing::scan(store, call, fields)))
-        .exists(|store, target, fields| Box::pin(data::exists(store, target, fields)))
+/// The input of a write or patch. In a patch, `null` resets a setting; a write ignores it.
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Path of the secret.
+    path: String,
+    /// Expected current version of the metadata.
+    metadata_cas: Option<i64>,
+    /// Number of versions to keep. 0 means the setting of the mount.
+    #[serde(default)]
+    max_versions: Change<VersionCount>,
+    /// Whether writes need the check-and-set parameter.
+    #[serde(default)]
+    cas_required: Change<bool>,
+    /// Whether writes of metadata need the check-and-set parameter.
+    #[serde(default)]
+    metadata_cas_required: Change<bool>,
+    /// Time after which a version is deleted. If the mount has such a time too, the shorter applies.
+    #[serde(default)]
+    delete_version_after: Change<SignedSeconds>,
+    /// Key-value pairs for users. A write replaces all pairs, and a patch merges them.
+    #[serde(default)]
+    custom_metadata: Change<Data>,
 }
 
-/// Settings of a KV secret that a request changes. `None` keeps a setting.
-#[derive(Default)]
-struct Change {
-    max_versions: Option<u32>,
-    cas_required: Option<bool>,
-    metadata_cas_required: Option<bool>,
-    delete_version_after: Option<u64>,
-    custom_metadata: Option<BTreeMap<String, String>>,
+impl Write {
+    /// Changes the settings in the record of a secret. Reports whether the request gives any.
+    fn apply<D>(&self, record: &mut Record<D>, is_patch: bool) -> Result<bool> {
+        let mut given = Given { is_patch, any: false };
+        if let Some(count) = given.value(&self.max_versions) {
+            record.max_versions = count.0;
+        }
+        if let Some(required) = given.value(&self.cas_required) {
+            record.cas_required = required;
+        }
+        if let Some(required) = given.value(&self.metadata_cas_required) {
+            record.metadata_cas_required = required;
+        }
+        if let Some(after) = given.value(&self.delete_version_after) {
+            record.delete_version_after = non_negative(after.0)?;
+        }
+        if let Some(mut pairs) = given.value(&self.custom_metadata) {
+            if is_patch && let Change::Set(change) = &self.custom_metadata {
+                let before = record.custom_metadata.iter();
+                pairs = before.map(|(key, value)| (key.clone(), value.as_str().into())).collect();
+                merge(&mut pairs, change);
+            }
+            record.custom_metadata = custom::parse(&pairs)?;
+        }
+        Ok(given.any)
+    }
 }
 
-impl Change {
-    /// Parses the settings of a secret that metadata writes and patches treat in the same way.
-    fn of(fields: &Fields) -> Result<Self> {
-        Ok(Self {
-            max_versions: fields.int("max_versions").map(wrap_to_u32),
-            cas_required: fields.bool("cas_required"),
-            metadata_cas_required: fields.bool("metadata_cas_required"),
-            delete_version_after: fields
-                .seconds("delete_version_after")
-                .map(non_negative)
-                .transpose()?,
-            custom_metadata: None,
-        })
-    }
+/// Reader of the settings that a request gives.
+struct Given {
+    is_patch: bool,
+    /// Whether a setting had a new value.
+    any: bool,
+}
 
-    /// Parses a request that writes a secret's metadata. Custom metadata in the request replaces
-    /// all existing custom metadata.
-    fn of_write(fields: &Fields) -> Result<Self> {
-        let custom_metadata = fields.map("custom_metadata").map(custom::parse).transpose()?;
-        Ok(Self { custom_metadata, ..Self::of(fields)? })
+impl Given {
+    /// Returns the new value of a setting, or `None` if the setting stays.
+    fn value<T: Clone + Default>(&mut self, change: &Change<T>) -> Option<T> {
+        let value = match change {
+            Change::Keep => None,
+            Change::Clear => self.is_patch.then(T::default),
+            Change::Set(value) => Some(value.clone()),
+        };
+        self.any |= value.is_some();
+        value
     }
+}
 
-    /// Reads the changes to a secret's metadata from a patch request. `null` resets a setting, and
-    /// custom metadata is merged.
-    fn of_patch(fields: &Fields, given: &Data, before: &Record<Box<RawValue>>) -> Result<Self> {
-        let reset = |name| given.get(name).is_some_and(Value::is_null);
-        let mut change = Self::of(fields)?;
-        if reset("max_versions") {
-            change.max_versions = Some(0);
-        }
-        if reset("cas_required") {
-            change.cas_required = Some(false);
-        }
-        if reset("metadata_cas_required") {
-            change.metadata_cas_required = Some(false);
-        }
-        if reset("delete_version_after") {
-            change.delete_version_after = Some(0);
-        }
-        if reset("custom_metadata") {
-            change.custom_metadata = Some(BTreeMap::new());
-        }
-        if let Some(wanted) = fields.map("custom_metadata") {
-            let pairs = before.custom_metadata.iter();
-            let mut merged: Data = pairs.map(|(k, v)| (k.clone(), v.as_str().into())).collect();
-            merge(&mut merged, wanted);
-            change.custom_metadata = Some(custom::parse(&merged)?);
-        }
-        Ok(change)
-    }
-
-    fn is_empty(&self) -> bool {
-        self.max_versions.is_none()
-            && self.cas_required.is_none()
-            && self.metadata_cas_required.is_none()
-            && self.delete_version_after.is_none()
-            && self.custom_metadata.is_none()
-    }
-
-    fn apply(self, call: &Call<'_>, record: &mut Record<Box<RawValue>>) {
-        record.max_versions = self.max_versions.unwrap_or(record.max_versions);
-        record.cas_required = self.cas_required.unwrap_or(record.cas_required);
-        record.metadata_cas_required =
-            self.metadata_cas_required.unwrap_or(record.metadata_cas_required);
-        record.delete_version_after =
-            self.delete_version_after.unwrap_or(record.delete_version_after);
-        if let Some(custom_metadata) = self.custom_metadata {
-            record.custom_metadata = custom_metadata;
-        }
-        record.metadata_version += 1;
-        record.updated = call.now;
-    }
+/// Declares the endpoint `metadata/`.
+pub(super) fn routes(routes: &mut Routes<Kv2>) {
+    routes
+        .at("metadata/:path*", "Reads and writes the metadata of a secret, and lists secrets.")
+        .read(read)
+        .write(write)
+        .patch(write)
+        .delete(delete)
+        .list(listing::list)
+        .scan(listing::list)
+        .exists(data::exists);
 }
 
 /// Converts `delete_version_after` of a secret, which must not be negative.
@@ -148,48 +112,36 @@ fn non_negative(seconds: i64) -> Result<u64> {
     })
 }
 
-async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
-    let record = store.load::<serde::de::IgnoredAny>(call.view, path).await?;
-    let Some(record) = record else { return Ok(Response::none()) };
-    Ok(data::response(record.metadata()))
+async fn read(kv: &Kv2, cx: Context<'_>, input: AtPath) -> Result<Reply<Metadata>> {
+    let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
+    let record = kv.store.load::<IgnoredAny>(cx.view, path).await?;
+    Reply::found(record.as_ref().map(Metadata::of)).map(audited)
 }
 
-async fn write(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let path = path::writable(fields.str("path"))?;
-    let change = Change::of_write(&fields)?;
-    if change.is_empty() {
-        return Ok(Response::none());
-    }
-    let config = Config::load(call.view).await?;
-    let record = store.load(call.view, path).await?;
-    let mut record = record.unwrap_or_else(|| Record::new(call.now));
-    cas::check_metadata(fields.int("metadata_cas"), &config, &record)?;
-    change.apply(&call, &mut record);
-    store.save(call.view, path, &record)?;
-    Ok(Response::none())
-}
-
-async fn patch(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let path = path::writable(fields.str("path"))?;
-    let Some(mut record) = store.load::<Box<RawValue>>(call.view, path).await? else {
-        return Ok(data::nothing_to_patch());
+/// Handles a write or a patch.
+async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply> {
+    let path = path::writable(&input.path)?;
+    let is_patch = cx.operation == Operation::Patch;
+    let mut record = match kv.store.load::<Box<RawValue>>(cx.view, path).await? {
+        Some(record) => record,
+        None if is_patch => return Ok(data::nothing_to_patch()),
+        None => Record::new(cx.now),
     };
-    let change = Change::of_patch(&fields, &call.request.data, &record)?;
-    if change.is_empty() {
-        return Ok(Response::none());
+    // The check uses the old settings, but a request without settings does not need it.
+    let checked = cas::check_metadata(input.metadata_cas, &Config::load(cx.view).await?, &record);
+    if input.apply(&mut record, is_patch)? {
+        checked?;
+        record.metadata_version += 1;
+        record.updated = cx.now;
+        kv.store.save(cx.view, path, &record)?;
     }
-    let config = Config::load(call.view).await?;
-    cas::check_metadata(fields.int("metadata_cas"), &config, &record)?;
-    change.apply(&call, &mut record);
-    store.save(call.view, path, &record)?;
-    Ok(Response::none())
+    Ok(Reply::none())
 }
 
-async fn delete(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    if let Some(path) = path::secret(fields.str("path"))? {
-        let versions = store.remove(call.view, path).await?;
-        background::remove(call.view, path, versions)?;
+async fn delete(kv: &Kv2, cx: Context<'_>, input: AtPath) -> Result<Reply> {
+    if let Some(path) = path::secret(&input.path)? {
+        let versions = kv.store.remove(cx.view, path).await?;
+        background::remove(cx.view, path, versions)?;
     }
-    Ok(Response::none())
+    Ok(Reply::none())
 }

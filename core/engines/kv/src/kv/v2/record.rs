@@ -5,16 +5,15 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use logical::{Data, duration};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, value::RawValue};
+use serde_json::value::RawValue;
 
 use crate::kv::{v1, v2::config::Config};
 
 /// Number of versions to keep if neither the mount nor the secret sets one.
 const VERSIONS_DEFAULT: u64 = 10;
 
-/// Record of a KV secret. `D` is the type of the data: a JSON value, its text, or `IgnoredAny`.
+/// Record of a KV secret. `D` is the type of the data: its JSON text, or `IgnoredAny`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Record<D> {
     #[serde(with = "crate::time::required")]
@@ -76,15 +75,6 @@ impl Version {
     pub(super) fn is_gone(&self, now: Timestamp) -> bool {
         self.destroyed || self.deletion.is_some_and(|deletion| deletion <= now)
     }
-
-    /// Returns the secret version's metadata for a response.
-    fn shown(&self) -> Data {
-        let mut shown = Data::new();
-        shown.insert("created_time".to_owned(), self.created.to_string().into());
-        shown.insert("deletion_time".to_owned(), optional(self.deletion));
-        shown.insert("destroyed".to_owned(), self.destroyed.into());
-        shown
-    }
 }
 
 impl Record<Box<RawValue>> {
@@ -106,7 +96,7 @@ impl Record<Box<RawValue>> {
         self.updated = now;
         self.data = data;
         self.versions.insert(self.current, Version { created: now, deletion, destroyed: false });
-        let max = match self.max_versions.max(config.max_versions) {
+        let max = match self.max_versions.max(config.max_versions.0) {
             0 => VERSIONS_DEFAULT,
             max => u64::from(max),
         };
@@ -134,7 +124,7 @@ impl Record<Box<RawValue>> {
     /// Returns the deletion time of a secret version that is created now. If both mount and secret
     /// set `delete_version_after`, the shorter time applies.
     fn deletion(&self, config: &Config, now: Timestamp) -> Option<Timestamp> {
-        let mount = u64::try_from(config.delete_version_after).ok()?;
+        let mount = u64::try_from(config.delete_version_after.0).ok()?;
         let after = match (mount, self.delete_version_after) {
             (0, 0) => return None,
             (0, only) | (only, 0) => only,
@@ -188,44 +178,4 @@ impl<D> Record<D> {
         number != self.current
             && self.versions.get(&number).is_some_and(|version| !version.destroyed)
     }
-
-    /// Returns the metadata of a secret version for a response.
-    pub(super) fn version(&self, number: u64) -> Data {
-        let mut shown = self.versions.get(&number).map(Version::shown).unwrap_or_default();
-        shown.insert("custom_metadata".to_owned(), self.custom());
-        shown.insert("version".to_owned(), Value::from(number));
-        shown
-    }
-
-    /// Returns all metadata of the secret for a response.
-    pub(super) fn metadata(&self) -> Data {
-        let versions: Data =
-            self.versions.iter().map(|(n, v)| (n.to_string(), Value::from(v.shown()))).collect();
-        let after = duration::text(std::time::Duration::from_secs(self.delete_version_after));
-        let members = [
-            ("cas_required", Value::from(self.cas_required)),
-            ("created_time", Value::from(self.created.to_string())),
-            ("current_metadata_version", Value::from(self.metadata_version)),
-            ("current_version", Value::from(self.current)),
-            ("custom_metadata", self.custom()),
-            ("delete_version_after", Value::from(after)),
-            ("max_versions", Value::from(self.max_versions)),
-            ("metadata_cas_required", Value::from(self.metadata_cas_required)),
-            ("oldest_version", Value::from(self.oldest)),
-            ("updated_time", Value::from(self.updated.to_string())),
-            ("versions", Value::from(versions)),
-        ];
-        members.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
-    }
-
-    fn custom(&self) -> Value {
-        if self.custom_metadata.is_empty() {
-            return Value::Null;
-        }
-        self.custom_metadata.iter().map(|(k, v)| (k.clone(), Value::from(v.as_str()))).collect()
-    }
-}
-
-fn optional(time: Option<Timestamp>) -> Value {
-    Value::from(time.map_or_else(String::new, |time| time.to_string()))
 }

@@ -19,13 +19,17 @@ use std::sync::{
 };
 
 use bytes::Bytes;
-use logical::{Call, Data, Page, Result, View};
+use logical::{Call, Page};
+use sdk::{Encoded, Error, Object, Parse, Reply, Result, View};
 use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::{Value, value::RawValue};
+use serde_json::value::RawValue;
 
-use crate::{
-    Error, entry,
-    kv::{v1, v2::record::Record},
+use crate::kv::{
+    v1,
+    v2::{
+        output::{SecretVersion, VersionMetadata},
+        record::{Record, Version},
+    },
 };
 
 /// Access to the records and versions of a KV version 2 mount.
@@ -35,11 +39,25 @@ pub(super) struct Store {
     upgraded: Arc<AtomicBool>,
 }
 
-/// A version of a secret.
-pub(super) struct SecretVersion {
-    pub(super) version: Data,
-    /// Data of the secret version; `None` if it is deleted or destroyed.
-    pub(super) secret: Option<Value>,
+/// The parsed form of a record for reads: its current version, if it has one.
+struct Latest(Option<EncodedVersion>);
+
+/// A version of a secret, with the data of the response to a read.
+struct EncodedVersion {
+    number: u64,
+    version: Version,
+    data: Encoded<SecretVersion>,
+}
+
+impl Parse for Latest {
+    fn parse(key: &str, value: Bytes) -> Result<Self> {
+        let mut record: Record<Box<RawValue>> = sdk::decode(key, &value)?;
+        let number = record.current;
+        let found = VersionMetadata::of(&record, number).zip(record.versions.remove(&number));
+        let Some((metadata, version)) = found else { return Ok(Self(None)) };
+        let data = Encoded::new(&SecretVersion { data: Some(Object(record.data)), metadata })?;
+        Ok(Self(Some(EncodedVersion { number, version, data })))
+    }
 }
 
 impl Store {
@@ -52,9 +70,9 @@ impl Store {
         let old = self.version_1(view, path).await?;
         let key = key(path);
         match (view.get(&key).await?, old) {
-            (Some(value), _) => entry::decode(&key, &value).map(Some),
+            (Some(value), _) => sdk::decode(&key, &value).map(Some),
             (None, Some(value)) => {
-                entry::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
+                sdk::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
             }
             (None, None) => Ok(None),
         }
@@ -81,7 +99,7 @@ impl Store {
             view.delete(&v1::key(path))?;
         }
         let key = key(path);
-        view.put(&key, entry::encode(&key, record)?)
+        view.put(&key, sdk::encode(&key, record)?)
     }
 
     /// Removes the record of a secret. Returns the numbers of the versions whose data has a
@@ -94,6 +112,27 @@ impl Store {
         Ok(record.versions.keys().copied().filter(|&number| record.has_entry(number)).collect())
     }
 
+    /// Returns the reply to the most common request, a read of a current version that is not
+    /// deleted. An unchanged record is neither parsed nor encoded again. After `None`, the caller
+    /// uses [`find`](Self::find).
+    pub(super) async fn read_current(
+        &self,
+        call: &Call<'_>,
+        path: &str,
+        number: u64,
+    ) -> Result<Option<Reply<SecretVersion>>> {
+        // During the upgrade, `kv1/` must be read first.
+        if !self.upgraded.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
+        let latest = call.view.get_parsed::<Latest>(&key(path)).await?;
+        Ok(latest
+            .as_deref()
+            .and_then(|latest| latest.0.as_ref())
+            .filter(|it| (number == 0 || number == it.number) && !it.version.is_gone(call.now))
+            .map(|it| Reply::encoded(&it.data)))
+    }
+
     /// Returns a version of a secret; 0 means the current one.
     pub(super) async fn find(
         &self,
@@ -101,26 +140,18 @@ impl Store {
         path: &str,
         number: u64,
     ) -> Result<Option<SecretVersion>> {
-        if number == 0 {
-            // Fast path for the most common request: one storage read, parsed once.
-            let Some(record) = self.load::<Value>(call.view, path).await? else { return Ok(None) };
-            let number = record.current;
-            let Some(version) = record.versions.get(&number) else { return Ok(None) };
-            let (gone, version) = (version.is_gone(call.now), record.version(number));
-            return Ok(Some(SecretVersion { version, secret: (!gone).then_some(record.data) }));
-        }
         let Some(record) = self.load::<Box<RawValue>>(call.view, path).await? else {
             return Ok(None);
         };
-        let Some(version) = record.versions.get(&number) else { return Ok(None) };
-        let secret = match version.is_gone(call.now) {
+        let number = if number == 0 { record.current } else { number };
+        let found = VersionMetadata::of(&record, number).zip(record.versions.get(&number));
+        let Some((metadata, version)) = found else { return Ok(None) };
+        let data = match version.is_gone(call.now) {
             true => None,
-            false if number == record.current => {
-                Some(entry::decode(&key(path), record.data.get().as_bytes())?)
-            }
-            false => Some(read_older(call.view, version_key(path, number)).await?),
+            false if number == record.current => Some(Object(record.data)),
+            false => Some(read_older(call.view, &version_key(path, number)).await?),
         };
-        Ok(Some(SecretVersion { version: record.version(number), secret }))
+        Ok(Some(SecretVersion { data, metadata }))
     }
 
     /// Lists the names in a folder of KV secrets.
@@ -163,10 +194,12 @@ impl Store {
 }
 
 /// Reads the data of a secret's version that is not the current one.
-async fn read_older(view: &dyn View, key: String) -> Result<Value> {
-    match view.get(&key).await? {
-        Some(value) => entry::decode(&key, &value),
-        None => Err(Error::Missing { key }.into()),
+async fn read_older(view: &dyn View, key: &str) -> Result<Object> {
+    match view.get(key).await? {
+        Some(value) => sdk::decode(key, &value),
+        None => Err(Error::internal(format!(
+            "the entry \"{key}\" is missing in the storage, although another entry refers to it"
+        ))),
     }
 }
 

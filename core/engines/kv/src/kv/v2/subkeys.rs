@@ -1,48 +1,54 @@
 //! The endpoint `subkeys/`: the keys inside a secret, with `null` instead of the values.
 
-use logical::{Call, Data, Field, FieldType, Fields, Operation, Outcome, Path, Response, Result};
+use sdk::{Context, Data, JsonSchema, Outcome, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
     kv::v2::{
-        data::{requested_version, response},
-        store::Store,
+        Kv2, data,
+        output::{VersionMetadata, audited},
     },
     path,
 };
 
-const FIELDS: &[Field] = &[
-    Field::new("version", FieldType::Int, "Version to read. 0 means the current one."),
-    Field::new("depth", FieldType::Int, "Number of levels to return. 0 means all."),
-];
-
-/// Returns the KV version 2 endpoint `subkeys/:path*`.
-pub(super) fn path() -> Path<Store> {
-    Path::new("subkeys/:path*")
-        .help("Returns the keys inside a secret, without the values.")
-        .fields(FIELDS)
-        .on(Operation::Read, |store, call, fields| Box::pin(read(store, call, fields)))
+#[derive(Deserialize, JsonSchema)]
+struct Read {
+    #[serde(flatten)]
+    secret: data::Read,
+    /// Number of levels to return. 0 means all.
+    #[serde(default)]
+    depth: i64,
 }
 
-async fn read(store: &Store, call: Call<'_>, fields: Fields) -> Result<Response> {
-    let Some(path) = path::secret(fields.str("path"))? else { return Ok(Response::none()) };
-    let Some(found) = store.find(&call, path, requested_version(&fields)).await? else {
-        return Ok(Response::none());
+#[derive(JsonSchema, Serialize)]
+struct Subkeys {
+    /// Metadata of the version.
+    metadata: VersionMetadata,
+    /// The secret with null instead of each value; null if the version is deleted or destroyed.
+    #[schemars(with = "Option<Data>")]
+    subkeys: Option<Value>,
+}
+
+/// Declares the endpoint `subkeys/`.
+pub(super) fn routes(routes: &mut Routes<Kv2>) {
+    routes.at("subkeys/:path*", "Returns the keys inside a secret, without the values.").read(read);
+}
+
+async fn read(kv: &Kv2, cx: Context<'_>, input: Read) -> Result<Reply<Subkeys>> {
+    let Some(path) = path::secret(&input.secret.path)? else { return Ok(Reply::none()) };
+    let Some(found) = kv.store.find(&cx, path, input.secret.version()).await? else {
+        return Ok(Reply::none());
     };
-    let levels = match fields.int("depth").unwrap_or(0) {
+    let levels = match input.depth {
         0 => usize::MAX,
         // Clients expect one level for a negative depth.
         depth => usize::try_from(depth).unwrap_or(1),
     };
-    let (outcome, subkeys) = match found.secret {
-        Some(secret) => (Outcome::Done, shape(secret, levels)),
-        None => (Outcome::NotFound, Value::Null),
-    };
-    let data = Data::from_iter([
-        ("metadata".to_owned(), found.version.into()),
-        ("subkeys".to_owned(), subkeys),
-    ]);
-    Ok(response(data).with_outcome(outcome))
+    let secret = found.data.map(|data| sdk::decode(path, data.0.get().as_bytes())).transpose()?;
+    let subkeys = secret.map(|secret| shape(secret, levels));
+    let outcome = if subkeys.is_some() { Outcome::Done } else { Outcome::NotFound };
+    Ok(audited(Reply::new(&Subkeys { metadata: found.metadata, subkeys })?).with_outcome(outcome))
 }
 
 /// Replaces all JSON values except objects with null. Objects nested deeper than `levels` become

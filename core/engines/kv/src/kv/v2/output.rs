@@ -1,0 +1,131 @@
+//! The data of responses that describe secrets and their versions.
+//!
+//! The fields are in alphabetical order, because an encoded response keeps their order.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use logical::duration;
+use sdk::{DurationText, JsonSchema, Object, Reply};
+use serde::Serialize;
+
+use crate::kv::v2::record::{Record, Version};
+
+/// A version of a secret.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct SecretVersion {
+    /// The secret; null if the version is deleted or destroyed.
+    pub(super) data: Option<Object>,
+    /// Metadata of the version.
+    pub(super) metadata: VersionMetadata,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct VersionMetadata {
+    /// Time at which the version was written.
+    created_time: String,
+    /// Key-value pairs that users have attached to the secret; null if there are none.
+    custom_metadata: Option<BTreeMap<String, String>>,
+    /// Time from which the version counts as deleted, or empty.
+    deletion_time: String,
+    /// Whether the data of the version was removed permanently.
+    destroyed: bool,
+    /// Number of the version.
+    version: u64,
+}
+
+/// The settings of a secret, and the state of its versions.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Metadata {
+    /// Whether writes need the check-and-set parameter.
+    cas_required: bool,
+    /// Time at which the secret was created.
+    created_time: String,
+    /// Number of writes to the metadata, for the parameter `metadata_cas`.
+    current_metadata_version: u64,
+    /// Number of the latest version; 0 if there is none.
+    current_version: u64,
+    /// Key-value pairs that users have attached to the secret; null if there are none.
+    custom_metadata: Option<BTreeMap<String, String>>,
+    /// Time after which a version is deleted.
+    delete_version_after: DurationText,
+    /// Number of versions to keep. 0 means the setting of the mount.
+    max_versions: u32,
+    /// Whether writes of metadata need the check-and-set parameter.
+    metadata_cas_required: bool,
+    /// Number of the oldest version; 0 until a version was removed.
+    oldest_version: u64,
+    /// Time of the last write to the secret or its metadata.
+    updated_time: String,
+    /// The versions by their number.
+    versions: BTreeMap<String, VersionState>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct VersionState {
+    /// Time at which the version was written.
+    created_time: String,
+    /// Time from which the version counts as deleted, or empty.
+    deletion_time: String,
+    /// Whether the data of the version was removed permanently.
+    destroyed: bool,
+}
+
+impl VersionMetadata {
+    /// Describes a version of a secret, if it exists.
+    pub(super) fn of<D>(record: &Record<D>, version: u64) -> Option<Self> {
+        let VersionState { created_time, deletion_time, destroyed } =
+            VersionState::of(record.versions.get(&version)?);
+        let custom_metadata = custom_metadata(record);
+        Some(Self { created_time, custom_metadata, deletion_time, destroyed, version })
+    }
+}
+
+impl Metadata {
+    pub(super) fn of<D>(record: &Record<D>) -> Self {
+        let after = Duration::from_secs(record.delete_version_after);
+        let versions = record.versions.iter();
+        Self {
+            cas_required: record.cas_required,
+            created_time: record.created.to_string(),
+            current_metadata_version: record.metadata_version,
+            current_version: record.current,
+            custom_metadata: custom_metadata(record),
+            delete_version_after: DurationText(duration::text(after)),
+            max_versions: record.max_versions,
+            metadata_cas_required: record.metadata_cas_required,
+            oldest_version: record.oldest,
+            updated_time: record.updated.to_string(),
+            versions: versions.map(|(n, it)| (n.to_string(), VersionState::of(it))).collect(),
+        }
+    }
+}
+
+impl VersionState {
+    fn of(version: &Version) -> Self {
+        Self {
+            created_time: version.created.to_string(),
+            deletion_time: version.deletion.map(|time| time.to_string()).unwrap_or_default(),
+            destroyed: version.destroyed,
+        }
+    }
+}
+
+fn custom_metadata<D>(record: &Record<D>) -> Option<BTreeMap<String, String>> {
+    Some(&record.custom_metadata).filter(|pairs| !pairs.is_empty()).cloned()
+}
+
+/// Tells the audit log which fields of a reply contain no secrets.
+pub(super) fn audited<T>(reply: Reply<T>) -> Reply<T> {
+    let plain = &[
+        "cas_required",
+        "created_time",
+        "current_version",
+        "destroyed",
+        "max_versions",
+        "metadata_version",
+        "oldest_version",
+        "updated_time",
+        "version",
+    ];
+    reply.audited(plain, &["custom_metadata", "data", "subkeys"])
+}

@@ -1,0 +1,89 @@
+//! Tests of what other parts rely on: parameters for policies, descriptions, and stored formats.
+
+use logical::{FieldType, INTENTS, Operation, ValueFormat, View};
+use serde_json::{Value, json};
+
+use crate::mount::Mount;
+
+#[test]
+fn policies_know_the_parameters_and_their_types() {
+    let settings = "cas_required:Bool delete_version_after:Duration max_versions:Int \
+        metadata_cas_required:Bool";
+    let metadata = "after:String cas_required:Bool custom_metadata:Map \
+        delete_version_after:Duration limit:Int max_versions:Int metadata_cas:Int \
+        metadata_cas_required:Bool";
+    for (mount, path, want) in [
+        (Mount::kv("1"), "a", ""),
+        (Mount::of(engine_kv::cubbyhole::open()), "a", ""),
+        (Mount::kv("2"), "a", ""),
+        (Mount::kv("2"), "config", settings),
+        (Mount::kv("2"), "data/a", "data:Map options:Map version:Int"),
+        (Mount::kv("2"), "delete/a", "versions:IntList"),
+        (Mount::kv("2"), "undelete/a", "versions:IntList"),
+        (Mount::kv("2"), "destroy/a", "versions:IntList"),
+        (Mount::kv("2"), "metadata/a", metadata),
+        (Mount::kv("2"), "detailed-metadata/a", "after:String limit:Int"),
+        (Mount::kv("2"), "subkeys/a", "depth:Int version:Int"),
+    ] {
+        let mut fields = mount.kit.backend.endpoint(path, Operation::Update).fields.to_vec();
+        fields.sort_by_key(|field| field.name);
+        let got: Vec<_> = fields.iter().map(|it| format!("{}:{:?}", it.name, it.kind)).collect();
+        assert_eq!(got.join(" "), want, "{path}");
+        for field in fields {
+            let is_secret = (field.name, field.kind) == ("data", FieldType::Map);
+            let format = if is_secret { ValueFormat::Parameters } else { ValueFormat::Plain };
+            assert_eq!(field.format, format, "{path} {}", field.name);
+        }
+    }
+}
+
+#[test]
+fn all_parameters_and_fields_of_responses_are_described() {
+    for endpoint in Mount::kv("2").kit.backend.describe().endpoints {
+        for schema in endpoint.operations.iter().flat_map(|it| it.output.iter().chain([&it.input]))
+        {
+            for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+                let text = property["description"].as_str().unwrap_or_default();
+                assert!(text.ends_with('.'), "{} {name}: {property}", endpoint.pattern.0);
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn stored_entries_keep_their_format() {
+    let mut kit = Mount::kv("2").kit;
+    let config = json!({"max_versions": -1, "delete_version_after": "-1m"});
+    kit.write("config", config).await.unwrap();
+    kit.write("config", json!({"cas_required": false})).await.unwrap();
+    kit.write("metadata/a", json!({"custom_metadata": {"n": 1}})).await.unwrap();
+    kit.write("data/a", json!({"data": {"k": "<"}})).await.unwrap();
+    kit.write("data/a", json!({"data": null})).await.unwrap();
+    let entries = kit.storage.entries();
+    let text =
+        |key: &str| str::from_utf8(&entries[key]).unwrap().replace("1767323045678901234", "T");
+    let config = r#"{"max_versions":4294967295,"cas_required":false,"metadata_cas_required":false,"delete_version_after":-60}"#;
+    let record = r#"{"created":T,"updated":T,"current":2,"oldest":0,"versions":{"1":{"created":T},"2":{"created":T}},"max_versions":0,"cas_required":false,"delete_version_after":0,"custom_metadata":{"n":"1"},"metadata_version":1,"metadata_cas_required":false,"data":null}"#;
+    assert_eq!(["config", "keys/a", "versions/a/1"].map(text), [config, record, r#"{"k":"<"}"#]);
+}
+
+#[tokio::test]
+async fn intents_of_earlier_releases_are_carried_out() {
+    let mut kit = Mount::kv("2").kit;
+    assert!(kit.backend.has_internal_intents());
+    kit.storage.put("versions/a/7", "{}".into()).unwrap();
+    let intent = r#"{"remove":{"path":"a","versions":[7]}}"#;
+    kit.storage.put(&format!("{INTENTS}x"), intent.into()).unwrap();
+    kit.work().await.unwrap();
+    assert_eq!(kit.storage.keys(), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn a_secret_may_have_the_names_of_parameters() {
+    let secret = json!({"path": "other", "data": null});
+    for mut kit in [Mount::kv("1").kit, Mount::of(engine_kv::cubbyhole::open()).kit] {
+        kit.write("a", secret.clone()).await.unwrap();
+        assert_eq!(kit.read("a").await.unwrap(), secret);
+        assert_eq!(kit.read("other").await.unwrap(), Value::Null);
+    }
+}
