@@ -5,7 +5,6 @@ use logical::{Error, Result, View};
 use crate::{
     MountClass, MountTable,
     enable::{is_reserved, with_slash},
-    removed,
     table::record_key,
 };
 
@@ -26,7 +25,7 @@ impl MountTable {
         let routes = self.begin(view).await?;
         let Some(mount) = routes.at(&format!("{}{path}", class.prefix())) else { return Ok(false) };
         view.delete(&record_key(class, &mount.record.uuid))?;
-        removed::put(view, mount)?;
+        self.keep_removed(view, mount)?;
         self.commit(view, routes.replaced(mount.path(), None))?;
         Ok(true)
     }

@@ -12,6 +12,7 @@
 pub mod builtin;
 pub mod catalog;
 pub mod class;
+mod closing;
 pub mod disable;
 pub mod enable;
 pub mod mount;

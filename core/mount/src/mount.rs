@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use logical::{Backend, MountInfo, PrefixView, View, Writes};
 
-use crate::{BackendType, MountClass, MountRecord, Scope, SystemTtls, ttl};
+use crate::{BackendType, MountClass, MountRecord, Scope, SystemTtls, closing::Closer, ttl};
 
 /// A mount with its running backend.
 pub struct Mount {
@@ -22,6 +22,7 @@ pub struct Mount {
     pub running_version: Arc<str>,
     /// The open backend that handles the mount's requests.
     pub backend: Arc<dyn Backend>,
+    closer: Arc<Closer>,
     prefix: String,
 }
 
@@ -32,6 +33,27 @@ impl Mount {
         class: MountClass,
         kind: Option<&BackendType>,
         backend: Arc<dyn Backend>,
+        system: SystemTtls,
+    ) -> Self {
+        let closer = Closer::new(backend, format!("{}{}", class.prefix(), record.path));
+        Self::with_closer(record, class, kind, Arc::new(closer), system)
+    }
+
+    /// Returns this mount with other settings and the same open backend.
+    pub(crate) fn with_record(
+        &self,
+        record: MountRecord,
+        kind: Option<&BackendType>,
+        system: SystemTtls,
+    ) -> Self {
+        Self::with_closer(record, self.class, kind, Arc::clone(&self.closer), system)
+    }
+
+    fn with_closer(
+        record: MountRecord,
+        class: MountClass,
+        kind: Option<&BackendType>,
+        closer: Arc<Closer>,
         system: SystemTtls,
     ) -> Self {
         let terms = ttl::effective(&record.config, system);
@@ -51,7 +73,8 @@ impl Mount {
             scope: kind.map_or(Scope::Mount, |kind| kind.scope),
             builtin: kind.is_some_and(|kind| kind.builtin),
             running_version: kind.map_or_else(|| "".into(), |kind| kind.running_version.clone()),
-            backend,
+            backend: Arc::clone(closer.backend()),
+            closer,
             record,
         }
     }
@@ -64,6 +87,16 @@ impl Mount {
     /// Returns the folder of the mount's data, such as `logical/<uuid>/`.
     pub fn data_prefix(&self) -> &str {
         &self.prefix
+    }
+
+    /// Starts to close the backend. Otherwise it is closed when the last mount that has it is dropped.
+    pub(crate) fn close(&self) {
+        self.closer.close();
+    }
+
+    /// Waits until the node closes the backend, because it stops being active or reloads its state.
+    pub async fn closed(&self) {
+        self.closer.closed().await;
     }
 
     /// Restricts a view of the whole barrier to the part that the backend can access.

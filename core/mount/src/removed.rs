@@ -1,10 +1,11 @@
 //! Removed mounts. Their backends first carry out open intents and revoke leases, then their data
 //! is deleted.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use logical::{Result, View, Walk};
+use logical::{Error, LOCAL, Result, View, Walk};
+use parking_lot::Mutex;
 
 use crate::{Mount, MountClass, MountRecord, MountTable};
 
@@ -22,35 +23,78 @@ const RECORDS: &str = "core/removed/";
 /// 128 writes in a batch.
 const PURGE_MAX: usize = 64;
 
-/// Keeps the record of a mount until its data is deleted, and stores an intent to delete the data.
-///
-/// The intent is needed even if the mount seems to be empty: a request that runs meanwhile may
-/// still write to the mount.
-pub(crate) fn put(view: &dyn View, mount: &Mount) -> Result<()> {
-    let (uuid, prefix) = (&mount.record.uuid, mount.data_prefix());
-    view.put(&format!("{RECORDS}{uuid}"), mount.record.encode()?)?;
-    view.put(&format!("{PURGE_INTENTS}{uuid}"), Bytes::copy_from_slice(prefix.as_bytes()))
+/// The open backends of removed mounts that may have work left.
+#[derive(Default)]
+pub(crate) struct RemovedMounts(Mutex<OpenMounts>);
+
+#[derive(Default)]
+struct OpenMounts {
+    by_uuid: BTreeMap<String, Arc<Mount>>,
+    is_closed: bool,
 }
 
-/// Deletes data of a removed mount, as much as one transaction can. `key` is the storage key of the
-/// intent, which is written again if there is more to delete. The caller makes sure that the
-/// backend has neither intents nor leases left.
+impl RemovedMounts {
+    /// Returns the mount with this UUID, which `open` creates if it is unknown. Returns `None` after
+    /// [`close`](Self::close).
+    fn get_or_open(&self, uuid: &str, open: impl FnOnce() -> Arc<Mount>) -> Option<Arc<Mount>> {
+        let mut mounts = self.0.lock();
+        match mounts.is_closed {
+            true => None,
+            false => Some(Arc::clone(mounts.by_uuid.entry(uuid.to_owned()).or_insert_with(open))),
+        }
+    }
+
+    pub(crate) fn close(&self) {
+        let mut mounts = self.0.lock();
+        mounts.is_closed = true;
+        mounts.by_uuid.values().for_each(|mount| mount.close());
+    }
+}
+
+/// Deletes shared and local data of a removed mount, as much as one transaction can. `key` is the
+/// storage key of the intent, which is written again if there is more to delete. The caller makes
+/// sure that the backend has neither intents nor leases left.
 pub async fn purge(view: &dyn View, key: &str) -> Result<()> {
     let Some(value) = view.get(key).await? else { return Ok(()) };
     let prefix = String::from_utf8_lossy(&value);
     view.delete(&key.replacen(PURGE_INTENTS, RECORDS, 1))?;
-    let names = Walk::new(view, &*prefix).with_page_size(PURGE_MAX).take(PURGE_MAX).await?;
-    for name in &names {
-        view.delete(&format!("{prefix}{name}"))?;
+    let mut left = PURGE_MAX;
+    for folder in [prefix.to_string(), format!("{LOCAL}{prefix}")] {
+        let names = Walk::new(view, folder.as_str()).with_page_size(left).take(left).await?;
+        for name in &names {
+            view.delete(&format!("{folder}{name}"))?;
+        }
+        left -= names.len();
+        if left == 0 {
+            return view.put(key, value);
+        }
     }
-    match names.len() {
-        PURGE_MAX => view.put(key, value),
-        _ => view.delete(key),
-    }
+    view.delete(key)
 }
 
 impl MountTable {
-    /// Opens the removed mount that has its data at a prefix, so that its backend can finish its
+    /// Keeps the record and the open backend of a mount until its data is deleted, and stores an
+    /// intent to delete the data.
+    ///
+    /// The intent is needed even if the mount seems to be empty: a request that runs meanwhile may
+    /// still write to the mount.
+    pub(crate) fn keep_removed(&self, view: &dyn View, mount: &Arc<Mount>) -> Result<()> {
+        let (uuid, prefix) = (&mount.record.uuid, mount.data_prefix());
+        view.put(&format!("{RECORDS}{uuid}"), mount.record.encode()?)?;
+        view.put(&format!("{PURGE_INTENTS}{uuid}"), Bytes::copy_from_slice(prefix.as_bytes()))?;
+        let (removed, mount, uuid) = (Arc::clone(&self.removed), Arc::clone(mount), uuid.clone());
+        view.on_commit(Box::new(move || drop(removed.get_or_open(&uuid, || mount))));
+        Ok(())
+    }
+
+    /// Drops a removed mount after the commit, which closes its backend. `key` is the storage key
+    /// of the intent to delete its data.
+    pub fn forget_removed(&self, view: &dyn View, key: &str) {
+        let (removed, uuid) = (Arc::clone(&self.removed), key.replacen(PURGE_INTENTS, "", 1));
+        view.on_commit(Box::new(move || drop(removed.0.lock().by_uuid.remove(&uuid))));
+    }
+
+    /// Returns the removed mount that has its data at a prefix, so that its backend can finish its
     /// work.
     pub async fn removed(&self, view: &dyn View, prefix: &str) -> Result<Option<Arc<Mount>>> {
         let part = |class: MountClass| Some((class, prefix.strip_prefix(class.data())?));
@@ -58,9 +102,14 @@ impl MountTable {
         else {
             return Ok(None);
         };
-        let key = format!("{RECORDS}{}", uuid.trim_end_matches('/'));
+        let uuid = uuid.trim_end_matches('/');
+        let key = format!("{RECORDS}{uuid}");
         let Some(value) = view.get(&key).await? else { return Ok(None) };
         let record = MountRecord::decode(&key, &value)?;
-        Ok(Some(Arc::new(self.open_stored(&*self.catalog()?, class, record))))
+        let catalog = self.catalog()?;
+        let open = || Arc::new(self.open_stored(&catalog, class, record));
+        self.removed.get_or_open(uuid, open).map(Some).ok_or_else(|| {
+            Error::unavailable("the mount table is closed; retry the request", "not active")
+        })
     }
 }

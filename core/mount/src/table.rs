@@ -9,6 +9,7 @@ use logical::{Error, Result, View, budget};
 use crate::{
     BackendCatalog, Mount, MountClass, MountRecord, SystemTtls,
     builtin::{BUILTINS, FailedBackend},
+    removed::RemovedMounts,
     routes::Routes,
 };
 
@@ -22,6 +23,7 @@ const GENERATION: &str = "core/mount-generation";
 /// The mount table of an active node.
 pub struct MountTable {
     pub(crate) routes: Arc<ArcSwap<Routes>>,
+    pub(crate) removed: Arc<RemovedMounts>,
     catalog: ArcSwapOption<BackendCatalog>,
     pub(crate) system: SystemTtls,
 }
@@ -31,6 +33,7 @@ impl MountTable {
     pub fn new(system: SystemTtls) -> Self {
         Self {
             routes: Arc::new(ArcSwap::from_pointee(Routes::default())),
+            removed: Arc::default(),
             catalog: ArcSwapOption::empty(),
             system,
         }
@@ -63,6 +66,12 @@ impl MountTable {
         self.catalog.store(Some(catalog));
         self.swap(view, Routes::new(mounts, generation));
         Ok(())
+    }
+
+    /// Starts to close the backends of all mounts, also of removed ones. Never blocks.
+    pub fn close(&self) {
+        self.routes().all().iter().for_each(|mount| mount.close());
+        self.removed.close();
     }
 
     /// Removes all mounts and the engine catalog from memory.

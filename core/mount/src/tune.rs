@@ -87,7 +87,7 @@ impl MountTable {
             self.open(&catalog, mount.class, record)?
         } else {
             let kind = catalog.find(mount.class, &record.kind);
-            Mount::new(record, mount.class, kind, Arc::clone(&mount.backend), self.system)
+            mount.with_record(record, kind, self.system)
         };
         put_record(view, next.class, &next.record)?;
         self.commit(view, routes.replaced(mount.path(), Some(Arc::new(next))))?;

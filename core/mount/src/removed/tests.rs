@@ -11,6 +11,7 @@ async fn data_is_deleted_in_several_transactions() {
     store.put("logical/other/x", Bytes::new()).unwrap();
     for n in 0..200 {
         store.put(&format!("logical/gone/{}/{}", n % 3, n), Bytes::new()).unwrap();
+        store.put(&format!("local/logical/gone/{n}"), Bytes::new()).unwrap();
     }
     // Older versions wrote no record of the mount.
     let key = format!("{PURGE_INTENTS}gone");

@@ -80,7 +80,7 @@ impl Node {
         });
         // Running requests may keep the replaced activation for a while.
         if let Some(State::Active(replaced)) = replaced.as_deref() {
-            replaced.workers.stop();
+            replaced.stop();
         }
         replaced.is_some()
     }

@@ -77,7 +77,13 @@ impl Activation {
     /// workers stop.
     pub(crate) fn end(&self) {
         self.active.leader_lease.end();
+        self.stop();
+    }
+
+    /// Stops the background workers, and starts to close the backends of all mounts. Never blocks.
+    pub(crate) fn stop(&self) {
         self.workers.stop();
+        self.active.namespaces.all().for_each(|namespace| namespace.mounts.close());
     }
 }
 
