@@ -18,6 +18,7 @@ mod prefix;
 pub(crate) mod records;
 pub(crate) mod revoked;
 pub(crate) mod timers;
+pub(crate) mod undelivered;
 
 /// Record of a lease.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]

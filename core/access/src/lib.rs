@@ -30,7 +30,9 @@ pub use crate::{
     lease::{
         Lease, LeaseState, LeaseSubject,
         leases::{Leases, RegisteredLease, Registration, RenewedLease, RevokeMode},
+        records::LEASES,
         timers::LeaseId,
+        undelivered::UndeliveredLease,
     },
     mounts::MountLookup,
     policies::{

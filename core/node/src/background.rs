@@ -1,11 +1,14 @@
 //! Background work of an active node: lease expiry, intents, maintenance of mounts, key rotation.
 //!
 //! `workers` repeats a step until the activation ends. The steps are in `leases`, `intents`,
-//! `periodic` and `keyring`. `work` runs one piece of work in a transaction.
+//! `periodic` and `keyring`. `work` runs one piece of work in a transaction. `scheduler` runs leases
+//! and intents concurrently, with a limit for each mount. `awaited` runs an intent for a request.
 
+pub(crate) mod awaited;
 pub(crate) mod intents;
 pub(crate) mod keyring;
 pub(crate) mod leases;
 pub(crate) mod periodic;
+pub(crate) mod scheduler;
 pub(crate) mod work;
 pub(crate) mod workers;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::{Code, Result, View};
+use logical::{Code, PeekView, Result, View};
 
 use crate::{
     Leases,
@@ -28,7 +28,8 @@ const ERROR_BYTES_MAX: usize = 1024;
 /// Expiry of leases. The background worker of the node repeats these steps:
 ///
 /// 1. [`due`](Self::due) returns the leases that have expired.
-/// 2. [`expire`](Self::expire) ends each of them in its own transaction.
+/// 2. [`expire`](Self::expire) ends each of them in its own transaction, with a limit for each
+///    [`revoking_mount`](Self::revoking_mount).
 /// 3. If `expire` fails, [`record_failure`](Self::record_failure) runs in a new transaction.
 /// 4. If a commit fails, [`retry_at`](Self::retry_at) sets a new timer.
 /// 5. The worker waits until [`next_due`](Self::next_due), or until [`changed`](Self::changed)
@@ -37,6 +38,19 @@ impl Leases {
     /// Removes the timers of up to `max` expired leases, and returns the IDs of these leases.
     pub fn due(&self, now: Timestamp, max: usize) -> Vec<LeaseId> {
         self.records.timers.due(now, max)
+    }
+
+    /// Returns the data prefix of the mount whose backend revokes a lease. The result is empty for a
+    /// token, which needs no backend, and for a lease that no longer exists.
+    pub async fn revoking_mount(&self, view: &dyn View, id: &LeaseId) -> Result<String> {
+        let lease = self.records.get(&PeekView(view), id).await?;
+        Ok(lease.map(|lease| lease.mount).unwrap_or_default())
+    }
+
+    /// Sets how many leases from [`due`](Self::due) still wait for their revocation.
+    /// [`count`](Self::count) includes them.
+    pub fn set_waiting(&self, count: usize) {
+        self.records.timers.set_waiting(count);
     }
 
     /// Returns the time at which the next lease expires.

@@ -298,6 +298,8 @@ impl Leases {
         };
         budget.spend(SECRET_WRITES);
         let ended = match mode {
+            // An operator has given up on the backend, so it must not block the removal of its mount.
+            _ if lease.state == LeaseState::Forced => return Ok(()),
             RevokeMode::Inline => {
                 self.mounts.revoke(view, lease, internal, now).await?;
                 return self.records.remove(view, id, lease);

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Folder of the lease records. The rest of a key is the lease ID.
-pub(crate) const LEASES: &str = "sys/expire/id/";
+pub const LEASES: &str = "sys/expire/id/";
 
 /// Storage folder of the index of leases by token. `<token>/<hash>` has the ID of a lease of the
 /// token. `<token>` is a marker that each new lease changes.

@@ -28,6 +28,8 @@ pub(crate) struct Timers {
 #[derive(Debug, Default)]
 struct Queues {
     due: BTreeSet<(Timestamp, LeaseId)>,
+    /// Number of expired leases that wait for their revocation in the queues of the node.
+    waiting: usize,
     /// Leases whose records were not read since the node became active.
     unread: VecDeque<LeaseId>,
     /// Leases without a timer, because their revocation has failed too often.
@@ -113,10 +115,14 @@ impl Timers {
         self.set(id, TimerState::Unset, timer_state);
     }
 
+    pub(crate) fn set_waiting(&self, count: usize) {
+        self.state.lock().waiting = count;
+    }
+
     /// Returns the number of leases, without the irrevocable ones.
     pub(crate) fn len(&self) -> usize {
         let state = self.state.lock();
-        state.due.len() + state.unread.len()
+        state.due.len() + state.waiting + state.unread.len()
     }
 
     /// Returns the leases whose revocation has failed too often.

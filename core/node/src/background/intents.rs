@@ -1,8 +1,8 @@
 //! Intents: work that is committed together with a request and carried out afterwards.
 //!
 //! An intent is a storage entry that is removed in the commit that completes the work. The
-//! background worker carries out several intents at a time. It retries a failed intent after a
-//! pause, so that one failure does not delay the others.
+//! background worker carries out several intents of each mount at a time. It retries a failed intent
+//! after a pause, so that one failure does not delay the others.
 //!
 //! An intent may change another system, such as a database. Such a call can take effect late, after
 //! this node has lost the HA lock. So an activation cancels its calls when it ends, and carries out
@@ -11,9 +11,8 @@
 use std::sync::Arc;
 
 use barrier::Transaction;
-use logical::{Code, Error, Result, View, Walk};
+use logical::{Code, INTENTS, Result, View, Walk, budget};
 use mount::view::is_store_failure;
-use tokio::{task::JoinSet, time::Instant};
 
 use crate::{
     active::{
@@ -21,14 +20,13 @@ use crate::{
         intent_queue::{FOLDERS, OpenIntent},
     },
     background::{
+        awaited::Awaited,
+        scheduler::Scheduler,
         work::{Work, data_prefix, run_in_time},
         workers::StepResult,
     },
     errors::{is_deposed, no_longer_active},
 };
-
-/// Maximum number of intents that the background worker carries out at the same time.
-const RUNNING_MAX: usize = 16;
 
 /// Carries out the background work of all existing and new intents. Runs until this node stops
 /// being active or reloads its state.
@@ -37,16 +35,18 @@ pub(crate) async fn carry_out(active: Arc<Active>) -> Result<StepResult> {
     for namespace in active.namespaces.all() {
         active.intents.add_inherited(find(&namespace.view(&transaction)).await?);
     }
-    let mut running = JoinSet::new();
+    let for_jobs = Arc::clone(&active);
+    let mut scheduler = Scheduler::new(move |open| attempt(Arc::clone(&for_jobs), open));
     loop {
-        while running.len() < RUNNING_MAX
-            && let Some(open) = active.intents.next()
-        {
-            running.spawn(attempt(Arc::clone(&active), open));
+        while let Some(open) = active.intents.next() {
+            budget::spend(1).await;
+            // The intents of the server itself call no backend, and share one queue.
+            let mount = if open.key.starts_with(INTENTS) { data_prefix(&open.key) } else { "" };
+            scheduler.add(mount, open.clone());
         }
         tokio::select! {
-            Some(_) = running.join_next() => {}
-            () = active.intents.wait(), if running.len() < RUNNING_MAX => {}
+            () = scheduler.advance() => {}
+            () = active.intents.wait() => {}
         }
     }
 }
@@ -70,46 +70,33 @@ pub(crate) async fn commit(
     transaction: Transaction,
     awaited: Option<String>,
 ) -> Result<()> {
-    let key = awaited.unwrap_or_default();
-    active.commit_awaiting(transaction, &key).await.map_err(|error| {
+    let awaited = match awaited {
+        Some(key) => Some(Box::new(Box::pin(Awaited::prepare(active, &transaction, key)).await?)),
+        None => None,
+    };
+    let key = awaited.as_ref().map_or("", |awaited| &awaited.open.key);
+    active.commit_awaiting(transaction, key).await.map_err(|error| {
         // Nothing was written, so the request can be sent to the node that is active now.
         let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();
         if has_successor { no_longer_active() } else { error }
     })?;
-    if key.is_empty() {
-        return Ok(());
+    match &awaited {
+        Some(awaited) => Box::pin(awaited.run(active)).await,
+        None => Ok(()),
     }
-    let open = OpenIntent { at: Instant::now(), key, failures: 0 };
-    Box::pin(run(active, &open)).await.map_err(|error| unfinished(&error))
 }
 
-/// Returns the error for a committed request that has waited for background work which failed.
-/// Neither the client nor the pipeline may repeat such a request.
-fn unfinished(error: &Error) -> Error {
-    const TEXT: &str = "the request is accepted, but a part of it is not done yet; the server \
-                        completes it later, so do not send the request again";
-    let public = match error.code {
-        // The backend describes the problem.
-        Code::Upstream | Code::InvalidRequest => format!("{TEXT}: {error}"),
-        _ => TEXT.to_owned(),
+/// Does the background work of the intent at `key` as soon as no other task does so.
+pub(crate) async fn run(active: &Active, key: &str, work: Work<'_>) -> Result<()> {
+    let locked = async {
+        let _guard = active.intents.lock(key).await;
+        work.run(active, active.namespaces.owner_of(key), active.clock.now()).await
     };
-    // The source is a text, because the pipeline repeats a request after an error that contains a
-    // conflict.
-    Error::unconfirmed(public, error.with_cause())
-}
-
-/// Carries out the background work of an intent as soon as no other task does so.
-async fn run(active: &Active, open: &OpenIntent) -> Result<()> {
-    let work = async {
-        let _guard = active.intents.lock(&open.key).await;
-        let namespace = active.namespaces.owner_of(&open.key);
-        Work::Resume(open).run(active, namespace, active.clock.now()).await
-    };
-    run_in_time(active, work).await
+    run_in_time(active, locked).await
 }
 
 async fn attempt(active: Arc<Active>, open: OpenIntent) {
-    let Err(error) = run(&active, &open).await else { return };
+    let Err(error) = run(&active, &open.key, Work::Resume(&open)).await else { return };
     let (intent, mount) = (open.key.clone(), mount_path(&active, &open.key));
     let pause = active.intents.retry(open).as_secs();
     // The storage layers already log storage failures.

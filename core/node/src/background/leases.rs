@@ -1,21 +1,35 @@
 //! Background work for the leases of one namespace: loads them after the activation, and revokes
 //! expired ones.
+//!
+//! Expired leases wait in one queue for each mount, and tokens have a queue of their own. So a
+//! backend that hangs delays only its own leases.
 
 use std::{sync::Arc, time::Duration};
 
 use access::LeaseId;
-use jiff::Timestamp;
-use logical::Result;
-use mount::view::is_store_failure;
-use tokio::time::sleep;
+use futures_util::{StreamExt, stream};
+use logical::{Code, Error, Result};
+use mount::{Mount, view::is_store_failure};
+use tokio::time::{sleep, timeout};
 
 use crate::{
     active::{Active, namespaces::NamespaceState},
-    background::{work::Work, workers::StepResult},
+    background::{
+        scheduler::Scheduler,
+        work::Work,
+        workers::{PAUSE_MAX, PAUSE_MIN, StepResult, catch_panic},
+    },
 };
 
-/// Maximum number of leases that one step revokes or reads.
+/// Maximum number of leases that one step queues or reads.
 const BATCH_MAX: usize = 256;
+
+/// Maximum number of records of expired leases that are read at the same time.
+const READS_MAX: usize = 32;
+
+/// Time after which a backend's renewal or revocation of a lease fails. Unit tests use a shorter
+/// time.
+const LEASE_CALL_TIME_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
 
 /// Pause before the next attempt to revoke a lease whose record cannot be changed.
 const DAMAGED_PAUSE: Duration = Duration::from_secs(600);
@@ -35,39 +49,105 @@ pub(crate) async fn read_leases(
     }
 }
 
-/// Revokes the expired leases, or waits if there are none.
+/// Awaits a backend's renewal or revocation of a lease. Cancels the call after
+/// [`LEASE_CALL_TIME_MAX`], and when the activation ends.
+pub(crate) async fn call_in_time<T>(
+    mount: &Mount,
+    call: impl Future<Output = Result<T>>,
+) -> Result<T> {
+    tokio::select! {
+        biased;
+        () = mount.closed() => {
+            let why = "the server has closed the mount of the lease; retry the request";
+            Err(Error::unavailable(why, "the activation has ended"))
+        }
+        done = timeout(LEASE_CALL_TIME_MAX, call) => done.unwrap_or_else(|_| {
+            let (path, limit) = (mount.path(), LEASE_CALL_TIME_MAX.as_secs());
+            let text = format!(
+                "the mount {path} did not answer within {limit} s; check the service that it calls"
+            );
+            Err(Error::new(Code::Upstream, text))
+        }),
+    }
+}
+
+/// Revokes leases as they expire, until all expired ones are done. Waits if there are none.
 pub(crate) async fn expire_leases(
     active: Arc<Active>,
     namespace: Arc<NamespaceState>,
 ) -> Result<StepResult> {
-    let (now, leases) = (active.clock.now(), &namespace.access.leases);
-    let due = leases.due(now, BATCH_MAX);
-    for (ended, id) in due.iter().enumerate() {
-        if let Err(error) = expire_lease(&active, &namespace, id, now).await {
-            due.iter().skip(ended).for_each(|id| leases.retry_at(id, now));
-            return Err(error);
+    let for_jobs = (Arc::clone(&active), Arc::clone(&namespace));
+    let mut scheduler =
+        Scheduler::new(move |id| expire(Arc::clone(&for_jobs.0), Arc::clone(&for_jobs.1), id));
+    loop {
+        queue_expired(&active, &namespace, &mut scheduler).await;
+        namespace.access.leases.set_waiting(scheduler.waiting());
+        tokio::select! {
+            () = scheduler.advance() => {}
+            () = wait(&active, &namespace) => {}
+        }
+        if scheduler.is_idle() {
+            return Ok(StepResult::Repeat);
         }
     }
-    if due.is_empty() {
-        wait(&active, &namespace).await;
+}
+
+/// Moves a batch of expired leases from their timers to the queues of their mounts.
+async fn queue_expired(
+    active: &Active,
+    namespace: &NamespaceState,
+    scheduler: &mut Scheduler<LeaseId>,
+) {
+    let due = namespace.access.leases.due(active.clock.now(), BATCH_MAX);
+    let reads: Vec<_> = due.into_iter().map(|id| with_mount(active, namespace, id)).collect();
+    let mut reads = stream::iter(reads).buffered(READS_MAX);
+    while let Some((mount, id)) = reads.next().await {
+        scheduler.add(&mount, id);
     }
-    Ok(StepResult::Repeat)
+}
+
+/// Returns the name of the queue for an expired lease, and the lease's ID. The ID does not tell the
+/// mount, because another mount may have its path by now.
+async fn with_mount(active: &Active, namespace: &NamespaceState, id: LeaseId) -> (String, LeaseId) {
+    let transaction = active.begin();
+    let view = namespace.view(&transaction);
+    let mount = catch_panic(namespace.access.leases.revoking_mount(&view, &id)).await;
+    // The revocation reads the record again, and handles the error.
+    (mount.unwrap_or_else(|_| "unreadable".to_owned()), id)
+}
+
+/// Revokes a lease, unless the activation ends first. While the storage fails, the lease keeps its
+/// place among the running ones, so that the others wait.
+async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId) {
+    let attempts = async {
+        let mut pause = PAUSE_MIN;
+        while let Err(error) = expire_lease(&active, &namespace, &id).await {
+            // The storage layers already log storage failures.
+            let error = error.with_cause();
+            tracing::debug!(lease = %id, error, "cannot revoke a lease, because the storage fails");
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+    };
+    tokio::select! {
+        // A process that was stopped must check its leader lease before it continues the work.
+        biased;
+        () = active.ended() => {}
+        () = attempts => {}
+    }
 }
 
 /// Revokes a lease. If the backend fails, this schedules another attempt and returns `Ok`. Only
 /// storage failures are returned as errors.
-async fn expire_lease(
-    active: &Active,
-    namespace: &NamespaceState,
-    id: &LeaseId,
-    now: Timestamp,
-) -> Result<()> {
-    let refused = match Work::Expire(id).run(active, namespace, now).await {
+async fn expire_lease(active: &Active, namespace: &NamespaceState, id: &LeaseId) -> Result<()> {
+    let refused = match Work::Expire(id).run(active, namespace, active.clock.now()).await {
         Err(error) if !is_store_failure(&error) => error,
         result => return result,
     };
     let error = refused.with_cause();
     tracing::warn!(lease = %id, error, "cannot revoke a lease, retrying later");
+    // The pause before the next attempt counts from the end of this one.
+    let now = active.clock.now();
     match Work::Failed(id, &refused).run(active, namespace, now).await {
         Err(error) if !is_store_failure(&error) => {
             let error = error.with_cause();

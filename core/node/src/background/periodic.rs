@@ -2,10 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::{StreamExt, stream};
 use logical::{Code, Result};
 use mount::Mount;
-use tokio::time::sleep;
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 
 use crate::{
     active::{Active, namespaces::NamespaceState},
@@ -17,22 +19,31 @@ use crate::{
 
 const PERIOD: Duration = Duration::from_secs(60);
 
-const RUNNING_MAX: usize = 16;
+/// Time for which the maintenance of one mount can delay that of the next.
+const DELAY_MAX: Duration = Duration::from_millis(10);
 
-/// Waits for one period, then calls [`Backend::periodic`](logical::Backend::periodic) of each
-/// mount.
+/// Runs the maintenance of all mounts after each period.
 pub(crate) async fn run(active: Arc<Active>) -> Result<StepResult> {
     sleep(PERIOD).await;
+    loop {
+        // A hanging mount is cancelled after one period, so it does not delay the next round.
+        tokio::join!(run_all(&active), sleep(PERIOD));
+    }
+}
+
+/// Calls [`Backend::periodic`](logical::Backend::periodic) of each mount, and waits for all calls.
+pub(crate) async fn run_all(active: &Arc<Active>) {
     let mut mounts = Vec::new();
     for namespace in active.namespaces.all() {
         let routes = namespace.mounts.routes();
         mounts.extend(routes.all().iter().map(|mount| (Arc::clone(namespace), Arc::clone(mount))));
     }
-    let runs = mounts
-        .into_iter()
-        .map(|(namespace, mount)| run_mount(Arc::clone(&active), namespace, mount));
-    stream::iter(runs).for_each_concurrent(RUNNING_MAX, |run| run).await;
-    Ok(StepResult::Repeat)
+    let mut running = JoinSet::new();
+    for (namespace, mount) in mounts {
+        running.spawn(run_mount(Arc::clone(active), namespace, mount));
+        let _ = timeout(DELAY_MAX, running.join_next()).await;
+    }
+    while running.join_next().await.is_some() {}
 }
 
 async fn run_mount(active: Arc<Active>, namespace: Arc<NamespaceState>, mount: Arc<Mount>) {

@@ -1,8 +1,8 @@
 //! Background work that changes the storage, one transaction at a time.
 
-use access::{LeaseId, REVOKE_INTENTS};
+use access::{LeaseId, REVOKE_INTENTS, UndeliveredLease};
 use jiff::Timestamp;
-use logical::{BackgroundCall, Error, INTENTS, Result, View, budget};
+use logical::{BackgroundCall, Error, INTENTS, LOCAL, Result, View, budget};
 use mount::{Mount, PURGE_INTENTS};
 use tokio::time::timeout;
 
@@ -12,7 +12,7 @@ use crate::{
         intent_queue::{ATTEMPT_TIME, OpenIntent},
         namespaces::NamespaceState,
     },
-    background::workers::catch_panic,
+    background::{awaited::Awaited, workers::catch_panic},
     errors::no_longer_active,
 };
 
@@ -29,6 +29,10 @@ pub(crate) enum Work<'w> {
     Failed(&'w LeaseId, &'w Error),
     /// Carry out an intent: background work that a request has stored.
     Resume(&'w OpenIntent),
+    /// Carry out an intent that a request waits for, and give its lease the full lifetime.
+    Awaited(&'w Awaited),
+    /// Revoke the lease of a failed request, and drop the intent at this key.
+    Abandon(&'w str, &'w UndeliveredLease),
     /// Run the periodic maintenance of a mount.
     Periodic(&'w Mount),
 }
@@ -72,6 +76,16 @@ impl Work<'_> {
             Self::Expire(id) => leases.expire(view, id, now).await,
             Self::Failed(id, error) => leases.record_failure(view, id, error, now).await,
             Self::Resume(open) => resume(active, namespace, view, open, now).await,
+            Self::Awaited(Awaited { open, lease }) => {
+                resume(active, namespace, view, open, now).await?;
+                let Some(lease) = lease else { return Ok(()) };
+                leases.deliver(view, lease).await
+            }
+            Self::Abandon(key, lease) => match leases.abandon(view, lease, now).await? {
+                true => view.delete(key),
+                // The revocation of the lease may have replaced the intent.
+                false => Ok(()),
+            },
             Self::Periodic(mount) => {
                 let mount_view = mount.view(view);
                 let call = BackgroundCall { mount: &mount.info, view: &mount_view, now };
@@ -118,6 +132,7 @@ async fn resume(
             active.intents.retry(open.clone());
             return Ok(());
         }
+        namespace.mounts.forget_removed(view, key);
         return mount::purge(view, key).await;
     }
     let Some(work) = view.get(key).await? else { return Ok(()) };
@@ -153,11 +168,17 @@ async fn is_needed(namespace: &NamespaceState, view: &dyn View, key: &str) -> Re
     if namespace.access.leases.has_any_of(view, &prefix, mount.path()).await? {
         return Ok(true);
     }
-    Ok(!view.list(&format!("{INTENTS}{prefix}"), "", 1).await?.keys.is_empty())
+    for folder in [format!("{INTENTS}{prefix}"), format!("{INTENTS}{LOCAL}{prefix}")] {
+        if !view.list(&folder, "", 1).await?.keys.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
-/// Returns the storage prefix of the mount that created an intent.
+/// Returns the storage prefix of the mount that created a shared or local intent.
 pub(crate) fn data_prefix(key: &str) -> &str {
     let part = key.strip_prefix(INTENTS).unwrap_or(key);
+    let part = part.strip_prefix(LOCAL).unwrap_or(part);
     part.rfind('/').and_then(|end| part.get(..=end)).unwrap_or_default()
 }

@@ -10,9 +10,9 @@ use crate::active::Active;
 
 /// Pause after the first failure of a background worker. The pause doubles with each further
 /// failure in a row.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
+pub(crate) const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-const PAUSE_MAX: Duration = Duration::from_secs(32);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(32);
 
 /// The tasks of the background workers. Dropping this value stops them.
 pub(crate) struct Workers(pub(crate) Vec<JoinHandle<()>>);

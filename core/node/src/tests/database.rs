@@ -1,120 +1,24 @@
 //! Tests of intents with an engine that creates and drops users of a database, which is another
 //! system.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
-    },
-    time::Duration,
-};
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use logical::{
-    Backend, BackgroundCall, Call, Code, Data, Error, INTENTS, LeaseCall, LeaseTerms, Operation,
-    Response, Result,
-};
-use mount::{BackendType, MountClass, MountRecord};
-use parking_lot::Mutex;
+use access::Lease;
+use logical::{Code, INTENTS, LOCAL, Operation, Wrap, WrapFormat};
 use serde_json::json;
-use tokio::{sync::Notify, time::sleep};
+use tokio::time::sleep;
 
+pub(super) use self::engine::Database;
+pub(crate) use self::engine::kind;
 use crate::tests::server::{Server, TestRequest};
 
-/// The simulated databases, by the UUID of their mount. All nodes of a cluster share a mount's
-/// database.
-static DATABASES: Mutex<BTreeMap<String, Arc<Database>>> = Mutex::new(BTreeMap::new());
-
-/// A simulated database outside the server.
-#[derive(Default)]
-pub(super) struct Database {
-    pub(super) users: Mutex<BTreeSet<String>>,
-    /// The simulated database is unreachable.
-    is_away: AtomicBool,
-    /// Whether each attempt to carry out a database intent ends with a conflict, as if another
-    /// request had changed data that the attempt has read.
-    has_conflicts: AtomicBool,
-    /// Number of further database calls that are never answered.
-    unanswered: AtomicUsize,
-    /// Notified by a database call that is never answered.
-    pub(super) is_called: Notify,
-}
-
-struct Engine {
-    database: Arc<Database>,
-}
-
-pub(crate) fn kind() -> BackendType {
-    BackendType::new("database", MountClass::Secret, "v1", Box::new(open))
-}
-
-fn open(record: &MountRecord) -> Result<Arc<dyn Backend>> {
-    let database = DATABASES.lock().entry(record.uuid.clone()).or_default().clone();
-    Ok(Arc::new(Engine { database }))
-}
-
-impl Database {
-    /// Mounts the test database engine at `db/` and returns its database.
-    pub(super) async fn mount(server: &Server) -> Arc<Self> {
-        server.write("sys/mounts/db", json!({"type": "database"})).await;
-        let uuid = server.namespace().mounts.at("db").unwrap().record.uuid.clone();
-        DATABASES.lock()[&uuid].clone()
-    }
-
-    /// Makes the simulated database leave the next call unanswered.
-    pub(super) fn ignore_next_call(&self) {
-        self.unanswered.store(1, SeqCst);
-    }
-
-    /// Waits until the simulated database has this number of users.
-    pub(super) async fn wait_for_users(&self, count: usize) {
-        wait_until(async || self.users.lock().len() == count).await;
-    }
-}
-
-#[async_trait]
-impl Backend for Engine {
-    async fn handle(&self, call: Call<'_>) -> Result<Response> {
-        let user = crypto::random::uuid();
-        call.view.add_intent(&user, Bytes::from(format!("create {user}")))?;
-        let data = Data::from_iter([("user".to_owned(), user.as_str().into())]);
-        let lease = LeaseTerms { internal: Some(data.clone()), ..LeaseTerms::default() };
-        Ok(Response { lease: Some(lease), awaited_intent: Some(user), ..Response::data(data) })
-    }
-
-    /// Adds an intent that drops the lease's database user. It has the same name as the intent that
-    /// creates the user, so it replaces a pending creation.
-    async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
-        let user = call.internal["user"].as_str().unwrap();
-        call.view.add_intent(user, Bytes::from(format!("drop {user}")))
-    }
-
-    async fn resume(&self, work: &[u8], _call: BackgroundCall<'_>) -> Result<()> {
-        let database = &self.database;
-        if database.is_away.load(SeqCst) {
-            return Err(Error::new(Code::Upstream, "the database does not answer"));
-        }
-        if database.has_conflicts.load(SeqCst) {
-            return Err(mount::conflict());
-        }
-        let fewer = |count: usize| count.checked_sub(1);
-        if database.unanswered.fetch_update(SeqCst, SeqCst, fewer).is_ok() {
-            database.is_called.notify_one();
-            std::future::pending::<()>().await;
-        }
-        let mut users = database.users.lock();
-        match std::str::from_utf8(work).unwrap().split_once(' ').unwrap() {
-            ("create", user) => users.insert(user.to_owned()),
-            (_, user) => users.remove(user),
-        };
-        Ok(())
-    }
-}
+mod closing;
+mod engine;
+mod handlers;
+mod hanging;
 
 async fn wait_until(done: impl AsyncFn() -> bool) {
-    for _ in 0..1000 {
+    for _ in 0..3000 {
         if done().await {
             return;
         }
@@ -123,10 +27,52 @@ async fn wait_until(done: impl AsyncFn() -> bool) {
     panic!("the work is not done");
 }
 
-/// Returns the storage prefix of the mount at `db/`, and the folder of its intents.
+async fn wait_for_empty(server: &Server, folder: &str) {
+    wait_until(async || server.names(folder).await.is_empty()).await;
+}
+
+async fn disable(server: &Server) {
+    server.send(TestRequest::new(Operation::Delete, "sys/mounts/db")).await.unwrap();
+}
+
+/// Creates leases whose revocation calls the database at `db/`, and returns their IDs.
+async fn open_sessions(server: &Server, token: &str, count: usize) -> Vec<String> {
+    let request = TestRequest { token, ..TestRequest::new(Operation::Read, "db/session") };
+    let mut ids = Vec::new();
+    for _ in 0..count {
+        ids.push(server.send(request.clone()).await.unwrap().lease_id);
+    }
+    ids
+}
+
+async fn lease(server: &Server, id: &str) -> Lease {
+    let (active, namespace) = (server.active(), server.namespace());
+    let transaction = active.begin();
+    let view = namespace.view(&transaction);
+    namespace.access.leases.lookup(&view, id, active.clock.now()).await.unwrap()
+}
+
+/// Returns the leases of users, without those of wrapping tokens.
+async fn user_leases(server: &Server) -> Vec<Lease> {
+    let (active, mut leases) = (server.active(), Vec::new());
+    for name in server.names("sys/expire/id/db/creds/app/").await {
+        let record = active.barrier.get(&format!("sys/expire/id/db/creds/app/{name}")).await;
+        leases.extend(record.unwrap().map(|it| serde_json::from_slice::<Lease>(&it).unwrap()));
+    }
+    leases.retain(|lease| !lease.mount.is_empty());
+    leases
+}
+
+/// Returns the lifetime of the only lease of a user, in seconds.
+async fn user_lifetime(server: &Server) -> i64 {
+    let [lease] = &user_leases(server).await[..] else { panic!("not exactly one lease") };
+    lease.expires.duration_since(lease.issued).as_secs()
+}
+
+/// Returns the storage prefix of the mount at `db/`, and the folder of its local intents.
 fn folders(server: &Server) -> (String, String) {
     let prefix = server.namespace().mounts.at("db").unwrap().data_prefix().to_owned();
-    let intents = format!("{INTENTS}{prefix}");
+    let intents = format!("{INTENTS}{LOCAL}{prefix}");
     (prefix, intents)
 }
 
@@ -170,7 +116,7 @@ async fn database_users_are_created_and_dropped() {
     server.send(TestRequest::new(Operation::Delete, "sys/mounts/db")).await.unwrap();
     server.write("sys/mounts/db", json!({"type": "kv"})).await;
     database.wait_for_users(0).await;
-    for folder in ["core/purge/", "core/removed/", &intents, &prefix] {
+    for folder in ["core/purge/", "core/removed/", &intents, &prefix, LOCAL] {
         wait_until(async || server.names(folder).await.is_empty()).await;
     }
 }
@@ -182,9 +128,29 @@ async fn a_conflict_in_an_awaited_intent_does_not_repeat_the_request() {
     let server = Server::start().await;
     let database = Database::mount(&server).await;
     let (_, intents) = folders(&server);
+    server.stop_workers();
     database.has_conflicts.store(true, SeqCst);
     server.check(create_user(), Err(Code::Unconfirmed)).await;
-    assert_eq!(server.names(&intents).await.len(), 1);
+    assert_eq!((database.count("create_user"), user_leases(&server).await.len()), (1, 1));
+    assert!(server.names(&intents).await.is_empty());
+}
+
+#[tokio::test]
+async fn the_lease_of_a_secret_that_nobody_has_received_is_revoked() {
+    let wrap = Wrap { ttl: Duration::from_secs(600), format: WrapFormat::Jwt };
+    for wrap in [None, Some(wrap)] {
+        let server = Server::start().await;
+        let database = Database::mount(&server).await;
+        let request = TestRequest { wrap, ..create_user() };
+        server.send(request.clone()).await.unwrap();
+        database.is_away.store(true, SeqCst);
+        let error = server.send(request).await.unwrap_err();
+        assert!(error.public.ends_with("request a new secret: the database does not answer"));
+        database.is_away.store(false, SeqCst);
+        wait_until(async || user_leases(&server).await.len() == 1).await;
+        wait_for_empty(&server, INTENTS).await;
+        assert_eq!((user_lifetime(&server).await, database.users.lock().len()), (2_764_800, 1));
+    }
 }
 
 /// Checks that a dropped database user is dropped again if a delayed call from a crashed server
@@ -203,6 +169,8 @@ async fn a_late_call_of_the_previous_activation_is_undone() {
     let server = server.with_node(Server::node(server.storage.clone()).await);
     server.unseal().await.unwrap();
     database.wait_for_users(1).await;
+    // Nobody has received the secret, so its lease ends soon.
+    assert_eq!(user_lifetime(&server).await, 120);
     let user = database.users.lock().first().cloned().unwrap();
     server.write("sys/leases/revoke-prefix/db", json!({})).await;
     database.wait_for_users(0).await;

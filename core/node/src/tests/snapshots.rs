@@ -117,6 +117,23 @@ enum Content {
 }
 
 #[tokio::test]
+async fn a_snapshot_restores_local_data() {
+    let server = SingleNode::start().await;
+    server.write("sys/mounts/db", json!({"type": "database"})).await;
+    let lease_id =
+        server.send(READ, "db/session", Content::Data(json!({}))).await.unwrap().lease_id;
+    let has_local_data = async || {
+        let page = server.node.storage.list(crate::storage_calls::op(), logical::LOCAL, "", 0);
+        !page.await.unwrap().keys.is_empty()
+    };
+    let archive = server.snapshot().await;
+    server.write("sys/leases/revoke", json!({ "lease_id": lease_id })).await;
+    assert!(!has_local_data().await);
+    server.restore(SNAPSHOT, &archive).await.unwrap();
+    assert!(has_local_data().await);
+}
+
+#[tokio::test]
 async fn a_snapshot_restores_the_data() {
     let server = SingleNode::start().await;
     let archive = server.snapshot().await;

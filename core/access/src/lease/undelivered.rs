@@ -1,0 +1,66 @@
+//! Leases of secrets that the client gets only after a task of the request has succeeded.
+//!
+//! If the task fails, nobody knows the secret, and its lease must end. A node that has crashed
+//! cannot revoke it. So the request commits the lease with a short lifetime, and the commit of the
+//! task restores the full one.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use logical::{Result, View};
+
+use crate::{Lease, LeaseId, Leases, RevokeMode, time::after};
+
+/// A lease whose secret the client has not received yet.
+#[derive(Debug)]
+pub struct UndeliveredLease {
+    id: LeaseId,
+    /// Expiry time in the record while the task runs.
+    held_until: Timestamp,
+    /// Expiry time that the response states.
+    expires: Timestamp,
+}
+
+impl Leases {
+    /// Limits a new lease to `time` until [`deliver`](Self::deliver) is called. Returns `None`
+    /// unless the lease is for a secret of the mount with the data prefix `mount`.
+    pub async fn hold(
+        &self,
+        view: &dyn View,
+        id: &str,
+        mount: &str,
+        time: Duration,
+    ) -> Result<Option<UndeliveredLease>> {
+        let lease = self.records.get(view, id).await?;
+        let Some(lease) = lease.filter(|lease| !mount.is_empty() && lease.mount == mount) else {
+            return Ok(None);
+        };
+        let held_until = after(lease.issued, time).min(lease.expires);
+        self.records.update(view, id, &lease, &lease.ended(held_until))?;
+        Ok(Some(UndeliveredLease { id: id.into(), held_until, expires: lease.expires }))
+    }
+
+    /// Gives a lease its full lifetime, unless it was revoked or renewed in the meantime.
+    pub async fn deliver(&self, view: &dyn View, held: &UndeliveredLease) -> Result<()> {
+        match self.records.get(view, &held.id).await? {
+            Some(lease) if lease.expires == held.held_until => {
+                let delivered = Lease { expires: held.expires, ..lease.clone() };
+                self.records.update(view, &held.id, &lease, &delivered)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Queues the revocation of a lease whose task has failed. Reports whether the lease still
+    /// existed, so that its backend has not revoked it yet.
+    pub async fn abandon(
+        &self,
+        view: &dyn View,
+        held: &UndeliveredLease,
+        now: Timestamp,
+    ) -> Result<bool> {
+        let exists = self.records.get(view, &held.id).await?.is_some();
+        self.revoke(view, &held.id, RevokeMode::Queued, now).await?;
+        Ok(exists)
+    }
+}

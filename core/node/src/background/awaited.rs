@@ -1,0 +1,92 @@
+//! Intents that a request carries out itself, before it answers.
+//!
+//! If such an intent fails, the client gets an error instead of the response. The background worker
+//! then repeats the intent. But if the response has a lease, nobody would know the secret that the
+//! intent creates. So the intent is dropped, and the lease is revoked.
+
+use std::time::Duration;
+
+use access::{LEASES, UndeliveredLease};
+use barrier::Transaction;
+use logical::{Code, Error, INTENTS, LOCAL, Result};
+use tokio::time::Instant;
+
+use crate::{
+    active::{
+        Active,
+        intent_queue::{ATTEMPT_TIME, OpenIntent},
+    },
+    background::{
+        intents,
+        work::{Work, data_prefix, run_in_time},
+    },
+};
+
+/// Lifetime of a lease whose request could neither finish its intent nor revoke the lease.
+const UNDELIVERED_TIME: Duration = ATTEMPT_TIME.saturating_mul(2);
+
+/// An intent that a request waits for.
+pub(crate) struct Awaited {
+    pub(crate) open: OpenIntent,
+    /// The lease of the response.
+    pub(crate) lease: Option<UndeliveredLease>,
+}
+
+impl Awaited {
+    /// Finds the intent and the lease in the transaction of a request, and shortens the lease.
+    /// `shared_key` is the storage key of the intent, unless the handler has stored it as local data.
+    pub(crate) async fn prepare(
+        active: &Active,
+        transaction: &Transaction,
+        shared_key: String,
+    ) -> Result<Self> {
+        let local_key = shared_key.replacen(INTENTS, &format!("{INTENTS}{LOCAL}"), 1);
+        let is_local = transaction.puts_below(INTENTS).contains(&local_key);
+        let key = if is_local { local_key } else { shared_key };
+        let namespace = active.namespaces.owner_of(&key);
+        let (view, leases) = (namespace.view(transaction), &namespace.access.leases);
+        let mut lease = None;
+        // A wrapped response does not name its lease, and the wrapping token has a lease, too.
+        for record in transaction.puts_below(LEASES) {
+            let id = record.strip_prefix(LEASES).unwrap_or_default();
+            lease = lease.or(leases.hold(&view, id, data_prefix(&key), UNDELIVERED_TIME).await?);
+        }
+        Ok(Self { open: OpenIntent { at: Instant::now(), key, failures: 0 }, lease })
+    }
+
+    /// Carries out the intent after the commit of the request.
+    pub(crate) async fn run(&self, active: &Active) -> Result<()> {
+        let key = &self.open.key;
+        let Err(error) = intents::run(active, key, Work::Awaited(self)).await else {
+            return Ok(());
+        };
+        let Some(lease) = &self.lease else {
+            let text = "the request is accepted, but a part of it is not done yet; the server \
+                        completes it later, so do not send the request again";
+            return Err(unfinished(text, &error));
+        };
+        let namespace = active.namespaces.owner_of(key);
+        let abandon = Work::Abandon(key, lease).run(active, namespace, active.clock.now());
+        if let Err(error) = run_in_time(active, abandon).await {
+            // The lease expires after `UNDELIVERED_TIME`.
+            let error = error.with_cause();
+            tracing::debug!(intent = key, error, "cannot revoke the lease of a failed request");
+        }
+        let text = "the secret could not be created, so the server revokes its lease; request a \
+                    new secret";
+        Err(unfinished(text, &error))
+    }
+}
+
+/// Returns the error for a committed request that has waited for background work which failed. The
+/// pipeline must not repeat such a request.
+fn unfinished(text: &str, error: &Error) -> Error {
+    let public = match error.code {
+        // The backend describes the problem.
+        Code::Upstream | Code::InvalidRequest => format!("{text}: {error}"),
+        _ => text.to_owned(),
+    };
+    // The source is a text, because the pipeline repeats a request after an error that contains a
+    // conflict.
+    Error::unconfirmed(public, error.with_cause())
+}
