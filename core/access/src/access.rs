@@ -5,7 +5,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use logical::{Backend, Result, View};
 
-use crate::{BatchCipher, Leases, MountLookup, Policies, TokenBackend, Tokens, Wrapping};
+use crate::{
+    BatchCipher, Leases, MountLookup, Policies, Tokens, Wrapping, token::paths::TokenBackend,
+};
 
 /// Policies, tokens, leases and response wrapping of one store.
 #[derive(Clone)]
@@ -40,6 +42,6 @@ impl Access {
     /// Creates the backend of `auth/token`.
     pub fn token_backend(&self) -> Arc<dyn Backend> {
         let (tokens, policies) = (Arc::clone(&self.tokens), Arc::clone(&self.policies));
-        Arc::new(TokenBackend::new(tokens, policies))
+        sdk::backend(TokenBackend { tokens, policies })
     }
 }

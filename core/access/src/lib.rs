@@ -34,7 +34,7 @@ pub use crate::{
         timers::LeaseId,
         undelivered::UndeliveredLease,
     },
-    mounts::MountLookup,
+    mounts::{MountLookup, TokenRenewal},
     policies::{
         Policies,
         record::{PolicyRecord, PolicyWrite},
@@ -44,7 +44,6 @@ pub use crate::{
         entry::TokenEntry,
         identity::Identity,
         issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
-        paths::TokenBackend,
         uses::Use,
     },
     ttl::TtlLimits,

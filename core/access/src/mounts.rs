@@ -4,9 +4,26 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use logical::{Data, LeaseTerms, Result, View};
+use logical::{Data, LeaseTerms, LoginTerms, Memo, Peer, Result, View};
 
 use crate::{Lease, TtlLimits};
+
+/// The renewal of a token that a login has created.
+#[derive(Clone, Copy)]
+pub struct TokenRenewal<'a> {
+    /// Full path of the login.
+    pub path: &'a str,
+    /// Data that the auth method stored with the token.
+    pub internal: &'a Data,
+    /// Policies of the token, sorted.
+    pub policies: &'a [String],
+    /// The client that asks for the renewal.
+    pub peer: &'a Peer,
+    /// Time of the renewal.
+    pub now: Timestamp,
+    /// Results of slow work in earlier attempts of the request.
+    pub memo: &'a Memo,
+}
 
 /// Looks up mounts and calls their backends. The node implements this trait. Each `view` covers the
 /// whole barrier.
@@ -27,6 +44,9 @@ pub trait MountLookup: Send + Sync {
         increment: Duration,
         now: Timestamp,
     ) -> Result<LeaseTerms>;
+
+    /// Asks the auth method of a login for the new terms of its token.
+    async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms>;
 
     /// Lets the backend that made a lease revoke it, also if its mount was removed. `internal` is
     /// what the backend keeps with the lease. The call is repeated if its outcome is not known.

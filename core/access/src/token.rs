@@ -20,6 +20,7 @@ pub(crate) mod cache;
 mod create;
 pub(crate) mod entry;
 pub(crate) mod identity;
+mod info;
 pub(crate) mod issue;
 mod names;
 pub(crate) mod paths;

@@ -60,7 +60,7 @@ pub struct Auth {
 /// A successful login, for which the node creates a token.
 #[derive(Clone, Debug, Default)]
 pub struct Login {
-    /// Display name of the token holder, for audit entries and token lookups.
+    /// Display name of the token holder. The node puts the path of the mount before the name.
     pub display_name: String,
     /// Policies that the auth method's role gives to the new token.
     pub policies: Vec<String>,
@@ -78,8 +78,8 @@ pub struct Login {
     pub period: Duration,
     /// Number of uses of the token; zero if unlimited.
     pub num_uses: i64,
-    /// Type of the token that the login issues.
-    pub token_type: TokenType,
+    /// Type of the token; `None` for the default of the mount. The mount may enforce another type.
+    pub token_type: Option<TokenType>,
     /// Whether the token can be renewed.
     pub renewable: bool,
     /// Client addresses from which the token may be used, as CIDR blocks.
@@ -93,11 +93,12 @@ pub struct Login {
 }
 
 /// The name of a user or a group in an auth method.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Alias {
     /// Name that is unique within the mount.
     pub name: String,
     /// Further facts about the user or group.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -112,4 +113,25 @@ pub struct LoginTerms {
     pub period: Duration,
     /// Present groups of the user, if the auth method has looked them up again.
     pub groups: Option<Vec<Alias>>,
+}
+
+/// The effective rules of a mount for locking out users after failed logins.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct LockoutRules {
+    /// Number of failed logins after which a user is locked out.
+    pub threshold: u64,
+    /// Duration of the lockout, from the last failed login on.
+    pub duration: Duration,
+    /// Time without a failed login after which the count begins anew.
+    pub counter_reset: Duration,
+    /// Whether users are never locked out.
+    pub is_disabled: bool,
+}
+
+impl Default for LockoutRules {
+    /// Returns the defaults of Vault.
+    fn default() -> Self {
+        let time = Duration::from_secs(15 * 60);
+        Self { threshold: 5, duration: time, counter_reset: time, is_disabled: false }
+    }
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use jiff::Timestamp;
 use policy::Grant;
 
-use crate::{Data, Memo, Operation, Request, TokenType, View};
+use crate::{Data, LockoutRules, Memo, Operation, Request, TokenType, View};
 
 /// An authorized request with its context, as a backend receives it. The grant proves that the
 /// request is allowed: only [`policy::decide`] creates grants.
@@ -63,6 +63,8 @@ pub struct MountInfo {
     pub default_ttl: Duration,
     /// Effective maximum TTL of the mount's leases and tokens.
     pub max_ttl: Duration,
+    /// Rules of an auth method for locking out users.
+    pub lockout: LockoutRules,
 }
 
 /// The authenticated caller of a request, with the accessor and policies of its token.

@@ -41,7 +41,7 @@ pub use plugin_api::{
 pub use policy::PathAuth;
 
 pub use crate::{
-    auth::{Alias, Auth, Login, LoginTerms, TokenType},
+    auth::{Alias, Auth, LockoutRules, Login, LoginTerms, TokenType},
     backend::{Backend, BackgroundCall, LeaseCall, LoginRenewal},
     call::{Call, Caller, MountInfo, WriteTarget},
     clock::Clock,

@@ -1,10 +1,13 @@
 //! An open mount: its record, its backend, and its part of the store.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use logical::{Backend, MountInfo, PrefixView, View, Writes};
+use logical::{Backend, LockoutRules, MountInfo, PrefixView, Result, View, Writes};
 
-use crate::{BackendType, MountClass, MountRecord, Scope, SystemTtls, closing::Closer, ttl};
+use crate::{
+    BackendType, Lockout, MountClass, MountRecord, Scope, SystemTtls, closing::Closer,
+    table::record_key, ttl,
+};
 
 /// A mount with its running backend.
 pub struct Mount {
@@ -65,6 +68,7 @@ impl Mount {
             options: record.options.clone().unwrap_or_default(),
             default_ttl: terms.default,
             max_ttl: terms.max,
+            lockout: record.config.user_lockout.as_ref().map(lockout_rules).unwrap_or_default(),
         };
         Self {
             prefix: data_prefix(class, &record.uuid),
@@ -99,6 +103,12 @@ impl Mount {
         self.closer.closed().await;
     }
 
+    /// Reports whether the mount is still enabled. The commit fails if the mount is disabled or
+    /// tuned after this call.
+    pub async fn is_enabled(&self, barrier: &dyn View) -> Result<bool> {
+        Ok(barrier.get(&record_key(self.class, &self.record.uuid)).await?.is_some())
+    }
+
     /// Restricts a view of the whole barrier to the part that the backend can access.
     pub fn view<'a>(&'a self, barrier: &'a dyn View) -> PrefixView<'a> {
         let prefix = match self.scope {
@@ -121,4 +131,16 @@ impl Mount {
 /// Returns the folder of the data of the mount with this UUID.
 pub(crate) fn data_prefix(class: MountClass, uuid: &str) -> String {
     format!("{}{uuid}/", class.data())
+}
+
+/// Returns the tuned rules for locking out users, with defaults for the values that are not set.
+fn lockout_rules(tuned: &Lockout) -> LockoutRules {
+    let default = LockoutRules::default();
+    let time = |seconds: i64| u64::try_from(seconds).ok().filter(|&it| it > 0);
+    LockoutRules {
+        threshold: if tuned.threshold == 0 { default.threshold } else { tuned.threshold },
+        duration: time(tuned.duration).map_or(default.duration, Duration::from_secs),
+        counter_reset: time(tuned.counter_reset).map_or(default.counter_reset, Duration::from_secs),
+        is_disabled: tuned.disable,
+    }
 }

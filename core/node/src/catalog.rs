@@ -30,6 +30,12 @@ pub(crate) fn catalog(system: Arc<dyn Backend>, token: Arc<dyn Backend>) -> Arc<
         Box::new(|_| Ok(Arc::new(UnsupportedBackend))),
     )
     .builtin(Scope::Mount);
+    let userpass = BackendType::new(
+        "userpass",
+        MountClass::Auth,
+        VERSION,
+        Box::new(|_| Ok(auth_userpass::open())),
+    );
     let system = server_backend("system", MountClass::Secret, system);
     let token = server_backend("token", MountClass::Auth, token);
     Arc::new(BackendCatalog::new(vec![
@@ -38,6 +44,7 @@ pub(crate) fn catalog(system: Arc<dyn Backend>, token: Arc<dyn Backend>) -> Arc<
         identity,
         system,
         token,
+        userpass,
         #[cfg(test)]
         crate::tests::database::kind(),
     ]))

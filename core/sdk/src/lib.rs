@@ -39,7 +39,9 @@ pub use crate::{
     engine::{Engine, add_task},
     help::Help,
     lease::Leased,
-    login::{Accepted, AuthMethod, Verdict},
+    login::{
+        Accepted, AuthMethod, Lockout, OldTokenParams, Subject, TokenChoice, TokenParams, Verdict,
+    },
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
         Seconds, Sensitive, SignedSeconds,

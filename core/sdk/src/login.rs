@@ -5,6 +5,13 @@ use logical::{
 };
 use serde::Deserialize;
 
+mod lockout;
+mod token_params;
+
+pub use self::{
+    lockout::Lockout,
+    token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},
+};
 use crate::{
     Context, Endpoint, Engine, Handler, Input, Nothing, Record, Renewal,
     routes::{BoxFuture, Route},
@@ -27,6 +34,7 @@ pub trait AuthMethod: Engine {
 }
 
 /// The result of a login. Both variants commit the writes of the handler.
+/// [`TokenParams::accept`] creates the verdict for a user who has proved their identity.
 pub enum Verdict<S> {
     /// The node issues a token.
     Accepted(Box<Accepted<S>>),
@@ -46,6 +54,11 @@ impl<S: Record> Verdict<S> {
     /// Refuses a login.
     pub fn refused(code: Code, text: impl Into<String>) -> Self {
         Self::Refused(Refusal { code, text: text.into() })
+    }
+
+    /// Refuses a login without a reason, for a user who is locked out or in the wrong network.
+    pub fn denied() -> Self {
+        Self::refused(Code::PermissionDenied, "permission denied")
     }
 
     fn into_response(self) -> Result<Response> {

@@ -6,15 +6,16 @@ use async_trait::async_trait;
 use crypto::Secret;
 use jiff::Timestamp;
 use logical::{
-    Backend, Call, Clock, Code, Data, Error, LeaseTerms, MountInfo, Namespace, Operation, Peer,
-    Request, Response, Result, View,
+    Backend, Call, Clock, Code, Data, Error, LeaseTerms, LoginTerms, Memo, MountInfo, Namespace,
+    Operation, Peer, PrefixView, Request, Response, Result, View, Writes,
 };
 use parking_lot::Mutex;
 use policy::{AccessRequest, Capability};
 use serde_json::Value;
 
 use crate::{
-    Access, BatchCipher, Identity, Lease, MountLookup, REVOKE_INTENTS, TtlLimits, Use,
+    Access, BatchCipher, Identity, Lease, MountLookup, REVOKE_INTENTS, TokenRenewal, TtlLimits,
+    Use,
     json::object,
     tests::store::{Store, Transaction},
 };
@@ -38,6 +39,8 @@ pub(crate) struct TestServer {
 pub(crate) struct TestMounts {
     pub(crate) revoked: Mutex<Vec<String>>,
     pub(crate) refuses: Mutex<bool>,
+    /// The terms for the renewals of all logins.
+    pub(crate) login_terms: Mutex<LoginTerms>,
 }
 
 /// Test double that leaves batch tokens unencrypted.
@@ -62,6 +65,10 @@ impl MountLookup for TestMounts {
         _now: Timestamp,
     ) -> Result<LeaseTerms> {
         Ok(LeaseTerms { ttl: increment, renewable: true, ..LeaseTerms::default() })
+    }
+
+    async fn renew_login(&self, _view: &dyn View, _: TokenRenewal<'_>) -> Result<LoginTerms> {
+        Ok(self.login_terms.lock().clone())
     }
 
     async fn revoke(
@@ -125,6 +132,8 @@ impl TestServer {
     }
 
     /// Handles a request to `auth/token`. Requests to other paths only check the policies.
+    ///
+    /// The handler runs twice, as after a conflict: the first transaction is discarded.
     pub(crate) async fn request(
         &self,
         token: &str,
@@ -137,7 +146,11 @@ impl TestServer {
         let identity = self.identity(&view, token).await?;
         let used = self.access.tokens.use_once(&view, &identity).await?;
         let request = request(token, operation, path, data);
-        let answer = self.handle(&view, &identity, &request, now).await;
+        let (discarded, memo) = (self.store.begin(), Memo::default());
+        let _ = self.access.tokens.use_once(&discarded, &identity).await?;
+        let first = self.handle(&discarded, &identity, &request, now, &memo).await;
+        let answer = self.handle(&view, &identity, &request, now, &memo).await;
+        assert_eq!(first.is_ok(), answer.is_ok(), "a repeated handler has another result");
         if answer.is_err() {
             // Only the use of the token is committed after a failed request.
             view = self.store.begin();
@@ -207,14 +220,16 @@ impl TestServer {
         identity: &Identity,
         request: &Request,
         now: Timestamp,
+        memo: &Memo,
     ) -> Result<Response> {
         let path = request.path.strip_prefix("auth/token/");
-        let auth = self.backend.endpoint(path.unwrap_or(""), request.operation).auth;
+        let endpoint = self.backend.endpoint(path.unwrap_or(""), request.operation);
+        assert_ne!(endpoint.writes, Writes::Shared, "tokens are local data");
         let acl = self.access.policies.acl(view, identity, now).await?;
         let access_request = AccessRequest {
             path: &request.path,
             capability: capability(request.operation),
-            auth,
+            auth: endpoint.auth,
             parameters: &request.data,
             endpoint: &policy::Verbatim,
             wrap_ttl: None,
@@ -228,15 +243,16 @@ impl TestServer {
             max_ttl: LIMITS.max,
             ..MountInfo::default()
         };
+        let read_only = PrefixView::new(view, "").allowing(Writes::Nothing);
         let call = Call {
             request,
             operation: request.operation,
             path: path.unwrap_or(""),
             mount: &mount,
             caller: Some(&identity.caller),
-            view,
+            view: if endpoint.writes == Writes::Nothing { &read_only } else { view },
             grant: &grant,
-            memo: &logical::Memo::default(),
+            memo,
             now,
         };
         self.backend.handle(call).await

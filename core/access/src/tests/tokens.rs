@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use logical::{Code, Login, Operation, Result, TokenType};
+use logical::{Alias, Code, Login, LoginTerms, Operation, Result, TokenType};
 use serde_json::json;
 
 use crate::{
@@ -228,6 +228,7 @@ async fn login_creates_a_token_with_its_settings() -> Result<()> {
     let leases = server.store.keys("sys/expire/id/auth/userpass/login/u/h");
     assert_eq!(leases.len(), 1);
     server.clock.advance(Duration::from_secs(3000));
+    server.mounts.login_terms.lock().max_ttl = 3 * HOUR;
     let body = json!({"token": token, "increment": "5h"});
     let renewed = server.write(&server.root, "auth/token/renew", body).await?;
     let left = renewed.auth.map(|auth| auth.ttl);
@@ -261,6 +262,73 @@ async fn no_default_policy_also_removes_an_inherited_one() -> Result<()> {
         let (child, _) = server.create(&parent, body).await?;
         let child = server.identity(&server.store.begin(), &child).await?;
         assert_eq!(child.caller.policies, ["p"], "{policies}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_renewal_takes_the_present_terms_of_the_auth_method() -> Result<()> {
+    let server = TestServer::new().await?;
+    let named = |name: &str| Alias { name: name.to_owned(), ..Alias::default() };
+    let (alias, groups) = (Some(named("ada")), vec![named("old")]);
+    let login = Login { ttl: HOUR, renewable: true, alias, groups, ..Login::default() };
+    let batch = Login { token_type: Some(TokenType::Batch), ..login.clone() };
+    let view = server.store.begin();
+    let at = LoginContext { path: "auth/ldap/login/ada", limits: LIMITS, now: server.now() };
+    let (auth, _) = server.access.tokens.login(&view, &login, at).await?;
+    let (batch, _) = server.access.tokens.login(&view, &batch, at).await?;
+    commit(view)?;
+    let batch = server.identity(&server.store.begin(), batch.client_token.expose()).await?;
+    assert_eq!((&batch.entry.alias, &batch.entry.login), (&login.alias, &None));
+    let token = auth.client_token.expose();
+    for (ttl, period, groups, renewed, group) in [
+        (2 * HOUR, Duration::ZERO, None, 2 * HOUR, "old"),
+        (2 * HOUR, 5 * HOUR, Some(vec![named("new")]), 5 * HOUR, "new"),
+        (Duration::ZERO, Duration::ZERO, None, LIMITS.default, "new"),
+    ] {
+        *server.mounts.login_terms.lock() =
+            LoginTerms { ttl, period, groups, ..LoginTerms::default() };
+        let response = server.write(token, "auth/token/renew-self", json!({})).await?;
+        assert_eq!(response.auth.map(|auth| auth.ttl), Some(renewed));
+        let entry = server.identity(&server.store.begin(), token).await?.entry.clone();
+        assert_eq!((entry.period, entry.groups), (period, vec![named(group)]));
+        assert_eq!(entry.alias, login.alias);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn logins_get_no_tokens_that_clients_could_not_create() -> Result<()> {
+    let server = TestServer::new().await?;
+    let at = LoginContext { path: "auth/a/login", limits: LIMITS, now: server.now() };
+    let with = |policies: Vec<String>| Login { policies, ..Login::default() };
+    for (login, text) in [
+        (with(vec!["Response-Wrapping".to_owned()]), "cannot assign policy"),
+        (with((0..1024).map(|it| it.to_string()).collect()), "at most 1024 policies"),
+        (Login { token_type: Some(TokenType::Batch), num_uses: 1, ..with(vec![]) }, "num_uses"),
+    ] {
+        let error =
+            server.access.tokens.login(&server.store.begin(), &login, at).await.unwrap_err();
+        assert!(error.public.contains(text), "{error}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn empty_policy_names_do_not_inherit_the_policies_of_the_parent() -> Result<()> {
+    let server = TestServer::new().await?;
+    let (child, _) = server.create(&server.root, json!({"policies": [" "]})).await?;
+    assert_eq!(server.identity(&server.store.begin(), &child).await?.caller.policies, ["default"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_lookups_declare_that_they_write_nothing() -> Result<()> {
+    for endpoint in TestServer::new().await?.access.token_backend().describe().endpoints {
+        let path = endpoint.pattern.0;
+        let reads = ["lookup", "accessors", "roles"].iter().any(|it| path.starts_with(it));
+        let writes = if reads { logical::Writes::Nothing } else { logical::Writes::Local };
+        assert!(endpoint.operations.iter().all(|it| it.writes == writes), "{path}");
     }
     Ok(())
 }

@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Field, FieldType, Fields, TokenType, ValueFormat, duration};
+use logical::{Data, TokenType, duration};
+use sdk::{DurationText, JsonSchema, PolicyNames, Sensitive};
+use serde::Deserialize;
 
 use crate::{
     Error, Result, TokenEntry, TtlLimits,
@@ -13,10 +15,10 @@ use crate::{
 };
 
 /// Maximum number of policies of a token.
-const POLICIES_MAX: usize = 1024;
+pub(super) const POLICIES_MAX: usize = 1024;
 
 /// Maximum number of metadata pairs of a token.
-const META_PAIRS_MAX: usize = 256;
+pub(super) const META_PAIRS_MAX: usize = 256;
 
 /// Policies that clients cannot assign.
 const NOT_ASSIGNABLE: &[&str] = &["response-wrapping"];
@@ -28,31 +30,40 @@ const CUSTOM_ID_WARNING: &str = concat!(
 );
 
 /// Parameters of the endpoints that create tokens.
-pub(crate) const FIELDS: &[Field] = &[
-    Field::new("id", FieldType::String, "Custom token; requires sudo."),
-    Field::new("policies", FieldType::List, "Policies; by default those of the parent.")
-        .format(ValueFormat::PolicyNames),
-    Field::new("meta", FieldType::Pairs, "Metadata, which audit entries contain."),
-    Field::new("no_parent", FieldType::Bool, "Creates an orphan token; requires sudo."),
-    Field::new("no_default_policy", FieldType::Bool, "Does not add the policy `default`."),
-    Field::new("ttl", FieldType::String, "Lifetime.").format(ValueFormat::Duration),
-    Field::new("lease", FieldType::String, "Old name of `ttl`.")
-        .format(ValueFormat::Duration)
-        .alias_of("ttl"),
-    Field::new("explicit_max_ttl", FieldType::String, "Maximum lifetime, including renewals.")
-        .format(ValueFormat::Duration),
-    Field::new("period", FieldType::String, "Period of a periodic token; requires sudo.")
-        .format(ValueFormat::Duration),
-    Field::new("renewable", FieldType::Bool, "Whether the token can be renewed; true by default."),
-    Field::new(
-        "display_name",
-        FieldType::String,
-        "Name in audit entries, after the prefix `token-`.",
-    ),
-    Field::new("num_uses", FieldType::Int, "Maximum number of uses; 0 for no limit."),
-    Field::new("type", FieldType::String, "`service` or `batch`."),
-    Field::new("entity_alias", FieldType::String, "Alias of the entity; requires a token role."),
-];
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(crate) struct CreateInput {
+    /// Custom token; requires sudo.
+    id: Sensitive,
+    /// Policies; by default those of the parent.
+    // The names stay as they were sent: a list of empty names must not inherit the parent's policies.
+    #[schemars(with = "PolicyNames")]
+    policies: Vec<String>,
+    /// Metadata, which audit entries contain.
+    meta: BTreeMap<String, String>,
+    /// Creates an orphan token; requires sudo.
+    no_parent: bool,
+    /// Does not add the policy `default`.
+    no_default_policy: bool,
+    /// Lifetime.
+    #[schemars(extend("x-aliases" = ["lease"]))]
+    ttl: DurationText,
+    /// Maximum lifetime, including renewals.
+    explicit_max_ttl: DurationText,
+    /// Period of a periodic token; requires sudo.
+    period: DurationText,
+    /// Whether the token can be renewed; true by default.
+    renewable: Option<bool>,
+    /// Name in audit entries, after the prefix `token-`.
+    display_name: String,
+    /// Maximum number of uses; 0 for no limit.
+    num_uses: i64,
+    /// `service` or `batch`.
+    #[serde(rename = "type")]
+    kind: String,
+    /// Alias of the entity; requires a token role.
+    entity_alias: String,
+}
 
 /// Parameters of a new token.
 #[derive(Clone, Debug)]
@@ -96,35 +107,33 @@ pub(crate) struct NewToken {
 }
 
 impl CreateRequest {
-    /// Reads the parameters of a request that creates a token.
-    pub(crate) fn parse(fields: &Fields) -> Result<Self> {
-        let id = Some(fields.str("id")).filter(|id| !id.is_empty());
-        let kind = match fields.str("type") {
+    /// Checks the parameters of a request that creates a token. `sent` has them as they were sent.
+    pub(crate) fn parse(input: CreateInput, sent: &Data) -> Result<Self> {
+        let id = Some(input.id.expose()).filter(|id| !id.is_empty());
+        let kind = match input.kind.as_str() {
             "" | "service" | "default" => TokenType::Service,
             "batch" => TokenType::Batch,
             _ => return Err(Error::TypeInvalid),
         };
-        let num_uses = fields.int("num_uses").unwrap_or(0);
+        let num_uses = input.num_uses;
         if num_uses < 0 {
             return Err(Error::UsesNegative);
         }
-        if !fields.str("entity_alias").is_empty() {
+        if !input.entity_alias.is_empty() {
             return Err(Error::EntityAlias);
         }
-        let explicit_max_ttl = parse_duration(fields, "explicit_max_ttl")?;
-        let period = parse_duration(fields, "period")?;
-        let ttl = match fields.str("ttl") {
-            "" => parse_duration(fields, "lease")?,
-            _ => parse_duration(fields, "ttl")?,
-        };
+        let explicit_max_ttl = parse_duration(&input.explicit_max_ttl, "explicit_max_ttl")?;
+        let period = parse_duration(&input.period, "period")?;
+        let has_ttl = sent.get("ttl").is_some_and(|ttl| !ttl.is_null() && ttl != "");
+        let ttl = parse_duration(&input.ttl, if has_ttl { "ttl" } else { "lease" })?;
         let request = Self {
             id: id.map(|id| Secret::new(id.to_owned())),
-            policies: fields.list("policies").unwrap_or_default(),
-            no_default_policy: fields.bool("no_default_policy").unwrap_or(false),
-            no_parent: fields.bool("no_parent").unwrap_or(false),
-            meta: fields.pairs("meta").unwrap_or_default(),
-            display_name: fields.str("display_name").to_owned(),
-            renewable: fields.bool("renewable").unwrap_or(true),
+            policies: input.policies,
+            no_default_policy: input.no_default_policy,
+            no_parent: input.no_parent,
+            meta: input.meta,
+            display_name: input.display_name,
+            renewable: input.renewable.unwrap_or(true),
             ttl,
             explicit_max_ttl,
             period,
@@ -237,9 +246,7 @@ impl CreateRequest {
     }
 
     fn check_policies(&self, policies: &[String], parent: &Parent<'_>) -> Result<()> {
-        if let Some(name) = policies.iter().find(|name| NOT_ASSIGNABLE.contains(&name.as_str())) {
-            return Err(Error::PolicyNotAssignable(name.clone()));
-        }
+        check_assignable(policies)?;
         if !is_root(policies) {
             return Ok(());
         }
@@ -264,12 +271,20 @@ impl CreateRequest {
     }
 }
 
+/// Checks that no policy is one that only the server may assign.
+pub(super) fn check_assignable(policies: &[String]) -> Result<()> {
+    match policies.iter().find(|name| NOT_ASSIGNABLE.contains(&name.as_str())) {
+        Some(name) => Err(Error::PolicyNotAssignable(name.clone())),
+        None => Ok(()),
+    }
+}
+
 fn is_root(policies: &[String]) -> bool {
     policies.iter().any(|name| name == "root")
 }
 
 /// Parses a parameter with a duration. Returns zero if it is not set.
-fn parse_duration(fields: &Fields, name: &'static str) -> Result<Duration> {
-    let seconds = duration::seconds(fields.str(name)).map_err(Error::Duration)?;
+fn parse_duration(text: &DurationText, name: &'static str) -> Result<Duration> {
+    let seconds = duration::seconds(&text.0).map_err(Error::Duration)?;
     u64::try_from(seconds).map(Duration::from_secs).map_err(|_| Error::NotPositive(name))
 }

@@ -4,14 +4,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use crypto::Secret;
 use jiff::Timestamp;
-use logical::{Auth, Caller, Data, TokenType};
+use logical::{Alias, Auth, Caller, Data, TokenType};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
 use crate::{
-    json::object,
     lease::{Lease, LeaseState, LeaseSubject},
-    time::{after, seconds, until},
+    time::{after, seconds},
 };
 
 /// Creation path that is recorded for root tokens that the server itself has created.
@@ -79,6 +77,12 @@ pub struct TokenEntry {
     /// Data that an auth method needs to renew its login; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Data>,
+    /// Name of the user in the auth method of the login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<Alias>,
+    /// Groups of the user at the login or the last renewal; empty for batch tokens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<Alias>,
 }
 
 impl TokenEntry {
@@ -107,6 +111,8 @@ impl TokenEntry {
             entity_id: String::new(),
             bound_cidrs: Vec::new(),
             login: None,
+            alias: None,
+            groups: Vec::new(),
         }
     }
 
@@ -119,45 +125,6 @@ impl TokenEntry {
     /// Reports whether the token has not expired.
     pub fn is_live(&self, now: Timestamp) -> bool {
         self.expires.is_none_or(|end| end > now)
-    }
-
-    /// Returns the response data of a token lookup. `token` is empty if the request named only the
-    /// accessor.
-    pub fn data(&self, token: &str, now: Timestamp) -> Data {
-        let mut data = object(json!({
-            "accessor": self.accessor,
-            "creation_time": self.created.as_second(),
-            "creation_ttl": self.ttl.as_secs(),
-            "display_name": self.display_name,
-            "entity_id": self.entity_id,
-            "expire_time": self.expires.map(|end| end.to_string()),
-            "explicit_max_ttl": self.explicit_max_ttl.as_secs(),
-            "id": token,
-            "meta": self.shown_meta(),
-            "num_uses": self.num_uses,
-            "orphan": self.parent.is_empty(),
-            "path": self.path,
-            "policies": self.policies,
-            "ttl": self.expires.map_or(0, |end| until(now, end).as_secs()),
-            "type": self.kind.name(),
-        }));
-        let mut add = |name: &str, value: Value| drop(data.insert(name.to_owned(), value));
-        // OpenBao returns these fields for all tokens except the initial root token.
-        if self.path != ROOT_PATH {
-            add("issue_time", self.created.to_string().into());
-            add("renewable", self.renewable.into());
-        }
-        if let Some(renewed) = self.renewed {
-            add("last_renewal", renewed.to_string().into());
-            add("last_renewal_time", renewed.as_second().into());
-        }
-        if !self.period.is_zero() {
-            add("period", self.period.as_secs().into());
-        }
-        if !self.bound_cidrs.is_empty() {
-            add("bound_cidrs", self.bound_cidrs.clone().into());
-        }
-        data
     }
 
     /// Returns the part of a response that contains the new or renewed token.
@@ -217,7 +184,7 @@ impl TokenEntry {
         Some((format!("{}/{id}", self.path), lease))
     }
 
-    fn shown_meta(&self) -> Option<&BTreeMap<String, String>> {
+    pub(super) fn shown_meta(&self) -> Option<&BTreeMap<String, String>> {
         Some(&self.meta).filter(|meta| !meta.is_empty())
     }
 }

@@ -11,8 +11,10 @@ use crate::{
     json,
     time::whole_seconds,
     token::{
-        AccessorRecord, TOKEN_BYTES_MAX, child_key, children_marker, entry::ROOT_PATH, id_key,
-        names,
+        AccessorRecord, TOKEN_BYTES_MAX, child_key, children_marker,
+        create::{META_PAIRS_MAX, POLICIES_MAX, check_assignable},
+        entry::ROOT_PATH,
+        id_key, names,
     },
     ttl::TtlRequest,
 };
@@ -70,9 +72,7 @@ impl Tokens {
         at: LoginContext<'_>,
     ) -> Result<(Auth, Vec<String>)> {
         let policies = names::policies(&login.policies, !login.no_default_policy);
-        if policies.iter().any(|name| name == "root") {
-            return Err(Error::RootLogin.into());
-        }
+        check_login(login, &policies)?;
         let request = TtlRequest {
             ttl: login.ttl,
             period: login.period,
@@ -81,7 +81,7 @@ impl Tokens {
         };
         let lifetime = at.limits.lifetime(request, at.now, at.now)?;
         let mut entry = TokenEntry::new(at.path, policies, at.now);
-        entry.kind = login.token_type;
+        entry.kind = login.token_type.unwrap_or_default();
         entry.display_name.clone_from(&login.display_name);
         entry.meta.clone_from(&login.metadata);
         entry.max_ttl = login.max_ttl;
@@ -90,7 +90,12 @@ impl Tokens {
         entry.renewable = login.renewable;
         entry.num_uses = login.num_uses.max(0);
         entry.bound_cidrs.clone_from(&login.bound_cidrs);
-        entry.login = Some(login.internal.clone());
+        entry.alias.clone_from(&login.alias);
+        // A batch token is never renewed, and its text grows with its record.
+        if entry.kind == TokenType::Service {
+            entry.login = Some(login.internal.clone());
+            entry.groups.clone_from(&login.groups);
+        }
         entry.set_ttl(lifetime.ttl);
         let issued = self.issue(view, entry, None).await?;
         Ok((issued.auth(), lifetime.warnings))
@@ -163,4 +168,22 @@ impl Tokens {
         }
         Ok(IssuedToken { token, id, entry })
     }
+}
+
+/// Checks that a login may have a token with these policies.
+fn check_login(login: &Login, policies: &[String]) -> crate::Result<()> {
+    if policies.iter().any(|name| name == "root") {
+        return Err(Error::RootLogin);
+    }
+    if policies.len() > POLICIES_MAX {
+        return Err(Error::TooMany { what: "policies", max: POLICIES_MAX });
+    }
+    if login.metadata.len() > META_PAIRS_MAX {
+        return Err(Error::TooMany { what: "pairs of metadata", max: META_PAIRS_MAX });
+    }
+    // Nothing could count the uses of a batch token.
+    if login.token_type == Some(TokenType::Batch) && login.num_uses > 0 {
+        return Err(Error::BatchSet("num_uses"));
+    }
+    check_assignable(policies)
 }

@@ -2,49 +2,113 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use logical::{
-    Backend, Call, Caller, EndpointInfo, Field, FieldType, Fields, Operation, Outcome, Path,
-    PathAuth, PeekView, Response, Result, Table,
+use logical::{Auth, Call, Caller, PeekView};
+use sdk::{
+    Context, Engine, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result, Routes,
+    SignedSeconds, Writes,
 };
+use serde::Deserialize;
 
 use crate::{
     Error, Policies, TokenEntry, Tokens, TtlLimits,
     token::{
         ancestry::ANCESTORS_MAX,
-        create::{CreateRequest, FIELDS, Parent},
+        create::{CreateInput, CreateRequest, Parent},
+        info::TokenInfo,
     },
 };
 
 /// Time fields of a token lookup, which audit entries contain in clear text.
 const TIMES: &[&str] = &["expire_time", "issue_time", "last_renewal"];
 
-const TOKEN: Field = Field::new("token", FieldType::String, "Token.");
-const ACCESSOR: Field = Field::new("accessor", FieldType::String, "Accessor of the token.");
-const INCREMENT: Field =
-    Field::new("increment", FieldType::Duration, "New lifetime; by default the initial one.");
-
 /// Backend of `auth/token`. Its view is the whole barrier.
-pub struct TokenBackend {
-    handlers: Handlers,
-    table: Table<Handlers>,
-}
-
-/// State shared by the handlers of `auth/token`.
-struct Handlers {
-    tokens: Arc<Tokens>,
-    policies: Arc<Policies>,
+pub(crate) struct TokenBackend {
+    pub(crate) tokens: Arc<Tokens>,
+    pub(crate) policies: Arc<Policies>,
 }
 
 /// The way in which a request identifies its target token.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Target {
-    /// The endpoint acts on the token in the request parameter `token`.
-    Token,
+#[derive(Clone, Copy)]
+enum Target<'a> {
+    /// The request names the token.
+    Token(&'a str),
     /// The request is about the caller's own token.
     Own,
-    /// The parameter `accessor` identifies the target token.
-    Accessor,
+    /// The request names the accessor of the token.
+    Accessor(&'a str),
+}
+
+/// Parameters that identify a token.
+trait NamesToken: Send + Sync {
+    fn target(&self) -> Target<'_>;
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ByToken {
+    /// Token.
+    #[serde(default)]
+    token: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ByAccessor {
+    /// Accessor of the token.
+    #[serde(default)]
+    accessor: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Own {
+    /// Has no effect: the request is about the caller's token.
+    #[serde(default, rename = "token")]
+    _token: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Renew<T> {
+    #[serde(flatten)]
+    named: T,
+    /// New lifetime; by default the initial one.
+    #[serde(default)]
+    increment: SignedSeconds,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Role {
+    /// Name of the token role.
+    role_name: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct CreateWithRole {
+    #[serde(flatten)]
+    role: Role,
+    #[serde(flatten)]
+    _token: CreateInput,
+}
+
+impl NamesToken for ByToken {
+    fn target(&self) -> Target<'_> {
+        Target::Token(&self.token)
+    }
+}
+
+impl NamesToken for ByAccessor {
+    fn target(&self) -> Target<'_> {
+        Target::Accessor(&self.accessor)
+    }
+}
+
+impl NamesToken for Own {
+    fn target(&self) -> Target<'_> {
+        Target::Own
+    }
+}
+
+impl NamesToken for Nothing {
+    fn target(&self) -> Target<'_> {
+        Target::Own
+    }
 }
 
 /// Token that a request is about.
@@ -55,234 +119,192 @@ struct TargetToken {
     token: String,
 }
 
+impl Engine for TokenBackend {
+    const HELP: &'static str = "Creates, looks up, renews and revokes tokens.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        creations(routes);
+        lookups(routes);
+        renewals(routes);
+        revocations(routes);
+    }
+}
+
+fn creations(routes: &mut Routes<TokenBackend>) {
+    routes
+        .at("create", "Creates a child of the caller's token.")
+        .write(TokenBackend::create::<false>)
+        .writes(Writes::Local);
+    routes
+        .at("create-orphan", "Creates a token without a parent.")
+        .write(TokenBackend::create::<true>)
+        .writes(Writes::Local);
+    routes
+        .at("create/:role_name", "Creates a token with the settings of a role.")
+        .write(create_with_role)
+        .writes(Writes::Local);
+    routes.at("roles", "Lists the token roles.").list(list_roles);
+    routes.at("roles/:role_name", "Shows a token role.").read(read_role);
+}
+
+fn lookups(routes: &mut Routes<TokenBackend>) {
+    routes
+        .at("lookup-self", "Shows the caller's token.")
+        .read(TokenBackend::lookup::<Own>)
+        .write(TokenBackend::lookup::<Own>)
+        .writes(Writes::Nothing);
+    routes
+        .at("lookup", "Shows a token.")
+        .read(TokenBackend::lookup::<ByToken>)
+        .write(TokenBackend::lookup::<ByToken>)
+        .writes(Writes::Nothing);
+    routes
+        .at("lookup-accessor", "Shows the token of an accessor.")
+        .write(TokenBackend::lookup::<ByAccessor>)
+        .writes(Writes::Nothing);
+    routes
+        .at("accessors", "Lists the accessors of all tokens.")
+        .auth(PathAuth::Sudo)
+        .list(TokenBackend::accessors);
+}
+
+fn renewals(routes: &mut Routes<TokenBackend>) {
+    routes
+        .at("renew-self", "Renews the caller's token.")
+        .write(TokenBackend::renew::<Own>)
+        .writes(Writes::Local);
+    routes
+        .at("renew", "Renews a token.")
+        .write(TokenBackend::renew::<ByToken>)
+        .writes(Writes::Local);
+    routes
+        .at("renew-accessor", "Renews the token of an accessor.")
+        .write(TokenBackend::renew::<ByAccessor>)
+        .writes(Writes::Local);
+}
+
+fn revocations(routes: &mut Routes<TokenBackend>) {
+    routes
+        .at("revoke-self", "Revokes the caller's token and its children.")
+        .write(TokenBackend::revoke::<Nothing>)
+        .writes(Writes::Local);
+    routes
+        .at("revoke", "Revokes a token and its children.")
+        .write(TokenBackend::revoke::<ByToken>)
+        .writes(Writes::Local);
+    routes
+        .at("revoke-accessor", "Revokes the token of an accessor, and its children.")
+        .write(TokenBackend::revoke::<ByAccessor>)
+        .writes(Writes::Local);
+    routes
+        .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
+        .write(TokenBackend::revoke_orphan)
+        .writes(Writes::Local);
+    routes
+        .at("tidy", "Accepted, but has no effect: the server cleans up tokens continuously.")
+        .write(tidy)
+        .writes(Writes::Local);
+}
+
 impl TokenBackend {
-    /// Creates the backend of `auth/token`.
-    pub fn new(tokens: Arc<Tokens>, policies: Arc<Policies>) -> Self {
-        Self { handlers: Handlers { tokens, policies }, table: Table::new(paths()) }
-    }
-}
-
-#[async_trait]
-impl Backend for TokenBackend {
-    fn endpoint(&self, path: &str, _: Operation) -> EndpointInfo {
-        self.table.endpoint(path)
-    }
-
-    async fn handle(&self, call: Call<'_>) -> Result<Response> {
-        self.table.handle(&self.handlers, call).await
-    }
-}
-
-fn path(pattern: &'static str) -> Path<Handlers> {
-    Path::new(pattern)
-}
-
-fn paths() -> Vec<Path<Handlers>> {
-    let mut paths = creations();
-    paths.extend(lookups());
-    paths.extend(renewals());
-    paths.extend(revocations());
-    paths
-}
-
-fn creations() -> Vec<Path<Handlers>> {
-    vec![
-        path("create-orphan")
-            .fields(FIELDS)
-            .help("Creates a token without a parent.")
-            .on(Operation::Update, |handlers, call, fields| {
-                Box::pin(handlers.create(call, fields, true))
-            }),
-        path("create")
-            .fields(FIELDS)
-            .help("Creates a child of the caller's token.")
-            .on(Operation::Update, |handlers, call, fields| {
-                Box::pin(handlers.create(call, fields, false))
-            }),
-        path("create/:role_name")
-            .fields(FIELDS)
-            .help("Creates a token with the settings of a role.")
-            .on(Operation::Update, |_, _, fields| {
-                Box::pin(async move { Err(unknown_role(&fields)) })
-            }),
-        path("roles")
-            .help("Lists the token roles.")
-            .on(Operation::List, |_, _, _| Box::pin(async { Ok(Response::keys(Vec::new())) })),
-        path("roles/:role_name")
-            .help("Shows a token role.")
-            .on(Operation::Read, |_, _, _| Box::pin(async { Ok(Response::none()) })),
-    ]
-}
-
-fn lookups() -> Vec<Path<Handlers>> {
-    vec![
-        path("lookup-self")
-            .fields(&[TOKEN])
-            .help("Shows the caller's token.")
-            .on(Operation::Read, |h, call, f| Box::pin(h.lookup(call, f, Target::Own)))
-            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Own))),
-        path("lookup")
-            .fields(&[TOKEN])
-            .help("Shows a token.")
-            .on(Operation::Read, |h, call, f| Box::pin(h.lookup(call, f, Target::Token)))
-            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Token))),
-        path("lookup-accessor")
-            .fields(&[ACCESSOR])
-            .help("Shows the token of an accessor.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.lookup(call, f, Target::Accessor))),
-        path("accessors")
-            .auth(PathAuth::Sudo)
-            .help("Lists the accessors of all tokens.")
-            .on(Operation::List, |handlers, call, _| Box::pin(handlers.accessors(call))),
-    ]
-}
-
-fn renewals() -> Vec<Path<Handlers>> {
-    vec![
-        path("renew-self")
-            .fields(&[TOKEN, INCREMENT])
-            .help("Renews the caller's token.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Own))),
-        path("renew")
-            .fields(&[TOKEN, INCREMENT])
-            .help("Renews a token.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Token))),
-        path("renew-accessor")
-            .fields(&[ACCESSOR, INCREMENT])
-            .help("Renews the token of an accessor.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.renew(call, f, Target::Accessor))),
-    ]
-}
-
-fn revocations() -> Vec<Path<Handlers>> {
-    vec![
-        path("revoke-self")
-            .help("Revokes the caller's token and its children.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Own))),
-        path("revoke")
-            .fields(&[TOKEN])
-            .help("Revokes a token and its children.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Token))),
-        path("revoke-accessor")
-            .fields(&[ACCESSOR])
-            .help("Revokes the token of an accessor, and its children.")
-            .on(Operation::Update, |h, call, f| Box::pin(h.revoke(call, f, Target::Accessor))),
-        path("revoke-orphan")
-            .fields(&[TOKEN])
-            .help("Revokes a token. Its children become orphan tokens.")
-            .on(Operation::Update, |handlers, call, f| Box::pin(handlers.revoke_orphan(call, f))),
-        path("tidy")
-            .help("Accepted, but has no effect: the server cleans up tokens continuously.")
-            .on(Operation::Update, |_, _, _| Box::pin(async { Ok(tidy()) })),
-    ]
-}
-
-impl Handlers {
-    async fn create(&self, call: Call<'_>, fields: Fields, orphan: bool) -> Result<Response> {
-        let caller = caller(call)?;
+    async fn create<const ORPHAN: bool>(
+        &self,
+        cx: Context<'_>,
+        input: CreateInput,
+    ) -> Result<Reply> {
+        let caller = caller(&cx)?;
         Error::require_service_token(caller.token_type, "create more tokens")?;
-        let parent = self.tokens.find_valid(call.view, &caller.token_id, call.now).await?;
+        let parent = self.tokens.find_valid(cx.view, &caller.token_id, cx.now).await?;
         let parent = parent.ok_or(Error::NoToken)?;
-        let request = CreateRequest::parse(&fields)?;
+        let request = CreateRequest::parse(input, &cx.request.data)?;
         let new = request.permit(&Parent {
             id: &caller.token_id,
             entry: &parent.entry,
-            sudo: self.has_sudo(call, caller).await?,
-            orphan,
-            path: &call.request.path,
-            limits: limits(call),
-            now: call.now,
+            sudo: self.has_sudo(&cx, caller).await?,
+            orphan: ORPHAN,
+            path: &cx.request.path,
+            limits: limits(&cx),
+            now: cx.now,
         })?;
         if !new.entry.parent.is_empty() && parent.ancestors >= ANCESTORS_MAX {
             return Err(Error::TooMany { what: "ancestors", max: ANCESTORS_MAX }.into());
         }
-        let issued = self.tokens.issue(call.view, new.entry, new.custom).await?;
+        let issued = self.tokens.issue(cx.view, new.entry, new.custom).await?;
         let mut warnings = new.warnings;
         // The commit does not check these reads, which only decide on warnings. A token may have
         // more policies than one batch of etcd has checks.
-        let view = PeekView(call.view);
+        let view = PeekView(cx.view);
         for name in &issued.entry.policies {
-            if !self.policies.exists(&view, name, call.now).await? {
+            if !self.policies.exists(&view, name, cx.now).await? {
                 warnings.push(format!("Policy \"{name}\" does not exist"));
             }
         }
-        Ok(Response { auth: Some(Box::new(issued.auth())), warnings, ..Response::none() })
+        Ok(with_token(issued.auth(), warnings))
     }
 
-    async fn lookup(&self, call: Call<'_>, fields: Fields, target: Target) -> Result<Response> {
-        let found = self.find(call, &fields, target).await?.ok_or(match target {
+    async fn lookup<T: NamesToken>(&self, cx: Context<'_>, input: T) -> Result<Reply<TokenInfo>> {
+        let target = input.target();
+        let found = self.find(&cx, target).await?.ok_or(match target {
             Target::Own => Error::NoToken,
-            Target::Token => Error::BadToken,
-            Target::Accessor => Error::AccessorInvalid,
+            Target::Token(_) => Error::BadToken,
+            Target::Accessor(_) => Error::AccessorInvalid,
         })?;
-        let data = found.entry.data(&found.token, call.now);
-        Ok(Response { audit_plain: TIMES, audit_hashed: &["meta"], ..Response::data(data) })
+        Ok(Reply::new(&TokenInfo::new(found.entry, found.token, cx.now))?.audited(TIMES, &["meta"]))
     }
 
-    async fn accessors(&self, call: Call<'_>) -> Result<Response> {
-        self.tokens.accessors(call.view, call.now).await.map(Response::keys)
+    async fn accessors(&self, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
+        self.tokens.accessors(cx.view, cx.now).await.map(Reply::keys)
     }
 
-    async fn renew(&self, call: Call<'_>, fields: Fields, target: Target) -> Result<Response> {
-        check_named(&fields, target)?;
-        let found = self.find(call, &fields, target).await?.ok_or(match target {
-            Target::Own | Target::Token => Error::TokenNotFound,
-            Target::Accessor => Error::AccessorInvalid,
+    async fn renew<T: NamesToken>(&self, cx: Context<'_>, input: Renew<T>) -> Result<Reply> {
+        let target = named(input.named.target())?;
+        let found = self.find(&cx, target).await?.ok_or(match target {
+            Target::Own | Target::Token(_) => Error::TokenNotFound,
+            Target::Accessor(_) => Error::AccessorInvalid,
         })?;
         Error::require_service_token(found.entry.kind, "be renewed")?;
-        let increment = fields.duration("increment").unwrap_or_default();
-        let renewed =
-            self.tokens.renew(call.view, &found.id, increment, limits(call), call.now).await?;
-        let auth = renewed.entry.auth(found.token.into(), renewed.ttl);
-        Ok(Response { auth: Some(Box::new(auth)), warnings: renewed.warnings, ..Response::none() })
+        let increment = input.increment.or_zero();
+        let renewed = self.tokens.renew(&cx, &found.id, increment, limits(&cx)).await?;
+        Ok(with_token(renewed.entry.auth(found.token.into(), renewed.ttl), renewed.warnings))
     }
 
-    async fn revoke(&self, call: Call<'_>, fields: Fields, target: Target) -> Result<Response> {
-        check_named(&fields, target)?;
-        let Some(found) = self.find(call, &fields, target).await? else {
+    async fn revoke<T: NamesToken>(&self, cx: Context<'_>, input: T) -> Result<Reply> {
+        let target = named(input.target())?;
+        let Some(found) = self.find(&cx, target).await? else {
             return Ok(match target {
-                Target::Accessor => Response::warning("No token found with this accessor"),
-                Target::Own | Target::Token => Response::none(),
+                Target::Accessor(_) => Reply::warning("No token found with this accessor"),
+                Target::Own | Target::Token(_) => Reply::none(),
             });
         };
         Error::require_service_token(found.entry.kind, "be revoked")?;
-        self.tokens.revoke(call.view, &found.id, call.now).await?;
-        Ok(Response::none())
+        self.tokens.revoke(cx.view, &found.id, cx.now).await?;
+        Ok(Reply::none())
     }
 
-    async fn revoke_orphan(&self, call: Call<'_>, fields: Fields) -> Result<Response> {
-        check_named(&fields, Target::Token)?;
-        if !self.has_sudo(call, caller(call)?).await? {
+    async fn revoke_orphan(&self, cx: Context<'_>, input: ByToken) -> Result<Reply> {
+        let target = named(input.target())?;
+        if !self.has_sudo(&cx, caller(&cx)?).await? {
             return Err(Error::SudoRequired("revoke and orphan").into());
         }
-        let Some(found) = self.find(call, &fields, Target::Token).await? else {
-            return Ok(Response::none());
-        };
+        let Some(found) = self.find(&cx, target).await? else { return Ok(Reply::none()) };
         Error::require_service_token(found.entry.kind, "be revoked")?;
-        self.tokens.revoke_orphan(call.view, &found.id, call.now).await?;
-        Ok(Response::none())
+        self.tokens.revoke_orphan(cx.view, &found.id, cx.now).await?;
+        Ok(Reply::none())
     }
 
     /// Reads the token that a request is about from the store.
-    async fn find(
-        &self,
-        call: Call<'_>,
-        fields: &Fields,
-        target: Target,
-    ) -> Result<Option<TargetToken>> {
-        if target == Target::Accessor {
-            let accessor = match fields.str("accessor") {
-                "" => return Err(Error::AccessorMissing.into()),
-                accessor => accessor,
-            };
-            let found = self.tokens.by_accessor(call.view, accessor, call.now).await?;
-            let token = String::new();
-            return Ok(found.map(|(id, entry)| TargetToken { id, entry, token }));
-        }
-        let own = call.request.token.as_ref().map_or("", |token| token.expose().as_str());
-        let token = match (target, fields.str("token")) {
-            (Target::Token, named) if !named.is_empty() => named,
-            _ => own,
+    async fn find(&self, call: &Call<'_>, target: Target<'_>) -> Result<Option<TargetToken>> {
+        let token = match target {
+            Target::Accessor("") => return Err(Error::AccessorMissing.into()),
+            Target::Accessor(accessor) => {
+                let found = self.tokens.by_accessor(call.view, accessor, call.now).await?;
+                let token = String::new();
+                return Ok(found.map(|(id, entry)| TargetToken { id, entry, token }));
+            }
+            Target::Own | Target::Token("") => {
+                call.request.token.as_ref().map_or("", |token| token.expose().as_str())
+            }
+            Target::Token(named) => named,
         };
         let found = self.tokens.lookup(call.view, token, call.now).await?;
         let token = token.to_owned();
@@ -290,40 +312,55 @@ impl Handlers {
     }
 
     /// Reports whether the caller has `sudo` on the path of the request.
-    async fn has_sudo(&self, call: Call<'_>, caller: &Caller) -> Result<bool> {
+    async fn has_sudo(&self, call: &Call<'_>, caller: &Caller) -> Result<bool> {
         let acl = self.policies.acl_of(call.view, &caller.policies, call.now).await?;
         let capabilities = acl.capabilities(&call.request.path);
         Ok(capabilities.iter().any(|name| matches!(*name, "root" | "sudo")))
     }
 }
 
-fn caller(call: Call<'_>) -> Result<&Caller> {
+fn caller<'a>(call: &Call<'a>) -> Result<&'a Caller> {
     call.caller.ok_or_else(logical::Error::no_token)
 }
 
-fn limits(call: Call<'_>) -> TtlLimits {
+fn limits(call: &Call<'_>) -> TtlLimits {
     TtlLimits { default: call.mount.default_ttl, max: call.mount.max_ttl }
 }
 
 /// Checks that the request names a token. Otherwise a renewal or revocation would apply to the
 /// token of the caller.
-fn check_named(fields: &Fields, target: Target) -> Result<()> {
+fn named(target: Target<'_>) -> Result<Target<'_>> {
     match target {
-        Target::Token if fields.str("token").is_empty() => Err(Error::TokenMissing.into()),
-        Target::Token | Target::Own | Target::Accessor => Ok(()),
+        Target::Token("") => Err(Error::TokenMissing.into()),
+        Target::Token(_) | Target::Own | Target::Accessor(_) => Ok(target),
     }
 }
 
-fn unknown_role(fields: &Fields) -> logical::Error {
-    Error::UnknownRole(fields.str("role_name").to_owned()).into()
+fn with_token(auth: Auth, warnings: Vec<String>) -> Reply {
+    Reply::none()
+        .edit(|response| (response.auth, response.warnings) = (Some(Box::new(auth)), warnings))
+}
+
+async fn create_with_role(
+    _: &TokenBackend,
+    _: Context<'_>,
+    input: CreateWithRole,
+) -> Result<Reply> {
+    Err(Error::UnknownRole(input.role.role_name).into())
+}
+
+async fn list_roles(_: &TokenBackend, _: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(Vec::new()))
+}
+
+async fn read_role(_: &TokenBackend, _: Context<'_>, _: Role) -> Result<Reply> {
+    Ok(Reply::none())
 }
 
 /// Returns the response of `auth/token/tidy`. There is nothing to do, because intents delete all
 /// records of revoked tokens.
-fn tidy() -> Response {
-    Response::warning(
-        "Tidy operation successfully started. Any information from the operation will be printed \
-         to the server logs.",
-    )
-    .with_outcome(Outcome::Accepted)
+async fn tidy(_: &TokenBackend, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    let text = "Tidy operation successfully started. Any information from the operation will be \
+                printed to the server logs.";
+    Ok(Reply::warning(text).with_outcome(Outcome::Accepted))
 }

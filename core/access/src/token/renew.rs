@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use jiff::Timestamp;
-use logical::{Result, View};
+use logical::{Call, Result};
 
 use crate::{
-    Error, TokenEntry, Tokens, TtlLimits,
+    Error, TokenEntry, TokenRenewal, Tokens, TtlLimits,
     time::after,
     ttl::{Lifetime, TtlRequest},
 };
@@ -21,41 +20,32 @@ pub(crate) struct RenewedToken {
 }
 
 impl Tokens {
-    /// Renews a token by `increment`, or by its initial lifetime if `increment` is zero. `limits`
-    /// apply to tokens that were created with another token.
+    /// Renews a token by `increment`. If that is zero, the token gets its initial lifetime, or the
+    /// one that its auth method sets. `limits` apply to tokens that were created with another token.
     pub(crate) async fn renew(
         &self,
-        view: &dyn View,
+        call: &Call<'_>,
         id: &str,
         increment: Duration,
         limits: TtlLimits,
-        now: Timestamp,
     ) -> Result<RenewedToken> {
-        let entry = self.entry_for_update(view, id, now).await?;
+        let (view, now) = (call.view, call.now);
+        let mut entry = self.entry_for_update(view, id, now).await?;
         let (lease_id, lease) = entry.lease(id).ok_or(Error::NotLeased)?;
         if !entry.renewable {
             return Err(Error::NotRenewable.into());
         }
-        let increment = if increment.is_zero() { entry.ttl } else { increment };
-        let Lifetime { ttl, warnings } = match &entry.login {
-            None => {
-                let (period, explicit_max) = (entry.period, entry.explicit_max_ttl);
-                let request =
-                    TtlRequest { ttl: increment, period, explicit_max, ..TtlRequest::default() };
-                limits.lifetime(request, entry.created, now)?
-            }
-            Some(internal) => {
-                let limits = self.mounts.limits(&entry.path).ok_or(Error::NotRenewable)?;
-                let terms = self.mounts.renew(view, &lease, internal, increment, now).await?;
-                let request = TtlRequest {
-                    ttl: if terms.ttl.is_zero() { increment } else { terms.ttl },
-                    period: entry.period,
-                    max: if terms.max_ttl.is_zero() { entry.max_ttl } else { terms.max_ttl },
-                    explicit_max: entry.explicit_max_ttl,
-                };
-                limits.lifetime(request, entry.created, now)?
-            }
+        let (limits, default) = match self.renew_login(call, &mut entry).await? {
+            Some(terms) => terms,
+            None => (limits, entry.ttl),
         };
+        let request = TtlRequest {
+            ttl: if increment.is_zero() { default } else { increment },
+            period: entry.period,
+            max: entry.max_ttl,
+            explicit_max: entry.explicit_max_ttl,
+        };
+        let Lifetime { ttl, warnings } = limits.lifetime(request, entry.created, now)?;
         let expires = Some(after(now, ttl));
         if expires < entry.expires {
             self.forget_descendants(view);
@@ -64,5 +54,30 @@ impl Tokens {
         self.replace(view, id, &entry)?;
         self.leases.update(view, &lease_id, &lease, &lease.prolonged(ttl, now))?;
         Ok(RenewedToken { entry, ttl, warnings })
+    }
+
+    /// Updates the entry of a login's token with the present terms of its auth method. Returns the
+    /// limits and the TTL for the renewal, or `None` if the token does not come from a login.
+    async fn renew_login(
+        &self,
+        call: &Call<'_>,
+        entry: &mut TokenEntry,
+    ) -> Result<Option<(TtlLimits, Duration)>> {
+        let Some(internal) = &entry.login else { return Ok(None) };
+        let limits = self.mounts.limits(&entry.path).ok_or(Error::NotRenewable)?;
+        let renewal = TokenRenewal {
+            path: &entry.path,
+            internal,
+            policies: &entry.policies,
+            peer: &call.request.peer,
+            now: call.now,
+            memo: call.memo,
+        };
+        let terms = self.mounts.renew_login(call.view, renewal).await?;
+        (entry.period, entry.max_ttl) = (terms.period, terms.max_ttl);
+        if let Some(groups) = terms.groups {
+            entry.groups = groups;
+        }
+        Ok(Some((limits, terms.ttl)))
     }
 }

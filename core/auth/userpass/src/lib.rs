@@ -1,1 +1,47 @@
 //! The auth method `userpass`: logins with a user name and a password.
+
+mod login;
+mod password;
+#[cfg(test)]
+mod tests;
+mod users;
+
+use std::sync::Arc;
+
+use sdk::{Backend, BackgroundCall, Engine, Lockout, Result, Routes};
+
+/// Returns the backend for one mount.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(Userpass)
+}
+
+struct Userpass;
+
+impl Engine for Userpass {
+    const HELP: &'static str = "Logs users in with a name and a password. Create users at \
+                                users/<name>. They log in at login/<name>.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        routes.at("login/:username", "Logs a user in.").ignoring_case().login(login::login);
+        routes.at("users", "Lists the users.").list(users::list);
+        routes
+            .at("users/:username", "Manages a user.")
+            .ignoring_case()
+            .exists(users::exists)
+            .read(users::read)
+            .write(users::write)
+            .delete(users::delete);
+        routes
+            .at("users/:username/password", "Changes the password of a user.")
+            .ignoring_case()
+            .write(users::set_password);
+        routes
+            .at("users/:username/policies", "Changes the policies of a user.")
+            .ignoring_case()
+            .write(users::set_policies);
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        Lockout::tidy(call).await
+    }
+}

@@ -5,11 +5,13 @@ use std::{
     time::Duration,
 };
 
-use access::{Lease, MountLookup, TtlLimits};
+use access::{Lease, MountLookup, TokenRenewal, TtlLimits};
 use async_trait::async_trait;
 use jiff::Timestamp;
-use logical::{Data, Error, LeaseCall, LeaseTerms, Result, View};
+use logical::{Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Result, View, Writes};
 use mount::{Mount, MountTable};
+
+use crate::background::leases::call_in_time;
 
 /// Implements [`MountLookup`] with a weak reference, because the mount table owns the `auth/token`
 /// backend, which in turn uses this lookup.
@@ -45,7 +47,7 @@ impl MountLookup for NodeMounts {
     ) -> Result<LeaseTerms> {
         let gone = || Error::invalid("the mount of this lease was removed");
         let (mount, path) = self.find(&lease.path).ok_or_else(gone)?;
-        let mount_view = mount.view(view);
+        let mount_view = mount.view_for(view, Writes::Local);
         let call = LeaseCall {
             path,
             internal,
@@ -54,7 +56,16 @@ impl MountLookup for NodeMounts {
             issued: lease.issued,
             now,
         };
-        mount.backend.renew(call, increment).await
+        call_in_time(&mount, mount.backend.renew(call, increment)).await
+    }
+
+    async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms> {
+        let TokenRenewal { path, internal, policies, peer, now, memo } = renewal;
+        let gone = || Error::invalid("the auth method of this token was disabled");
+        let (method, path) = self.find(path).ok_or_else(gone)?;
+        let (mount, view) = (&method.info, &method.view_for(view, Writes::Local));
+        let call = LoginRenewal { path, internal, mount, view, policies, peer, now, memo };
+        method.backend.renew_login(call).await
     }
 
     async fn revoke(
@@ -74,18 +85,16 @@ impl MountLookup for NodeMounts {
         };
         let Some(mount) = mount else { return Ok(()) };
         let path = lease.path.strip_prefix(mount.path()).unwrap_or(&lease.path);
-        let mount_view = mount.view(view);
-        mount
-            .backend
-            .revoke(LeaseCall {
-                path,
-                internal,
-                mount: &mount.info,
-                view: &mount_view,
-                issued: lease.issued,
-                now,
-            })
-            .await
+        let mount_view = mount.view_for(view, Writes::Local);
+        let call = LeaseCall {
+            path,
+            internal,
+            mount: &mount.info,
+            view: &mount_view,
+            issued: lease.issued,
+            now,
+        };
+        call_in_time(&mount, mount.backend.revoke(call)).await
     }
 }
 

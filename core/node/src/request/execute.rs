@@ -4,8 +4,8 @@
 use std::time::Instant;
 
 use access::{LoginContext, Registration, WrapRequest};
-use logical::{Envelope, Error, Memo, Outcome, Response, Result, View};
-use mount::{Mount, MountClass, Scope};
+use logical::{Auth, Envelope, Error, Login, Memo, Outcome, Response, Result, TokenType, View};
+use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
     active::{Active, mounts::limits},
@@ -84,12 +84,37 @@ async fn register(
         response.warnings.extend(registered.warnings);
     }
     if let Some(login) = response.login.take() {
-        let at = LoginContext { path, limits, now };
-        let (auth, warnings) = access.tokens.login(view, &login, at).await?;
+        let (auth, warnings) = issue_token(authorized, view, *login).await?;
         response.auth = Some(Box::new(auth));
         response.warnings.extend(warnings);
     }
     Ok(response)
+}
+
+/// Creates the token of a login, with the settings of its mount. Returns warnings for the client too.
+async fn issue_token(
+    authorized: &Authorized<'_>,
+    view: &dyn View,
+    mut login: Login,
+) -> Result<(Auth, Vec<String>)> {
+    let Authorized { identified, target, .. } = authorized;
+    // A login can take long. Nothing would revoke its token if the mount was disabled meanwhile.
+    if !target.mount.is_enabled(view).await? {
+        return Err(mount::conflict());
+    }
+    login.token_type = match target.mount.record.config.token_type.unwrap_or_default() {
+        IssuedTokens::DefaultService => login.token_type.or(Some(TokenType::Service)),
+        IssuedTokens::DefaultBatch => login.token_type.or(Some(TokenType::Batch)),
+        IssuedTokens::Service => Some(TokenType::Service),
+        IssuedTokens::Batch => Some(TokenType::Batch),
+    };
+    let name = format!("{}{}", target.mount.record.path.replace('/', "-"), login.display_name);
+    name.strip_suffix('-').unwrap_or(&name).clone_into(&mut login.display_name);
+    // Another spelling of a user's name must not evade a revocation by prefix.
+    let lower = target.path_in_lower_case();
+    let path = lower.as_deref().unwrap_or(&identified.routed.request.path);
+    let at = LoginContext { path, limits: limits(&target.mount), now: identified.now };
+    identified.namespace().access.tokens.login(view, &login, at).await
 }
 
 /// Stores the response and returns a wrapping token instead, if the client asked for response

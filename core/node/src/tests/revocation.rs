@@ -56,7 +56,7 @@ async fn batch_tokens_are_invalid_without_their_auth_method() {
     for (path, works) in [("auth/token/login", true), ("auth/disabled/login", false)] {
         let transaction = active.begin();
         let at = LoginContext { path, limits, now: active.clock.now() };
-        let login = Login { token_type: TokenType::Batch, ..Login::default() };
+        let login = Login { token_type: Some(TokenType::Batch), ..Login::default() };
         let tokens = &active.namespaces.root().access.tokens;
         let (auth, _) = tokens.login(&TransactionView(&transaction), &login, at).await.unwrap();
         let token = auth.client_token.expose();

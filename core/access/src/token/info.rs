@@ -1,0 +1,93 @@
+//! The response to a token lookup.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use sdk::{JsonSchema, Seconds};
+use serde::Serialize;
+
+use crate::{TokenEntry, time::until, token::entry::ROOT_PATH};
+
+/// A token as a lookup shows it.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct TokenInfo {
+    /// Accessor of the token; empty for a batch token.
+    accessor: String,
+    /// Networks from which the token may be used.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    bound_cidrs: Vec<String>,
+    /// Creation time, in seconds since 1970.
+    creation_time: i64,
+    /// Initial lifetime; 0 if the token never expires.
+    creation_ttl: Seconds,
+    /// Name of the token holder in audit entries.
+    display_name: String,
+    /// ID of the token's identity entity, or empty.
+    entity_id: String,
+    /// Expiry time; null if the token never expires.
+    expire_time: Option<String>,
+    /// Maximum lifetime that also limits a periodic token; 0 for none.
+    explicit_max_ttl: Seconds,
+    /// The token; empty if the request named its accessor.
+    id: String,
+    /// Creation time. The initial root token has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    issue_time: Option<String>,
+    /// Time of the last renewal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_renewal: Option<String>,
+    /// Time of the last renewal, in seconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_renewal_time: Option<i64>,
+    /// Metadata of the token.
+    meta: Option<BTreeMap<String, String>>,
+    /// Remaining uses; 0 for no limit.
+    num_uses: i64,
+    /// Whether the token has no parent.
+    orphan: bool,
+    /// Path of the request that created the token.
+    path: String,
+    /// Period of a periodic token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    period: Option<Seconds>,
+    /// Names of the token's policies.
+    policies: Vec<String>,
+    /// Whether the token can be renewed. The initial root token lacks this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renewable: Option<bool>,
+    /// Remaining lifetime; 0 if the token never expires.
+    ttl: Seconds,
+    /// `service` or `batch`.
+    #[serde(rename = "type")]
+    kind: &'static str,
+}
+
+impl TokenInfo {
+    /// Describes a token. `token` is empty if the request named only the accessor.
+    pub(crate) fn new(entry: TokenEntry, token: String, now: Timestamp) -> Self {
+        let is_issued = entry.path != ROOT_PATH;
+        Self {
+            meta: entry.shown_meta().cloned(),
+            accessor: entry.accessor,
+            bound_cidrs: entry.bound_cidrs,
+            creation_time: entry.created.as_second(),
+            creation_ttl: entry.ttl.into(),
+            display_name: entry.display_name,
+            entity_id: entry.entity_id,
+            expire_time: entry.expires.map(|end| end.to_string()),
+            explicit_max_ttl: entry.explicit_max_ttl.into(),
+            id: token,
+            issue_time: is_issued.then(|| entry.created.to_string()),
+            last_renewal: entry.renewed.map(|time| time.to_string()),
+            last_renewal_time: entry.renewed.map(Timestamp::as_second),
+            num_uses: entry.num_uses,
+            orphan: entry.parent.is_empty(),
+            path: entry.path,
+            period: (!entry.period.is_zero()).then(|| entry.period.into()),
+            policies: entry.policies,
+            renewable: is_issued.then_some(entry.renewable),
+            ttl: entry.expires.map(|end| until(now, end)).unwrap_or_default().into(),
+            kind: entry.kind.name(),
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Logins, and the renewal of their tokens.
+
+use sdk::{
+    AuthMethod, Code, Context, Error, JsonSchema, Lockout, LoginTerms, Renewal, Result, Sensitive,
+    Subject, Verdict,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Userpass, password,
+    users::{Named, USERS},
+};
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Credentials {
+    #[serde(flatten)]
+    name: Named,
+    /// Password of the user.
+    #[serde(default)]
+    password: Sensitive,
+}
+
+/// What is stored with a token.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Session {
+    username: String,
+}
+
+pub(crate) async fn login(
+    _: &Userpass,
+    cx: Context<'_>,
+    given: Credentials,
+) -> Result<Verdict<Session>> {
+    let username = given.name.key()?;
+    if given.password.expose().is_empty() {
+        // OpenBao answers with this status.
+        return Ok(Verdict::refused(Code::Internal, "missing password"));
+    }
+    let user = USERS.get(cx.view, &username).await?;
+    let lockout = Lockout::read(&cx, &username, user.is_some()).await?;
+    if lockout.is_locked() {
+        return Ok(Verdict::denied());
+    }
+    let hash = user.as_ref().map(|user| user.password_hash.clone());
+    let is_correct = *cx.compute((given.password, hash), password::verify).await?;
+    let Some(user) = user.filter(|_| is_correct) else {
+        lockout.count_failure()?;
+        return Ok(Verdict::refused(Code::InvalidRequest, "invalid username or password"));
+    };
+    lockout.reset()?;
+    let metadata = [("username".to_owned(), username.clone())].into();
+    let subject = Subject { metadata, ..Subject::named(&username) };
+    Ok(user.token.accept(&cx, subject, Session { username }))
+}
+
+impl AuthMethod for Userpass {
+    type Session = Session;
+
+    async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
+        match USERS.get(cx.view, &session.username).await? {
+            Some(user) => user.token.renew(&cx, &[]),
+            None => Err(Error::invalid("the user of this token was deleted, not renewing")),
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! The users of a mount, and the endpoints that manage them.
+
+use sdk::{
+    Changes, Code, Collection, Context, Error, JsonSchema, Keys, OldTokenParams, Paging,
+    PolicyNames, Reply, Result, Sensitive, TokenParams, WriteTarget,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{Userpass, password::NewPassword};
+
+/// The users, by their names in lower case.
+pub(crate) const USERS: Collection<User> = Collection::new("user/");
+
+#[derive(Deserialize, JsonSchema, Serialize)]
+pub(crate) struct User {
+    /// bcrypt hash of the password.
+    pub(crate) password_hash: Sensitive,
+    #[serde(flatten)]
+    pub(crate) token: TokenParams,
+    #[serde(flatten)]
+    old: OldTokenParams,
+}
+
+/// The name of a user in the path of a request.
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Named {
+    /// Name of the user. Upper and lower case are the same.
+    username: String,
+}
+
+impl Named {
+    /// Returns the name under which the user is stored. Names have the form that Vault allows. They
+    /// are ASCII, so that each name has one spelling in lower case.
+    pub(crate) fn key(&self) -> Result<String> {
+        let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+        let name = self.username.as_str();
+        let is_inner = |it: char| is_word(it) || matches!(it, '-' | '.');
+        if !(name.starts_with(is_word) && name.ends_with(is_word) && name.chars().all(is_inner)) {
+            return Err(Error::invalid(
+                "a user name consists of ASCII letters, digits and \"_\", with \"-\" and \".\" \
+                 between them",
+            ));
+        }
+        Ok(name.to_ascii_lowercase())
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Write {
+    #[serde(flatten)]
+    name: Named,
+    #[serde(flatten)]
+    password: NewPassword,
+    #[serde(flatten)]
+    token: Changes<TokenParams>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct SetPassword {
+    #[serde(flatten)]
+    name: Named,
+    #[serde(flatten)]
+    password: NewPassword,
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct SetPolicies {
+    #[serde(flatten)]
+    name: Named,
+    /// Policies of the user's tokens.
+    #[schemars(extend("x-aliases" = ["policies"]))]
+    token_policies: Option<PolicyNames>,
+}
+
+pub(crate) async fn list(_: &Userpass, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(USERS.page(cx.view, &paging.after, paging.limit()).await?.keys))
+}
+
+pub(crate) async fn exists(_: &Userpass, target: WriteTarget<'_>, name: Named) -> Result<bool> {
+    USERS.contains(target.view, &name.key()?).await
+}
+
+pub(crate) async fn read(_: &Userpass, cx: Context<'_>, name: Named) -> Result<Reply<User>> {
+    Reply::found(USERS.get(cx.view, &name.key()?).await?)
+}
+
+pub(crate) async fn write(_: &Userpass, cx: Context<'_>, input: Write) -> Result<Reply> {
+    let name = input.name.key()?;
+    let before = USERS.get(cx.view, &name).await?;
+    let token = input.token.apply(before.as_ref().map(|user| &user.token))?;
+    token.validate()?;
+    let (kept, mut old) = match before {
+        Some(user) => (Some(user.password_hash), user.old),
+        None => (None, OldTokenParams::default()),
+    };
+    old.update(&token, &cx.request.data);
+    let password_hash = input.password.hash(cx).await?.or(kept).ok_or_else(no_password)?;
+    USERS.put(cx.view, &name, &User { password_hash, token, old })?;
+    Ok(Reply::none())
+}
+
+pub(crate) async fn delete(_: &Userpass, cx: Context<'_>, name: Named) -> Result<Reply> {
+    USERS.delete(cx.view, &name.key()?)?;
+    Ok(Reply::none())
+}
+
+pub(crate) async fn set_password(
+    _: &Userpass,
+    cx: Context<'_>,
+    input: SetPassword,
+) -> Result<Reply> {
+    let name = input.name.key()?;
+    let mut user = USERS.get(cx.view, &name).await?.ok_or_else(no_user)?;
+    user.password_hash = input.password.hash(cx).await?.ok_or_else(no_password)?;
+    USERS.put(cx.view, &name, &user)?;
+    Ok(Reply::none())
+}
+
+pub(crate) async fn set_policies(
+    _: &Userpass,
+    cx: Context<'_>,
+    input: SetPolicies,
+) -> Result<Reply> {
+    let name = input.name.key()?;
+    let mut user = USERS.get(cx.view, &name).await?.ok_or_else(no_user)?;
+    if let Some(policies) = input.token_policies {
+        user.token.token_policies = policies;
+    }
+    user.token.validate()?;
+    user.old.update(&user.token, &cx.request.data);
+    USERS.put(cx.view, &name, &user)?;
+    Ok(Reply::none())
+}
+
+fn no_password() -> Error {
+    Error::invalid("must provide either password or password_hash")
+}
+
+/// Returns the error for a change of an unknown user, with the status and the text of Vault.
+fn no_user() -> Error {
+    Error::listed(Code::Internal, "username does not exist")
+}
