@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use jiff::Timestamp;
 use logical::{Data, LeaseTerms, LoginTerms, Memo, Peer, Result, View};
 
-use crate::{Lease, TtlLimits};
+use crate::{Error, Lease, TtlLimits};
 
 /// The renewal of a token that a login has created.
 #[derive(Clone, Copy)]
@@ -32,6 +32,12 @@ pub trait MountLookup: Send + Sync {
     /// Returns the TTL limits of the mount that handles a path, or `None` if there is no mount.
     fn limits(&self, path: &str) -> Option<TtlLimits>;
 
+    /// Returns the accessor of the mount that handles a path, or `None` if there is no mount.
+    fn accessor(&self, path: &str) -> Option<String> {
+        let _ = path;
+        None
+    }
+
     /// Returns the folder of all cubbyholes, `logical/<uuid>/`.
     fn cubbyhole(&self) -> String;
 
@@ -46,7 +52,10 @@ pub trait MountLookup: Send + Sync {
     ) -> Result<LeaseTerms>;
 
     /// Asks the auth method of a login for the new terms of its token.
-    async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms>;
+    async fn renew_login(&self, view: &dyn View, renewal: TokenRenewal<'_>) -> Result<LoginTerms> {
+        let _ = (view, renewal);
+        Err(Error::NotRenewable.into())
+    }
 
     /// Lets the backend that made a lease revoke it, also if its mount was removed. `internal` is
     /// what the backend keeps with the lease. The call is repeated if its outcome is not known.

@@ -25,8 +25,12 @@ impl Tokens {
         now: Timestamp,
     ) -> Result<Option<TokenEntry>> {
         let Some(entry) = self.read_batch(token)? else { return Ok(None) };
-        // The batch tokens of a disabled auth method are invalid too.
-        if !entry.is_live(now) || self.mounts.limits(&entry.path).is_none() {
+        // The batch tokens of a disabled auth method are invalid too, also if its path is used again.
+        let has_mount = match &entry.mount_accessor {
+            Some(_) => self.mounts.accessor(&entry.path) == entry.mount_accessor,
+            None => self.mounts.limits(&entry.path).is_some(),
+        };
+        if !entry.is_live(now) || !has_mount {
             return Ok(None);
         }
         if entry.parent.is_empty() {

@@ -77,6 +77,9 @@ pub struct TokenEntry {
     /// Data that an auth method needs to renew its login; `None` for other tokens.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Data>,
+    /// Accessor of the auth method of the login; `None` for other tokens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mount_accessor: Option<String>,
     /// Name of the user in the auth method of the login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alias: Option<Alias>,
@@ -111,6 +114,7 @@ impl TokenEntry {
             entity_id: String::new(),
             bound_cidrs: Vec::new(),
             login: None,
+            mount_accessor: None,
             alias: None,
             groups: Vec::new(),
         }

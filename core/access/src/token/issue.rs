@@ -90,6 +90,7 @@ impl Tokens {
         entry.renewable = login.renewable;
         entry.num_uses = login.num_uses.max(0);
         entry.bound_cidrs.clone_from(&login.bound_cidrs);
+        entry.mount_accessor = self.mounts.accessor(at.path);
         entry.alias.clone_from(&login.alias);
         // A batch token is never renewed, and its text grows with its record.
         if entry.kind == TokenType::Service {

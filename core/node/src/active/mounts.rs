@@ -32,6 +32,10 @@ impl MountLookup for NodeMounts {
         self.find(path).map(|(mount, _)| limits(&mount))
     }
 
+    fn accessor(&self, path: &str) -> Option<String> {
+        self.find(path).map(|(mount, _)| mount.info.accessor.clone())
+    }
+
     fn cubbyhole(&self) -> String {
         let mount = self.mounts.upgrade().and_then(|mounts| mounts.at("cubbyhole"));
         mount.map(|mount| mount.data_prefix().to_owned()).unwrap_or_default()
