@@ -23,6 +23,7 @@ mod intents;
 mod joining;
 mod keys;
 mod large;
+mod parsed;
 mod rekey;
 mod replica;
 mod revocation;

@@ -43,6 +43,7 @@ impl Node {
         if let Some(cache) = &self.cache {
             cache.purge();
         }
+        barrier.reset_parsed_values(self.cache.is_some());
         self.refresh_keys(unsealed).await?;
         let control = Arc::new(NodeControl::new(self.weak_self.clone()));
         let (lease, clock) = (Arc::clone(lease), self.clock.clone());
@@ -116,6 +117,8 @@ impl Node {
             matches!(state, State::Active(current) if Arc::ptr_eq(&current.unsealed, unsealed))
         });
         if let Some(State::Active(activation)) = before.as_deref() {
+            // A standby does not see the commits that would remove the plaintext of these values.
+            unsealed.barrier.reset_parsed_values(false);
             activation.end();
             tracing::info!("this node is a standby now");
         }
