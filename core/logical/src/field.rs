@@ -4,21 +4,17 @@
 //! For example, numbers are accepted as strings, digits as numbers, and `"a,b"` or a single value
 //! as a list. A value that cannot be converted causes an error that names the parameter.
 
-use std::{collections::BTreeMap, time::Duration};
-
 use serde_json::Value;
 
-use crate::{Data, Error, Result, boolean, duration};
+use crate::{Data, boolean, duration};
 
-/// The declaration of an endpoint's parameter.
+/// A parameter of an endpoint, as the SDK reads it from the inputs of the handlers.
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
     /// Name of the request parameter.
     pub name: &'static str,
     /// Type to which the request parameter is converted.
     pub kind: FieldType,
-    /// Description of the parameter for the help text.
-    pub description: &'static str,
     /// Format of the parameter's value, for policy checks.
     pub format: ValueFormat,
     /// The current name of the parameter, if `name` is an older name.
@@ -39,32 +35,6 @@ pub enum ValueFormat {
     PolicyNames,
     /// The request parameter is an object whose members are parameters themselves.
     Parameters,
-}
-
-impl Field {
-    /// Declares an endpoint's parameter.
-    pub const fn new(name: &'static str, kind: FieldType, description: &'static str) -> Self {
-        Self {
-            name,
-            kind,
-            description,
-            format: ValueFormat::Plain,
-            alias_of: None,
-            keeps_null: false,
-        }
-    }
-
-    /// Sets the format of the parameter's value.
-    #[must_use]
-    pub const fn format(self, format: ValueFormat) -> Self {
-        Self { format, ..self }
-    }
-
-    /// Marks this parameter as the older name of another parameter.
-    #[must_use]
-    pub const fn alias_of(self, name: &'static str) -> Self {
-        Self { alias_of: Some(name), ..self }
-    }
 }
 
 /// Maximum number of items in a comma-separated list. The limits of a JSON body count such a list as
@@ -92,96 +62,6 @@ pub enum FieldType {
     Pairs,
     /// Any JSON value, which is not converted.
     Any,
-}
-
-/// The converted parameters of a request, including the captures of its path.
-#[derive(Clone, Debug, Default)]
-pub struct Fields {
-    values: Data,
-}
-
-impl Fields {
-    /// Converts the parameters that `fields` declares. Also returns the names of unknown
-    /// parameters.
-    pub fn convert(fields: &[Field], given: &Data, captures: Data) -> Result<(Self, Vec<String>)> {
-        let mut values = captures;
-        let mut unknown = Vec::new();
-        for (name, value) in given {
-            match fields.iter().find(|field| field.name == name) {
-                Some(_) if value.is_null() => {}
-                Some(field) => {
-                    let value = field.kind.convert(value).map_err(|why| {
-                        Error::invalid(format!(
-                            "Field validation failed: error converting input for field \
-                             \"{name}\": {why}"
-                        ))
-                    })?;
-                    // A segment of the path takes precedence over a parameter with its name.
-                    values.entry(name).or_insert(value);
-                }
-                None if values.contains_key(name) => {}
-                None => unknown.push(name.clone()),
-            }
-        }
-        Ok((Self { values }, unknown))
-    }
-
-    /// Reports whether the request parameter is set.
-    pub fn has(&self, name: &str) -> bool {
-        self.values.contains_key(name)
-    }
-
-    /// Returns the converted value, if the parameter is set.
-    pub fn value(&self, name: &str) -> Option<&Value> {
-        self.values.get(name)
-    }
-
-    /// Returns a string parameter, or an empty string if it is not set.
-    pub fn str(&self, name: &str) -> &str {
-        self.values.get(name).and_then(Value::as_str).unwrap_or_default()
-    }
-
-    /// Returns an integer parameter, if set.
-    pub fn int(&self, name: &str) -> Option<i64> {
-        self.values.get(name).and_then(Value::as_i64)
-    }
-
-    /// Returns a Boolean parameter, if set.
-    pub fn bool(&self, name: &str) -> Option<bool> {
-        self.values.get(name).and_then(Value::as_bool)
-    }
-
-    /// Returns a duration parameter in seconds, if set. The number may be negative.
-    pub fn seconds(&self, name: &str) -> Option<i64> {
-        self.int(name)
-    }
-
-    /// Returns a duration parameter, if set. A negative duration becomes zero.
-    pub fn duration(&self, name: &str) -> Option<Duration> {
-        Some(Duration::from_secs(u64::try_from(self.seconds(name)?).unwrap_or(0)))
-    }
-
-    /// Returns a string list parameter, if set.
-    pub fn list(&self, name: &str) -> Option<Vec<String>> {
-        let items = self.values.get(name)?.as_array()?;
-        Some(items.iter().filter_map(Value::as_str).map(str::to_owned).collect())
-    }
-
-    /// Returns an integer list parameter, if set.
-    pub fn ints(&self, name: &str) -> Option<Vec<i64>> {
-        Some(self.values.get(name)?.as_array()?.iter().filter_map(Value::as_i64).collect())
-    }
-
-    /// Returns an object parameter, if set.
-    pub fn map(&self, name: &str) -> Option<&Data> {
-        self.values.get(name)?.as_object()
-    }
-
-    /// Returns a parameter of the type [`FieldType::Pairs`], if set.
-    pub fn pairs(&self, name: &str) -> Option<BTreeMap<String, String>> {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        Some(self.map(name)?.iter().map(|(key, value)| (key.clone(), text(value))).collect())
-    }
 }
 
 impl FieldType {

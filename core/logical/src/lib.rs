@@ -2,10 +2,9 @@
 //!
 //! The node routes each [`Request`] to a [`Backend`], such as a secrets engine or an auth method.
 //! The backend receives a [`Call`] with the request, a [`View`] of its own part of the storage, and
-//! a `Grant` that proves the authorization. It returns a [`Response`] or an [`Error`]. Most
-//! backends are a [`Table`] of endpoints, each a [`Path`] with a pattern, parameters and handlers.
+//! a `Grant` that proves the authorization. It returns a [`Response`] or an [`Error`].
 //!
-//! To write an engine, start with [`Backend`], [`Path`] and [`View`].
+//! Engines do not implement [`Backend`] themselves. They are written with the crate `sdk`.
 
 mod auth;
 mod backend;
@@ -23,12 +22,10 @@ mod memo;
 mod namespace;
 mod operation;
 mod parsed;
-mod path;
 mod pattern;
 mod prefix_view;
 mod request;
 mod response;
-mod table;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod view;
@@ -50,16 +47,14 @@ pub use crate::{
     endpoint::{BinaryBody, EndpointInfo, Writes},
     envelope::Envelope,
     error::{Code, Error, Result},
-    field::{Field, FieldType, Fields, ValueFormat},
+    field::{Field, FieldType, ValueFormat},
     memo::Memo,
     namespace::Namespace,
     operation::Operation,
     parsed::{Parse, Parsed, Parser},
-    path::{Exists, Handler, HandlerFuture, Path},
     pattern::Pattern,
     prefix_view::{LOCAL, PrefixView},
     request::{Peer, Request, Upload, Wrap, WrapFormat},
     response::{LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo},
-    table::Table,
     view::{INTENTS, PeekView, View},
 };

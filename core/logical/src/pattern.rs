@@ -1,7 +1,5 @@
 //! Path patterns: literal segments, `:name` for one segment, `:name*` for any number of segments.
 
-use crate::Data;
-
 /// A path pattern, such as `data/:path*` or `roles/:role`.
 ///
 /// `:name*` matches the rest of the path, including slashes, and may be empty. In `:name*/tune` it
@@ -53,15 +51,6 @@ impl Pattern {
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         let named = self.0.split('/').filter_map(|segment| segment.strip_prefix(':'));
         named.map(|name| name.trim_end_matches('*'))
-    }
-
-    /// Returns the named segments of a matching path as parameters.
-    pub(crate) fn captures(&self, path: &str) -> Option<Data> {
-        let mut data = Data::new();
-        self.matches(path, |name, text| {
-            data.insert(name.to_owned(), text.into());
-        })
-        .then_some(data)
     }
 }
 

@@ -9,15 +9,19 @@ use super::EndpointInfo;
 use crate::{Field, FieldType, field::ValueFormat};
 
 const FIELDS: &[Field] = &[
-    Field::new("policies", FieldType::List, "").format(ValueFormat::PolicyNames),
-    Field::new("ttl", FieldType::String, "").format(ValueFormat::Duration),
-    Field::new("lease", FieldType::String, "").format(ValueFormat::Duration).alias_of("ttl"),
-    Field::new("period", FieldType::Duration, ""),
-    Field::new("uses", FieldType::Int, ""),
-    Field::new("orphan", FieldType::Bool, ""),
-    Field::new("options", FieldType::Map, ""),
-    Field::new("data", FieldType::Map, "").format(ValueFormat::Parameters),
+    field("policies", FieldType::List, ValueFormat::PolicyNames),
+    field("ttl", FieldType::String, ValueFormat::Duration),
+    Field { alias_of: Some("ttl"), ..field("lease", FieldType::String, ValueFormat::Duration) },
+    field("period", FieldType::Duration, ValueFormat::Plain),
+    field("uses", FieldType::Int, ValueFormat::Plain),
+    field("orphan", FieldType::Bool, ValueFormat::Plain),
+    field("options", FieldType::Map, ValueFormat::Plain),
+    field("data", FieldType::Map, ValueFormat::Parameters),
 ];
+
+const fn field(name: &'static str, kind: FieldType, format: ValueFormat) -> Field {
+    Field { name, kind, format, alias_of: None, keeps_null: false }
+}
 
 /// Asserts whether a policy rule with this condition allows the parameters.
 fn check(condition: &str, parameters: Value, want: bool) {

@@ -3,9 +3,10 @@
 use super::Pattern;
 
 fn check(pattern: &'static str, path: &str, want: Option<&str>) {
-    let got = Pattern(pattern)
-        .captures(path)
-        .map(|data| serde_json::to_string(&data).expect("a map of strings"));
+    let mut data = crate::Data::new();
+    let matches =
+        Pattern(pattern).matches(path, |name, text| drop(data.insert(name.into(), text.into())));
+    let got = matches.then(|| serde_json::to_string(&data).expect("a map of strings"));
     assert_eq!(got.as_deref(), want, "{pattern} against {path}");
 }
 

@@ -40,7 +40,6 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
         let field = Field {
             name: name.clone().leak(),
             kind,
-            description: "",
             format,
             alias_of: None,
             keeps_null: property[KEEPS_NULL] == true,
