@@ -1,28 +1,39 @@
 //! The header in which a standby names the client of a request that it forwards. Only the cluster
 //! port reads it.
 
+use base64::{Engine, engine::general_purpose::STANDARD};
+use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue};
 use logical::Peer;
 
 /// HTTP header that names the client of a forwarded request by address and certificate serial
 /// number, as in `192.0.2.1:50000 0a:bc`. Without a certificate, the serial number is `-`.
+///
+/// Each further value of the header is a certificate of the client's chain, in Base64. The chain
+/// has no header of its own, because an older standby would forward such a header from a client.
+/// Standbys of all versions replace all values, and an older active node reads only the first one.
 pub(crate) const CLIENT: HeaderName = HeaderName::from_static("x-strongroom-client");
 
 /// Sets the header that names the original client, and replaces one that the client has sent.
 pub(crate) fn set(headers: &mut HeaderMap, client: &Peer) {
     let serial = client.certificate_serial.as_deref().unwrap_or("-");
     headers.remove(&CLIENT);
-    if let Ok(value) = HeaderValue::try_from(format!("{} {serial}", client.address)) {
-        headers.insert(CLIENT, value);
+    let chain = client.certificates.iter().map(|der| STANDARD.encode(der));
+    let values = std::iter::once(format!("{} {serial}", client.address)).chain(chain);
+    for value in values.map_while(|value| HeaderValue::try_from(value).ok()) {
+        headers.append(CLIENT, value);
     }
 }
 
 /// Removes the header that names the original client, and returns that client.
 pub(crate) fn take(headers: &mut HeaderMap) -> Option<Peer> {
+    let chain = headers.get_all(&CLIENT).iter().skip(1);
+    let chain = chain.map(|value| STANDARD.decode(value).ok().map(Bytes::from));
+    let certificates = chain.collect::<Option<_>>()?;
     let value = headers.remove(&CLIENT)?;
     let (address, serial) = value.to_str().ok()?.split_once(' ')?;
     let certificate_serial = (serial != "-").then(|| serial.to_owned());
-    Some(Peer { address: address.parse().ok()?, certificate_serial, ..Peer::default() })
+    Some(Peer { address: address.parse().ok()?, certificate_serial, certificates })
 }
 
 #[cfg(test)]
@@ -31,11 +42,13 @@ mod tests {
 
     #[test]
     fn clients_are_the_same_on_the_other_node() {
-        for (address, certificate_serial) in
-            [("192.0.2.1:50000", None), ("[2001:db8::1]:1", Some("0a:bc".to_owned()))]
-        {
-            let client =
-                Peer { address: address.parse().unwrap(), certificate_serial, ..Peer::default() };
+        let chain = vec![Bytes::from_static(b"own\0\xff"), Bytes::from_static(b"issuer")];
+        for (address, certificate_serial, chain) in [
+            ("192.0.2.1:50000", None, Vec::new()),
+            ("[2001:db8::1]:1", Some("0a:bc".to_owned()), chain),
+        ] {
+            let (address, certificates) = (address.parse().unwrap(), chain.into());
+            let client = Peer { address, certificate_serial, certificates };
             let mut headers = HeaderMap::new();
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.1:1 00"));
             headers.append(CLIENT, HeaderValue::from_static("10.0.0.2:1 00"));
@@ -43,7 +56,17 @@ mod tests {
             let got = take(&mut headers).unwrap();
             assert_eq!(got.address, client.address);
             assert_eq!(got.certificate_serial, client.certificate_serial);
+            assert_eq!(got.certificates, client.certificates);
             assert!(headers.is_empty());
         }
+    }
+
+    #[test]
+    fn the_first_value_has_the_form_that_older_nodes_read() {
+        let certificates = vec![Bytes::from_static(b"own")].into();
+        let mut headers = HeaderMap::new();
+        set(&mut headers, &Peer { certificates, ..Peer::default() });
+        assert_eq!(headers.remove(&CLIENT).unwrap(), "0.0.0.0:0 -");
+        assert!(headers.is_empty());
     }
 }

@@ -25,7 +25,7 @@ use crate::{
     response::{EncodedResponse, ResponseBody},
     router::Router,
     stream::Stream,
-    tls::Loaded,
+    tls::{Loaded, bounded_chain},
 };
 
 /// Maximum duration of the TLS handshake.
@@ -89,7 +89,8 @@ pub(crate) async fn serve(
         Ok(Ok(Some(stream))) => {
             let (_, session) = stream.get_ref();
             let chain = session.peer_certificates().unwrap_or_default();
-            let peer = Peer { certificate_serial: loaded.verified_serial(chain), ..peer };
+            let certificate_serial = loaded.verified_serial(chain);
+            let peer = Peer { certificate_serial, certificates: bounded_chain(chain), ..peer };
             if session.alpn_protocol() == Some(b"h2") {
                 http2(stream, peer, activity, router, stop).await;
             } else {

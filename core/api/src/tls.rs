@@ -8,6 +8,7 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
+use bytes::Bytes;
 use config::{CertificateFiles, ClientCertificates, TlsSettings};
 use crypto::Secret;
 use parking_lot::Mutex;
@@ -26,6 +27,12 @@ mod pkcs12;
 #[cfg(not(feature = "pkcs12"))]
 #[path = "tls/no_pkcs12.rs"]
 mod pkcs12;
+mod tickets;
+
+/// Maximum number of certificates in a client's chain that reaches the node.
+const CHAIN_CERTIFICATES_MAX: usize = 10;
+/// Maximum size of such a chain in DER. A standby sends the chain with each request.
+const CHAIN_BYTES_MAX: usize = 32 << 10;
 
 /// Current TLS configuration of a running listener.
 pub(crate) struct Tls {
@@ -50,11 +57,26 @@ impl Loaded {
         let own = chain.first()?;
         if let Some(Err(error)) = self.optional_clients.as_ref().map(|it| it.verify_client(chain)) {
             let cause = tls::explain(&error).unwrap_or_default();
-            tracing::debug!("an optional client certificate is ignored: {cause}");
+            tracing::debug!("an optional client certificate is not verified: {cause}");
             return None;
         }
         tls::serial_number(own)
     }
+}
+
+/// Returns the certificates of a client for its requests. A chain above the limits counts as none.
+pub(crate) fn bounded_chain(chain: &[CertificateDer<'_>]) -> Arc<[Bytes]> {
+    let bytes: usize = chain.iter().map(|der| der.len()).sum();
+    if chain.len() > CHAIN_CERTIFICATES_MAX || bytes > CHAIN_BYTES_MAX {
+        tracing::debug!(
+            certificates = chain.len(),
+            bytes,
+            "auth methods do not get the certificates of a client: the limits are \
+             {CHAIN_CERTIFICATES_MAX} certificates and {CHAIN_BYTES_MAX} bytes"
+        );
+        return Arc::default();
+    }
+    chain.iter().map(|der| Bytes::copy_from_slice(der)).collect()
 }
 
 impl Tls {
@@ -147,7 +169,8 @@ fn build(settings: &TlsSettings) -> Result<Loaded> {
     config.ignore_client_order = true;
     // Session tickets need no memory per client, unlike a session cache.
     config.session_storage = Arc::new(NoServerSessionStorage {});
-    config.ticketer = aws_lc_rs::Ticketer::new().map_err(|error| Error::Tls(error.to_string()))?;
+    let ticketer = aws_lc_rs::Ticketer::new().map_err(|error| Error::Tls(error.to_string()))?;
+    config.ticketer = Arc::new(tickets::SmallTickets(ticketer));
     Ok(Loaded { config: Arc::new(config), optional_clients: clients.filter(|_| !required) })
 }
 
@@ -171,10 +194,9 @@ fn identity(cert_file: &Path, key_file: &Path) -> Result<Identity> {
 fn client_authorities(settings: &TlsSettings) -> Result<Option<Arc<Trust>>> {
     const SETTING: &str = "tls_client_ca_file";
     let path = match (settings.client_certificates, &settings.client_ca_file) {
-        // Without a CA file, client certificates could not be verified.
-        (ClientCertificates::Ignored, _) | (ClientCertificates::Requested, None) => {
-            return Ok(None);
-        }
+        (ClientCertificates::Ignored, _) => return Ok(None),
+        // The listener trusts no certificate, but an auth method may verify the chain.
+        (ClientCertificates::Requested, None) => return Ok(Some(Arc::default())),
         (ClientCertificates::Required, None) => {
             let why = "tls_require_and_verify_client_cert needs tls_client_ca_file";
             return Err(Error::Tls(why.to_owned()));
