@@ -6,7 +6,7 @@ use bytes::Bytes;
 use config::RequestLimits;
 use crypto::Secret;
 use http::{
-    HeaderMap, HeaderName, StatusCode,
+    HeaderMap, HeaderName, HeaderValue, StatusCode,
     header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, ORIGIN, USER_AGENT},
     request::Parts,
 };
@@ -17,11 +17,11 @@ use crate::{
 };
 
 // Constants avoid parsing the header names for each request.
-const TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
+pub(crate) const TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
 pub(crate) const NAMESPACE: HeaderName = HeaderName::from_static("x-vault-namespace");
 const WRAP_TTL: HeaderName = HeaderName::from_static("x-vault-wrap-ttl");
 const WRAP_FORMAT: HeaderName = HeaderName::from_static("x-vault-wrap-format");
-const FORM: &str = "application/x-www-form-urlencoded";
+pub(crate) const FORM: &str = "application/x-www-form-urlencoded";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 
 /// Name of the expected type in the error for a body that is not a JSON object. Clients know this
@@ -82,6 +82,12 @@ pub(crate) struct RequestHead<'a> {
 impl RequestHead<'_> {
     pub(crate) fn query(&self) -> Result<Query, Error> {
         Query::parse(self.parts.uri.query())
+    }
+
+    /// Reports whether the request asks for the help of its path.
+    pub(crate) fn asks_for_help(&self) -> bool {
+        let has_parameter = || self.query().is_ok_and(|query| !query.first("help").is_empty());
+        self.method == Method::Help || has_parameter()
     }
 
     /// Checks the content type of a patch before its body is read.
@@ -201,24 +207,25 @@ fn body_data(
 }
 
 /// Returns the media type in `Content-Type` without its parameters.
-fn media_type(headers: &HeaderMap) -> &str {
+pub(crate) fn media_type(headers: &HeaderMap) -> &str {
     text(headers, &CONTENT_TYPE).split(';').next().unwrap_or_default().trim()
 }
 
 fn token(headers: &HeaderMap) -> Option<Secret<String>> {
     let own = headers.get(&TOKEN).map(|value| value.as_bytes().trim_ascii());
-    // The name of the scheme may have any case (RFC 9110, section 11.1). A proxy may add a header
-    // with another scheme.
-    let bearer = || {
-        headers.get_all(AUTHORIZATION).iter().find_map(|value| {
-            let (scheme, token) = value.as_bytes().trim_ascii().split_at_checked("Bearer".len())?;
-            let is_bearer = scheme.eq_ignore_ascii_case(b"Bearer");
-            (is_bearer && token.first()?.is_ascii_whitespace()).then(|| token.trim_ascii())
-        })
-    };
+    // A proxy may add a header with another scheme.
+    let bearer = || headers.get_all(AUTHORIZATION).iter().find_map(bearer);
     let token = own.filter(|token| !token.is_empty()).or_else(bearer)?;
     let token = String::from_utf8_lossy(token).into_owned();
     (!token.is_empty()).then(|| Secret::new(token))
+}
+
+/// Returns the credentials in a header value with the scheme `Bearer`.
+pub(crate) fn bearer(value: &HeaderValue) -> Option<&[u8]> {
+    let (scheme, token) = value.as_bytes().trim_ascii().split_at_checked("Bearer".len())?;
+    // The name of the scheme may have any case (RFC 9110, section 11.1).
+    let is_bearer = scheme.eq_ignore_ascii_case(b"Bearer");
+    (is_bearer && token.first()?.is_ascii_whitespace()).then(|| token.trim_ascii())
 }
 
 fn wrap(headers: &HeaderMap) -> Result<Option<Wrap>, Error> {
@@ -249,18 +256,20 @@ fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
 /// headers that start with `x-`, which operators can configure, and a few others that audit entries
 /// and engines use. It never contains the token, or the header that only the cluster port reads.
 fn headers_for_node(headers: &HeaderMap) -> Vec<(String, String)> {
-    let wanted = |name: &HeaderName| {
-        (name.as_str().starts_with("x-") && name != TOKEN && name != CLIENT)
-            || matches!(*name, ACCEPT | CONTENT_TYPE | ORIGIN | USER_AGENT)
-            || name == "traceparent"
-    };
     headers
         .iter()
-        .filter(|(name, _)| wanted(name))
+        .filter(|(name, _)| is_for_node(name))
         .filter_map(|(name, value)| {
             Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
         })
         .collect()
+}
+
+/// Reports whether the node gets a header of every request.
+pub(crate) fn is_for_node(name: &HeaderName) -> bool {
+    (name.as_str().starts_with("x-") && name != TOKEN && name != CLIENT)
+        || matches!(*name, ACCEPT | CONTENT_TYPE | ORIGIN | USER_AGENT)
+        || name == "traceparent"
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ mod decode;
 mod encode;
 mod error;
 mod error_log;
+mod expected;
 mod forwarded;
 mod forwarder;
 #[cfg(fuzzing)]

@@ -81,14 +81,15 @@ impl Router {
         let path = self.path(parts, method)?;
         let head = self.head(parts, &path, method, peer)?;
         let method = head.method;
-        let endpoint = public::find(&path);
+        let endpoint = public::find(&path).filter(|_| !head.asks_for_help());
         let in_all_namespaces = endpoint.is_some_and(|endpoint| endpoint.in_all_namespaces);
         if in_unknown_namespace(&parts.headers) && !in_all_namespaces {
             return Err(unknown_namespace(&path).into());
         }
         self.check_token_is_sent(&head)?;
         head.check_content_type()?;
-        if path == METRICS && self.settings.metrics.unauthenticated && method == Method::Get {
+        let is_open_metrics = path == METRICS && self.settings.metrics.unauthenticated;
+        if is_open_metrics && method == Method::Get && !head.asks_for_help() {
             return self.metrics(&head);
         }
         if method == Method::Write && archive::is_endpoint(&path) {
@@ -139,10 +140,11 @@ impl Router {
         if let Some(rules) = &self.settings.forwarded_for {
             peer.address = forwarded::client(rules, peer.address, &parts.headers)?;
         }
-        if !public::accepts(path, method) {
+        let head = RequestHead { parts, path, method, peer };
+        if !public::accepts(path, method) && !head.asks_for_help() {
             return Err(HttpResponse::empty_error(StatusCode::METHOD_NOT_ALLOWED));
         }
-        Ok(RequestHead { parts, path, method, peer })
+        Ok(head)
     }
 
     /// Reads the body of a write or patch. Other methods have an empty body. The exception is a
@@ -229,7 +231,7 @@ impl Router {
             } else {
                 // A second attempt is rare, and its memory is not counted.
                 let mut reservation = std::mem::take(&mut reservation);
-                let mut request = head.request(body, &self.settings.limits, &mut reservation)?;
+                let mut request = self.decode(head, body, &mut reservation)?;
                 if self.demands_token(head) {
                     request.headers.push((TOKEN_REQUIRED.to_owned(), String::new()));
                 }

@@ -77,7 +77,7 @@ impl Router {
         head: &RequestHead<'_>,
         mut body: ClientBody,
     ) -> Option<HttpResponse> {
-        if head.path == "sys/seal" {
+        if head.path == "sys/seal" && !head.asks_for_help() {
             let why = "vault cannot seal when in standby mode; please restart instead";
             return Some(Error::invalid(why).into());
         }
@@ -93,7 +93,7 @@ impl Router {
             match link.send(request(head, content, self.demands_token(head))).await {
                 // The active node has checked the token, but the metrics are those of this node.
                 SendOutcome::Done(response)
-                    if head.path == METRICS && response.status == StatusCode::OK =>
+                    if is_metrics(head) && response.status == StatusCode::OK =>
                 {
                     return Some(self.metrics(head).unwrap_or_else(|response| response));
                 }
@@ -139,6 +139,10 @@ impl Router {
     }
 }
 
+fn is_metrics(head: &RequestHead<'_>) -> bool {
+    head.path == METRICS && !head.asks_for_help()
+}
+
 fn wants_redirect(headers: &HeaderMap) -> bool {
     headers.get(&NO_FORWARDING).is_some_and(|value| !value.is_empty())
 }
@@ -150,7 +154,7 @@ fn request(head: &RequestHead<'_>, body: RequestBody, needs_token: bool) -> Requ
     *request.method_mut() = head.parts.method.clone();
     *request.uri_mut() = match head.parts.uri.path_and_query() {
         // A listener may serve the metrics at another path.
-        _ if head.path == METRICS => Uri::from_static("/v1/sys/metrics"),
+        _ if is_metrics(head) => Uri::from_static("/v1/sys/metrics"),
         // If the path becomes too long, the active node answers that it is unknown.
         Some(path) if needs_token => format!("{TOKEN_PREFIX}{path}").parse().unwrap_or_default(),
         Some(path) => Uri::from(path.clone()),

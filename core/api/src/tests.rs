@@ -7,8 +7,8 @@ use std::{
 };
 
 use config::{Address, Bind};
-use logical::{Code, Error, Operation, Request, Response};
-use node::{HealthState, Node};
+use logical::{BinaryBody, Code, Error, Operation, Request, Response};
+use node::{ExpectedInput, HealthState, Node};
 use parking_lot::Mutex;
 use serde_json::json;
 use tokio::{
@@ -22,6 +22,7 @@ use crate::{
     SharedState,
 };
 
+mod engines;
 mod exchanges;
 mod fixtures;
 mod limits;
@@ -34,6 +35,14 @@ use fixtures::SlowStorage;
 /// Maximum time that a test waits for an expected event.
 const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 const SNAPSHOT: &str = "sys/storage/raft/snapshot";
+/// Path of a simulated endpoint that takes a binary body and named headers.
+pub(crate) const BINARY_PATH: &str = "pki/ocsp";
+
+pub(crate) fn binary_endpoint() -> ExpectedInput {
+    let body = BinaryBody { media_type: "application/ocsp-request", bytes_max: 1 << 20 };
+    let headers = ["Authorization", "If-Match", "X-Vault-Token"].map(str::to_owned).into();
+    ExpectedInput { body: Some(body), headers }
+}
 
 /// Test handler that returns the decoded request as the response. While the node is not active, the
 /// node handles requests itself.
@@ -102,6 +111,16 @@ impl Echo {
             "standby" => return Err(Error::new(Code::Standby, "Vault is in standby mode")),
             _ if self.node.health().state != HealthState::Active => {
                 return self.node.handle(request).await;
+            }
+            BINARY_PATH => {
+                let chain: Vec<_> = request.peer.certificates.iter().map(hex::encode).collect();
+                return Ok(Response::json(json!({
+                    "body": request.body.map(hex::encode),
+                    "certificates": chain,
+                    "data": request.data,
+                    "headers": request.headers,
+                    "serial": request.peer.certificate_serial,
+                })));
             }
             _ if request.operation == Operation::Delete => return Ok(Response::none()),
             _ => {}

@@ -152,16 +152,17 @@ impl EntryFormat {
         tail.text("remote_address", &request.peer.address.ip().to_string());
         tail.number("remote_port", i64::from(request.peer.address.port()));
         tail.seconds("wrap_ttl", request.wrap.map_or(Duration::ZERO, |wrap| wrap.ttl));
-        self.headers(&mut tail, request, headers);
+        self.headers(&mut tail, info, headers);
         let serial = request.peer.certificate_serial.as_deref();
         tail.text("client_certificate_serial_number", serial.unwrap_or_default());
         tail.end();
         out
     }
 
-    fn headers(&self, tail: &mut ObjectWriter<'_>, request: &Request, shown: &Headers) {
+    fn headers(&self, tail: &mut ObjectWriter<'_>, info: &AuditedRequest<'_>, shown: &Headers) {
         let values_of = |name: &str| -> Vec<&str> {
-            let same = request.headers.iter().filter(|(n, _)| n.eq_ignore_ascii_case(name));
+            let all = info.request.headers.iter().chain(info.withheld_headers);
+            let same = all.filter(|(n, _)| n.eq_ignore_ascii_case(name));
             same.map(|(_, value)| value.as_str()).collect()
         };
         let all: Vec<_> = shown

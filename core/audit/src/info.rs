@@ -8,6 +8,8 @@ use logical::{Caller, Error, Operation, Request, Response};
 pub struct AuditedRequest<'a> {
     /// The client's request that is logged.
     pub request: &'a Request,
+    /// Further headers of the request, which its engine may not see.
+    pub withheld_headers: &'a [(String, String)],
     /// Operation of the audited request, with create and update told apart.
     pub operation: Operation,
     /// Owner of the token, if the request has a valid token.

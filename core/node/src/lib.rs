@@ -47,7 +47,7 @@ pub use sys::{HaNode, MetricsFormat, SysSettings, TOKEN_REQUIRED, decode_key};
 
 pub use crate::{
     cluster::connections::UnsealedPeriod,
-    node::{Node, NodeComponents, StartError},
+    node::{Node, NodeComponents, StartError, expected::ExpectedInput},
     settings::{
         ClusterContact, JoinSettings, JoinTarget, NodeAddresses, NodeSettings, RenderMetrics,
         ShowPlugins,

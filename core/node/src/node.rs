@@ -6,6 +6,7 @@
 pub(crate) mod cleanup;
 pub(crate) mod control;
 mod diagnostics;
+pub(crate) mod expected;
 pub(crate) mod state;
 
 use std::{
@@ -192,7 +193,7 @@ impl Node {
                 State::Standby(_) => return Err(no_longer_active()),
                 State::Uninitialized | State::Joining | State::Sealed(_) => return Err(sealed()),
             };
-            let response = pipeline::serve(active, &request).await?;
+            let response = pipeline::serve(active, request).await?;
             match &response.then {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,

@@ -16,6 +16,7 @@ mod capabilities;
 mod control;
 mod errors;
 mod events;
+mod help;
 mod internal;
 mod join;
 mod key_text;
@@ -25,6 +26,7 @@ mod metrics;
 mod mount_info;
 mod mount_params;
 mod mounts;
+mod openapi;
 mod plugins;
 mod policies;
 mod raw;
@@ -49,6 +51,7 @@ pub use crate::{
     autopilot::AutopilotConfig,
     control::{Control, HaNode, MetricsFormat, NodeConnection, SealAccess},
     errors::seal_error,
+    help::{help, is_public_path},
     key_text::decode_key,
     schedule::SnapshotSchedule,
     services::Services,

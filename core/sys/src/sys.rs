@@ -7,8 +7,8 @@ use sdk::{Engine, Reply, Routes};
 
 use crate::{
     Services, audit_devices, autopilot, capabilities, internal, join, leases, members, metrics,
-    mounts, plugins, policies, raw, rekey, root_token, rotate, seal, seals, snapshot_schedules,
-    snapshots, wrapping,
+    mounts, openapi, plugins, policies, raw, rekey, root_token, rotate, seal, seals,
+    snapshot_schedules, snapshots, wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -61,6 +61,7 @@ impl Engine for Services {
         seals::routes(routes);
         join::routes(routes);
         internal::routes(routes);
+        openapi::routes(routes);
         metrics::routes(routes);
         plugins::routes(routes);
         members::routes(routes);

@@ -8,17 +8,17 @@ use reqwest::{Certificate, Client, Identity, Version};
 use tempfile::TempDir;
 
 use super::{
-    Connections, Fixture, HealthState, ListenerSettings, SNAPSHOT, SharedState, TEST_TIMEOUT,
-    fixture, fixture_with,
+    BINARY_PATH, Connections, Fixture, HealthState, ListenerSettings, SNAPSHOT, SharedState,
+    TEST_TIMEOUT, fixture, fixture_with,
 };
 
-struct Keys {
+pub(super) struct Keys {
     dir: TempDir,
     ca: String,
     client: String,
 }
 
-fn keys() -> Keys {
+pub(super) fn keys() -> Keys {
     let dir = TempDir::new().unwrap();
     let (ca_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
     let mut ca = CertificateParams::new(Vec::new()).unwrap();
@@ -136,6 +136,42 @@ async fn an_untrusted_client_certificate_identifies_nobody() {
             assert!(got.text().await.unwrap().contains("\"serial\":null"));
         }
     }
+}
+
+/// Returns the settings of a listener that requests client certificates and trusts no authority.
+pub(super) fn requesting(keys: &Keys) -> TlsSettings {
+    TlsSettings { client_certificates: ClientCertificates::Requested, ..tls(keys.dir.path()) }
+}
+
+/// Checks that the node gets the unverified chains of clients, unless they exceed the limits.
+pub(super) async fn check_chains(keys: &Keys, fixture: &Fixture) {
+    let large = rcgen::generate_simple_self_signed(vec!["a".repeat(60); 400]).unwrap().cert.pem();
+    for (others, arrives) in [
+        (keys.ca.repeat(9), true),
+        (keys.ca.repeat(10), false),
+        (large.clone(), true),
+        (large.repeat(2), false),
+    ] {
+        let pem = format!("{}{others}", keys.client);
+        let identity = Identity::from_pem(pem.as_bytes()).unwrap();
+        let client = client(keys, false).identity(identity).build().unwrap();
+        let got = client.get(url(fixture, BINARY_PATH)).send().await.unwrap().text().await.unwrap();
+        let got: serde_json::Value = serde_json::from_str(&got).unwrap();
+        let sent = ::tls::certificates(pem.as_bytes()).unwrap();
+        let want: Vec<_> = sent.iter().filter(|_| arrives).map(hex::encode).collect();
+        assert_eq!(got["data"]["certificates"], serde_json::json!(want));
+        assert!(got["data"]["serial"].is_null());
+    }
+    let forged = client(keys, false).build().unwrap().get(url(fixture, BINARY_PATH));
+    let forged = forged.header("x-strongroom-client", "127.0.0.1:5 00");
+    let got = forged.header("x-strongroom-client", "AAAA").send().await.unwrap();
+    assert!(got.text().await.unwrap().contains("\"certificates\":[]"));
+}
+
+#[tokio::test]
+async fn the_node_gets_the_chain_of_a_client() {
+    let keys = keys();
+    check_chains(&keys, &secured(keys.dir.path(), |_| requesting(&keys)).await).await;
 }
 
 #[tokio::test]

@@ -9,8 +9,10 @@ use storage::InmemLock;
 use tokio::time::{sleep, timeout};
 
 use super::{
-    Fixture, Listener, ListenerSettings, SharedState, TEST_TIMEOUT,
+    BINARY_PATH, Fixture, Listener, ListenerSettings, SharedState, TEST_TIMEOUT,
+    engines::BINARY,
     fixtures::{self, SlowStorage, initialize, unseal},
+    secure,
 };
 use crate::{ClusterPort, Forwarder};
 
@@ -97,6 +99,29 @@ async fn a_standby_forwards_requests() {
     let got = standby.request("PUT /v1/kv/a", &[], &long).await;
     assert_eq!(got.status, 200);
     assert!(got.body.contains(&long));
+}
+
+#[tokio::test]
+async fn a_standby_forwards_binary_bodies() {
+    let Cluster { active: _active, standby, .. } = cluster(LONG).await;
+    // The standby streams the longer body.
+    for count in [1, 100_000] {
+        let line = format!("POST /v1/{BINARY_PATH}");
+        let got = standby.request(&line, &[BINARY], &"\u{1}".repeat(count)).await;
+        assert!(got.body.contains(&format!("\"body\":\"{}\"", "01".repeat(count))), "{}", got.head);
+    }
+}
+
+#[tokio::test]
+async fn a_standby_forwards_the_chain_of_a_client() {
+    let Cluster { active: _active, mut standby, .. } = cluster(LONG).await;
+    let keys = secure::keys();
+    let bind = Bind::Tcp(Address { host: "127.0.0.1".to_owned(), port: 0 });
+    let tls = Some(secure::requesting(&keys));
+    let settings = ListenerSettings { bind, tls, ..ListenerSettings::default() };
+    let listener = Listener::bind(settings, SharedState::default()).await.unwrap();
+    standby.server = listener.serve(Arc::clone(&standby.node));
+    secure::check_chains(&keys, &standby).await;
 }
 
 #[tokio::test]

@@ -259,6 +259,7 @@ fn reformat(device: &str, line: &Value, change: impl FnOnce(Response) -> Respons
         non_hmac_response_keys: &clear,
     };
     let info = AuditedRequest {
+        withheld_headers: &[],
         request: &request,
         operation: request.operation,
         caller: caller.as_ref(),

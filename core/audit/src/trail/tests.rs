@@ -54,7 +54,14 @@ fn request() -> Request {
 }
 
 fn info<'a>(request: &'a Request, permission: Permission<'a>) -> AuditedRequest<'a> {
-    AuditedRequest { request, operation: request.operation, caller: None, mount: None, permission }
+    AuditedRequest {
+        request,
+        withheld_headers: &[],
+        operation: request.operation,
+        caller: None,
+        mount: None,
+        permission,
+    }
 }
 
 async fn check(limits: &[usize], opens: bool, closes: bool) {

@@ -221,7 +221,8 @@ fn path_help(args: &Args) -> Outcome {
     let Some((help, reply)) = reply.and_then(|reply| Some((help(&reply)?, reply))) else {
         let path = args.path(0);
         return Err(Failure::Remote(format!(
-            "There is no help for {path}. Strongroom servers do not describe their paths yet."
+            "There is no help for {path}. Check the path. The help for the path of a mount \
+             lists its paths."
         )));
     };
     show::output(args, help.trim_end(), &show::Document::Leaf(reply.json.unwrap_or_default()));

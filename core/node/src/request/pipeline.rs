@@ -14,14 +14,15 @@ use access::Use;
 use audit::{AuditedResult, Trail};
 use barrier::Transaction;
 use logical::{Code, Error, Memo, Operation, Request, Response, Result, View, WriteTarget, budget};
-use policy::{AccessRequest, Decision, Verbatim};
+use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
     active::{ATTEMPTS_MAX, Active, back_off, contention::hold},
     background::intents,
     request::{
         execute::execute,
-        stages::{Authorized, Decided, Identified, Routed, Target, capability},
+        headers, help,
+        stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
     },
 };
 
@@ -37,7 +38,9 @@ struct RequestAudit<'r> {
 }
 
 /// Runs a request through the pipeline and returns the response.
-pub(crate) async fn serve(active: &Active, request: &Request) -> Result<Response> {
+pub(crate) async fn serve(active: &Active, request: Request) -> Result<Response> {
+    let received = headers::withhold(active, request);
+    let request = &received.request;
     if request.operation.writes() && request.path.ends_with('/') {
         return Err(Error::invalid("cannot write to a path ending in '/'"));
     }
@@ -45,7 +48,7 @@ pub(crate) async fn serve(active: &Active, request: &Request) -> Result<Response
     // Policies, audit devices and the engine each process all data of the request.
     budget::spend(budget::of_data(&request.data)).await;
     let (mut audited, mut committed) = (None, false);
-    let result = run_with_retries(active, request, &mut audited, &mut committed).await;
+    let result = run_with_retries(active, &received, &mut audited, &mut committed).await;
     let result = if committed { result } else { active.confirm(result).await };
     match audited {
         Some(audited) => write_response_entry(audited, result, committed).await,
@@ -57,20 +60,21 @@ pub(crate) async fn serve(active: &Active, request: &Request) -> Result<Response
 /// [`SHARED_ATTEMPTS`], later writes to the same path wait for this request.
 async fn run_with_retries<'r>(
     active: &Active,
-    request: &'r Request,
+    received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
-    let (path, contention) = (&request.path, &active.contention);
-    let shared = if request.operation.writes() { contention.share(path).await } else { None };
+    let (path, contention) = (&received.request.path, &active.contention);
+    let shared =
+        if received.request.operation.writes() { contention.share(path).await } else { None };
     let attempts = 0..SHARED_ATTEMPTS;
-    let result = hold(shared, pin!(retry(active, request, audited, committed, attempts))).await;
+    let result = hold(shared, pin!(retry(active, received, audited, committed, attempts))).await;
     if !result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }
     let own = contention.take(path).await;
     let attempts = SHARED_ATTEMPTS..ATTEMPTS_MAX;
-    let result = hold(own, pin!(retry(active, request, audited, committed, attempts))).await;
+    let result = hold(own, pin!(retry(active, received, audited, committed, attempts))).await;
     if !result.as_ref().is_err_and(Error::is_conflict) {
         return result;
     }
@@ -83,13 +87,13 @@ async fn run_with_retries<'r>(
 /// Runs a request until its commit has no conflict. Returns a conflict if all attempts had one.
 async fn retry<'r>(
     active: &Active,
-    request: &'r Request,
+    received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
     attempts: Range<u32>,
 ) -> Result<Response> {
     for tried in attempts {
-        match attempt(active, request, audited, committed).await {
+        match attempt(active, received, audited, committed).await {
             Err(error) if error.is_conflict() => back_off(tried).await,
             result => return result,
         }
@@ -102,11 +106,11 @@ async fn retry<'r>(
 /// get the result.
 async fn attempt<'r>(
     active: &Active,
-    request: &'r Request,
+    received: &'r Received,
     audited: &mut Option<RequestAudit<'r>>,
     committed: &mut bool,
 ) -> Result<Response> {
-    let routed = route(active, request)?;
+    let routed = route(active, received)?;
     let invalid = match routed.takes_wrapping_token() {
         true => Box::pin(check_wrapping_token(active, &routed)).await?,
         false => None,
@@ -125,6 +129,9 @@ async fn attempt<'r>(
     active.metrics.checked_token(start);
     let RequestAudit { decided, memo, .. } = write_request_entry(active, audited, decided).await?;
     let mut result = match decided {
+        Decided::Allowed(allowed) if allowed.operation == Operation::Help => {
+            Box::pin(help::answer(&allowed.target)).await
+        }
         Decided::Allowed(authorized) => execute(active, authorized, &view, memo).await,
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
@@ -151,11 +158,15 @@ async fn attempt<'r>(
     if result.as_ref().is_ok_and(|response| response.auth.is_some()) {
         active.metrics.logged_in(start);
     }
-    result.and_then(unless_refused)
+    result.and_then(|response| for_client(decided, response))
 }
 
-/// Returns the error of a handler that has refused the request and kept its writes.
-fn unless_refused(mut response: Response) -> Result<Response> {
+/// Returns a response with only the headers that its mount allows, or the error of a handler that
+/// has refused the request and kept its writes.
+fn for_client(decided: &Decided<'_>, mut response: Response) -> Result<Response> {
+    if let Decided::Allowed(allowed) = decided {
+        headers::filter_response(&allowed.target.mount, &mut response);
+    }
     match response.refusal.take() {
         Some(refusal) => Err(Error::new(refusal.code, refusal.text)),
         None => Ok(response),
@@ -196,13 +207,19 @@ async fn check_wrapping_token(active: &Active, routed: &Routed<'_>) -> Result<Op
 }
 
 /// Finds the namespace of a request, and the mount and the endpoint of its path.
-fn route<'r>(active: &Active, request: &'r Request) -> Result<Routed<'r>> {
+fn route<'r>(active: &Active, received: &'r Received) -> Result<Routed<'r>> {
+    let Received { request, withheld_headers } = received;
     let namespace = Arc::clone(active.namespaces.resolve(&request.namespace)?);
     let target = namespace.mounts.resolve(&request.path).map(|(mount, path)| {
         let endpoint = mount.backend.endpoint(path, request.operation);
         Target { mount, path, endpoint }
     });
-    Ok(Routed { request, namespace, target })
+    // The mounts may have changed since the HTTP layer has decoded the request.
+    if request.body.is_some() && target.as_ref().is_some_and(|it| it.endpoint.body.is_none()) {
+        let text = "this endpoint takes no binary body; send its parameters as JSON";
+        return Err(Error::new(Code::UnsupportedMediaType, text));
+    }
+    Ok(Routed { request, withheld_headers, namespace, target })
 }
 
 /// Looks up the token of a request. The identity is `None` without a valid token, or if the token
@@ -318,12 +335,13 @@ async fn check_policies(
     let access = AccessRequest {
         path: &request.path,
         capability: capability(operation),
-        auth: identified.routed.auth(),
+        // As in Vault, every valid token may ask for help. `authorize` has checked the token.
+        auth: if identified.routed.is_help() { PathAuth::None } else { identified.routed.auth() },
         parameters: &request.data,
         endpoint: target.map_or(&Verbatim, |target| &target.endpoint),
         wrap_ttl: request.wrap.map(|wrap| wrap.ttl),
     };
-    let identity = identified.identity.as_ref().filter(|_| !identified.routed.is_open());
+    let identity = identified.identity.as_ref().filter(|_| access.auth != PathAuth::None);
     let Some(identity) = identity else { return Ok(policy::decide(None, &access)) };
     let acl = identified.namespace().access.policies.acl(view, identity, identified.now).await?;
     let current = target.and_then(Target::current_path);

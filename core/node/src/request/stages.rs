@@ -20,9 +20,17 @@ use sys::TOKEN_REQUIRED;
 
 use crate::active::namespaces::NamespaceState;
 
+/// A request whose headers are limited to those that its backend may see.
+pub(crate) struct Received {
+    pub(crate) request: Request,
+    /// The other headers, for audit entries.
+    pub(crate) withheld_headers: Vec<(String, String)>,
+}
+
 /// A request with its namespace, and with the mount that handles its path, if there is one.
 pub(crate) struct Routed<'r> {
     pub(crate) request: &'r Request,
+    pub(crate) withheld_headers: &'r [(String, String)],
     pub(crate) namespace: Arc<NamespaceState>,
     pub(crate) target: Option<Target<'r>>,
 }
@@ -72,13 +80,19 @@ impl Routed<'_> {
     pub(crate) fn auth(&self) -> PathAuth {
         match self.target.as_ref().map_or(PathAuth::Token, |target| target.endpoint.auth) {
             PathAuth::None if self.request.header(TOKEN_REQUIRED).is_some() => PathAuth::Token,
+            _ if self.is_help() && sys::is_public_path(&self.request.path) => PathAuth::None,
             auth => auth,
         }
     }
 
-    /// Reports whether the endpoint takes a wrapping token.
+    pub(crate) fn is_help(&self) -> bool {
+        self.request.operation == Operation::Help
+    }
+
+    /// Reports whether the request goes to a handler that takes a wrapping token.
     pub(crate) fn takes_wrapping_token(&self) -> bool {
         self.target.as_ref().is_some_and(|target| target.endpoint.takes_wrapping_token)
+            && !self.is_help()
     }
 
     /// Reports whether the path requires no token. Requests to such a path do not count as a use of
@@ -197,7 +211,8 @@ impl<'r> Decided<'r> {
             }
         };
         let mount = target.map(|target| mount_info(&target.mount));
-        AuditedRequest { request, operation, caller: identified.caller(), mount, permission }
+        let (caller, withheld_headers) = (identified.caller(), identified.routed.withheld_headers);
+        AuditedRequest { request, withheld_headers, operation, caller, mount, permission }
     }
 }
 
@@ -222,7 +237,7 @@ pub(crate) const fn capability(operation: Operation) -> Capability {
         Operation::Delete => Capability::Delete,
         Operation::List => Capability::List,
         Operation::Scan => Capability::Scan,
-        // Help texts and response headers reveal no more than a read.
+        // Response headers reveal no more than a read. Policies do not limit help.
         Operation::Read | Operation::Help | Operation::Header => Capability::Read,
     }
 }

@@ -59,8 +59,9 @@ const CASES: &[Case] = &[
     ok("delete cubbyhole/a", &["Success! Data deleted (if it existed) at: cubbyhole/a\n"]),
     ok("delete cubbyhole/a", &["Success!"]),
     ok("print token", &["root\n"]),
-    fails(2, "path-help secret", &["There is no help for secret"]),
-    fails(2, "path-help -format=json cubbyhole/s", &["There is no help"]),
+    ok("path-help secret", &["## PATHS", "    data/{path}\n"]),
+    ok("path-help -format=json cubbyhole/s", &["\"openapi\": {", "\"/{path}\": {"]),
+    fails(2, "path-help nosuch/a", &["There is no help for nosuch/a"]),
 ];
 
 /// Test cases for invalid command lines, unreachable servers, help and version output. Failures

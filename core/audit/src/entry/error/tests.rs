@@ -28,6 +28,7 @@ fn check(data: Value, text: &'static str, want: &str) {
         body: None,
     };
     let info = AuditedRequest {
+        withheld_headers: &[],
         request: &request,
         operation: request.operation,
         caller: None,

@@ -1,0 +1,128 @@
+//! Adds the parts of a request that only some endpoints take: a binary body, and the headers that a
+//! mount names in `passthrough_request_headers`.
+//!
+//! The node is asked about the endpoint only if the request has an unusual media type or header.
+
+use bytes::Bytes;
+use http::{
+    HeaderMap, HeaderName, StatusCode,
+    header::{ACCEPT_ENCODING, CONNECTION, CONTENT_LENGTH, EXPECT, HOST, TE, TRANSFER_ENCODING},
+};
+use logical::{Code, Error, Namespace, Operation, Request};
+use node::ExpectedInput;
+
+use crate::{
+    client_header::CLIENT,
+    decode::{self, FORM, Method, RequestHead, TOKEN},
+    memory::Reservation,
+    response::HttpResponse,
+    router::Router,
+};
+
+const JSON: &str = "application/json";
+
+impl Router {
+    /// Returns the complete request for the node.
+    pub(crate) fn decode(
+        &self,
+        head: &RequestHead<'_>,
+        body: &Bytes,
+        reservation: &mut Reservation,
+    ) -> Result<Request, HttpResponse> {
+        let headers = &head.parts.headers;
+        let media_type =
+            if head.method == Method::Write { decode::media_type(headers) } else { "" };
+        let is_unusual = !["", JSON, FORM].iter().any(|it| it.eq_ignore_ascii_case(media_type));
+        let asks = is_unusual || headers.keys().any(needs_naming);
+        let expected = asks.then(|| self.expected_input(head)).flatten().unwrap_or_default();
+        let is_binary = is_unusual
+            && expected.body.is_some_and(|rule| rule.media_type.eq_ignore_ascii_case(media_type));
+        let mut request = match is_binary {
+            true => self.with_binary_body(head, body, reservation)?,
+            false => match head.request(body, &self.settings.limits, reservation) {
+                Err(error) if head.method == Method::Write => {
+                    self.after_error(error, head, body, is_unusual)?
+                }
+                decoded => decoded?,
+            },
+        };
+        add_named_headers(&mut request, headers, &expected.headers);
+        Ok(request)
+    }
+
+    fn expected_input(&self, head: &RequestHead<'_>) -> Option<ExpectedInput> {
+        // No engine of the nodes in this crate's tests takes a binary body.
+        #[cfg(test)]
+        if head.path == crate::tests::BINARY_PATH && self.node.is_initialized() {
+            return Some(crate::tests::binary_endpoint());
+        }
+        self.node.expected_input(&Namespace::root(), head.path)
+    }
+
+    /// Returns a request with a binary body. Its parameters come from the query.
+    fn with_binary_body(
+        &self,
+        head: &RequestHead<'_>,
+        body: &Bytes,
+        reservation: &mut Reservation,
+    ) -> Result<Request, HttpResponse> {
+        let mut request = head.request(&Bytes::new(), &self.settings.limits, reservation)?;
+        if request.operation == Operation::Update {
+            request.data = head.query()?.into_data();
+            request.body = Some(body.clone());
+        }
+        Ok(request)
+    }
+
+    /// Handles a write that cannot be decoded, and whose body may be binary.
+    fn after_error(
+        &self,
+        error: HttpResponse,
+        head: &RequestHead<'_>,
+        body: &Bytes,
+        is_unusual: bool,
+    ) -> Result<Request, HttpResponse> {
+        // Other errors are not caused by the format of the body.
+        let request = self.with_binary_body(head, body, &mut Reservation::default());
+        let (StatusCode::BAD_REQUEST, Ok(request)) = (error.status, request) else {
+            return Err(error);
+        };
+        match self.expected_input(head).map(|expected| expected.body) {
+            // The node does not know its mounts. It answers that it is sealed or a standby.
+            None if is_unusual => Ok(request),
+            Some(Some(rule)) => {
+                let text = format!("this endpoint requires Content-Type of {}", rule.media_type);
+                Err(Error::new(Code::UnsupportedMediaType, text).into())
+            }
+            None | Some(None) => Err(error),
+        }
+    }
+}
+
+/// Reports whether the node gets a header only if the mount names it. The token and the headers of
+/// the connection never reach the node.
+fn needs_naming(name: &HeaderName) -> bool {
+    let is_transport = matches!(
+        *name,
+        ACCEPT_ENCODING | CONNECTION | CONTENT_LENGTH | EXPECT | HOST | TE | TRANSFER_ENCODING
+    );
+    !is_transport && name != TOKEN && name != CLIENT && !decode::is_for_node(name)
+}
+
+fn add_named_headers(request: &mut Request, headers: &HeaderMap, named: &[String]) {
+    if named.is_empty() {
+        return;
+    }
+    let token = request.token.as_ref().map(|token| token.expose().as_bytes());
+    for (name, value) in headers {
+        let is_named = named.iter().any(|it| it.eq_ignore_ascii_case(name.as_str()));
+        let has_token = token.is_some() && decode::bearer(value) == token;
+        if is_named
+            && needs_naming(name)
+            && !has_token
+            && let Ok(value) = value.to_str()
+        {
+            request.headers.push((name.as_str().to_owned(), value.to_owned()));
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! What the endpoint of a request takes beyond parameters and the usual headers.
+
+use logical::{BinaryBody, Namespace, Operation};
+
+use crate::Node;
+
+/// The parts of a request that the HTTP layer passes on only if the endpoint takes them.
+#[derive(Clone, Debug, Default)]
+pub struct ExpectedInput {
+    /// The binary body that a write takes.
+    pub body: Option<BinaryBody>,
+    /// The names in `passthrough_request_headers` of the mount, in any case.
+    pub headers: Vec<String>,
+}
+
+impl Node {
+    /// Returns what the endpoint of a path takes, or `None` if this node is not active.
+    pub fn expected_input(&self, namespace: &Namespace, path: &str) -> Option<ExpectedInput> {
+        let state = self.state.load();
+        let namespace = state.active()?.namespaces.resolve(namespace).ok();
+        let found = namespace.and_then(|namespace| namespace.mounts.resolve(path));
+        Some(found.map_or_else(ExpectedInput::default, |(mount, path)| ExpectedInput {
+            body: mount.backend.endpoint(path, Operation::Update).body,
+            headers: mount.record.config.passthrough_request_headers.clone(),
+        }))
+    }
+}

@@ -1,0 +1,47 @@
+//! The mount settings `passthrough_request_headers` and `allowed_response_headers`. They do not
+//! limit the backends that belong to the server.
+
+use logical::{Request, Response};
+use mount::{Mount, Scope};
+
+use crate::{active::Active, request::stages::Received};
+
+/// Headers that only the HTTP layer sets. A second value would corrupt the response.
+const RESERVED: [&str; 8] = [
+    "connection",
+    "content-length",
+    "content-type",
+    "keep-alive",
+    "proxy-connection",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+];
+
+/// Moves the headers that the engine may not see out of a request. Audit devices still get them.
+pub(crate) fn withhold(active: &Active, mut request: Request) -> Received {
+    let namespace = active.namespaces.resolve(&request.namespace).ok();
+    let found = namespace.and_then(|namespace| namespace.mounts.resolve(&request.path));
+    let named = match &found {
+        Some((mount, _)) if mount.scope == Scope::Barrier => {
+            return Received { request, withheld_headers: Vec::new() };
+        }
+        Some((mount, _)) => mount.record.config.passthrough_request_headers.as_slice(),
+        None => &[],
+    };
+    let mut withheld_headers = std::mem::take(&mut request.headers);
+    request.headers = withheld_headers.extract_if(.., |(name, _)| has(named, name)).collect();
+    Received { request, withheld_headers }
+}
+
+/// Removes the headers from a response that the mount does not allow.
+pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
+    if !response.headers.is_empty() && mount.scope != Scope::Barrier {
+        let allowed = &mount.record.config.allowed_response_headers;
+        response.headers.retain(|name, _| has(allowed, name) && !has(&RESERVED, name));
+    }
+}
+
+fn has(names: &[impl AsRef<str>], name: &str) -> bool {
+    names.iter().any(|it| it.as_ref().eq_ignore_ascii_case(name))
+}

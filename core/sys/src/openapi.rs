@@ -1,0 +1,89 @@
+//! `sys/internal/specs/openapi`: the OpenAPI document of the mounts that the caller can see.
+
+use std::collections::{BTreeMap, btree_map::Entry};
+
+use logical::{BackendDescription, Error, PathAuth, Result, Writes, budget};
+use mount::{Mount, MountClass};
+use sdk::{
+    Context, JsonSchema, Reply, Routes,
+    openapi::{Document, Placement},
+};
+use serde::Deserialize;
+
+use crate::{
+    Services,
+    help::{describe, raw, tag, type_name},
+    internal,
+};
+
+/// Maximum number of mounts in one document.
+const MOUNTS_MAX: usize = 1000;
+/// Maximum size of the parameter `context`, which every operation repeats.
+const CONTEXT_BYTES_MAX: usize = 64;
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Options {
+    /// Text that is appended to every operation ID.
+    context: String,
+    /// Whether the path of a mount is a parameter. Each type of mount then appears once.
+    generic_mount_paths: bool,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes
+        .at("internal/specs/openapi", "Returns the OpenAPI document of the caller's mounts.")
+        .auth(PathAuth::None)
+        .read(document)
+        .write(document)
+        .writes(Writes::Nothing);
+}
+
+async fn document(sys: &Services, cx: Context<'_>, options: Options) -> Result<Reply> {
+    if options.context.len() > CONTEXT_BYTES_MAX {
+        return Err(Error::invalid(format!("context has more than {CONTEXT_BYTES_MAX} bytes")));
+    }
+    let acl = internal::acl(sys, &cx).await?;
+    budget::spend(budget::LARGE).await;
+    let mut mounts = sys.mounts()?.routes().all().to_vec();
+    mounts.retain(|mount| {
+        mount.record.config.listing_visibility == "unauth"
+            || acl.as_ref().is_some_and(|acl| acl.grants_below(mount.path()))
+    });
+    if mounts.len() > MOUNTS_MAX && !options.generic_mount_paths {
+        return Err(Error::invalid(format!(
+            "the document would describe more than {MOUNTS_MAX} mounts; set generic_mount_paths, \
+             or use a token that has access to fewer mounts"
+        )));
+    }
+    let (mut document, mut types) = (Document::default(), BTreeMap::new());
+    for mount in &mounts {
+        let description = match types.entry(type_name(mount)) {
+            Entry::Occupied(_) if options.generic_mount_paths => continue,
+            entry => entry.or_insert_with(|| describe(mount)),
+        };
+        add(&mut document, mount, description, &options);
+    }
+    let raw = raw(&document)?;
+    Ok(Reply::none().edit(|response| response.raw = Some(raw)))
+}
+
+fn add(document: &mut Document, mount: &Mount, backend: &BackendDescription, options: &Options) {
+    let path = mount.record.path.trim_end_matches('/');
+    let parameter = path.replace(|it: char| !it.is_ascii_alphanumeric(), "_") + "_mount_path";
+    let is_generic = options.generic_mount_paths && !mount.builtin;
+    let prefix = match (is_generic, mount.class) {
+        (true, MountClass::Auth) => format!("auth/{{{parameter}}}/"),
+        (true, MountClass::Secret) => format!("{{{parameter}}}/"),
+        // Braces would begin a parameter.
+        (false, _) => mount.path().replace('{', "%7B").replace('}', "%7D"),
+    };
+    let place = Placement {
+        prefix: &prefix,
+        parameter: is_generic.then_some((parameter.as_str(), path)),
+        name: &type_name(mount),
+        tag: tag(mount),
+        context: &options.context,
+    };
+    backend.endpoints.iter().for_each(|endpoint| document.add(&place, endpoint));
+}
