@@ -21,6 +21,7 @@ mod internal;
 mod join;
 mod key_text;
 mod leases;
+mod locked_users;
 mod members;
 mod metrics;
 mod mount_info;

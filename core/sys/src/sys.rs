@@ -6,9 +6,9 @@ use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
 use sdk::{Engine, Reply, Routes};
 
 use crate::{
-    Services, audit_devices, autopilot, capabilities, internal, join, leases, members, metrics,
-    mounts, openapi, plugins, policies, raw, rekey, root_token, rotate, seal, seals,
-    snapshot_schedules, snapshots, wrapping,
+    Services, audit_devices, autopilot, capabilities, internal, join, leases, locked_users,
+    members, metrics, mounts, openapi, plugins, policies, raw, rekey, root_token, rotate, seal,
+    seals, snapshot_schedules, snapshots, wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -49,6 +49,7 @@ impl Engine for Services {
 
     fn routes(routes: &mut Routes<Self>) {
         mounts::routes(routes);
+        locked_users::routes(routes);
         policies::routes(routes);
         leases::routes(routes);
         wrapping::routes(routes);

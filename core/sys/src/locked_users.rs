@@ -1,0 +1,96 @@
+//! `sys/locked-users`: list and unlock the users who are locked out after failed logins.
+
+use std::sync::Arc;
+
+use mount::{Mount, MountClass};
+use sdk::{Context, JsonSchema, Lockout, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
+
+use crate::Services;
+
+#[derive(Deserialize, JsonSchema)]
+struct Filter {
+    /// Accessor of the only auth method whose users are listed.
+    #[serde(default)]
+    mount_accessor: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct User {
+    /// Accessor of the auth method.
+    mount_accessor: String,
+    /// Name of the user, as the list shows it.
+    alias_identifier: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Locked {
+    /// The locked users of each namespace.
+    by_namespace: Vec<InNamespace>,
+    /// Number of all locked users.
+    total: usize,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct InNamespace {
+    /// ID of the namespace.
+    namespace_id: &'static str,
+    /// Path of the namespace.
+    namespace_path: &'static str,
+    /// Number of locked users in the namespace.
+    counts: usize,
+    /// The auth methods that have locked users.
+    mount_accessors: Vec<InMount>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct InMount {
+    /// Accessor of the auth method.
+    mount_accessor: String,
+    /// Number of locked users of the auth method.
+    counts: usize,
+    /// Names of the locked users.
+    alias_identifiers: Vec<String>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    routes.at("locked-users", "Lists the users who are locked out after failed logins.").read(list);
+    routes
+        .at("locked-users/:mount_accessor/unlock/:alias_identifier", "Ends the lockout of a user.")
+        .write(unlock)
+        .writes(Writes::Local);
+}
+
+async fn list(sys: &Services, cx: Context<'_>, filter: Filter) -> Result<Reply<Locked>> {
+    let mut mounts = Vec::new();
+    for mount in methods(sys, &filter.mount_accessor)? {
+        let names = Lockout::locked(&mount.view(cx.view), &mount.info, cx.now).await?;
+        if !names.is_empty() {
+            let mount_accessor = mount.info.accessor.clone();
+            mounts.push(InMount { mount_accessor, counts: names.len(), alias_identifiers: names });
+        }
+    }
+    let total = mounts.iter().map(|mount| mount.counts).sum();
+    let root = InNamespace {
+        namespace_id: "root",
+        namespace_path: "",
+        counts: total,
+        mount_accessors: mounts,
+    };
+    Reply::new(&Locked { by_namespace: vec![root], total })
+}
+
+/// Unlocks a user. As in Vault, an unknown auth method or user is no error.
+async fn unlock(sys: &Services, cx: Context<'_>, user: User) -> Result<Reply> {
+    for mount in methods(sys, &user.mount_accessor)? {
+        Lockout::unlock(&mount.view(cx.view), &user.alias_identifier)?;
+    }
+    Ok(Reply::none())
+}
+
+/// Returns the auth method with this accessor, or all if it is empty. `auth/token` has no users.
+fn methods(sys: &Services, accessor: &str) -> Result<Vec<Arc<Mount>>> {
+    let mut mounts = sys.mounts()?.list(MountClass::Auth);
+    mounts.retain(|it| !it.builtin && (accessor.is_empty() || it.info.accessor == accessor));
+    Ok(mounts)
+}
