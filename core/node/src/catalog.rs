@@ -47,6 +47,12 @@ pub(crate) fn catalog(system: Arc<dyn Backend>, token: Arc<dyn Backend>) -> Arc<
         userpass,
         #[cfg(test)]
         crate::tests::database::kind(),
+        #[cfg(test)]
+        crate::tests::logins::kind(MountClass::Auth),
+        #[cfg(test)]
+        crate::tests::logins::kind(MountClass::Secret),
+        #[cfg(test)]
+        crate::tests::probe::kind(),
     ]))
 }
 
