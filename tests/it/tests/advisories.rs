@@ -4,6 +4,7 @@
 mod audit;
 mod cluster;
 mod limits;
+mod logins;
 mod policies;
 mod surface;
 mod table;

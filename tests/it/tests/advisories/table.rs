@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 const TABLE: &str = include_str!("README.md");
-const SOURCES: [&str; 5] = [
+const SOURCES: [&str; 6] = [
     include_str!("audit.rs"),
     include_str!("cluster.rs"),
     include_str!("limits.rs"),
+    include_str!("logins.rs"),
     include_str!("policies.rs"),
     include_str!("surface.rs"),
 ];
