@@ -1,8 +1,11 @@
 //! An engine whose reads are counted, and whose store can change between two reads of a request.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+    },
 };
 
 use async_trait::async_trait;
@@ -19,6 +22,8 @@ pub(crate) struct Watched {
     /// The store for all later reads.
     after: Memory,
     changes_after: usize,
+    /// The values that the request has read. As in a transaction, it gets them again.
+    known: Mutex<BTreeMap<String, Option<Bytes>>>,
     /// Number of reads of the last request.
     pub(crate) reads: AtomicUsize,
     /// Whether the last response had encoded data.
@@ -33,6 +38,7 @@ impl Watched {
             before: mount.kit.storage.fork(),
             after,
             changes_after,
+            known: Mutex::default(),
             reads: AtomicUsize::new(0),
             was_encoded: AtomicBool::new(false),
         });
@@ -53,6 +59,7 @@ impl Watched {
 impl Backend for Watched {
     async fn handle(&self, call: Call<'_>) -> Result<Response> {
         self.reads.store(0, Relaxed);
+        self.known.lock().unwrap().clear();
         let response = self.engine.handle(Call { view: self, ..call }).await?;
         self.was_encoded.store(response.encoded_data.is_some(), Relaxed);
         Ok(response)
@@ -62,7 +69,8 @@ impl Backend for Watched {
 #[async_trait]
 impl View for Watched {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        self.count_read().get(key).await
+        let value = self.count_read().get(key).await?;
+        Ok(self.known.lock().unwrap().entry(key.to_owned()).or_insert(value).clone())
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
