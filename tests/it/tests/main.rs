@@ -25,6 +25,8 @@ mod life;
 #[cfg(test)]
 mod monitoring;
 #[cfg(test)]
+mod openapi;
+#[cfg(test)]
 mod plugin;
 #[cfg(test)]
 mod server;

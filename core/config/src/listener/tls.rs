@@ -24,7 +24,7 @@ pub struct TlsSettings {
     /// Whether the listener ignores, requests or requires TLS client certificates.
     pub client_certificates: ClientCertificates,
     /// PEM file with the certificate authorities for client certificates. Without this file, the
-    /// listener requests no client certificates.
+    /// listener leaves the verification of client certificates to auth methods.
     pub client_ca_file: Option<PathBuf>,
     /// Interval between checks for new certificate files. `None` means no checks.
     pub auto_reload: Option<Duration>,

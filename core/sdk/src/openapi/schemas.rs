@@ -63,6 +63,12 @@ pub(crate) fn input<'a>(schema: &Value, without: impl Iterator<Item = &'a str>) 
 /// Removes the keywords of the SDK from the schema of a parameter, and returns its older names.
 fn parameter(schema: &mut Data) -> Vec<String> {
     schema.remove("x-keeps-null");
+    // An enum with documented variants has its type only in these variants.
+    if let Some(Value::Array(variants)) = schema.get("oneOf")
+        && variants.iter().all(|variant| variant["type"] == "string")
+    {
+        schema.insert("type".into(), "string".into());
+    }
     // The type `integer` would forbid texts such as `1h`. A text can also hold seconds.
     if schema.get("format").is_some_and(|format| format == "duration") {
         schema.insert("type".into(), "string".into());
