@@ -93,7 +93,12 @@ pub async fn measure<S: Sender>(
     while let Some(joined) = tasks.join_next().await {
         all.add(&joined.map_err(Error::unexpected)??)?;
     }
-    Ok(all.outcome(duration))
+    let mut outcome = all.outcome(duration);
+    if rate.is_none() {
+        let corrected = all.with_omitted_requests(connections, duration);
+        outcome.p99_corrected = corrected.outcome(duration).p99;
+    }
+    Ok(outcome)
 }
 
 async fn repeat<S: Sender>(

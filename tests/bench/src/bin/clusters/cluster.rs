@@ -14,14 +14,23 @@ use bench::{
     process::{STATIC_SEAL, ServerProcess, free_address},
     tls,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::sleep;
 
 /// Maximum time until the nodes of a cluster have the expected states.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// A cluster of servers with a KV engine of version 2 at `kv/`. The servers unseal themselves.
+/// The way in which the nodes of a cluster are unsealed.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Seal {
+    /// The nodes unseal themselves, also after a restart. Vault does not have this seal.
+    Static,
+    /// Each node gets the unseal key once, after its first start.
+    Shamir,
+}
+
+/// A cluster of servers with a KV engine of version 2 at `kv/`.
 pub(crate) struct Cluster {
     /// All nodes of the benchmark cluster. After [`Cluster::settle`], the first one is active.
     pub(crate) nodes: Vec<ServerProcess>,
@@ -31,6 +40,9 @@ pub(crate) struct Cluster {
     /// The nodes' `storage` stanza. `None` means `raft`.
     stanza: Option<String>,
     is_secure: bool,
+    seal: Seal,
+    /// Body of the request that unseals a node with [`Seal::Shamir`].
+    unseal_body: String,
     /// Folder with the nodes' configurations, logs and data. It is removed after the processes have
     /// ended.
     folder: TempDir,
@@ -44,30 +56,52 @@ pub(crate) fn child_command(program: impl AsRef<OsStr>) -> Command {
 }
 
 impl Cluster {
-    /// Starts `count` nodes. Without a stanza, they use the storage `raft`. `is_secure` says
-    /// whether clients use TLS. That works only with a single node.
+    /// Starts `count` nodes that unseal themselves. Without a stanza, they use the storage `raft`.
+    /// `is_secure` says whether clients use TLS.
     pub(crate) async fn start(
         binary: &Path,
         stanza: Option<String>,
         count: usize,
         is_secure: bool,
     ) -> Result<Self> {
+        Self::new(binary, stanza, is_secure, Seal::Static)?.with_nodes(count).await
+    }
+
+    /// Starts `count` nodes with Raft and TLS, in a way that also works for Vault and OpenBao.
+    pub(crate) async fn start_any_server(binary: &Path, count: usize) -> Result<Self> {
+        Self::new(binary, None, true, Seal::Shamir)?.with_nodes(count).await
+    }
+
+    fn new(binary: &Path, stanza: Option<String>, is_secure: bool, seal: Seal) -> Result<Self> {
         let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
         tls::write_certificate(folder.path())?;
-        let (nodes, token, binary) = (Vec::new(), String::new(), binary.to_owned());
-        let mut cluster = Self { nodes, token, binary, stanza, is_secure, folder };
-        cluster.add_node().await?;
-        let keys = cluster.active()?.json("PUT", "/v1/sys/init", "", "{}").await?;
+        let (nodes, binary) = (Vec::new(), binary.to_owned());
+        let (token, unseal_body) = (String::new(), String::new());
+        Ok(Self { nodes, token, binary, stanza, is_secure, seal, unseal_body, folder })
+    }
+
+    async fn with_nodes(mut self, count: usize) -> Result<Self> {
+        self.start_node().await?;
+        let shares = match self.seal {
+            Seal::Static => "{}",
+            Seal::Shamir => r#"{"secret_shares": 1, "secret_threshold": 1}"#,
+        };
+        let keys = self.active()?.json("PUT", "/v1/sys/init", "", shares).await?;
         let token = keys.pointer("/root_token").and_then(Value::as_str);
-        token.unwrap_or_default().clone_into(&mut cluster.token);
-        cluster.settle().await?;
+        token.unwrap_or_default().clone_into(&mut self.token);
+        self.unseal_body = json!({"key": keys.pointer("/keys/0")}).to_string();
+        self.unseal_last_node().await?;
+        self.settle().await?;
         let engine = r#"{"type": "kv", "options": {"version": "2"}}"#;
-        cluster.write("/v1/sys/mounts/kv", engine).await?;
+        self.write("/v1/sys/mounts/kv", engine).await?;
+        // Vault refuses requests to a new KV engine for a short time.
+        let node = self.active()?;
+        retry(node, async || node.request("GET", "/v1/kv/config", &self.token, "").await).await?;
         for _ in 1..count {
-            cluster.add_node().await?;
+            self.add_node().await?;
         }
-        cluster.settle().await?;
-        Ok(cluster)
+        self.settle().await?;
+        Ok(self)
     }
 
     /// Starts another node, which joins the cluster by itself.
@@ -77,13 +111,30 @@ impl Cluster {
             let path = "/v1/sys/storage/raft/autopilot/configuration";
             self.write(path, r#"{"server_stabilization_time": "1s"}"#).await?;
         }
+        self.start_node().await?;
+        self.unseal_last_node().await
+    }
+
+    async fn unseal_last_node(&self) -> Result<()> {
+        let Some(node) = self.nodes.last().filter(|_| self.seal == Seal::Shamir) else {
+            return Ok(());
+        };
+        // A joining node accepts the key only after its first contact with the cluster.
+        retry(node, async || node.request("PUT", "/v1/sys/unseal", "", &self.unseal_body).await)
+            .await
+    }
+
+    async fn start_node(&mut self) -> Result<()> {
         let name = format!("node-{}", self.nodes.len());
+        // Vault does not create the folder of its storage.
+        fs::create_dir(self.folder.path().join(&name)).map_err(Error::io("making a folder"))?;
         let address = free_address()?;
         let file = self.folder.path().join(format!("{name}.hcl"));
         let config = self.config(&name, address, free_address()?);
         fs::write(&file, config).map_err(Error::io("writing a configuration"))?;
         let mut command = child_command(&self.binary);
         command.arg("server").arg(format!("-config={}", file.display()));
+        command.env("HOME", self.folder.path());
         let ca = self.is_secure.then(|| self.folder.path().join("cert.pem"));
         let log = file.with_extension("log");
         self.nodes.push(ServerProcess::start(command, HttpTarget { address, ca }, &log).await?);
@@ -98,18 +149,25 @@ impl Cluster {
         } else {
             ("http", "tls_disable = true".to_owned())
         };
+        let trust = if self.is_secure {
+            let name = "leader_tls_servername = \"localhost\"";
+            format!("  leader_ca_cert_file = \"{folder}/cert.pem\"\n  {name}\n")
+        } else {
+            String::new()
+        };
         let raft = || {
             let join = |first: &ServerProcess| {
                 let leader = first.target.address;
-                format!(" retry_join {{\n  leader_api_addr = \"{scheme}://{leader}\"\n }}\n")
+                format!(" retry_join {{\n  leader_api_addr = \"{scheme}://{leader}\"\n{trust} }}\n")
             };
             let join = self.nodes.first().map(join).unwrap_or_default();
             let path = format!("path = \"{folder}/{name}\"");
             format!("storage \"raft\" {{\n {path}\n node_id = \"{name}\"\n{join}}}\n")
         };
         let storage = self.stanza.clone().unwrap_or_else(raft);
+        let seal = if self.seal == Seal::Static { STATIC_SEAL } else { "" };
         format!(
-            "{storage}{STATIC_SEAL}listener \"tcp\" {{\n address = \"{address}\"\n \
+            "{storage}{seal}listener \"tcp\" {{\n address = \"{address}\"\n \
              cluster_address = \"{cluster_address}\"\n {tls}\n}}\n\
              api_addr = \"{scheme}://{address}\"\ncluster_addr = \"https://{cluster_address}\"\n\
              disable_mlock = true\nlog_level = \"warn\"\n"
@@ -159,4 +217,16 @@ impl Cluster {
         self.active()?.request("POST", path, &self.token, body).await?;
         Ok(())
     }
+}
+
+/// Repeats a request to a node until it succeeds, at most for [`TIMEOUT`].
+async fn retry(node: &ServerProcess, request: impl AsyncFn() -> Result<Vec<u8>>) -> Result<()> {
+    let start = Instant::now();
+    while let Err(error) = request().await {
+        if start.elapsed() > TIMEOUT {
+            return Err(node.failure(&error.to_string()));
+        }
+        sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
 }

@@ -5,6 +5,9 @@
 //!
 //! `clusters --binary target/packaged/strongroom [--storages raft,etcd,postgresql] [--parts
 //! node,forwarding,writes,failovers] [--seconds 5] [--runs 10] [--entries 0]`
+//!
+//! `clusters --binary target/packaged/strongroom --peer PATH [--nodes 1,3] [--seconds 5]
+//! [--rounds 3]` only compares two programs, see `comparison.rs`.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -15,6 +18,7 @@ use crate::store::StoreKind;
 mod bare_disk;
 mod bare_store;
 mod cluster;
+mod comparison;
 mod failover;
 mod one_node;
 mod store;
@@ -52,7 +56,11 @@ fn contains(names: &str, name: &str) -> bool {
 }
 
 fn main() -> Result<()> {
-    let args = Args::parse(&["binary", "storages", "parts", "seconds", "runs", "entries"])?;
+    let args = if std::env::args().any(|word| word == "--peer") {
+        Args::parse(&["binary", "peer", "nodes", "seconds", "rounds"])?
+    } else {
+        Args::parse(&["binary", "storages", "parts", "seconds", "runs", "entries"])?
+    };
     // All processes must be started by the main thread, because they end with the thread that has
     // started them (see `cluster::child_command`).
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -65,6 +73,9 @@ fn main() -> Result<()> {
 }
 
 async fn run(args: &Args) -> Result<()> {
+    if args.text("peer").is_some() {
+        return comparison::run(args).await;
+    }
     let plan = Plan {
         binary: PathBuf::from(args.required("binary")?),
         duration: Duration::from_secs_f64(args.number("seconds", 5.0)?),

@@ -12,20 +12,18 @@ use crate::{
     Plan, VALUE, bare_disk,
     cluster::Cluster,
     table::{print_load, print_value},
-    workload::load,
+    workload::{create_token, load},
 };
 
 /// Number of tokens, and of secrets, that the benchmark creates before it measures memory use and
 /// startup time.
 const COUNT: usize = 30_000;
-const CREATE_TOKEN: &str = "/v1/auth/token/create";
-const TOKEN: &str = r#"{"policies": ["default"], "ttl": "1h"}"#;
 
 /// Measures a node whose clients use TLS.
 pub(crate) async fn run(plan: &Plan) -> Result<()> {
     let mut cluster = Cluster::start(&plan.binary, None, 1, true).await?;
     let token = cluster.token.clone();
-    cluster.fill(COUNT, move |_| request("POST", CREATE_TOKEN, &token, TOKEN)).await?;
+    cluster.fill(COUNT, move |_| create_token(&token)).await?;
     let (token, body) = (cluster.token.clone(), secret(VALUE));
     let write = move |n| request("PUT", &format!("/v1/kv/data/fill-{n}"), &token, &body);
     cluster.fill(COUNT, write).await?;
@@ -35,7 +33,7 @@ pub(crate) async fn run(plan: &Plan) -> Result<()> {
     let node = cluster.active()?;
     let writes = cluster.secrets(node, "PUT", 32, plan.duration).await?;
     print_load("one node: writes, 32 clients", &writes, "–", "≥ 8500/s, p99 ≤ 8 ms")?;
-    let requests = vec![request("POST", CREATE_TOKEN, &cluster.token, TOKEN)];
+    let requests = vec![create_token(&cluster.token)];
     let tokens = load(node, requests, 16, plan.duration).await?;
     print_load("one node: token creations, 16 clients", &tokens, "–", "≥ 2800/s")?;
 

@@ -36,6 +36,7 @@ fn latencies(outcome: &LoadOutcome) -> String {
     format!("{p50:.2} | {p99:.2} | {max:.2}")
 }
 
-fn print(line: &str) -> Result<()> {
+/// Prints a line to standard output.
+pub(crate) fn print(line: &str) -> Result<()> {
     writeln!(io::stdout().lock(), "{line}").map_err(Error::io("writing"))
 }

@@ -67,6 +67,11 @@ impl Cluster {
     }
 }
 
+/// Returns a request that creates a child of this token.
+pub(crate) fn create_token(parent: &str) -> Vec<u8> {
+    request("POST", "/v1/auth/token/create", parent, r#"{"policies": ["default"], "ttl": "1h"}"#)
+}
+
 /// Measures a node's throughput and latency for these requests.
 pub(crate) async fn load(
     node: &ServerProcess,
