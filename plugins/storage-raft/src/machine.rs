@@ -27,6 +27,9 @@ const ENTRIES_MAX: usize = 256;
 /// the checkpoint, the changes can reach twice this size. Larger checkpoints write fewer pages per
 /// change, but need more memory.
 const UNSAVED_BYTES_MAX: usize = 20 << 20;
+/// Size of the unsaved changes from which on a running checkpoint writes at full speed, in bytes.
+/// It should end before the changes reach their limit, at which all writes wait for it.
+const URGENT_BYTES: usize = UNSAVED_BYTES_MAX / 4 * 7;
 
 /// Handle of an openraft node that uses this crate's state machine.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
@@ -57,6 +60,7 @@ impl StateMachine {
     /// grow faster than checkpoints can write them.
     async fn limit_memory(&mut self) -> Result<(), StateError> {
         let bytes = self.state.unsaved_bytes();
+        self.state.set_urgent(bytes >= URGENT_BYTES);
         let running = self.checkpoint.as_ref().is_some_and(|task| !task.is_finished());
         let is_due = bytes >= UNSAVED_BYTES_MAX || self.state.wants_checkpoint();
         if !is_due || running && bytes < 2 * UNSAVED_BYTES_MAX {

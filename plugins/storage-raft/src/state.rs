@@ -36,6 +36,7 @@ use self::{
     changes::UnsavedChanges,
     damage::{ReadFailure, confirm_absence},
     list::Listing,
+    paced::PacedFile,
     position::POSITION,
 };
 pub(crate) use self::{
@@ -54,6 +55,7 @@ mod damage;
 mod error;
 mod format;
 mod list;
+mod paced;
 mod position;
 pub(crate) mod record;
 #[cfg(test)]
@@ -97,6 +99,8 @@ struct Inner {
     read_failure: ReadFailure,
     /// Whether a listing has asked for a checkpoint.
     wants_checkpoint: AtomicBool,
+    /// Whether checkpoints write at full speed, see [`PacedFile`].
+    is_urgent: Arc<AtomicBool>,
     #[cfg(test)]
     bug: Option<crate::bugs::Bug>,
 }
@@ -125,6 +129,9 @@ impl State {
     }
 
     fn with_backend(backend: impl StorageBackend, cache: usize) -> Result<Self, StateError> {
+        // A small cache also gets small steps, so that the tests with power cuts cover them.
+        let (step, is_urgent) = (paced::STEP_BYTES.min(cache / 2), Arc::default());
+        let backend = PacedFile::new(backend, step, Arc::clone(&is_urgent));
         catch_panic(|| {
             let db = Database::builder().set_cache_size(cache).create_with_backend(backend)?;
             let state = Self(Arc::new(Inner {
@@ -134,6 +141,7 @@ impl State {
                 receiving: Arc::default(),
                 read_failure: ReadFailure::default(),
                 wants_checkpoint: AtomicBool::new(false),
+                is_urgent,
                 #[cfg(test)]
                 bug: None,
             }));
@@ -204,6 +212,11 @@ impl State {
     /// Reports whether a listing has asked for a checkpoint since the last one began.
     pub(crate) fn wants_checkpoint(&self) -> bool {
         self.0.wants_checkpoint.load(Ordering::Relaxed)
+    }
+
+    /// Sets whether checkpoints write at full speed, although this delays the writes of the log.
+    pub(crate) fn set_urgent(&self, is_urgent: bool) {
+        self.0.is_urgent.store(is_urgent, Ordering::Relaxed);
     }
 
     /// Makes all applied Raft log entries durable in the state database.
