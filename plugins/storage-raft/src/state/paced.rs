@@ -23,8 +23,9 @@ use redb::{BackendError, StorageBackend};
 #[cfg(test)]
 mod tests;
 
-/// Number of written bytes after which the file is synced.
-pub(super) const STEP_BYTES: usize = 512 << 10;
+/// Number of written bytes after which the file is synced. Half of this size costs a tenth of the
+/// write throughput, and shortens the slowest writes only a little.
+pub(super) const STEP_BYTES: usize = 1 << 20;
 /// Duration of a step from which on the next step is twice as large. On a disk with slow syncs,
 /// small steps would prolong a checkpoint too much.
 const SLOW_STEP: Duration = Duration::from_millis(20);
