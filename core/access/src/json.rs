@@ -1,9 +1,8 @@
 //! Reads and writes storage records as JSON.
 
 use bytes::Bytes;
-use logical::{Data, Result, View};
+use logical::{Result, View};
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::Value;
 
 use crate::Error;
 
@@ -20,12 +19,4 @@ pub(crate) async fn get<T: DeserializeOwned>(view: &dyn View, key: &str) -> Resu
 pub(crate) fn put<T: Serialize>(view: &dyn View, key: &str, record: &T) -> Result<()> {
     let bytes = serde_json::to_vec(record).map_err(logical::Error::internal)?;
     view.put(key, Bytes::from(bytes))
-}
-
-/// Returns the members of a JSON object. Other JSON values have none.
-pub(crate) fn object(value: Value) -> Data {
-    match value {
-        Value::Object(data) => data,
-        _ => Data::new(),
-    }
 }

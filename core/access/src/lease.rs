@@ -5,12 +5,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use logical::Data;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-use crate::{
-    json::object,
-    time::{after, seconds, until},
-};
+use crate::time::{after, seconds};
 
 mod expire;
 pub(crate) mod leases;
@@ -92,23 +88,6 @@ pub enum LeaseState {
 }
 
 impl Lease {
-    /// Returns the response data of a lease lookup.
-    pub fn data(&self, id: &str, now: Timestamp) -> Data {
-        let mut data = object(json!({
-            "expire_time": self.expires.to_string(),
-            "id": id,
-            "issue_time": self.issued.to_string(),
-            "last_renewal": self.renewed.map(|time| time.to_string()),
-            "path": self.path,
-            "renewable": self.renewable,
-            "ttl": until(now, self.expires).as_secs(),
-        }));
-        if let LeaseState::Failing { error, .. } | LeaseState::Irrevocable { error } = &self.state {
-            data.insert("revoke_error".to_owned(), error.as_str().into());
-        }
-        data
-    }
-
     /// Returns this lease with `now` as its expiry time.
     pub(crate) fn ended(&self, now: Timestamp) -> Self {
         Self { expires: now, ..self.clone() }

@@ -146,7 +146,7 @@ const WITH_CONSEQUENCE: &[(&str, &str)] = &[
         "service_registration",
         "the server registers nowhere and labels no pod; find the active node with sys/health",
     ),
-    ("user_lockout", "the server has no auth method with passwords"),
+    ("user_lockout", "the defaults apply; set other rules with \"strongroom auth tune\""),
 ];
 
 const LEASE_TTL: Duration = Duration::from_secs(768 * 3600);

@@ -1,8 +1,8 @@
 //! Cryptography and random numbers of the server.
 //!
 //! The algorithms are in this crate, so that they are reviewed in one place. Only the code for TLS,
-//! `plugin-api` and the providers call cryptographic libraries themselves. The functions here wrap
-//! `aws-lc-rs`, and for PGP the crate `pgp`; only Shamir's secret sharing is implemented here.
+//! `plugin-api`, `userpass` and the providers call cryptographic libraries themselves. The functions
+//! here wrap `aws-lc-rs`, and for PGP the crate `pgp`; only Shamir's secret sharing is our own.
 //! Start reading at [`Aead`], then [`random`] and [`shamir`].
 
 pub mod aead;

@@ -95,7 +95,8 @@ impl<E: Engine> Backend for Mounted<E> {
         let context = Context::new(call, call.memo, &self.queue);
         let mut response = (route.handle)(&self.engine, context, &values).await?;
         route.hide_sensitive(&mut response)?;
-        if !endpoint.is_free_form && !response.is_empty() && response.raw.is_none() {
+        let has_body = !response.is_empty() || response.login.is_some();
+        if !endpoint.is_free_form && has_body && response.raw.is_none() {
             response.warnings.extend(values.warning(call.operation));
         }
         Ok(response)

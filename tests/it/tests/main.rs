@@ -23,6 +23,8 @@ mod large;
 #[cfg(test)]
 mod life;
 #[cfg(test)]
+mod logins;
+#[cfg(test)]
 mod monitoring;
 #[cfg(test)]
 mod openapi;

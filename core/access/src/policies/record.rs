@@ -1,7 +1,6 @@
 //! The stored form of a policy, and the parameters of a change.
 
 use jiff::Timestamp;
-use logical::Data;
 use policy::Flaw;
 use serde::{Deserialize, Serialize};
 
@@ -81,25 +80,5 @@ impl PolicyRecord {
             "the stored policy {name:?} may allow more or less than its text says, so correct it \
              and write it again: {flaw}"
         ))
-    }
-
-    /// Returns the response data for a read of the policy. `text` is the field name of the text:
-    /// `policy`, or `rules` for old endpoints.
-    pub fn data(&self, text: &str) -> Data {
-        let mut data = Data::new();
-        let mut add = |name: &str, value| drop(data.insert(name.to_owned(), value));
-        add("allow_slashes_in_identity_templates", self.slashes.into());
-        add("allow_wildcards_in_identity_templates", self.wildcards.into());
-        add("cas_required", self.cas_required.into());
-        add("name", self.name.as_str().into());
-        add("version", self.version.into());
-        add(text, self.text.as_str().into());
-        if let Some(modified) = self.modified {
-            add("modified", modified.to_string().into());
-        }
-        if let Some(expiration) = self.expiration {
-            add("expiration", expiration.to_string().into());
-        }
-        data
     }
 }

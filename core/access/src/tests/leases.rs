@@ -68,10 +68,8 @@ async fn leases_are_listed_and_unknown_ones_rejected() -> Result<()> {
     check("renew unknown", leases.renew(&view, "nosuch/x", HOUR, now).await);
     check("renew of a token lease", leases.renew(&view, &id, HOUR, now).await);
     check("revoke unknown: 204", leases.revoke(&view, "nosuch/x", RevokeMode::Inline, now).await);
-    let shown = leases.lookup(&view, &id, server.now()).await?.data(&id, now);
-    let keys: Vec<_> = shown.keys().map(String::as_str).collect();
-    let want = ["expire_time", "id", "issue_time", "last_renewal", "path", "renewable", "ttl"];
-    assert_eq!(keys, want);
+    let shown = leases.lookup(&view, &id, server.now()).await?;
+    assert!(id.starts_with(&shown.path) && shown.expires > now && shown.renewed.is_none());
     Ok(())
 }
 
@@ -223,7 +221,7 @@ async fn failed_revocations_are_repeated() -> Result<()> {
     assert!(
         irrevocable
             .iter()
-            .all(|(_, lease)| lease.data("x", server.now()).contains_key("revoke_error"))
+            .all(|(_, lease)| matches!(lease.state, crate::LeaseState::Irrevocable { .. }))
     );
     assert_eq!(server.access.leases.count(), 0);
     let refused = server.access.leases.revoke(&view, &id, RevokeMode::Inline, server.now()).await;

@@ -87,29 +87,12 @@ async fn policies_are_returned_with_their_metadata() -> Result<()> {
     let text = "cGF0aCAia3YvKiIgeyBjYXBhYmlsaXRpZXMgPSBbInJlYWQiXSB9";
     assert_eq!(set(&server, "b64", PolicyWrite { text, ..Default::default() }).await, Ok(()));
     let view = server.store.begin();
-    let keys = |text: &'static str, name: &'static str| {
-        let (server, view) = (&server, &view);
-        async move {
-            let record = server.access.policies.get(view, name, server.now()).await?;
-            Ok::<_, logical::Error>(record.map(|record| record.data(text)))
-        }
-    };
-    let shown = keys("policy", "B64").await?.unwrap_or_default();
-    assert_eq!(shown.get("policy").and_then(|text| text.as_str()), Some(TEXT));
-    let names: Vec<_> = shown.keys().map(String::as_str).collect();
-    let want = [
-        "allow_slashes_in_identity_templates",
-        "allow_wildcards_in_identity_templates",
-        "cas_required",
-        "modified",
-        "name",
-        "policy",
-        "version",
-    ];
-    assert_eq!(names, want);
-    let root = keys("rules", "root").await?.unwrap_or_default();
-    assert!(root.contains_key("rules") && !root.contains_key("modified"));
-    assert!(keys("policy", "nosuch").await?.is_none());
+    let get = |name| server.access.policies.get(&view, name, server.now());
+    let stored = get("B64").await?.unwrap();
+    assert_eq!((stored.name.as_str(), stored.text.as_str()), ("b64", TEXT));
+    assert!(stored.modified.is_some() && stored.expiration.is_none());
+    assert!(get("root").await?.unwrap().modified.is_none());
+    assert!(get("nosuch").await?.is_none());
     Ok(())
 }
 

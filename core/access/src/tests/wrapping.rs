@@ -64,9 +64,9 @@ async fn wrapped_response_can_be_unwrapped_once() -> Result<()> {
     assert_eq!((info.ttl.as_secs(), info.creation_path.as_str()), (60, "kv/a"));
     let token = info.token.expose();
     let view = server.store.begin();
-    let details = server.access.wrapping.lookup(&view, token, server.now()).await?.data();
-    let keys: Vec<_> = details.keys().map(String::as_str).collect();
-    assert_eq!(keys, ["creation_path", "creation_time", "creation_ttl"]);
+    let details = server.access.wrapping.lookup(&view, token, server.now()).await?;
+    assert_eq!((details.creation_ttl, details.creation_time), (info.ttl, info.creation_time));
+    assert_eq!(details.creation_path, info.creation_path);
     assert_eq!(unwrap(&server, token).await?, BODY);
     check("unwrap again: used up", unwrap(&server, token).await);
     assert!(server.store.keys("logical/cubby/").is_empty());

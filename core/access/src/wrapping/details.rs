@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::Data;
 use serde::{Deserialize, Serialize};
 
 use crate::time::seconds;
@@ -28,16 +27,4 @@ pub struct WrapDetails {
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct StoredResponse {
     pub response: String,
-}
-
-impl WrapDetails {
-    /// Returns the response data of `sys/wrapping/lookup`.
-    pub fn data(&self) -> Data {
-        let mut data = Data::new();
-        let mut add = |name: &str, value| drop(data.insert(name.to_owned(), value));
-        add("creation_path", self.creation_path.as_str().into());
-        add("creation_time", self.creation_time.to_string().into());
-        add("creation_ttl", self.creation_ttl.as_secs().into());
-        data
-    }
 }

@@ -33,8 +33,7 @@ pub(crate) async fn login(
 ) -> Result<Verdict<Session>> {
     let username = given.name.key()?;
     if given.password.expose().is_empty() {
-        // OpenBao answers with this status.
-        return Ok(Verdict::refused(Code::Internal, "missing password"));
+        return Ok(Verdict::refused(Code::InvalidRequest, "missing password"));
     }
     let user = USERS.get(cx.view, &username).await?;
     let lockout = Lockout::read(&cx, &username, user.is_some()).await?;

@@ -136,7 +136,7 @@ fn no_password() -> Error {
     Error::invalid("must provide either password or password_hash")
 }
 
-/// Returns the error for a change of an unknown user, with the status and the text of Vault.
+/// Returns the error for a change of an unknown user.
 fn no_user() -> Error {
-    Error::listed(Code::Internal, "username does not exist")
+    Error::listed(Code::InvalidRequest, "username does not exist")
 }

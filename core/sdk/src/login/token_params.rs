@@ -143,9 +143,9 @@ impl TokenParams {
     pub fn renew(&self, renewal: &LoginRenewal<'_>, further: &[String]) -> Result<LoginTerms> {
         let present = self.token_policies.0.iter().chain(further);
         if compared(present) != compared(renewal.policies.iter()) {
-            // Vault's status and text, which clients compare.
+            // Vault's text, which clients compare.
             let text = "failed to renew entry: policies have changed, not renewing";
-            return Err(Error::listed(Code::Internal, text));
+            return Err(Error::listed(Code::InvalidRequest, text));
         }
         Ok(LoginTerms {
             ttl: self.token_ttl.into(),
