@@ -10,3 +10,8 @@ pub(crate) mod server;
 pub(crate) mod store;
 mod tokens;
 mod wrapping;
+
+/// Returns the members of a JSON object.
+fn object(value: serde_json::Value) -> logical::Data {
+    value.as_object().cloned().unwrap_or_default()
+}

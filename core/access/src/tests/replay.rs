@@ -9,7 +9,7 @@ use logical::{Data, Operation, Result};
 use serde_json::{Value, json};
 
 use crate::{
-    json::object,
+    tests::object,
     tests::{
         recorded::{Line, Placeholders, lines, to_http},
         server::TestServer,

@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::{
     Access, BatchCipher, Identity, Lease, MountLookup, REVOKE_INTENTS, TokenRenewal, TtlLimits,
     Use,
-    json::object,
+    tests::object,
     tests::store::{Store, Transaction},
 };
 
