@@ -5,8 +5,8 @@ use std::time::Duration;
 use logical::{Auth, Code, NodeAction, Operation, Result, Wrap, WrapFormat};
 use mount::{BackendType, MountClass};
 use sdk::{
-    AuthMethod, Context, Data, Engine, Error, Item, LoginTerms, Nothing, Renewal, Reply, Routes,
-    Subject, TokenParams, Verdict,
+    AuthMethod, Context, Data, Engine, Error, Item, Lockout, LoginTerms, Nothing, Renewal, Reply,
+    Routes, Subject, TokenParams, Verdict,
 };
 use serde_json::{Value, json};
 
@@ -27,6 +27,7 @@ impl Engine for Open {
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs in.").login(log_in);
+        routes.at("right", "Logs in, unless the path is wrong.").also_at("wrong").login(guess);
         routes.at("refuse", "Counts and refuses.").read(read_mark).write(refuse);
         routes.at("seal", "Tries to seal the node.").write(seal);
     }
@@ -46,6 +47,19 @@ impl AuthMethod for Open {
 async fn log_in(_: &Open, cx: Context<'_>, token: TokenParams) -> Result<Verdict<u64>> {
     MARK.get(cx.view).await?;
     Ok(token.accept(&cx, Subject::default(), 77))
+}
+
+async fn guess(open: &Open, cx: Context<'_>, token: TokenParams) -> Result<Verdict<u64>> {
+    let lockout = Lockout::read(&cx, "ada", true).await?;
+    if lockout.is_locked() {
+        return Ok(Verdict::denied());
+    }
+    if cx.path == "wrong" {
+        lockout.count_failure()?;
+        return Ok(Verdict::refused(Code::InvalidRequest, "wrong guess"));
+    }
+    lockout.reset()?;
+    log_in(open, cx, token).await
 }
 
 async fn read_mark(_: &Open, cx: Context<'_>, _: Nothing) -> Result<Reply<Data>> {
@@ -168,4 +182,22 @@ async fn no_token_outlives_its_auth_method() {
     for auth in [&service, &batch] {
         server.check(lookup(auth.client_token.expose()), Err(Code::PermissionDenied)).await;
     }
+}
+
+#[tokio::test]
+async fn a_lockout_stops_a_running_login_with_a_batch_token() {
+    let server = start().await;
+    server.storage.block_at("/mark");
+    let guesses = async {
+        server.storage.call_blocked().await;
+        for _ in 0..5 {
+            server
+                .check(TestRequest::new(WRITE, "auth/a/b/wrong"), Err(Code::InvalidRequest))
+                .await;
+        }
+        server.storage.unblock();
+    };
+    let right = TestRequest::new(WRITE, "auth/a/b/right").with(json!({"token_type": "batch"}));
+    let (late, ()) = tokio::join!(server.send(right), guesses);
+    assert_eq!(late.unwrap_err().code, Code::PermissionDenied);
 }

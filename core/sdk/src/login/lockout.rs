@@ -99,10 +99,12 @@ impl<'a> Lockout<'a> {
 
     /// Forgets the failed logins after a successful one.
     pub fn reset(self) -> Result<()> {
-        match self.failures {
-            Some(_) => self.counters.delete(&self.call.view.local(), &self.key),
-            None => Ok(()),
+        if self.failures.is_none() && self.call.mount.lockout.is_disabled {
+            return Ok(());
         }
+        // A missing counter is deleted too. A login with a batch token writes nothing else, and a
+        // commit without writes does not check that the counter is unchanged.
+        self.counters.delete(&self.call.view.local(), &self.key)
     }
 
     /// Returns the names of a mount's users who are locked out. `view` is the view of the mount.
