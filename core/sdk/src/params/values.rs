@@ -42,7 +42,7 @@ impl<'a> Values<'a> {
         }
         for (current, value) in aliased {
             match values.known.iter_mut().find(|(name, _)| *name == current) {
-                Some((_, known)) if known.as_str() == Some("") => *known = value,
+                Some((_, known)) if is_empty(known) => *known = value,
                 Some(_) => {}
                 None => values.known.push((current, value)),
             }
@@ -68,6 +68,12 @@ impl<'a> Values<'a> {
             || format!("Endpoint ignored these unrecognized parameters: [{}]", names.join(" "));
         (!names.is_empty()).then(text)
     }
+}
+
+/// Reports whether `required_parameters` counts a value as missing. The handler must then get the
+/// value of the older name, because that value has met the requirement.
+fn is_empty(value: &Value) -> bool {
+    value.is_null() || value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty)
 }
 
 fn convert<'a>(field: &Field, value: &'a Value) -> Result<Cow<'a, Value>> {

@@ -124,6 +124,15 @@ async fn the_current_name_of_a_parameter_wins() {
 }
 
 #[tokio::test]
+async fn an_empty_list_does_not_hide_the_older_name() {
+    for empty in [json!([]), json!("")] {
+        let mut kit = kit();
+        kit.write("role/a", json!({ "policies": "old", "token_policies": empty })).await.unwrap();
+        assert_eq!(kit.read("role/a").await.unwrap()["token_policies"], json!(["old"]));
+    }
+}
+
+#[tokio::test]
 async fn errors_name_the_parameter_and_not_its_value() {
     for (name, value, why) in [
         ("port", json!(70_000), "the number is negative or too large"),
