@@ -28,6 +28,7 @@ mod seals;
 mod setup;
 mod signals;
 mod storage_health;
+mod systemd;
 mod telemetry;
 
 pub use crate::{

@@ -19,7 +19,7 @@ use crate::{
     reload::{self, Reload},
     setup,
     signals::Signals,
-    storage_health,
+    storage_health, systemd,
     telemetry::Telemetry,
 };
 
@@ -62,6 +62,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     let telemetry = Telemetry::start()?;
     let upkeep = telemetry.upkeep();
     let mut signals = Signals::listen()?;
+    systemd::starting();
     diagnostics::start(telemetry.clone())?;
     // Listeners come before the storage: a wrong address or certificate must not leave it open.
     let flag = generated.as_ref().map(|_| "-dev-listen-address");
@@ -159,10 +160,13 @@ async fn run_until_stop(
         let node = Arc::clone(node);
         async move { node.monitor_cluster().await }
     });
-    let outcome = tokio::select! {
-        () = signals.wait_for_stop(reload) => Ok(()),
-        error = storage_health::wait_for_damage(storage) => Err(error),
+    let serving = async {
+        tokio::select! {
+            () = signals.wait_for_stop(reload) => Ok(()),
+            error = storage_health::wait_for_damage(storage) => Err(error),
+        }
     };
+    let outcome = systemd::while_ready(node, serving).await;
     tracing::info!("stopping: finishing open requests, then sealing");
     auto_unseal.abort();
     monitor.abort();

@@ -5,6 +5,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::{
     error::{Error, Result},
     reload::Reload,
+    systemd,
 };
 
 /// Handlers of the signals that reload or stop a server.
@@ -47,7 +48,7 @@ impl Signals {
             tokio::select! {
                 _ = self.hangup.recv() => tokio::select! {
                     // A plugin that hangs in a reload must not delay the end of the process.
-                    () = reload.run() => (),
+                    () = systemd::while_reloading(reload.run()) => (),
                     () = self.stop.received() => return,
                 },
                 () = self.stop.received() => return,
