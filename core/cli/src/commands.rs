@@ -17,6 +17,7 @@ mod policy;
 mod raft;
 mod secrets;
 mod server;
+mod shell;
 mod status;
 mod token;
 
@@ -28,6 +29,7 @@ use crate::command::{Command, Group};
 const FAMILIES: &[&[Command]] = &[
     server::COMMANDS,
     local::COMMANDS,
+    shell::COMMANDS,
     status::COMMANDS,
     login::COMMANDS,
     generic::COMMANDS,

@@ -71,6 +71,12 @@ pub(crate) fn command(command: &Command) -> String {
 
 /// Formats a flag with all its names, the kind of its value, and its description.
 fn option(flag: &Flag) -> String {
+    let (names, help) = describe_flag(flag);
+    format!("\n  {names}\n{}\n", wrap(&help, 6))
+}
+
+/// Returns the names of a flag with the kind of its value, and its description with its variables.
+pub(crate) fn describe_flag(flag: &Flag) -> (String, String) {
     let hint = match flag.kind {
         FlagType::Bool => "",
         FlagType::Text => "=<text>",
@@ -85,7 +91,7 @@ fn option(flag: &Flag) -> String {
         let name = flag.variable;
         help.push_str(&format!(" Environment: STRONGROOM_{name}, BAO_{name} or VAULT_{name}."));
     }
-    format!("\n  {}\n{}\n", names.join(", "), wrap(&help, 6))
+    (names.join(", "), help)
 }
 
 fn index<'a>(members: impl Iterator<Item = (&'a str, &'a str)>) -> String {

@@ -1,0 +1,60 @@
+//! `completion` and `man-page`: commands that print files for the shell and for `man`.
+
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    completion,
+    failure::{Failure, Outcome},
+    globals::Globals,
+    man_page, out,
+};
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "completion",
+        summary: "Print the completion script for a shell",
+        usage: "bash|zsh|fish",
+        about: "Prints a script with which the shell completes commands and flags. The script sends \
+                no requests. The Debian package and the RPM install all three scripts.",
+        examples: &[
+            ("Complete commands in this bash:", "source <(strongroom completion bash)"),
+            ("In this zsh, after compinit:", "source <(strongroom completion zsh)"),
+            ("In this fish:", "strongroom completion fish | source"),
+        ],
+        flags: &[],
+        globals: Globals::None,
+        arguments: Arguments::Exactly(1),
+        run: print_completion,
+    },
+    Command {
+        name: "man-page",
+        summary: "Print the man page",
+        usage: "",
+        about: "Prints the help texts of all commands as one man page.",
+        examples: &[("Read the page without installing it:", "strongroom man-page | man -l -")],
+        flags: &[],
+        globals: Globals::None,
+        arguments: Arguments::Exactly(0),
+        run: print_man_page,
+    },
+];
+
+fn print_completion(args: &Args) -> Outcome {
+    let script = match args.argument(0) {
+        "bash" => completion::bash(),
+        "zsh" => completion::zsh(),
+        "fish" => completion::fish(),
+        other => {
+            return Err(Failure::Local(format!(
+                "There is no completion for the shell {other:?}; choose bash, zsh or fish"
+            )));
+        }
+    };
+    out::line(script.trim_end());
+    Ok(())
+}
+
+fn print_man_page(_args: &Args) -> Outcome {
+    out::line(man_page::text().trim_end());
+    Ok(())
+}

@@ -1,0 +1,114 @@
+//! Completion scripts for bash, zsh and fish, made from the list of commands.
+//!
+//! The templates in `completion/` find the command or group that the user has typed. This module
+//! replaces `@NAMES@` with all their names, and `@CASES@` with the words that may follow each name.
+
+use crate::{
+    command::Command,
+    commands,
+    flags::{Flag, FlagType},
+};
+
+/// Returns the completion script for bash.
+pub(crate) fn bash() -> String {
+    let mut cases = Vec::new();
+    for group in groups() {
+        let words: Vec<&str> = members(group).map(|(word, _)| word).collect();
+        cases.push(format!("    {}) members={} ;;", quote(group), quote(&words.join(" "))));
+    }
+    for command in commands::all() {
+        let words = flags(command).map(|(name, flag)| match flag.kind {
+            FlagType::Bool => format!("-{name}"),
+            _ => format!("-{name}="),
+        });
+        let words = words.collect::<Vec<_>>().join(" ");
+        cases.push(format!("    {}) flags={} ;;", quote(command.name), quote(&words)));
+    }
+    fill(include_str!("completion/template.bash"), "|", &cases)
+}
+
+/// Returns the completion script for zsh.
+pub(crate) fn zsh() -> String {
+    let case = |name: &str, variable: &str, words: Vec<String>| {
+        let lines: String = words.iter().map(|word| format!("      {}\n", quote(word))).collect();
+        format!("    {}) {variable}=(\n{lines}    ) ;;", quote(name))
+    };
+    let mut cases = Vec::new();
+    for group in groups() {
+        let words = members(group).map(|(word, summary)| format!("{word}:{summary}"));
+        cases.push(case(group, "members", words.collect()));
+    }
+    for command in commands::all() {
+        let words = flags(command).map(|(name, flag)| {
+            let help = summary(flag).replace('\\', r"\\").replace(']', r"\]");
+            match flag.kind {
+                FlagType::Bool => format!("-{name}[{help}]"),
+                FlagType::Text => format!("-{name}=[{help}]:text:_files"),
+                FlagType::Number | FlagType::Ttl => format!("-{name}=[{help}]:value: "),
+                FlagType::List | FlagType::Pairs => format!("*-{name}=[{help}]:text:_files"),
+            }
+        });
+        cases.push(case(command.name, "flags", words.collect()));
+    }
+    fill(include_str!("completion/template.zsh"), "|", &cases)
+}
+
+/// Returns the completion script for fish.
+pub(crate) fn fish() -> String {
+    let case = |name: &str, options: String, help: &str| {
+        // Unlike the other shells, fish interprets a backslash within single quotes.
+        let help = quote(&help.replace('\\', r"\\"));
+        format!("complete -c strongroom -n \"__strongroom_is '{name}'\" {options} -d {help}")
+    };
+    let mut cases = Vec::new();
+    for group in groups() {
+        cases.extend(members(group).map(|(word, help)| case(group, format!("-f -a {word}"), help)));
+    }
+    for command in commands::all() {
+        for (name, flag) in flags(command) {
+            let value = if flag.kind == FlagType::Bool { "" } else { " -r" };
+            cases.push(case(command.name, format!("-o {name}{value}"), summary(flag)));
+        }
+    }
+    fill(include_str!("completion/template.fish"), " ", &cases)
+}
+
+/// Fills a template. `separator` stands between the names.
+fn fill(template: &str, separator: &str, cases: &[String]) -> String {
+    let names: Vec<String> = entries().map(|(name, _)| quote(name)).collect();
+    template.replace("@NAMES@", &names.join(separator)).replace("@CASES@", &cases.join("\n"))
+}
+
+/// Returns the names and summaries of all groups and commands.
+fn entries() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let groups = commands::GROUPS.iter().map(|group| (group.name, group.summary));
+    groups.chain(commands::all().map(|command| (command.name, command.summary)))
+}
+
+/// Returns the names of all groups. The empty name stands for the top level.
+fn groups() -> impl Iterator<Item = &'static str> {
+    std::iter::once("").chain(commands::GROUPS.iter().map(|group| group.name))
+}
+
+/// Returns the last word and the summary of each direct member of a group.
+fn members(group: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    entries().filter_map(move |(name, summary)| {
+        let (parent, word) = name.rsplit_once(' ').unwrap_or(("", name));
+        (parent == group).then_some((word, summary))
+    })
+}
+
+/// Returns the flags of a command, once for each of their names.
+fn flags(command: &Command) -> impl Iterator<Item = (&'static str, &'static Flag)> {
+    command.all_flags().flatten().flat_map(|flag| flag.names.iter().map(move |name| (*name, flag)))
+}
+
+/// Returns the first sentence of a flag's help text.
+fn summary(flag: &Flag) -> &'static str {
+    flag.help.split(". ").next().unwrap_or_default().trim_end_matches('.')
+}
+
+/// Quotes a text as one word of a shell.
+fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
