@@ -11,6 +11,7 @@ pub mod build;
 pub mod emulation;
 pub mod flaky;
 pub mod golden;
+pub mod kubernetes;
 #[cfg(feature = "log")]
 pub mod log;
 pub mod native;

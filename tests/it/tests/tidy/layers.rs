@@ -10,7 +10,10 @@ use crate::support::repository;
 /// The crates of `core/`, layer by layer. A crate may depend on crates of lower layers.
 const LAYERS: [(&str, &[&str]); 6] = [
     ("foundation", &["config", "hcl", "logical", "policy", "crypto", "tls", "plugin-api"]),
-    ("infrastructure", &["storage", "snapshot", "cluster", "outbound", "plugin-host"]),
+    (
+        "infrastructure",
+        &["storage", "snapshot", "cluster", "outbound", "kubernetes", "plugin-host"],
+    ),
     ("security", &["barrier", "seal", "ha"]),
     ("features", &["sdk", "engines", "auth", "mount", "access", "audit"]),
     ("node", &["node", "sys"]),
@@ -18,7 +21,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 12] = [
+const SAME_LAYER: [(&str, &[&str]); 13] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client"]),
     ("node", &["sys"]),
@@ -26,6 +29,7 @@ const SAME_LAYER: [(&str, &[&str]); 12] = [
     ("auth", &["sdk"]),
     ("access", &["sdk"]),
     ("seal", &["barrier"]),
+    ("kubernetes", &["outbound"]),
     ("config", &["hcl"]),
     ("policy", &["hcl"]),
     ("logical", &["hcl", "policy", "plugin-api"]),

@@ -1,0 +1,152 @@
+//! Requests to the API server, and the explanation of its refusals.
+
+use std::{path::Path, time::Duration};
+
+use bytes::Bytes;
+use http::{Method, Request, Response, Uri, header};
+use outbound::{BoundedClient, Limits};
+use plugin_api::{Error, ErrorKind, Result};
+use serde::Deserialize;
+
+use crate::{
+    in_cluster, kubeconfig,
+    settings::{Environment, Settings, Token, invalid},
+};
+
+/// Maximum size of a response, which is at most one page of pods.
+const RESPONSE_BYTES_MAX: usize = 16 << 20;
+/// Maximum number of characters that an error quotes from the API server.
+const QUOTED_CHARACTERS_MAX: usize = 400;
+const LIMITS: Limits = Limits {
+    connect_timeout: Duration::from_secs(5),
+    timeout: Duration::from_secs(10),
+    response_bytes_max: RESPONSE_BYTES_MAX,
+    redirects_max: 0,
+};
+
+/// A client of one API server. Clones share the connections.
+#[derive(Clone)]
+pub struct Client {
+    http: BoundedClient,
+    server: String,
+    token: Option<Token>,
+    namespace: Option<String>,
+}
+
+/// A request about the pods of a namespace.
+pub(crate) struct PodRequest<'a> {
+    pub(crate) method: Method,
+    /// The verb that RBAC must allow.
+    pub(crate) verb: &'static str,
+    pub(crate) namespace: &'a str,
+    /// The end of the URL after `pods`.
+    pub(crate) suffix: String,
+    /// A JSON merge patch, or nothing.
+    pub(crate) body: Bytes,
+}
+
+/// The body of a refusal.
+#[derive(Deserialize)]
+struct Status {
+    message: String,
+}
+
+impl Client {
+    /// Creates a client with the service account of the pod in which this process runs. Reads
+    /// files, and so blocks the thread.
+    pub fn in_cluster(environment: Environment<'_>) -> Result<Self> {
+        Self::new(in_cluster::settings(environment)?)
+    }
+
+    /// Creates a client for the current context of a kubeconfig file. Reads files, and so blocks
+    /// the thread.
+    pub fn from_kubeconfig(path: &Path, environment: Environment<'_>) -> Result<Self> {
+        Self::new(kubeconfig::settings(path, environment)?)
+    }
+
+    fn new(settings: Settings) -> Result<Self> {
+        let Settings { server, trust, identity, token, proxies, namespace } = settings;
+        let is_url = server.parse::<Uri>().is_ok_and(|url| {
+            matches!(url.scheme_str(), Some("http" | "https")) && url.query().is_none()
+        });
+        // Errors name the server, so its URL must not contain a password.
+        if !is_url || server.contains('@') {
+            return Err(invalid(
+                "the address of the Kubernetes API server must have the form https://HOST:PORT",
+            ));
+        }
+        let http = BoundedClient::new(trust, identity, proxies, LIMITS)?;
+        Ok(Self { http, server, token, namespace })
+    }
+
+    /// Returns the namespace of the service account, or of the context in the kubeconfig file.
+    pub fn namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
+    }
+
+    /// Sends a request once, and returns the body of a successful response.
+    pub(crate) async fn send(&self, call: PodRequest<'_>) -> Result<Bytes> {
+        let PodRequest { method, verb, namespace, suffix, body } = call;
+        check_name("namespace", namespace)?;
+        let mut request = Request::builder()
+            .method(method)
+            .uri(format!("{}/api/v1/namespaces/{namespace}/pods{suffix}", self.server))
+            .header(header::ACCEPT, "application/json")
+            .header(header::USER_AGENT, concat!("strongroom/", env!("CARGO_PKG_VERSION")));
+        if !body.is_empty() {
+            request = request.header(header::CONTENT_TYPE, "application/merge-patch+json");
+        }
+        if let Some(token) = &self.token {
+            request = request.header(header::AUTHORIZATION, token.header().await?);
+        }
+        let request = request.body(body).map_err(|error| {
+            invalid(format!("cannot create the request to {verb} pods: {error}"))
+        })?;
+        let response = self.http.send(request).await?;
+        if !response.status().is_success() {
+            return Err(self.refusal(verb, namespace, &response));
+        }
+        Ok(response.into_body())
+    }
+
+    fn refusal(&self, verb: &str, namespace: &str, response: &Response<Bytes>) -> Error {
+        let status = response.status();
+        let reason = match serde_json::from_slice::<Status>(response.body()) {
+            Ok(Status { message }) => {
+                message.chars().filter(|c| !c.is_control()).take(QUOTED_CHARACTERS_MAX).collect()
+            }
+            Err(_) => format!("status {status}"),
+        };
+        let (kind, remedy) = match status.as_u16() {
+            401 => (ErrorKind::Unauthenticated, "check that the credentials are valid".to_owned()),
+            403 => (
+                ErrorKind::PermissionDenied,
+                format!("bind a Role that allows the verb \"{verb}\" on pods to this account"),
+            ),
+            // 410 means that a list has taken too long and must begin again.
+            408..=410 | 429 | 500.. => (ErrorKind::Unavailable, "try again later".to_owned()),
+            _ => (ErrorKind::ConfigInvalid, "check the address, names and selectors".to_owned()),
+        };
+        let text = format!(
+            "the Kubernetes API server {} refused to {verb} pods in the namespace {namespace}: \
+             {reason}; {remedy}",
+            self.server
+        );
+        Error::new(kind, text)
+    }
+}
+
+/// Fails unless `name` can be the name of a Kubernetes object, which makes it safe in a URL.
+pub(crate) fn check_name(kind: &str, name: &str) -> Result<()> {
+    const NAME_BYTES_MAX: usize = 253;
+    let is_plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    let is_valid = name.len() <= NAME_BYTES_MAX
+        && name.starts_with(is_plain)
+        && name.chars().all(|c| is_plain(c) || c == '-' || c == '.');
+    is_valid.then_some(()).ok_or_else(|| {
+        invalid(format!(
+            "{name:?} is not the name of a Kubernetes {kind}; use at most {NAME_BYTES_MAX} \
+             lower-case letters, digits, \"-\" and \".\""
+        ))
+    })
+}

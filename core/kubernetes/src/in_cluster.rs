@@ -1,0 +1,46 @@
+//! The settings that Kubernetes gives to each pod.
+
+use std::{net::Ipv6Addr, path::PathBuf};
+
+use outbound::Proxies;
+use plugin_api::Result;
+use tls::Trust;
+
+use crate::settings::{Environment, Settings, Token, invalid, read};
+
+/// Folder in which the kubelet mounts `token`, `ca.crt` and `namespace`.
+const DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// Variable that names another folder with these files, such as a projected volume.
+const DIRECTORY_VARIABLE: &str = "STRONGROOM_K8S_SERVICE_ACCOUNT_DIRECTORY";
+
+/// Reads the variables of the pod and the files of its service account. Blocks the thread.
+pub(crate) fn settings(environment: Environment<'_>) -> Result<Settings> {
+    let variable = |name| environment(name).filter(|value| !value.is_empty());
+    let required = |name| {
+        variable(name).ok_or_else(|| {
+            invalid(format!("the server does not run in a Kubernetes pod: {name} is not set"))
+        })
+    };
+    let (host, port) = (required("KUBERNETES_SERVICE_HOST")?, required("KUBERNETES_SERVICE_PORT")?);
+    let port: u16 = port.parse().map_err(|_| {
+        invalid(format!("KUBERNETES_SERVICE_PORT must be a port number, not {port:?}"))
+    })?;
+    let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host };
+    let directory = PathBuf::from(variable(DIRECTORY_VARIABLE).unwrap_or_else(|| DIRECTORY.into()));
+    let ca_file = directory.join("ca.crt");
+    let authority = read(&ca_file, "certificate of the cluster").map_err(|error| {
+        invalid(format!("{}; set automountServiceAccountToken in the pod", error.message))
+    })?;
+    let trust = Trust::from_pem(authority.expose())
+        .map_err(|error| invalid(format!("{}: {error}", ca_file.display())))?;
+    let namespace = read(&directory.join("namespace"), "namespace").ok();
+    let namespace = namespace.map(|name| String::from_utf8_lossy(name.expose()).trim().to_owned());
+    Ok(Settings {
+        server: format!("https://{host}:{port}"),
+        trust,
+        identity: None,
+        token: Some(Token::File(directory.join("token"))),
+        proxies: Proxies::from_environment(environment)?,
+        namespace: namespace.filter(|name| !name.is_empty()),
+    })
+}

@@ -1,0 +1,179 @@
+//! The configuration files of `kubectl`, in YAML or JSON.
+
+use std::{collections::BTreeMap, path::Path};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use outbound::Proxies;
+use plugin_api::{Result, Secret};
+use serde::{Deserialize, de::IgnoredAny};
+use tls::{Identity, Trust};
+
+use crate::settings::{Environment, Settings, Token, bearer, invalid, read};
+
+#[cfg(test)]
+mod tests;
+
+/// Keys of a user that select a login which this client lacks.
+const OTHER_LOGINS: [&str; 4] = ["exec", "auth-provider", "username", "as"];
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct Kubeconfig {
+    current_context: Option<String>,
+    contexts: Option<Vec<Named<Context>>>,
+    clusters: Option<Vec<Named<Cluster>>>,
+    users: Option<Vec<Named<User>>>,
+}
+
+#[derive(Deserialize)]
+struct Named<T> {
+    name: String,
+    #[serde(rename = "context", alias = "cluster", alias = "user")]
+    value: T,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Context {
+    cluster: String,
+    user: String,
+    namespace: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct Cluster {
+    server: String,
+    certificate_authority: String,
+    certificate_authority_data: String,
+    insecure_skip_tls_verify: bool,
+    tls_server_name: String,
+    proxy_url: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "kebab-case")]
+struct User {
+    token: Option<String>,
+    #[serde(rename = "tokenFile")]
+    token_file: Option<String>,
+    client_certificate: String,
+    client_certificate_data: String,
+    client_key: String,
+    client_key_data: String,
+    #[serde(flatten)]
+    other: BTreeMap<String, Option<IgnoredAny>>,
+}
+
+/// Reads the settings of the current context of a kubeconfig file. Blocks the thread.
+pub(crate) fn settings(path: &Path, environment: Environment<'_>) -> Result<Settings> {
+    let content = read(path, "kubeconfig")?;
+    let folder = path.parent().unwrap_or(path);
+    parse(content.expose())
+        .and_then(|file| file.settings(folder, environment))
+        .map_err(|error| invalid(format!("kubeconfig {}: {}", path.display(), error.message)))
+}
+
+fn parse(content: &[u8]) -> Result<Kubeconfig> {
+    // The message of the parser may quote a token, so the error has only the position.
+    serde_norway::from_slice(content).map_err(|error| {
+        let line = error.location().map_or(1, |location| location.line());
+        invalid(format!("line {line} is not valid; check the file with \"kubectl config view\""))
+    })
+}
+
+impl Kubeconfig {
+    /// Returns the settings of the current context. Paths in the file are relative to `folder`.
+    fn settings(self, folder: &Path, environment: Environment<'_>) -> Result<Settings> {
+        let current = self.current_context.filter(|name| !name.is_empty()).ok_or_else(|| {
+            invalid("current-context is not set; run \"kubectl config use-context\"")
+        })?;
+        let context = find(self.contexts, "context", &current)?;
+        let cluster = find(self.clusters, "cluster", &context.cluster)?;
+        // Like kubectl, the client sends no credentials over plain HTTP.
+        let is_anonymous = context.user.is_empty() || cluster.server.starts_with("http://");
+        let user =
+            if is_anonymous { User::default() } else { find(self.users, "user", &context.user)? };
+        let (identity, token) = user.credentials(folder)?;
+        Ok(Settings {
+            server: cluster.server.trim_end_matches('/').to_owned(),
+            trust: cluster.trust(folder)?,
+            identity,
+            token,
+            proxies: cluster.proxies(environment)?,
+            namespace: context.namespace.filter(|name| !name.is_empty()),
+        })
+    }
+}
+
+impl Cluster {
+    fn trust(&self, folder: &Path) -> Result<Trust> {
+        if self.insecure_skip_tls_verify {
+            let text = "insecure-skip-tls-verify is not supported; set certificate-authority";
+            return Err(invalid(text));
+        }
+        if !self.tls_server_name.is_empty() {
+            return Err(invalid("tls-server-name is not supported; use this name in server"));
+        }
+        let (data, file) = (&self.certificate_authority_data, &self.certificate_authority);
+        match content("certificate-authority", data, file, folder)? {
+            Some(pem) => Trust::from_pem(pem.expose())
+                .map_err(|error| invalid(format!("certificate-authority: {error}"))),
+            None => outbound::trust(None, "certificate-authority"),
+        }
+    }
+
+    fn proxies(&self, environment: Environment<'_>) -> Result<Proxies> {
+        if self.proxy_url.is_empty() {
+            return Proxies::from_environment(environment);
+        }
+        Proxies::from_environment(&|name| (name == "ALL_PROXY").then(|| self.proxy_url.clone()))
+            .map_err(|_| invalid("proxy-url must be a URL such as http://proxy:3128"))
+    }
+}
+
+impl User {
+    fn credentials(self, folder: &Path) -> Result<(Option<Identity>, Option<Token>)> {
+        let is_set = |key: &&str| self.other.get(*key).is_some_and(Option::is_some);
+        if let Some(key) = OTHER_LOGINS.into_iter().find(is_set) {
+            return Err(invalid(format!(
+                "a user with \"{key}\" is not supported; use token, tokenFile or client-certificate"
+            )));
+        }
+        let (data, file) = (&self.client_certificate_data, &self.client_certificate);
+        let chain = content("client-certificate", data, file, folder)?;
+        let key = content("client-key", &self.client_key_data, &self.client_key, folder)?;
+        let identity = match (chain, key) {
+            (None, None) => None,
+            (Some(chain), Some(key)) => Some(
+                Identity::from_pem(chain.expose(), key.expose(), None)
+                    .map_err(|error| invalid(format!("client-certificate: {error}")))?,
+            ),
+            _ => return Err(invalid("set both client-certificate and client-key, or neither")),
+        };
+        let given = |text: Option<String>| text.filter(|text| !text.is_empty());
+        let token = match (given(self.token_file), given(self.token)) {
+            (Some(file), _) => Some(Token::File(folder.join(file))),
+            (None, Some(token)) => Some(Token::Fixed(
+                bearer(token.as_bytes()).ok_or_else(|| invalid("token must be one line"))?,
+            )),
+            (None, None) => None,
+        };
+        Ok((identity, token))
+    }
+}
+
+fn find<T>(list: Option<Vec<Named<T>>>, kind: &str, name: &str) -> Result<T> {
+    let found = list.into_iter().flatten().find(|entry| entry.name == name);
+    found.map(|entry| entry.value).ok_or_else(|| invalid(format!("there is no {kind} {name:?}")))
+}
+
+/// Returns the content that the setting `key` gives as Base64 `data`, or else as a `file`.
+fn content(key: &str, data: &str, file: &str, folder: &Path) -> Result<Option<Secret<Vec<u8>>>> {
+    if !data.is_empty() {
+        let decoded = STANDARD.decode(data.split_ascii_whitespace().collect::<String>());
+        let decoded = decoded.map_err(|_| invalid(format!("{key}-data must be Base64")))?;
+        return Ok(Some(Secret::new(decoded)));
+    }
+    (!file.is_empty()).then(|| read(&folder.join(file), key)).transpose()
+}

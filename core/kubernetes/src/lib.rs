@@ -1,0 +1,17 @@
+//! A small client of the Kubernetes API, which lists pods and sets their labels.
+//!
+//! [`Client::in_cluster`] uses the service account of the pod in which the process runs, and
+//! [`Client::from_kubeconfig`] uses a file of `kubectl`. The client sends each request once; the
+//! caller decides about retries. Start reading in `client`.
+
+mod client;
+mod in_cluster;
+mod kubeconfig;
+mod pods;
+mod settings;
+
+pub use crate::{
+    client::Client,
+    pods::{Pod, PodPort, Selectors},
+    settings::Environment,
+};
