@@ -7,6 +7,6 @@ mod cluster;
 mod faults;
 mod forms;
 mod hsm;
-mod kms;
+pub(crate) mod kms;
 mod retries;
 mod variables;

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod advisories;
 #[cfg(test)]
+mod alerts;
+#[cfg(test)]
 mod auto_unseal;
 #[cfg(test)]
 mod cli;

@@ -19,15 +19,15 @@ pub(super) const AZURE_KEY: &str = "vault-kv-0000-autounseal";
 const AWS_KEY: &str = "arn:aws:kms:us-east-1:123456789012:key/0f1e2d3c-4b5a-4968-8776-655443322110";
 
 /// A running emulation of AWS KMS or Azure Key Vault.
-pub(super) struct Kms {
+pub(crate) struct Kms {
     emulation: Emulation,
     /// Proxy through which the servers reach the KMS.
-    pub(super) link: Proxy,
+    pub(crate) link: Proxy,
     /// Settings in the stanza of the seal.
     settings: String,
     label: &'static str,
     /// Environment variables that the servers need to use the emulated KMS.
-    pub(super) variables: Variables,
+    pub(crate) variables: Variables,
     _folder: TempDir,
 }
 
@@ -59,7 +59,7 @@ impl Kms {
     }
 
     /// Starts an emulation of AWS KMS.
-    pub(super) async fn aws() -> Self {
+    pub(crate) async fn aws() -> Self {
         let emulation = Emulation::start("plugins/seal-awskms/tests/aws.py", &[]);
         let link = Proxy::start(&emulation.address()).await.unwrap();
         let settings = format!(
@@ -75,7 +75,7 @@ impl Kms {
     }
 
     /// Returns the stanza of the seal, with additional settings.
-    pub(super) fn stanza(&self, settings: &str) -> String {
+    pub(crate) fn stanza(&self, settings: &str) -> String {
         format!("seal \"{}\" {{\n{}{settings}}}\n", self.label, self.settings)
     }
 
