@@ -35,6 +35,10 @@ pub(crate) struct Activity {
     processing: AtomicU32,
     /// The connection closes after the running requests.
     closing: AtomicBool,
+    /// The connection has carried a response that does not end by itself.
+    endless: AtomicBool,
+    /// The server stops.
+    stopping: AtomicBool,
     /// Number of HTTP/2 responses that the client has not received yet, for two alternating
     /// periods.
     unread_responses: [AtomicU32; 2],
@@ -59,6 +63,8 @@ impl Activity {
             running: AtomicU32::new(0),
             processing: AtomicU32::new(0),
             closing: AtomicBool::new(false),
+            endless: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             unread_responses: Default::default(),
             period: AtomicBool::new(false),
             headers_begun: AtomicBool::new(true),
@@ -109,6 +115,11 @@ impl Activity {
         self.accepted + Duration::from_millis(self.last_request.load(Ordering::Relaxed))
     }
 
+    /// Reports whether the server stops, so that an endless response must end.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
     fn changed(&self) {
         self.changes.fetch_add(1, Ordering::Relaxed);
     }
@@ -132,6 +143,14 @@ impl RequestGuard {
     /// Closes the connection after this request, so that its buffers are wiped.
     pub(crate) fn set_last(&self) {
         self.activity.closing.store(true, Ordering::Relaxed);
+    }
+
+    /// Records that the response does not end by itself, so that a stop must not wait for it.
+    /// Returns the activity of the connection.
+    pub(crate) fn set_endless(&self) -> Arc<Activity> {
+        self.activity.endless.store(true, Ordering::Relaxed);
+        self.set_last();
+        Arc::clone(&self.activity)
     }
 
     /// Reports whether the connection closes after this request.
@@ -218,6 +237,19 @@ impl TimeoutMonitor {
         self.activity.running.load(Ordering::Relaxed) == 0
             && !self.activity.stalled.load(Ordering::Relaxed)
             && self.activity.unread_responses.iter().all(|count| count.load(Ordering::Relaxed) == 0)
+    }
+
+    /// Records that the server stops.
+    pub(crate) fn set_stopping(&self) {
+        self.activity.stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Reports whether a server that stops must wait for this connection.
+    pub(crate) fn delays_stop(&self) -> bool {
+        match self.activity.endless.load(Ordering::Relaxed) {
+            true => self.activity.is_processing(),
+            false => !self.is_idle(),
+        }
     }
 
     /// Checks the timeouts of a client connection, and decides whether it may stay open.

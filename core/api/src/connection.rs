@@ -281,10 +281,11 @@ async fn supervise<C: GracefulConnection>(
             }
             _ = stop.wait_for(|stop| *stop), if !stopping => {
                 (finishing, stopping) = (true, true);
+                monitor.set_stopping();
                 grace.reset();
                 connection.as_mut().graceful_shutdown();
             }
-            _ = grace.tick(), if stopping => if monitor.is_idle() {
+            _ = grace.tick(), if stopping => if !monitor.delays_stop() {
                 return;
             },
             _ = check_timer.tick() => match monitor.check(Instant::now()) {

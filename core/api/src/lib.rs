@@ -33,6 +33,7 @@ mod json_writer;
 mod listener;
 mod log_limiter;
 mod memory;
+mod monitor;
 mod path;
 mod proxy_protocol;
 mod public;

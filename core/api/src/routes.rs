@@ -80,7 +80,7 @@ impl Router {
         let method = Method::of(&parts.method);
         let path = self.path(parts, method)?;
         let head = self.head(parts, &path, method, peer)?;
-        let method = head.method;
+        let _listed = self.node.in_flight().add(parts.method.as_str(), &path, head.peer.address);
         let endpoint = public::find(&path).filter(|_| !head.asks_for_help());
         let in_all_namespaces = endpoint.is_some_and(|endpoint| endpoint.in_all_namespaces);
         if in_unknown_namespace(&parts.headers) && !in_all_namespaces {
@@ -89,10 +89,10 @@ impl Router {
         self.check_token_is_sent(&head)?;
         head.check_content_type()?;
         let is_open_metrics = path == METRICS && self.settings.metrics.unauthenticated;
-        if is_open_metrics && method == Method::Get && !head.asks_for_help() {
+        if is_open_metrics && head.method == Method::Get && !head.asks_for_help() {
             return self.metrics(&head);
         }
-        if method == Method::Write && archive::is_endpoint(&path) {
+        if head.method == Method::Write && archive::is_endpoint(&path) {
             guard.set_complete();
             // After an error, the rest of the body is not read.
             return Box::pin(self.receive_archive(&head, body))
@@ -100,7 +100,7 @@ impl Router {
                 .map_err(HttpResponse::closing);
         }
         let is_long = body.size_hint().exact().is_some_and(|bytes| bytes >= STREAMED_BYTES_MIN);
-        if is_long && method.has_body() && endpoint.is_none() && self.must_forward() {
+        if is_long && head.method.has_body() && endpoint.is_none() && self.must_forward() {
             if body.size_hint().lower() > self.settings.limits.max_request_size {
                 return Err(body::too_large());
             }
@@ -109,7 +109,10 @@ impl Router {
         }
         let (body, reservation) = self.body(&head, body, guard).await?;
         guard.set_complete();
-        let Some(endpoint) = endpoint else { return self.serve(&head, &body, reservation).await };
+        let Some(endpoint) = endpoint else {
+            let response = self.serve(&head, &body, reservation).await?;
+            return self.add_log_stream(&head, response, guard);
+        };
         let call = PublicCall {
             node: &self.node,
             limits: &self.settings.limits,

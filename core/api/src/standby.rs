@@ -19,6 +19,7 @@ use crate::{
     client_header,
     decode::RequestHead,
     forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
+    monitor::MONITOR,
     redirect,
     response::HttpResponse,
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
@@ -26,6 +27,8 @@ use crate::{
 
 const NO_FORWARDING: HeaderName = HeaderName::from_static("x-vault-no-request-forwarding");
 const CONNECTIVITY: &str = "sys/ha-status/connectivity";
+/// Endpoints that describe one node. A redirect shows the client which node answers.
+const NOT_FORWARDED: [&str; 3] = ["sys/host-info", "sys/in-flight-req", MONITOR];
 
 /// Headers that concern only the connection between the client and this node.
 const HOP_BY_HOP: [HeaderName; 11] = [
@@ -114,7 +117,7 @@ impl Router {
         deadline: Instant,
     ) -> Result<Option<Arc<Link>>, HttpResponse> {
         match self.shared.forwarder.target(&self.node, deadline).await {
-            Target::Node(link) if wants_redirect(&head.parts.headers) => {
+            Target::Node(link) if wants_redirect(&head.parts.headers) || is_not_forwarded(head) => {
                 Err(self.redirect(head, &link.active))
             }
             Target::Node(link) => Ok(Some(link)),
@@ -141,6 +144,10 @@ impl Router {
 
 fn is_metrics(head: &RequestHead<'_>) -> bool {
     head.path == METRICS && !head.asks_for_help()
+}
+
+fn is_not_forwarded(head: &RequestHead<'_>) -> bool {
+    NOT_FORWARDED.contains(&head.path.trim_end_matches('/')) && !head.asks_for_help()
 }
 
 fn wants_redirect(headers: &HeaderMap) -> bool {

@@ -41,7 +41,7 @@ pub struct Config {
     pub audit: Vec<AuditStanza>,
     /// The `plugin` stanzas, which declare providers that are loaded from files.
     pub plugins: Vec<PluginStanza>,
-    /// Log level and format.
+    /// Log level, format and file.
     pub log: LogSettings,
     /// URL of this node for clients. Default with the storage `raft`: the address of the first
     /// listener.
@@ -120,11 +120,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "imprecise_lease_role_tracking",
     "introspection_endpoint",
     "license_path",
-    "log_file",
     "log_requests_level",
-    "log_rotate_bytes",
-    "log_rotate_duration",
-    "log_rotate_max_files",
     "plugin_auto_download",
     "plugin_auto_register",
     "plugin_download_behavior",
@@ -176,7 +172,7 @@ impl Config {
             prometheus_metrics: telemetry::read(root, &mut warnings)?,
             audit: audit::read(root, &mut warnings)?,
             plugins: plugin::read(root)?,
-            log: log::read(root, env)?,
+            log: log::read(root, env, &mut warnings)?,
             api_addr,
             cluster_addr,
             disable_clustering: disable_clustering(root, &storages)?,

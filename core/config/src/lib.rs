@@ -21,6 +21,7 @@ mod limits;
 mod listener;
 mod load;
 mod log;
+mod log_file;
 mod permissions;
 mod plugin;
 mod raft;
@@ -42,6 +43,7 @@ pub use crate::{
     limits::{FILES_MAX, SEALS_MAX},
     listener::*,
     log::{LogFormat, LogLevel, LogSettings},
+    log_file::LogFileSettings,
     plugin::{PluginGrant, PluginStanza},
     raft::{JoinAddress, Pem, RaftJoin, RetryJoin},
     seal::{HealthChecks, SealStanza},

@@ -1,14 +1,21 @@
 //! Settings of the server's log: the configuration keys `log_*`.
 
-use crate::{env::Environment, error::Result, section::Section};
+use crate::{
+    env::Environment,
+    error::Result,
+    log_file::{self, LogFileSettings},
+    section::Section,
+};
 
-/// Settings of the server's log, which goes to standard error.
+/// Settings of the server's log.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct LogSettings {
     /// Least severe level that is logged.
     pub level: LogLevel,
     /// Format of a log line.
     pub format: LogFormat,
+    /// The file that gets the log in addition to standard error.
+    pub file: LogFileSettings,
 }
 
 /// Severity of a log line.
@@ -65,12 +72,17 @@ impl LogFormat {
     }
 }
 
-/// Reads the keys `log_level` and `log_format`. Environment variables take precedence.
-pub(crate) fn read(root: &mut Section<'_>, env: Environment<'_>) -> Result<LogSettings> {
+/// Reads the keys `log_*`. Environment variables take precedence.
+pub(crate) fn read(
+    root: &mut Section<'_>,
+    env: Environment<'_>,
+    warnings: &mut Vec<String>,
+) -> Result<LogSettings> {
     let level = root.parsed("log_level", LogLevel::parse)?;
     let format = root.parsed("log_format", LogFormat::parse)?;
     Ok(LogSettings {
         level: env.parsed("LOG_LEVEL", LogLevel::parse)?.or(level).unwrap_or_default(),
         format: env.parsed("LOG_FORMAT", LogFormat::parse)?.or(format).unwrap_or_default(),
+        file: log_file::read(root, warnings),
     })
 }

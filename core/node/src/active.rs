@@ -8,6 +8,7 @@ pub(crate) mod gate;
 pub(crate) mod intent_queue;
 pub(crate) mod mounts;
 pub(crate) mod namespaces;
+mod versions;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -48,6 +49,8 @@ pub(crate) const ATTEMPTS_MAX: u32 = 24;
 /// active. A new activation reads them from the storage again.
 pub(crate) struct Active {
     pub(crate) cluster: Cluster,
+    /// Versions of the server that have been active, the oldest first.
+    pub(crate) versions: Vec<sys::InstalledVersion>,
     pub(crate) clock: Clock,
     pub(crate) barrier: Barrier,
     /// The time for which this node may answer requests from memory.
@@ -95,6 +98,8 @@ impl Active {
         let view = TransactionView(&transaction);
         let now = clock.now();
         let cluster = open_cluster(&view, settings).await?;
+        let version = claim.as_ref().map(|_| settings.identity.version.as_str());
+        let versions = versions::open(&view, version, now).await?;
         let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
         audit.load(&view, declared_audit).await?;
         // Without a claim, the storage accepts no writes.
@@ -106,6 +111,7 @@ impl Active {
         transaction.commit().await.map_err(translate)?;
         let active = Self {
             cluster,
+            versions,
             clock,
             barrier,
             leader_lease,

@@ -43,7 +43,9 @@ pub use ha::Lock;
 pub use mount::SystemTtls;
 pub use plugin_api::Progress;
 pub use snapshot::temporary_file;
-pub use sys::{HaNode, MetricsFormat, SysSettings, TOKEN_REQUIRED, decode_key};
+pub use sys::{
+    HaNode, LogControl, LogQuery, LogStream, MetricsFormat, SysSettings, TOKEN_REQUIRED, decode_key,
+};
 
 pub use crate::{
     cluster::connections::UnsealedPeriod,

@@ -27,7 +27,7 @@ use logical::{Clock, Error, NodeAction, Raw, Request, Response, Result};
 use plugin_api::{ClusteredStorage, Member, Membership, Storage};
 use seal::{Protection, SHAMIR, SealName};
 use storage::Cache;
-use sys::{HaNode, MetricsFormat};
+use sys::{HaNode, InFlight, LogControl, MetricsFormat};
 use tokio::sync::Mutex;
 
 use crate::{
@@ -106,6 +106,7 @@ pub struct Node {
     pub(crate) protection: Arc<Protection>,
     pub(crate) settings: NodeSettings,
     pub(crate) clock: Clock,
+    in_flight: InFlight,
     pub(crate) state: ArcSwap<State>,
     /// Mutex that serializes initialization, unsealing and the replacement of the active node's
     /// in-memory state.
@@ -154,6 +155,7 @@ impl Node {
             protection: Arc::new(protection),
             settings,
             clock,
+            in_flight: InFlight::default(),
             state: ArcSwap::from_pointee(state),
             transition: Mutex::new(()),
             is_initializing: AtomicBool::new(false),
@@ -328,6 +330,16 @@ impl Node {
         let state = self.state.load();
         metrics::state_gauges(state.active().is_some(), state.unsealed().is_some());
         (self.settings.metrics)(format)
+    }
+
+    /// Returns the table in which the HTTP layer lists its running requests.
+    pub fn in_flight(&self) -> &InFlight {
+        &self.in_flight
+    }
+
+    /// Returns the log of the process.
+    pub fn log(&self) -> Result<Arc<dyn LogControl>> {
+        self.settings.log.clone().ok_or_else(Error::unsupported_path)
     }
 
     /// Returns the node's settings from the configuration file.

@@ -8,7 +8,7 @@ use logical::{Data, Error, Raw, Result};
 use mount::SystemTtls;
 use plugin_api::Candidate;
 use serde_json::Value;
-use sys::{MetricsFormat, SysSettings};
+use sys::{LogControl, MetricsFormat, SysSettings};
 
 use crate::JoinRequest;
 
@@ -56,6 +56,8 @@ pub struct NodeSettings {
     pub metrics: RenderMetrics,
     /// Returns the loaded plugins.
     pub plugins: ShowPlugins,
+    /// The log of the process, if clients may read and change it.
+    pub log: Option<Arc<dyn LogControl>>,
 }
 
 /// Client with which this node contacts a cluster before it is a member.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use config::{LogFormat, LogLevel};
+use config::{LogFileSettings, LogFormat, LogLevel};
 
 /// Options for starting a server with [`run`](crate::run).
 pub struct ServerOptions {
@@ -13,6 +13,8 @@ pub struct ServerOptions {
     pub log_level: Option<LogLevel>,
     /// Log format; overrides the configuration.
     pub log_format: Option<LogFormat>,
+    /// Settings of the log file; each overrides the configuration.
+    pub log_file: LogFileSettings,
     /// Whether log lines in the standard format are coloured.
     pub log_colours: bool,
     /// Options of a development server; `None` for any other server.

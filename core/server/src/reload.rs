@@ -1,4 +1,4 @@
-//! Reload on SIGHUP: certificates, audit devices, log level, plugins and seals.
+//! Reload on SIGHUP: certificates, audit devices, the log, plugins and seals.
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ impl Reload<'_> {
     }
 
     async fn apply(&self, LoadedConfig { config, warnings }: &LoadedConfig) {
-        self.log.set_level(self.options.log_level.unwrap_or(config.log.level));
+        self.log.configure(self.options, &config.log);
         for warning in warnings {
             tracing::warn!("{warning}");
         }

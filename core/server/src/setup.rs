@@ -23,7 +23,9 @@ use tokio::time::sleep;
 
 use crate::{
     error::{Error, Result},
-    join, listeners, plugins, process,
+    join, listeners,
+    logging::ProcessLog,
+    plugins, process,
     providers::{open_error, provider_name},
     seals,
     telemetry::Telemetry,
@@ -183,6 +185,7 @@ fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> N
         sys: SysSettings { raw: config.raw_storage_endpoint },
         sanitized_config: sanitized(config),
         plugins: plugins::describe(plugins),
+        log: Some(Arc::new(ProcessLog)),
         metrics: Arc::new(move |format| match format {
             MetricsFormat::Json => raw(200, "application/json", telemetry.json()),
             MetricsFormat::Prometheus if enabled => raw(200, PROMETHEUS, telemetry.render()),

@@ -8,7 +8,7 @@ use logical::{Data, Raw, Result};
 use plugin_api::{Candidate, NodeIdentity, Storage};
 use seal::Protection;
 
-use crate::StorageCluster;
+use crate::{InstalledVersion, LogControl, StorageCluster};
 
 /// Operations of the node that `sys/` endpoints call.
 #[async_trait]
@@ -37,6 +37,15 @@ pub trait Control: Send + Sync {
 
     /// Returns the metrics of this process.
     fn metrics(&self, format: MetricsFormat) -> Result<Raw>;
+
+    /// Returns the log of this process.
+    fn log(&self) -> Result<Arc<dyn LogControl>>;
+
+    /// Describes the requests that this node is handling, by their ID.
+    fn requests_in_flight(&self) -> Data;
+
+    /// Returns the versions of the server that have been active, the oldest first.
+    fn versions(&self) -> Vec<InstalledVersion>;
 
     /// Returns the interface that manages the storage's cluster. Fails if the server's nodes do not
     /// keep the data themselves.

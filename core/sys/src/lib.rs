@@ -17,11 +17,14 @@ mod control;
 mod errors;
 mod events;
 mod help;
+mod host_info;
+mod in_flight;
 mod internal;
 mod join;
 mod key_text;
 mod leases;
 mod locked_users;
+mod log;
 mod members;
 mod metrics;
 mod mount_info;
@@ -45,6 +48,7 @@ mod sys;
 mod token_cipher;
 mod unwrapped;
 mod values;
+mod versions;
 mod wrapping;
 
 pub use crate::{
@@ -53,11 +57,14 @@ pub use crate::{
     control::{Control, HaNode, MetricsFormat, NodeConnection, SealAccess},
     errors::seal_error,
     help::{help, is_public_path},
+    in_flight::{InFlight, InFlightGuard},
     key_text::decode_key,
+    log::{LogControl, LogQuery, LogStream},
     schedule::SnapshotSchedule,
     services::Services,
     storage_cluster::{
         MemberChange, MemberState, ScheduleStatus, StorageCluster, failure_tolerance,
     },
     sys::{SysSettings, backend},
+    versions::InstalledVersion,
 };

@@ -6,9 +6,9 @@ use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
 use sdk::{Engine, Reply, Routes};
 
 use crate::{
-    Services, audit_devices, autopilot, capabilities, internal, join, leases, locked_users,
-    members, metrics, mounts, openapi, plugins, policies, raw, rekey, root_token, rotate, seal,
-    seals, snapshot_schedules, snapshots, wrapping,
+    Services, audit_devices, autopilot, capabilities, host_info, in_flight, internal, join, leases,
+    locked_users, log, members, metrics, mounts, openapi, plugins, policies, raw, rekey,
+    root_token, rotate, seal, seals, snapshot_schedules, snapshots, versions, wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -64,6 +64,10 @@ impl Engine for Services {
         internal::routes(routes);
         openapi::routes(routes);
         metrics::routes(routes);
+        log::routes(routes);
+        host_info::routes(routes);
+        in_flight::routes(routes);
+        versions::routes(routes);
         plugins::routes(routes);
         members::routes(routes);
         autopilot::routes(routes);

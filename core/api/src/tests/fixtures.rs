@@ -83,6 +83,7 @@ pub(super) async fn node(
             body: format!("{format:?}").into(),
         }),
         plugins: Arc::new(Vec::new),
+        log: None,
     };
     let clock = Clock::manual("2026-01-02T03:04:05Z".parse().unwrap());
     let protection = Protection::shamir();

@@ -9,7 +9,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::ClientSettings;
-use config::{Config, LogFormat, LogLevel};
+use config::{Config, LogFileSettings, LogFormat, LogLevel};
 use server::{DevKv, DevNode, DevOptions, DevServer, DevTls, ServerOptions};
 
 use crate::{
@@ -63,6 +63,26 @@ const FLAGS: &[Flag] = &[
         .or_variable("LOG_LEVEL"),
     Flag::new(&["log-format"], FlagType::Text, "Log format: standard or json.")
         .or_variable("LOG_FORMAT"),
+    Flag::new(
+        &["log-file"],
+        FlagType::Text,
+        "A file that also gets the log, or a folder for the file vault.log.",
+    ),
+    Flag::new(
+        &["log-rotate-duration"],
+        FlagType::Text,
+        "The time after which the log file is rotated. The default is 24h.",
+    ),
+    Flag::new(
+        &["log-rotate-bytes"],
+        FlagType::Text,
+        "The size at which the log file is rotated. The default is no limit.",
+    ),
+    Flag::new(
+        &["log-rotate-max-files"],
+        FlagType::Text,
+        "The number of rotated log files to keep. The default, 0, keeps all; -1 keeps none.",
+    ),
     Flag::new(
         &["dev"],
         FlagType::Bool,
@@ -184,6 +204,20 @@ fn log_flags(args: &Args) -> Outcome<ServerOptions> {
         config: Vec::new(),
         log_level: parse_flag(args, "log-level", LogLevel::parse)?,
         log_format: parse_flag(args, "log-format", LogFormat::parse)?,
+        log_file: LogFileSettings {
+            path: parse_flag(args, "log-file", |path| Ok(PathBuf::from(path)))?,
+            rotate_duration: parse_flag(
+                args,
+                "log-rotate-duration",
+                LogFileSettings::parse_duration,
+            )?,
+            rotate_bytes: parse_flag(args, "log-rotate-bytes", LogFileSettings::parse_bytes)?,
+            rotate_max_files: parse_flag(
+                args,
+                "log-rotate-max-files",
+                LogFileSettings::parse_max_files,
+            )?,
+        },
         log_colours: stderr().is_terminal() && !out::colours_disabled(),
         dev: None,
         dev_node: None,

@@ -195,7 +195,7 @@ fn keys_without_effect_cause_a_warning() {
         let want: Vec<_> = keys.iter().map(warning).collect();
         warns(text, &want.iter().map(String::as_str).collect::<Vec<_>>());
     };
-    check("ui = true log_file = \"/var/log/x\"", &["ui", "log_file"]);
+    check("ui = true log_requests_level = \"info\"", &["ui", "log_requests_level"]);
     check("entropy \"seal\" { mode = \"augmentation\" }", &["entropy"]);
     check("telemetry { statsd_address = \"x\" }", &["statsd_address"]);
     check("seal \"x\" { purpose = \"y\" }", &["purpose"]);

@@ -6,7 +6,10 @@ use async_trait::async_trait;
 use logical::{Code, Data, Error, Raw, Result};
 use plugin_api::{Candidate, NodeIdentity};
 use serde_json::Value;
-use sys::{Control, HaNode, MetricsFormat, NodeConnection, SealAccess, StorageCluster};
+use sys::{
+    Control, HaNode, InstalledVersion, LogControl, MetricsFormat, NodeConnection, SealAccess,
+    StorageCluster,
+};
 
 use crate::Node;
 
@@ -63,6 +66,19 @@ impl Control for NodeControl {
 
     fn metrics(&self, format: MetricsFormat) -> Result<Raw> {
         Ok(self.node()?.metrics(format))
+    }
+
+    fn log(&self) -> Result<Arc<dyn LogControl>> {
+        self.node()?.log()
+    }
+
+    fn requests_in_flight(&self) -> Data {
+        self.node.upgrade().map(|node| node.in_flight().describe()).unwrap_or_default()
+    }
+
+    fn versions(&self) -> Vec<InstalledVersion> {
+        let state = self.node.upgrade().map(|node| node.state.load_full());
+        state.and_then(|state| Some(state.active()?.versions.clone())).unwrap_or_default()
     }
 
     fn storage_cluster(&self) -> Result<&dyn StorageCluster> {

@@ -156,6 +156,7 @@ impl Server {
                 body: Bytes::new(),
             }),
             plugins: Arc::new(Vec::new),
+            log: None,
         };
         let clock = Clock::System;
         NodeComponents { storage, cache: None, lock: None, protection, settings, clock }

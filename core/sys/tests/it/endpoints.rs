@@ -444,3 +444,13 @@ async fn node_endpoints_reach_the_node() {
     let unsupported = (404, json!(["1 error occurred:\n\t* unsupported path\n\n"]));
     check(&server, Update, "sys/remount", json!({}), unsupported).await;
 }
+
+#[tokio::test]
+async fn versions_are_listed_in_the_order_of_their_installation() {
+    let server = Server::start(&[]).await;
+    let request = server.as_root(Operation::List, "sys/version-history/", json!({}));
+    let data = server.send(request).await.1["data"].take();
+    assert_eq!(data["keys"], json!(["1.9", "1.10"]));
+    assert_eq!(data["key_info"]["1.9"]["previous_version"], Value::Null);
+    assert_eq!(data["key_info"]["1.10"]["previous_version"], "1.9");
+}

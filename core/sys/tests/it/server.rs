@@ -376,6 +376,19 @@ impl Control for TestNode {
         Ok(Raw { status: 200, content_type: "text/plain".into(), body })
     }
 
+    fn log(&self) -> Result<Arc<dyn sys::LogControl>> {
+        Err(logical::Error::unsupported_path())
+    }
+
+    fn requests_in_flight(&self) -> Data {
+        Data::new()
+    }
+
+    fn versions(&self) -> Vec<sys::InstalledVersion> {
+        let installed = jiff::Timestamp::UNIX_EPOCH;
+        ["1.9", "1.10"].map(|it| sys::InstalledVersion { version: it.into(), installed }).to_vec()
+    }
+
     fn storage_cluster(&self) -> Result<&dyn StorageCluster> {
         Ok(self)
     }

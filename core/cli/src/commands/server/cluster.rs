@@ -23,7 +23,12 @@ pub(super) fn run(args: &Args, nodes: i64) -> Outcome {
              each node; remove one of the two flags",
         ));
     }
-    log_flags(args)?;
+    if log_flags(args)?.log_file != config::LogFileSettings::default() {
+        return Err(Failure::local(
+            "-dev-nodes cannot be used with -log-file or -log-rotate-*, because each node has a log \
+             file in its own folder; remove these flags",
+        ));
+    }
     let program = env::current_exe().map_err(|error| {
         Failure::Local(format!("-dev-nodes: cannot find the file of this program: {error}"))
     })?;

@@ -1,0 +1,158 @@
+//! Passes each log event to the outputs that want it: standard error, the log file, and clients.
+
+use std::io::{self, Write};
+
+use config::LogFormat;
+use tracing::{Event, Level, Metadata, level_filters::LevelFilter, span, subscriber::Interest};
+use tracing_subscriber::{
+    Layer, Registry,
+    fmt::{self, MakeWriter},
+    layer::Context,
+};
+
+use super::{file::LogFile, state};
+
+type Formatter = Box<dyn Layer<Registry> + Send + Sync>;
+
+/// The formatters of all outputs. An event is formatted only for the outputs that want it.
+pub(super) struct Outputs {
+    standard_error: Formatter,
+    file: Formatter,
+    text_streams: Formatter,
+    json_streams: Formatter,
+}
+
+impl Outputs {
+    pub(super) fn new(format: LogFormat, has_colours: bool) -> Self {
+        let streams = |is_json| StreamWriter { is_json, level: Level::ERROR };
+        // Spans have their fields only in the format of the log file.
+        let json = fmt::layer().json().with_current_span(false).with_span_list(false);
+        Self {
+            standard_error: formatter(format, has_colours, io::stderr),
+            file: formatter(format, false, || FileWriter),
+            text_streams: formatter(LogFormat::Standard, false, streams(false)),
+            json_streams: Box::new(json.with_writer(streams(true))),
+        }
+    }
+}
+
+fn formatter<W>(format: LogFormat, has_colours: bool, writer: W) -> Formatter
+where
+    W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
+{
+    match format {
+        LogFormat::Json => Box::new(fmt::layer().json().with_writer(writer)),
+        LogFormat::Standard => Box::new(fmt::layer().with_writer(writer).with_ansi(has_colours)),
+    }
+}
+
+/// Reports whether the log, the text streams and the JSON streams want an event or span.
+fn wanted(metadata: &Metadata<'_>) -> [bool; 3] {
+    let (filters, level, target) = (state::filters(), *metadata.level(), metadata.target());
+    let by_streams = |is_json| {
+        level <= filters.streams.level(is_json) && level <= filters.levels.for_clients(target)
+    };
+    [level <= filters.levels.of_target(target), by_streams(false), by_streams(true)]
+}
+
+impl Layer<Registry> for Outputs {
+    fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
+        if wanted(metadata).contains(&true) { Interest::always() } else { Interest::never() }
+    }
+
+    fn enabled(&self, metadata: &Metadata<'_>, _: Context<'_, Registry>) -> bool {
+        wanted(metadata).contains(&true)
+    }
+
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        let filters = state::filters();
+        Some(
+            filters.levels.max().max(filters.streams.level(false)).max(filters.streams.level(true)),
+        )
+    }
+
+    // The formatters share the fields of a span, so the one without colours stores them.
+    fn on_new_span(&self, fields: &span::Attributes<'_>, id: &span::Id, cx: Context<'_, Registry>) {
+        self.file.on_new_span(fields, id, cx);
+    }
+
+    fn on_record(&self, id: &span::Id, fields: &span::Record<'_>, cx: Context<'_, Registry>) {
+        self.file.on_record(id, fields, cx);
+    }
+
+    fn on_event(&self, event: &Event<'_>, cx: Context<'_, Registry>) {
+        let [by_log, by_text_streams, by_json_streams] = wanted(event.metadata());
+        let by_file = by_log && state::file().is_some();
+        for (is_wanted, output) in [
+            (by_file, &self.file),
+            (by_log, &self.standard_error),
+            (by_text_streams, &self.text_streams),
+            (by_json_streams, &self.json_streams),
+        ] {
+            if is_wanted {
+                output.on_event(event, cx.clone());
+            }
+        }
+        if by_file {
+            log_file_problem();
+        }
+    }
+}
+
+/// Logs a new failure of the log file.
+pub(super) fn log_file_problem() {
+    let problem = state::file().as_mut().and_then(LogFile::take_problem);
+    if let Some(error) = problem {
+        tracing::error!(
+            %error,
+            "cannot write or rotate the log file; standard error still gets all lines. Check \
+             log_file, the permissions of its folder, and the free disk space"
+        );
+    }
+}
+
+/// Writer of the log file. A formatter writes each line with one call.
+struct FileWriter;
+
+impl Write for FileWriter {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Some(file) = state::file().as_mut() {
+            file.write(line);
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Writer that queues a line for the clients that want its level and format.
+#[derive(Clone, Copy)]
+struct StreamWriter {
+    is_json: bool,
+    level: Level,
+}
+
+impl MakeWriter<'_> for StreamWriter {
+    type Writer = Self;
+
+    fn make_writer(&self) -> Self {
+        *self
+    }
+
+    fn make_writer_for(&self, metadata: &Metadata<'_>) -> Self {
+        Self { level: *metadata.level(), ..*self }
+    }
+}
+
+impl Write for StreamWriter {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        state::filters().streams.send(self.level, self.is_json, line);
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
