@@ -3,12 +3,14 @@
 mod audit;
 mod auth;
 mod auth_help;
+mod debug;
 mod generic;
 mod kv;
 mod lease;
 mod listing;
 pub(crate) mod local;
 mod login;
+mod monitor;
 mod mounts;
 mod operator;
 #[cfg(feature = "plugin-tools")]
@@ -31,6 +33,8 @@ const FAMILIES: &[&[Command]] = &[
     local::COMMANDS,
     shell::COMMANDS,
     status::COMMANDS,
+    monitor::COMMANDS,
+    debug::COMMANDS,
     login::COMMANDS,
     generic::COMMANDS,
     listing::COMMANDS,

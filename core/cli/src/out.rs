@@ -38,6 +38,13 @@ pub(crate) fn note(text: &str) {
     drop(writeln!(stderr().lock(), "{text}"));
 }
 
+/// Replaces the current line of standard error, if that is a terminal. An empty text clears it.
+pub(crate) fn progress(text: &str) {
+    if stderr().is_terminal() {
+        drop(write!(stderr().lock(), "\r{text}\u{1b}[K"));
+    }
+}
+
 /// Prints a warning to standard error.
 pub(crate) fn warning(text: &str) {
     note(&with_colour(YELLOW, text));

@@ -69,6 +69,11 @@ impl Session {
         &self.client
     }
 
+    /// Runs work that sends several requests concurrently with [`client`](Self::client).
+    pub(crate) fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
+        self.runtime.block_on(work)
+    }
+
     /// Uses another token for later requests.
     pub(crate) fn use_token(&mut self, token: Option<client::Token>) {
         self.client = self.client.with_token(token);

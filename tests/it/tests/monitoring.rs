@@ -2,7 +2,9 @@
 //! that report the state of a cluster.
 
 mod audit;
+mod inspection;
 mod key_holders;
+mod log_file;
 mod members;
 mod signals;
 

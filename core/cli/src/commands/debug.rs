@@ -1,0 +1,139 @@
+//! `debug`: records the state of a server for some time, in an archive with Vault's layout.
+
+mod bundle;
+mod capture;
+
+use std::{path::PathBuf, time::Duration};
+
+use client::ApiRequest;
+use config::LogFormat;
+use jiff::Timestamp;
+use serde_json::json;
+
+use self::{
+    bundle::Bundle,
+    capture::{Plan, TARGETS},
+};
+use super::monitor;
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    durations,
+    failure::{Failure, Outcome},
+    flags::{Flag, FlagType},
+    globals::Globals,
+    out,
+    session::Session,
+};
+
+/// Maximum duration and interval of a recording, in seconds.
+const SECONDS_MAX: u64 = 12 * 3600;
+/// Targets of Vault for which this server has no endpoint.
+const UNSUPPORTED: [&str; 2] = ["pprof", "replication-status"];
+
+pub(super) const COMMANDS: &[Command] = &[Command {
+    name: "debug",
+    summary: "Record the state of a server for troubleshooting",
+    usage: "[options]",
+    about: "Records the configuration, the machine, the metrics, the status, the running requests and \
+            the log of a server, and writes them into an archive. Ctrl-C ends the recording early and \
+            keeps the data. A target that fails is listed in index.json of the archive.\n\nThe \
+            archive contains addresses and the paths of requests. Read it before you pass it on.",
+    examples: &[
+        ("Record everything for two minutes:", "strongroom debug"),
+        ("Record only the metrics:", "strongroom debug -target=metrics -duration=10m"),
+    ],
+    flags: &[&[
+        Flag::new(&["duration"], FlagType::Text, "Duration of the recording. The default is 2m."),
+        Flag::new(
+            &["interval"],
+            FlagType::Text,
+            "Time between two samples of host, requests and server-status. The default is 30s.",
+        ),
+        Flag::new(
+            &["metrics-interval"],
+            FlagType::Text,
+            "Time between two samples of the metrics. The default is 10s.",
+        ),
+        Flag::new(
+            &["target"],
+            FlagType::List,
+            "What to record: config, host, log, metrics, requests or server-status. May be repeated. \
+             The default is all.",
+        ),
+        Flag::new(&["output"], FlagType::Text, "Path of the archive, which must not exist."),
+        Flag::new(&["compress"], FlagType::Bool, "With -compress=false, the output is a folder."),
+        monitor::LOG_FORMAT,
+    ]],
+    globals: Globals::Http,
+    arguments: Arguments::Exactly(0),
+    run,
+}];
+
+fn run(args: &Args) -> Outcome {
+    let (plan, start) = (plan(args)?, Timestamp::now());
+    let session = Session::open(args)?.without_wrapping();
+    let status =
+        session.request("Error reaching the server", &ApiRequest::get("sys/seal-status"))?;
+    let compress = args.flags.boolean("compress").unwrap_or(true);
+    let default = || format!("strongroom-debug-{}", start.strftime("%Y-%m-%dT%H-%M-%SZ"));
+    let output = args.flags.text("output").map_or_else(default, str::to_owned);
+    let bundle = Bundle::create(PathBuf::from(output), compress)?;
+    let (address, seconds) = (&session.client().settings().address, plan.duration.as_secs());
+    out::line(&format!("Recording {} of {address} for {seconds}s...", plan.targets.join(", ")));
+    let recorded = session.block_on(capture::run(session.client(), &plan, &bundle))?;
+    let index = json!({
+        "version": 1,
+        "vault_address": address,
+        "client_version": env!("CARGO_PKG_VERSION"),
+        "server_version": status.member("version"),
+        "timestamp": start,
+        "duration_seconds": recorded.duration.as_secs(),
+        "interval_seconds": plan.interval.as_secs(),
+        "metrics_interval_seconds": plan.metrics_interval.as_secs(),
+        "compress": compress,
+        "targets": plan.targets,
+        "output": { "files": bundle.files()? },
+        "errors": recorded.errors,
+    });
+    if !recorded.errors.is_empty() {
+        out::warning("WARNING! Some targets have failed; index.json lists the errors.");
+    }
+    out::line(&format!("Success! Bundle written to: {}", bundle.finish(&index)?.display()));
+    Ok(())
+}
+
+fn plan(args: &Args) -> Outcome<Plan> {
+    let given = args.flags.list("target");
+    for target in given.iter().filter(|target| !TARGETS.contains(target)) {
+        if !UNSUPPORTED.contains(target) {
+            return Err(Failure::Local(format!(
+                "-target: {target:?} is none of {}",
+                TARGETS.join(", ")
+            )));
+        }
+        out::warning(&format!("WARNING! This command skips the target {target}."));
+    }
+    let targets = TARGETS.into_iter().filter(|target| given.is_empty() || given.contains(target));
+    let targets: Vec<_> = targets.collect();
+    if targets.is_empty() {
+        return Err(Failure::Local(format!("-target: name one of {}", TARGETS.join(", "))));
+    }
+    let format = args.flags.text("log-format").map(LogFormat::parse).transpose();
+    format.map_err(|problem| Failure::Local(format!("-log-format: {problem}")))?;
+    let duration = duration(args, "duration", "2m")?;
+    Ok(Plan {
+        targets,
+        duration,
+        interval: self::duration(args, "interval", "30s")?.min(duration),
+        metrics_interval: self::duration(args, "metrics-interval", "10s")?.min(duration),
+        log: monitor::log_request(args, "trace"),
+    })
+}
+
+fn duration(args: &Args, flag: &str, default: &str) -> Outcome<Duration> {
+    let seconds = durations::parse(args.flags.text(flag).unwrap_or(default));
+    let seconds = seconds.filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+    let wrong = || Failure::Local(format!("-{flag}: must be a duration from 1s to 12h"));
+    seconds.map(Duration::from_secs).ok_or_else(wrong)
+}

@@ -1,0 +1,107 @@
+//! `monitor` and `version-history`: follow the log of a server, and list its versions.
+
+use std::{
+    fs::File,
+    io::stdout,
+    os::fd::AsFd,
+    time::{Duration, Instant},
+};
+
+use client::{ApiRequest, Transfer};
+use serde_json::Value;
+
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    failure::{Failure, Outcome},
+    flags::{Flag, FlagType},
+    format::Format,
+    globals::Globals,
+    out,
+    session::Session,
+    show::{self, table},
+};
+
+/// Time after which a stream that breaks is opened again. The client ends each transfer after a day.
+const RECONNECT_AFTER: Duration = Duration::from_hours(23);
+
+pub(super) const LOG_FORMAT: Flag =
+    Flag::new(&["log-format"], FlagType::Text, "Log format: standard (default) or json.");
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command {
+        name: "monitor",
+        summary: "Follow the log of a server",
+        usage: "[options]",
+        about: "Prints the log of the active node from now on, until you press Ctrl-C or the node is \
+                sealed or stopped. The level may be more detailed than that of the server's own log.",
+        examples: &[("Follow the log with details:", "strongroom monitor -log-level=debug")],
+        flags: &[&[
+            Flag::new(
+                &["log-level"],
+                FlagType::Text,
+                "Log level: trace, debug, info (default), warn or error.",
+            ),
+            LOG_FORMAT,
+        ]],
+        globals: Globals::Http,
+        arguments: Arguments::Exactly(0),
+        run: monitor,
+    },
+    Command {
+        name: "version-history",
+        summary: "List the versions that the server has run",
+        usage: "[options]",
+        about: "Lists each version of the server with the time at which it first became active.",
+        examples: &[("List the versions:", "strongroom version-history")],
+        flags: &[],
+        globals: Globals::Format,
+        arguments: Arguments::Exactly(0),
+        run: version_history,
+    },
+];
+
+/// Returns the request for the log at this level, in the format of the flag `-log-format`.
+pub(super) fn log_request(args: &Args, level: &str) -> ApiRequest {
+    let format = args.flags.text("log-format").unwrap_or("standard");
+    ApiRequest::get("sys/monitor").query("log_level", level).query("log_format", format)
+}
+
+fn monitor(args: &Args) -> Outcome {
+    let request = log_request(args, args.flags.text("log-level").unwrap_or("info"));
+    let session = Session::open(args)?.without_wrapping();
+    let output = stdout().as_fd().try_clone_to_owned().map(File::from);
+    let output = output.map_err(|error| Failure::Local(format!("cannot print: {error}")))?;
+    loop {
+        let start = Instant::now();
+        match session.transfer("Error following the log", &request, Transfer::Download(&output)) {
+            Ok(_) => {
+                return Err(Failure::remote(
+                    "The server has ended the log: it was sealed or stopped, or too many clients follow it",
+                ));
+            }
+            // The reader of the output has ended, as `head` does.
+            Err(Failure::Remote(text)) if text.contains("Broken pipe") => return Ok(()),
+            Err(_) if start.elapsed() >= RECONNECT_AFTER => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+}
+
+fn version_history(args: &Args) -> Outcome {
+    let request = ApiRequest::list("sys/version-history");
+    let reply = Session::open(args)?.request("Error reading version history", &request)?;
+    let data = show::data(&reply);
+    let keys = data.get("keys").and_then(Value::as_array);
+    let Some(versions) = keys.filter(|_| args.format == Format::Table) else {
+        return show::reply(args, &reply);
+    };
+    let row = |version: &str| {
+        let field = |name: &str| data.get("key_info")?.get(version)?.get(name)?.as_str();
+        let cells = [Some(version), field("timestamp_installed"), field("build_date")];
+        cells.map(|cell| cell.filter(|it| !it.is_empty()).unwrap_or("n/a").to_owned()).to_vec()
+    };
+    let rows = versions.iter().filter_map(Value::as_str).map(row);
+    out::line(&table::with_header(&["Version", "Installation Time", "Build Date"], rows));
+    Ok(())
+}
