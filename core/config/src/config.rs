@@ -163,7 +163,7 @@ impl Config {
         let request_duration = root.duration("default_max_request_duration")?;
         let request_duration =
             request_duration.filter(|time| !time.is_zero()).unwrap_or(REQUEST_DURATION);
-        let listeners = listener::read(root, request_duration, &mut warnings)?;
+        let listeners = listener::read(root, request_duration, env, &mut warnings)?;
         let (api_addr, cluster_addr) = addresses(root, &storages, &listeners, env)?;
         let (default_lease_ttl, max_lease_ttl) = lease_ttls(root)?;
         let config = Self {
@@ -241,8 +241,9 @@ fn addresses(
     let api = env.api_addr().or(root.located("api_addr")?).or(storages.api_addr.clone());
     let cluster =
         env.cluster_addr().or(root.located("cluster_addr")?).or(storages.cluster_addr.clone());
-    let api = checked("api_addr", api, address::api_addr)?;
-    let cluster = checked("cluster_addr", cluster, address::cluster_addr)?;
+    let api = checked("api_addr", api, |text| env.address(text, address::api_addr))?;
+    let cluster =
+        checked("cluster_addr", cluster, |text| env.address(text, address::cluster_addr))?;
     // A single node with the storage `raft` needs both addresses, but should need no settings.
     let default = || default_api_addr(listeners, cluster.as_deref());
     let api = api.or_else(|| storages.raft.as_ref().and_then(|_| default()));
@@ -280,7 +281,7 @@ fn disable_clustering(root: &mut Section<'_>, storages: &storage::Storages) -> R
 fn checked(
     key: &str,
     given: Option<(String, Location)>,
-    check: fn(&str) -> Result<String, String>,
+    check: impl Fn(&str) -> Result<String, String>,
 ) -> Result<Option<String>> {
     let Some((text, location)) = given else { return Ok(None) };
     let key = key.to_owned();

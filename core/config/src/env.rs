@@ -11,11 +11,27 @@ use crate::{
 /// it is empty.
 const PREFIXES: [&str; 3] = ["STRONGROOM_", "BAO_", "VAULT_"];
 
-/// Function that returns an environment variable by its name.
+/// Function that replaces the templates in an address, such as `{{ GetPrivateIP }}:8200`.
+pub type ExpandAddress = fn(&str) -> Result<String, String>;
+
+/// The environment variables and the network addresses of the machine.
 #[derive(Clone, Copy)]
-pub(crate) struct Environment<'e>(pub(crate) &'e dyn Fn(&str) -> Option<String>);
+pub(crate) struct Environment<'e> {
+    /// Returns an environment variable by its name.
+    pub(crate) lookup: &'e dyn Fn(&str) -> Option<String>,
+    pub(crate) expand: ExpandAddress,
+}
 
 impl Environment<'_> {
+    /// Parses an address after it has replaced the templates in it.
+    pub(crate) fn address<T>(
+        self,
+        text: &str,
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<T, String> {
+        if text.contains("{{") { parse(&(self.expand)(text)?) } else { parse(text) }
+    }
+
     /// Returns an environment variable of the server by its name without prefix, such as
     /// `API_ADDR`.
     pub(crate) fn get(self, name: &str) -> Option<String> {
@@ -28,7 +44,7 @@ impl Environment<'_> {
         PREFIXES
             .iter()
             .map(|prefix| format!("{prefix}{name}"))
-            .find_map(|name| (self.0)(&name).map(|value| (name, value)))
+            .find_map(|name| (self.lookup)(&name).map(|value| (name, value)))
             .filter(|(_, value)| !value.is_empty())
     }
 
@@ -65,7 +81,7 @@ impl Environment<'_> {
     pub(crate) fn variable(self, name: &str) -> Option<(String, String)> {
         match name.strip_prefix('_') {
             Some(name) => self.named(name),
-            None => Some((name.to_owned(), (self.0)(name).filter(|value| !value.is_empty())?)),
+            None => Some((name.to_owned(), (self.lookup)(name).filter(|value| !value.is_empty())?)),
         }
     }
 

@@ -38,6 +38,7 @@ pub use crate::{
     address::Address,
     audit::AuditStanza,
     config::{Config, LoadedConfig},
+    env::ExpandAddress,
     error::{Error, Location, Result},
     ha_lock::HA_LOCK_TTL,
     limits::{FILES_MAX, SEALS_MAX},
@@ -45,7 +46,7 @@ pub use crate::{
     log::{LogFormat, LogLevel, LogSettings},
     log_file::LogFileSettings,
     plugin::{PluginGrant, PluginStanza},
-    raft::{JoinAddress, Pem, RaftJoin, RetryJoin},
+    raft::{JoinAddress, Pem, RaftJoin, RetryJoin, SearchText},
     seal::{HealthChecks, SealStanza},
     stanza::Stanza,
 };

@@ -4,6 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use crate::{
     address::Address,
+    env::Environment,
     error::{Location, Result},
     section::Section,
 };
@@ -138,25 +139,28 @@ const WITHOUT_EFFECT: &[&str] = &[
 pub(crate) fn read(
     root: &mut Section<'_>,
     request_duration: Duration,
+    env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<ListenerStanza>> {
     let sections = root.sections("listener", 1)?;
     sections
         .into_iter()
-        .map(|mut section| listener(&mut section, request_duration, warnings))
+        .map(|mut section| listener(&mut section, request_duration, env, warnings))
         .collect()
 }
 
 fn listener(
     section: &mut Section<'_>,
     request_duration: Duration,
+    env: Environment<'_>,
     warnings: &mut Vec<String>,
 ) -> Result<ListenerStanza> {
-    let bind = bind(section)?;
+    let bind = bind(section, env)?;
     if matches!(bind, Bind::Tcp(_)) {
         section.warn_without_effect(&["socket_mode", "socket_user", "socket_group"], warnings);
     }
-    let cluster_address = match (section.parsed("cluster_address", Address::parse)?, &bind) {
+    let given = section.parsed("cluster_address", |text| env.address(text, Address::parse))?;
+    let cluster_address = match (given, &bind) {
         (None, Bind::Tcp(address)) => address.next_port(),
         (given, _) => given,
     };
@@ -230,14 +234,14 @@ fn metrics(section: &mut Section<'_>, warnings: &mut Vec<String>) -> Result<Metr
     Ok(metrics)
 }
 
-fn bind(section: &mut Section<'_>) -> Result<Bind> {
+fn bind(section: &mut Section<'_>, env: Environment<'_>) -> Result<Bind> {
     let mode = section.parsed("socket_mode", |text| {
         u32::from_str_radix(text, 8).map_err(|_| format!("must be like 0660, not \"{text}\""))
     })?;
     let (user, group) = (section.text("socket_user")?, section.text("socket_group")?);
     match section.label(0).as_str() {
         "tcp" => {
-            let address = section.parsed("address", Address::parse)?;
+            let address = section.parsed("address", |text| env.address(text, Address::parse))?;
             let standard = || Address { host: "127.0.0.1".to_owned(), port: 8200 };
             Ok(Bind::Tcp(address.unwrap_or_else(standard)))
         }

@@ -11,7 +11,7 @@ use hcl::{Body, Cause, Pos, text};
 
 use crate::{
     config::{Config, LoadedConfig},
-    env::Environment,
+    env::{Environment, ExpandAddress},
     error::{Error, Result},
     limits::FILES_MAX,
     permissions::Expected,
@@ -24,9 +24,19 @@ impl Config {
     ///
     /// If a key exists twice, the last one counts. Stanzas that may exist several times are all
     /// kept. `env` returns an environment variable. If `paths` is empty, `STRONGROOM_CONFIG_PATH`
-    /// counts.
+    /// counts. Refuses address templates; see [`Config::load_with`].
     pub fn load(paths: &[PathBuf], env: &dyn Fn(&str) -> Option<String>) -> Result<LoadedConfig> {
-        let env = Environment(env);
+        Self::load_with(paths, env, |text| Ok(text.to_owned()))
+    }
+
+    /// Loads files like [`Config::load`]. `expand` replaces the templates in `api_addr`,
+    /// `cluster_addr` and the addresses of TCP listeners.
+    pub fn load_with(
+        paths: &[PathBuf],
+        env: &dyn Fn(&str) -> Option<String>,
+        expand: ExpandAddress,
+    ) -> Result<LoadedConfig> {
+        let env = Environment { lookup: env, expand };
         let from_env = env.get("CONFIG_PATH").filter(|_| paths.is_empty()).map(PathBuf::from);
         let paths: Vec<_> = paths.iter().chain(&from_env).collect();
         let expected = Expected::of_configuration(env)?;

@@ -47,6 +47,26 @@ pub enum JoinAddress {
         /// Port of the API of the nodes to join.
         port: u16,
     },
+    /// All nodes that a search in the API of a cloud or of Kubernetes finds (`auto_join`).
+    Search {
+        /// The search, such as `provider=k8s namespace=secrets`. The crate `discovery` parses it.
+        text: SearchText,
+        /// URL scheme of the nodes to join: `https` or `http`.
+        scheme: String,
+        /// Port of the API of the nodes to join.
+        port: u16,
+    },
+}
+
+/// The value of `auto_join` for a search.
+#[derive(Clone, Eq, PartialEq)]
+pub struct SearchText(pub String);
+
+/// Omits the search from debug output, because it may contain credentials.
+impl fmt::Debug for SearchText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("SearchText").finish_non_exhaustive()
+    }
 }
 
 /// Certificates or a private key in the format PEM.
@@ -138,7 +158,7 @@ fn block(block: &mut Section<'_>) -> Result<RetryJoin> {
 
 fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
     let api = block.parsed("leader_api_addr", address::api_addr)?;
-    let name = block.parsed("auto_join", host_name)?;
+    let name = block.parsed("auto_join", host_name_or_search)?;
     let scheme = block.parsed("auto_join_scheme", |scheme| match scheme {
         "http" | "https" => Ok(scheme.to_owned()),
         other => Err(format!("must be https or http, not \"{other}\"")),
@@ -150,7 +170,11 @@ fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
     match (api, name) {
         (None, Some(name)) => {
             let scheme = scheme.unwrap_or_else(|| "https".to_owned());
-            Ok(JoinAddress::Host { name, scheme, port: port.unwrap_or(API_PORT) })
+            let port = port.unwrap_or(API_PORT);
+            Ok(match is_search(&name) {
+                true => JoinAddress::Search { text: SearchText(name), scheme, port },
+                false => JoinAddress::Host { name, scheme, port },
+            })
         }
         (Some(api), None) if scheme.is_none() && port.is_none() => Ok(JoinAddress::Api(api)),
         (Some(_), None) => {
@@ -170,15 +194,18 @@ fn leader(block: &mut Section<'_>) -> Result<JoinAddress> {
     }
 }
 
-/// Checks the value of `auto_join`. In Vault, this can also be a search in the API of a cloud, such
-/// as `provider=aws`.
-fn host_name(text: &str) -> Result<String, String> {
-    if text.contains(|c: char| c.is_whitespace() || matches!(c, '=' | '/' | ':')) {
-        return Err(format!(
-            "must be a host name that resolves to the addresses of the nodes, not \"{text}\"; \
-             other searches are not supported, so write a retry_join block with leader_api_addr for \
-             each node instead"
-        ));
+fn is_search(auto_join: &str) -> bool {
+    auto_join.contains('=')
+}
+
+/// Checks the value of `auto_join`. The error omits the value, which may contain credentials.
+fn host_name_or_search(text: &str) -> Result<String, String> {
+    if !is_search(text) && text.contains(|c: char| c.is_whitespace() || matches!(c, '/' | ':')) {
+        return Err(
+            "must be a host name that resolves to the addresses of the nodes, or a search \
+                    such as \"provider=k8s\"; for a URL, use leader_api_addr"
+                .to_owned(),
+        );
     }
     Ok(text.to_owned())
 }

@@ -223,7 +223,7 @@ fn provider_error(error: plugin_host::Error) -> plugin_api::Error {
 /// Loads the configuration of a server.
 pub(crate) fn load_config(path: &Path) -> Result<Config> {
     let environment = |name: &str| std::env::var(name).ok();
-    let loaded = Config::load(&[path.to_owned()], &environment);
+    let loaded = Config::load_with(&[path.to_owned()], &environment, address_template::expand);
     Ok(loaded.map_err(|error| Error::new(error.to_string()))?.config)
 }
 

@@ -68,7 +68,7 @@ fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<Loade
         .map_err(|error| Error::new(format!("cannot write a temporary config file: {error}")))?;
     let env = |name: &str| std::env::var(name).ok();
     let paths = [&[file.path().to_owned()], options.config.as_slice()].concat();
-    Config::load(&paths, &env).map_err(|error| match error {
+    Config::load_with(&paths, &env, address_template::expand).map_err(|error| match error {
         // The operator does not know the temporary file, and only the address comes from the
         // operator.
         ConfigError::Setting { problem, location, .. }

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use client::{ApiRequest, Client, ClientIdentity, ClientSettings, Reply};
 use config::{Config, JoinAddress, Pem, RetryJoin};
+use discovery::Search;
 use logical::{Code, Data, Error, Result};
 use node::{ClusterContact, JoinRequest, JoinSettings, JoinTarget};
 use plugin_api::{Candidate, async_trait};
@@ -27,14 +28,31 @@ const REQUEST_KEYS: [&str; 6] = [
 /// `auto_join`.
 const AUTO_JOIN_KEYS: [&str; 2] = ["auto_join_scheme", "auto_join_port"];
 
-/// Returns how this server joins a cluster.
-pub(crate) fn settings(config: &Config) -> JoinSettings {
+/// Returns how this server joins a cluster. Fails if a search is invalid.
+pub(crate) fn settings(config: &Config) -> Result<JoinSettings, crate::Error> {
     let mut settings = JoinSettings { requested: requested_target, ..JoinSettings::default() };
     if let Some(raft) = &config.raft {
-        let target = |block: &RetryJoin| target(block.clone(), raft.retry_join_as_non_voter);
-        settings.targets = raft.retry_join.iter().map(target).collect();
+        for block in &raft.retry_join {
+            let contact = Contact { search: search(block)?, block: block.clone() };
+            settings.targets.push(target(contact, raft.retry_join_as_non_voter));
+        }
     }
-    settings
+    Ok(settings)
+}
+
+/// Checks the search of a `retry_join` block, if the block has one.
+fn search(block: &RetryJoin) -> Result<Option<Search>, crate::Error> {
+    let RetryJoin { leader: JoinAddress::Search { text, .. }, location, .. } = block else {
+        return Ok(None);
+    };
+    let variables = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let search = Search::parse(&text.0, variables.collect())
+        .map_err(|error| crate::Error::at(location, format!("auto_join: {}", error.message)))?;
+    for key in search.unknown_keys() {
+        tracing::warn!("{location}: auto_join: the key {key} is unknown and has no effect");
+    }
+    Ok(Some(search))
 }
 
 /// Returns the cluster to join, as a client's join request describes it.
@@ -44,26 +62,38 @@ fn requested_target(request: &JoinRequest) -> Result<JoinTarget> {
     let member = |key: &&str| Some(((*key).to_owned(), request.cluster.get(*key)?.clone()));
     let block: Data = REQUEST_KEYS.iter().chain(auto_join_keys).filter_map(member).collect();
     let block = RetryJoin::from_json(&Value::Object(block).to_string()).map_err(Error::invalid)?;
-    Ok(target(block, request.non_voter))
+    // The request needs no token, and could send the server's cloud credentials to any endpoint
+    // (CVE-2026-92735).
+    if matches!(block.leader, JoinAddress::Search { .. }) {
+        return Err(Error::invalid(
+            "auto_join: a join request cannot search with provider=…, because the search uses the \
+             credentials of the server; put it in a retry_join block of the configuration",
+        ));
+    }
+    Ok(target(Contact { block, search: None }, request.non_voter))
 }
 
-fn target(block: RetryJoin, non_voter: bool) -> JoinTarget {
+fn target(contact: Contact, non_voter: bool) -> JoinTarget {
     let candidate = if non_voter { Candidate::NonVoter } else { Candidate::Voter };
-    JoinTarget { contact: Arc::new(Contact(block)), candidate }
+    JoinTarget { contact: Arc::new(contact), candidate }
 }
 
 /// The nodes that a `retry_join` block names.
-struct Contact(RetryJoin);
+struct Contact {
+    block: RetryJoin,
+    /// The parsed search of the block, if it has one.
+    search: Option<Search>,
+}
 
 impl Contact {
     /// Returns an API client for one node of the cluster to join. Reads the certificates again each
     /// time, because they may have been replaced.
     fn client(&self, node: &str) -> Result<Client> {
         let RetryJoin { leader, leader_tls_servername, leader_ca_cert, leader_client_cert, .. } =
-            &self.0;
+            &self.block;
         let server_name = match (leader_tls_servername, leader) {
             (Some(name), _) | (None, JoinAddress::Host { name, .. }) => name.clone(),
-            (None, JoinAddress::Api(_)) => String::new(),
+            (None, JoinAddress::Api(_) | JoinAddress::Search { .. }) => String::new(),
         };
         let mut settings = ClientSettings {
             tls_server_name: server_name,
@@ -95,13 +125,19 @@ impl Contact {
 #[async_trait]
 impl ClusterContact for Contact {
     async fn nodes(&self) -> Result<Vec<String>> {
-        match &self.0.leader {
+        match &self.block.leader {
             JoinAddress::Api(url) => Ok(vec![url.clone()]),
             JoinAddress::Host { name, scheme, port } => {
                 let found = lookup_host((name.as_str(), *port)).await.map_err(|error| {
                     Error::new(Code::Upstream, format!("cannot resolve the host {name}: {error}"))
                 })?;
                 Ok(found.map(|address| format!("{scheme}://{address}")).collect())
+            }
+            JoinAddress::Search { scheme, port, .. } => {
+                let Some(search) = &self.search else { return Ok(Vec::new()) };
+                let found = search.addresses(*port).await;
+                let found = found.map_err(|error| Error::new(Code::Upstream, error.message))?;
+                Ok(found.iter().map(|address| format!("{scheme}://{address}")).collect())
             }
         }
     }

@@ -117,7 +117,7 @@ pub(crate) fn load_config(options: &ServerOptions) -> Result<LoadedConfig> {
     // A variable such as `VAULT_RAFT_PATH` must not lead a development node to real data.
     let applies = |name: &str| options.dev_node.is_none() || name.contains("_LOG_");
     let env = |name: &str| std::env::var(name).ok().filter(|_| applies(name));
-    Config::load(&options.config, &env).map_err(|error| {
+    Config::load_with(&options.config, &env, address_template::expand).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {
                 "; check the path, and that the server's user may read it"

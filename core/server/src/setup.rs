@@ -68,7 +68,8 @@ async fn start(
     let layers = layers(config, storage.capabilities().clustered);
     let stack = stack(storage, &layers);
     let protection = Protection::new(seals::open(plugins, config).await?);
-    let settings = settings(config, telemetry, plugins);
+    let settings =
+        NodeSettings { join: join::settings(config)?, ..settings(config, telemetry, plugins) };
     let components = NodeComponents {
         storage: stack.storage(),
         cache: stack.cache().cloned(),
@@ -179,7 +180,7 @@ fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> N
         },
         ttls: SystemTtls { default: config.default_lease_ttl, max: config.max_lease_ttl },
         storage_kind: config.storage.label.clone(),
-        join: join::settings(config),
+        join: node::JoinSettings::default(),
         audit_devices: config.audit.iter().map(declared_device).collect(),
         audit_restrictions: audit_restrictions(config),
         sys: SysSettings { raw: config.raw_storage_endpoint },

@@ -9,9 +9,11 @@
 
 mod absence;
 mod acknowledged;
+mod address_templates;
 mod clock;
 mod connection;
 mod delay;
+mod discovery;
 mod faults;
 mod forming;
 mod history;

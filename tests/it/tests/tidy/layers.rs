@@ -12,7 +12,16 @@ const LAYERS: [(&str, &[&str]); 6] = [
     ("foundation", &["config", "hcl", "logical", "policy", "crypto", "tls", "plugin-api"]),
     (
         "infrastructure",
-        &["storage", "snapshot", "cluster", "outbound", "kubernetes", "plugin-host"],
+        &[
+            "storage",
+            "snapshot",
+            "cluster",
+            "outbound",
+            "kubernetes",
+            "discovery",
+            "address-template",
+            "plugin-host",
+        ],
     ),
     ("security", &["barrier", "seal", "ha"]),
     ("features", &["sdk", "engines", "auth", "mount", "access", "audit"]),
@@ -21,7 +30,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 13] = [
+const SAME_LAYER: [(&str, &[&str]); 14] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client"]),
     ("node", &["sys"]),
@@ -30,6 +39,7 @@ const SAME_LAYER: [(&str, &[&str]); 13] = [
     ("access", &["sdk"]),
     ("seal", &["barrier"]),
     ("kubernetes", &["outbound"]),
+    ("discovery", &["kubernetes", "outbound"]),
     ("config", &["hcl"]),
     ("policy", &["hcl"]),
     ("logical", &["hcl", "policy", "plugin-api"]),
@@ -66,12 +76,12 @@ const LARGE: [(&str, &[&str]); 16] = [
         "rustls",
         &["tls", "api", "client", "cluster", "seal-azurekeyvault", "storage-postgresql", "bench"],
     ),
-    ("azure_core", &["seal-azurekeyvault"]),
+    ("azure_core", &["seal-azurekeyvault", "discovery"]),
     ("tokio-postgres", &["storage-postgresql", "bench"]),
     ("etcd-client", &["storage-etcd", "bench"]),
     ("tonic", &["storage-etcd"]),
     ("openraft", &["storage-raft"]),
-    ("aws-config", &["seal-awskms"]),
+    ("aws-config", &["seal-awskms", "discovery"]),
     ("aws-sdk-kms", &["seal-awskms"]),
     ("cryptoki", &["seal-pkcs11"]),
     ("wasmtime", &["plugin-host"]),

@@ -69,10 +69,9 @@ fn invalid_retry_join_blocks_are_rejected() {
             "auto_join_port: has no effect with leader_api_addr, which is a complete URL",
         ),
         (
-            "auto_join = \"provider=aws\"",
-            "auto_join: must be a host name that resolves to the addresses of the nodes, not \
-             \"provider=aws\"; other searches are not supported, so write a retry_join block with \
-             leader_api_addr for each node instead",
+            "auto_join = \"https://a\"",
+            "auto_join: must be a host name that resolves to the addresses of the nodes, or a search \
+             such as \"provider=k8s\"; for a URL, use leader_api_addr",
         ),
         (
             "auto_join = \"a\" auto_join_scheme = \"ftp\"",
@@ -141,4 +140,12 @@ fn a_raft_node_has_addresses_without_settings() {
     let want = "c.hcl:2: disable_clustering: storage \"raft\" needs connections between its nodes: \
                 remove this key";
     assert_eq!(error.unwrap_err(), want);
+}
+
+#[test]
+fn a_search_is_kept_whole_and_hidden_in_debug_output() {
+    let join = RetryJoin::from_json(r#"{"auto_join": "provider=aws key=SECRET"}"#).unwrap();
+    let text = crate::SearchText("provider=aws key=SECRET".to_owned());
+    assert_eq!(join.leader, JoinAddress::Search { text, scheme: "https".to_owned(), port: 8200 });
+    assert!(!format!("{join:?}").contains("SECRET"));
 }

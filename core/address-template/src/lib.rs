@@ -1,0 +1,65 @@
+//! Address templates, such as `https://{{ GetPrivateIP }}:8200`, which select an address of this
+//! machine. The language is a part of that of go-sockaddr, which Vault uses.
+//!
+//! [`expand`] is the entry. `syntax.rs` splits a template into calls, and `pipeline.rs` runs them on
+//! the addresses that `machine.rs` reads.
+
+mod filter;
+mod machine;
+mod networks;
+mod order;
+mod pipeline;
+mod syntax;
+#[cfg(test)]
+mod tests;
+
+use std::net::Ipv6Addr;
+
+use crate::{machine::Machine, syntax::Part};
+
+/// Maximum length of a text with templates, in bytes.
+pub const TEMPLATE_BYTES_MAX: usize = 4096;
+
+/// Replaces each `{{ … }}` in a text by the address that it selects on this machine. An IPv6 address
+/// gets brackets, unless the text has them.
+///
+/// Fails if a template is invalid or selects no address. An empty result would make a listener
+/// accept connections on all interfaces.
+pub fn expand(text: &str) -> Result<String, String> {
+    expand_on(text, &Machine::read()?)
+}
+
+fn expand_on(text: &str, machine: &Machine) -> Result<String, String> {
+    if text.len() > TEMPLATE_BYTES_MAX {
+        return Err(format!("the template has more than {TEMPLATE_BYTES_MAX} bytes; shorten it"));
+    }
+    let invalid = |problem| format!("invalid address template: {problem}");
+    let mut expanded = String::new();
+    for part in syntax::parse(text).map_err(invalid)? {
+        let calls = match part {
+            Part::Text(text) => {
+                expanded.push_str(text);
+                continue;
+            }
+            Part::Pipeline(calls) => calls,
+        };
+        let values = pipeline::run(&calls, machine).map_err(invalid)?;
+        match values.as_slice() {
+            [] => {
+                return Err(format!(
+                    "the template selects no address; change it, or start the server after the \
+                     network is up. This machine has: {machine}"
+                ));
+            }
+            [one] if one.parse::<Ipv6Addr>().is_ok() && !expanded.ends_with('[') => {
+                expanded.push_str(&format!("[{one}]"));
+            }
+            [one] => expanded.push_str(one),
+            several => {
+                let count = several.len();
+                return Err(format!("the template selects {count} addresses; add `limit 1`"));
+            }
+        }
+    }
+    Ok(expanded)
+}

@@ -1,0 +1,119 @@
+//! `provider=aws`: finds instances of EC2 or tasks of ECS by a tag.
+
+mod client;
+mod ec2;
+mod ecs;
+mod transport;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use aws_credential_types::Credentials;
+use outbound::Pause;
+use plugin_api::Result;
+
+use self::client::Client;
+use crate::{
+    cloud,
+    keys::Keys,
+    provider::{Peer, Provider, Session, Variables, invalid},
+};
+
+#[derive(Clone)]
+pub(crate) struct Aws {
+    service: Service,
+    tag: Tag,
+    /// URL that replaces the service's URL in the region.
+    endpoint: Option<String>,
+    ca_file: Option<String>,
+    /// Credentials from the keys. Without them, the SDK looks for credentials.
+    credentials: Option<Credentials>,
+    /// Environment variables for the SDK. The key `region` replaces `AWS_REGION`.
+    variables: Variables,
+    pause: Arc<Pause>,
+}
+
+#[derive(Clone)]
+enum Service {
+    Ec2(ec2::AddressType),
+    Ecs(ecs::Scope),
+}
+
+#[derive(Clone)]
+struct Tag {
+    key: String,
+    value: String,
+}
+
+struct Connection {
+    client: Client,
+    service: Service,
+    tag: Tag,
+}
+
+impl Aws {
+    pub(crate) fn new(keys: &mut Keys, mut variables: Variables) -> Result<Self> {
+        let Some(key) = keys.take("tag_key") else {
+            return Err(invalid("provider=aws needs tag_key and tag_value"));
+        };
+        let address_type = ec2::AddressType::parse(keys.take("addr_type").as_deref())?;
+        let service = match keys.take("service").as_deref() {
+            None | Some("ec2") => Service::Ec2(address_type),
+            Some("ecs") => Service::Ecs(ecs::Scope::new(keys)),
+            Some(_) => return Err(invalid("service must be ec2 or ecs")),
+        };
+        let token = keys.take("session_token");
+        let credentials = match (keys.take("access_key_id"), keys.take("secret_access_key")) {
+            (Some(id), Some(secret)) => {
+                Some(Credentials::new(id, secret, token, None, "auto_join"))
+            }
+            (None, None) => None,
+            _ => return Err(invalid("set both access_key_id and secret_access_key, or neither")),
+        };
+        if let Some(region) = keys.take("region") {
+            client::check_region(&region)?;
+            variables.insert("AWS_REGION".to_owned(), region);
+        }
+        let of_service = format!("AWS_ENDPOINT_URL_{}", service.name().to_ascii_uppercase());
+        let of_environment = variables.get(&of_service).or(variables.get("AWS_ENDPOINT_URL"));
+        let endpoint = keys.take("endpoint").or(of_environment.cloned());
+        let endpoint = endpoint.map(|url| cloud::endpoint(&url, "endpoint", &["http", "https"]));
+        Ok(Self {
+            service,
+            tag: Tag { key, value: keys.take("tag_value").unwrap_or_default() },
+            endpoint: endpoint.transpose()?,
+            ca_file: keys.take("tls_ca_file").or(variables.get("AWS_CA_BUNDLE").cloned()),
+            credentials,
+            variables,
+            pause: Arc::default(),
+        })
+    }
+}
+
+impl Service {
+    /// Returns the name of the service in host names and signatures.
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Ec2(_) => "ec2",
+            Self::Ecs(_) => "ecs",
+        }
+    }
+}
+
+#[async_trait]
+impl Provider for Aws {
+    async fn connect(&self) -> Result<Box<dyn Session>> {
+        let client = Client::connect(self).await?;
+        Ok(Box::new(Connection { client, service: self.service.clone(), tag: self.tag.clone() }))
+    }
+}
+
+#[async_trait]
+impl Session for Connection {
+    async fn peers(&self) -> Result<Vec<Peer>> {
+        match &self.service {
+            Service::Ec2(address_type) => ec2::peers(&self.client, &self.tag, *address_type).await,
+            Service::Ecs(scope) => ecs::peers(&self.client, &self.tag, scope).await,
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Finds instances with the call `DescribeInstances` of EC2.
+
+use aws_smithy_xml::decode::{Document, ScopedDecoder, try_data};
+use bytes::Bytes;
+use plugin_api::Result;
+
+use super::{Tag, client::Client};
+use crate::{
+    cloud::{PAGES_MAX, refused, too_many_pages, unexpected},
+    provider::{Peer, invalid},
+};
+
+const CALL: &str = "DescribeInstances";
+const FORM: (&str, &str) = ("content-type", "application/x-www-form-urlencoded; charset=utf-8");
+
+/// The kind of an instance's address, as the path of its XML element below the instance.
+#[derive(Clone, Copy)]
+pub(super) struct AddressType(&'static str);
+
+impl AddressType {
+    pub(super) fn parse(name: Option<&str>) -> Result<Self> {
+        Ok(Self(match name {
+            None | Some("private_v4") => "privateIpAddress",
+            Some("public_v4") => "ipAddress",
+            Some("public_v6") => "networkInterfaceSet/item/ipv6AddressesSet/item/ipv6Address",
+            Some(_) => return Err(invalid("addr_type must be private_v4, public_v4 or public_v6")),
+        }))
+    }
+}
+
+pub(super) async fn peers(client: &Client, tag: &Tag, kind: AddressType) -> Result<Vec<Peer>> {
+    let path =
+        format!("DescribeInstancesResponse/reservationSet/item/instancesSet/item/{}", kind.0);
+    let (mut peers, mut token) = (Vec::new(), None);
+    for _ in 0..PAGES_MAX {
+        let page = page(client, tag, token.as_deref()).await?;
+        let addresses = texts(&page, &path).ok_or_else(|| unexpected(CALL))?;
+        peers.extend(addresses.iter().filter_map(|address| Peer::parse(address)));
+        token = texts(&page, "DescribeInstancesResponse/nextToken").and_then(|mut all| all.pop());
+        if token.as_deref().is_none_or(str::is_empty) {
+            return Ok(peers);
+        }
+    }
+    Err(too_many_pages(CALL))
+}
+
+async fn page(client: &Client, tag: &Tag, token: Option<&str>) -> Result<Bytes> {
+    let form = form_urlencoded::Serializer::new(String::new())
+        .extend_pairs([("Action", CALL), ("Version", "2016-11-15"), ("MaxResults", "500")])
+        .append_pair("Filter.1.Name", &format!("tag:{}", tag.key))
+        .append_pair("Filter.1.Value.1", &tag.value)
+        .append_pair("Filter.2.Name", "instance-state-name")
+        .append_pair("Filter.2.Value.1", "running")
+        .extend_pairs(token.map(|token| ("NextToken", token)))
+        .finish();
+    let response = client.post(&[FORM], form).await?;
+    if response.status().is_success() {
+        return Ok(response.into_body());
+    }
+    let [code, message] = ["Code", "Message"].map(|name| {
+        texts(response.body(), &format!("Response/Errors/Error/{name}"))
+            .unwrap_or_default()
+            .concat()
+    });
+    let status = response.status().as_u16();
+    Err(refused(CALL, status, &format!("{code}: {message}"), "ec2:DescribeInstances"))
+}
+
+/// Returns the texts of all XML elements with this path, or `None` for another kind of document.
+fn texts(xml: &[u8], path: &str) -> Option<Vec<String>> {
+    let mut document = Document::try_from(xml).ok()?;
+    let mut texts = Vec::new();
+    let path: Vec<&str> = path.split('/').collect();
+    let (name, below) = path.split_first()?;
+    let mut root = document.root_element().ok().filter(|root| root.start_el().local() == *name)?;
+    collect(&mut root, below, &mut texts)?;
+    Some(texts)
+}
+
+fn collect(
+    element: &mut ScopedDecoder<'_, '_>,
+    path: &[&str],
+    texts: &mut Vec<String>,
+) -> Option<()> {
+    let Some((name, below)) = path.split_first() else {
+        texts.push(try_data(element).ok()?.trim().to_owned());
+        return Some(());
+    };
+    while let Some(mut child) = element.next_tag() {
+        if child.start_el().local() == *name {
+            collect(&mut child, below, texts)?;
+        }
+    }
+    Some(())
+}

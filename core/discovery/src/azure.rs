@@ -1,0 +1,205 @@
+//! `provider=azure`: finds network interfaces by a tag, or those of a scale set.
+
+mod identity;
+mod transport;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use http::{Request, Uri};
+use outbound::Pause;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use plugin_api::{Result, Secret};
+use serde_json::Value;
+
+use self::identity::Login;
+use crate::{
+    cloud::{self, Http, PAGES_MAX, refused, too_many_pages, unexpected},
+    keys::Keys,
+    provider::{Peer, Provider, Session, Variables, failed, invalid},
+};
+
+const CALL: &str = "the request for network interfaces";
+/// The API of scale sets' network interfaces has no newer version.
+const API_VERSION: &str = "2018-10-01";
+/// Characters that a segment of a path has only in encoded form.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+pub(crate) struct Azure {
+    list: List,
+    login: Login,
+    ca_file: Option<String>,
+    variables: Variables,
+    pause: Arc<Pause>,
+}
+
+/// A list of network interfaces in Azure Resource Manager.
+#[derive(Clone)]
+struct List {
+    /// URL of the first page.
+    url: String,
+    /// Name and value of the tag that an interface must have.
+    tag: Option<(String, String)>,
+    /// Permission that an identity needs to read the list.
+    permission: &'static str,
+}
+
+struct Connection {
+    list: List,
+    http: Http,
+    token: Secret<String>,
+}
+
+impl Azure {
+    pub(crate) fn new(keys: &mut Keys, variables: Variables) -> Result<Self> {
+        // The client sends no telemetry.
+        keys.take("msft_telemetry_opt_in");
+        let variable = |name: &str| variables.get(name).cloned();
+        let (authority, management) = cloud_urls(keys.take("environment").as_deref())?;
+        let endpoint = keys.take("endpoint").unwrap_or_else(|| management.to_owned());
+        let endpoint = cloud::endpoint(&endpoint, "endpoint", &["https"])?;
+        let subscription = keys.take("subscription_id").or(variable("ARM_SUBSCRIPTION_ID"));
+        let subscription = subscription.ok_or_else(|| {
+            invalid("provider=azure needs subscription_id, or the variable ARM_SUBSCRIPTION_ID")
+        })?;
+        let list =
+            List::new(keys, &format!("{endpoint}/subscriptions/{}", segment(&subscription)?))?;
+        let login = Login::new(keys, &variables, authority, management)?;
+        Ok(Self {
+            list,
+            login,
+            ca_file: keys.take("tls_ca_file"),
+            variables,
+            pause: Arc::default(),
+        })
+    }
+}
+
+#[async_trait]
+impl Provider for Azure {
+    async fn connect(&self) -> Result<Box<dyn Session>> {
+        let http = Http::new(self.ca_file.clone(), &self.variables, self.pause.clone()).await?;
+        let token = self.login.token(&http).await?;
+        Ok(Box::new(Connection { list: self.list.clone(), http, token }))
+    }
+}
+
+impl List {
+    fn new(keys: &mut Keys, subscription_url: &str) -> Result<Self> {
+        let given = ["tag_name", "tag_value", "resource_group", "vm_scale_set"];
+        let (path, tag, permission) = match given.map(|key| keys.take(key)) {
+            [Some(name), Some(value), None, None] => (
+                "providers/Microsoft.Network".to_owned(),
+                Some((name, value)),
+                "Microsoft.Network/networkInterfaces/read",
+            ),
+            [None, None, Some(group), Some(set)] => (
+                format!(
+                    "resourceGroups/{}/providers/Microsoft.Compute/virtualMachineScaleSets/{}",
+                    segment(&group)?,
+                    segment(&set)?
+                ),
+                None,
+                "Microsoft.Compute/virtualMachineScaleSets/*/read",
+            ),
+            _ => {
+                return Err(invalid(
+                    "provider=azure needs either tag_name and tag_value, or resource_group and \
+                     vm_scale_set",
+                ));
+            }
+        };
+        let url = format!("{subscription_url}/{path}/networkInterfaces?api-version={API_VERSION}");
+        Ok(Self { url, tag, permission })
+    }
+
+    /// Returns the private addresses of a network interface, if the search selects it.
+    fn peers_of(&self, interface: &Value) -> Vec<Peer> {
+        let tags = interface.get("tags").and_then(Value::as_object);
+        // Azure ignores the case of a tag's name, but not that of its value.
+        let is_selected = self.tag.as_ref().is_none_or(|(name, value)| {
+            tags.into_iter().flatten().any(|it| it.0.eq_ignore_ascii_case(name) && it.1 == value)
+        });
+        let all = interface.pointer("/properties/ipConfigurations").and_then(Value::as_array);
+        let peer = |it: &Value| Peer::parse(it.pointer("/properties/privateIPAddress")?.as_str()?);
+        all.filter(|_| is_selected).into_iter().flatten().filter_map(peer).collect()
+    }
+}
+
+impl Connection {
+    async fn page(&self, url: &str) -> Result<Value> {
+        let authorization = format!("Bearer {}", self.token.expose());
+        let request = Request::get(url).header("authorization", authorization).body(Bytes::new());
+        let response = self.http.send(request.map_err(|_| unexpected(CALL))?).await?;
+        let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
+        if response.status().is_success() {
+            return Ok(body);
+        }
+        let [code, message] = ["/error/code", "/error/message"]
+            .map(|path| body.pointer(path).and_then(Value::as_str).unwrap_or_default());
+        let status = response.status().as_u16();
+        Err(refused(CALL, status, &format!("{code}: {message}"), self.list.permission))
+    }
+}
+
+#[async_trait]
+impl Session for Connection {
+    async fn peers(&self) -> Result<Vec<Peer>> {
+        let (mut peers, mut url) = (Vec::new(), self.list.url.clone());
+        for _ in 0..PAGES_MAX {
+            let page = self.page(&url).await?;
+            let interfaces = page.get("value").and_then(Value::as_array);
+            let interfaces = interfaces.ok_or_else(|| unexpected(CALL))?;
+            peers.extend(interfaces.iter().flat_map(|interface| self.list.peers_of(interface)));
+            url = match page.get("nextLink").and_then(Value::as_str) {
+                None | Some("") => return Ok(peers),
+                Some(next) if origin(next).is_some_and(|it| Some(it) == origin(&url)) => {
+                    next.to_owned()
+                }
+                Some(_) => {
+                    return Err(failed(
+                        "the next page of the list is on another host, which must not get the \
+                         access token; check the key endpoint",
+                    ));
+                }
+            };
+        }
+        Err(too_many_pages(CALL))
+    }
+}
+
+/// Returns the URLs of Microsoft Entra and of Azure Resource Manager in a cloud.
+fn cloud_urls(name: Option<&str>) -> Result<(&'static str, &'static str)> {
+    match name.map(str::to_ascii_lowercase).as_deref() {
+        None | Some("azurecloud" | "azurepubliccloud") => {
+            Ok(("https://login.microsoftonline.com", "https://management.azure.com"))
+        }
+        Some("azurechinacloud") => {
+            Ok(("https://login.chinacloudapi.cn", "https://management.chinacloudapi.cn"))
+        }
+        Some("azureusgovernment" | "azureusgovernmentcloud") => {
+            Ok(("https://login.microsoftonline.us", "https://management.usgovcloudapi.net"))
+        }
+        Some(_) => Err(invalid(
+            "environment must be AzurePublicCloud, AzureChinaCloud or AzureUSGovernmentCloud",
+        )),
+    }
+}
+
+/// Encodes a name as one segment of a path.
+fn segment(name: &str) -> Result<String> {
+    // Azure has no such names, and `..` would lead to another resource.
+    if name.ends_with('.') {
+        return Err(invalid(
+            "subscription_id, resource_group and vm_scale_set cannot end in a dot",
+        ));
+    }
+    Ok(utf8_percent_encode(name, RESERVED).to_string())
+}
+
+/// Returns the host and the port of an HTTPS URL. The links of Azure may name the default port.
+fn origin(url: &str) -> Option<(String, u16)> {
+    let uri = url.parse::<Uri>().ok().filter(|uri| uri.scheme_str() == Some("https"))?;
+    Some((uri.host()?.to_ascii_lowercase(), uri.port_u16().unwrap_or(443)))
+}
