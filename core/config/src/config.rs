@@ -13,6 +13,7 @@ use crate::{
     permissions,
     plugin::{self, PluginStanza},
     raft::RaftJoin,
+    registration::{self, PodRegistration},
     seal::{self, SealStanza},
     section::Section,
     stanza::Stanza,
@@ -37,6 +38,8 @@ pub struct Config {
     pub listeners: Vec<ListenerStanza>,
     /// Whether metrics are offered in the format of Prometheus.
     pub prometheus_metrics: bool,
+    /// The Kubernetes pod whose labels show the state of this node.
+    pub pod_registration: Option<PodRegistration>,
     /// Audit devices that exist from the start of the server.
     pub audit: Vec<AuditStanza>,
     /// The `plugin` stanzas, which declare providers that are loaded from files.
@@ -138,10 +141,6 @@ const WITHOUT_EFFECT: &[&str] = &[
 /// Keys without effect on which an operator may rely, each with the consequence.
 const WITH_CONSEQUENCE: &[(&str, &str)] = &[
     ("initialize", "the server does not initialize itself; run \"strongroom operator init\""),
-    (
-        "service_registration",
-        "the server registers nowhere and labels no pod; find the active node with sys/health",
-    ),
     ("user_lockout", "the defaults apply; set other rules with \"strongroom auth tune\""),
 ];
 
@@ -170,6 +169,7 @@ impl Config {
             seals,
             listeners,
             prometheus_metrics: telemetry::read(root, &mut warnings)?,
+            pod_registration: registration::read(root, env, &mut warnings),
             audit: audit::read(root, &mut warnings)?,
             plugins: plugin::read(root)?,
             log: log::read(root, env, &mut warnings)?,

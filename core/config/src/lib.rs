@@ -25,6 +25,7 @@ mod log_file;
 mod permissions;
 mod plugin;
 mod raft;
+mod registration;
 mod repeated;
 mod seal;
 mod section;
@@ -47,6 +48,7 @@ pub use crate::{
     log_file::LogFileSettings,
     plugin::{PluginGrant, PluginStanza},
     raft::{JoinAddress, Pem, RaftJoin, RetryJoin, SearchText},
+    registration::PodRegistration,
     seal::{HealthChecks, SealStanza},
     stanza::Stanza,
 };

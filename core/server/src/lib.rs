@@ -21,6 +21,7 @@ mod listeners;
 mod logging;
 mod options;
 mod plugins;
+mod pod_labels;
 mod process;
 mod providers;
 mod reload;

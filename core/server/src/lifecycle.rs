@@ -15,6 +15,7 @@ use crate::{
     logging::Log,
     options::ServerOptions,
     plugins,
+    pod_labels::PodLabels,
     process::{self, PidFile},
     reload::{self, Reload},
     setup,
@@ -101,8 +102,9 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         seals: config.seals.clone().into(),
         started_with: &config,
     };
+    let pod_labels = PodLabels::start(&config, &node);
     let outcome = run_until_stop(&node, storage.as_ref(), signals, &reload).await;
-    stop(servers, &node, storage.as_ref(), &log).await;
+    tokio::join!(pod_labels.stop(), stop(servers, &node, storage.as_ref(), &log));
     upkeep.abort();
     outcome
 }

@@ -109,7 +109,8 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
     let storage = provider(&old.storage) != provider(&new.storage);
     let lock = old.ha_storage.as_ref().map(provider) != new.ha_storage.as_ref().map(provider);
     let stanzas = [storage.then_some("storage"), lock.then_some("ha_storage")];
-    keys.into_iter().chain(stanzas).flatten().collect()
+    let pod = (old.pod_registration != new.pod_registration).then_some("service_registration");
+    keys.into_iter().chain(stanzas).chain([pod]).flatten().collect()
 }
 
 /// Loads the configuration from the files that the options name.

@@ -21,6 +21,8 @@ mod faults;
 #[cfg(test)]
 mod formats;
 #[cfg(test)]
+mod kubernetes;
+#[cfg(test)]
 mod large;
 #[cfg(test)]
 mod life;
