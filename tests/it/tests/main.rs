@@ -33,6 +33,8 @@ mod monitoring;
 #[cfg(test)]
 mod openapi;
 #[cfg(test)]
+mod packages;
+#[cfg(test)]
 mod plugin;
 #[cfg(test)]
 mod server;

@@ -1,0 +1,56 @@
+//! Installs and runs the packages and the image, in containers. The scripts are in
+//! `tests/it/packages`.
+
+use std::{fs, process::Command};
+
+use tempfile::TempDir;
+
+use super::{bash, build, build_compressed, run, script};
+use crate::support::repository;
+
+/// Returns a new folder with the packages of these formats, and with a plugin of each kind.
+fn prepare(formats: &[&str]) -> TempDir {
+    let folder = TempDir::new().unwrap();
+    run(build(&folder.path().join("1")).args(formats));
+    let native = testkit::native::c("plugins/examples/storage-c/storage.c", &[]).unwrap();
+    fs::copy(native, folder.path().join("storage.so")).unwrap();
+    let component = repository().join("tests/components/storage-rust-mem.wasm");
+    fs::copy(component, folder.path().join("storage.wasm")).unwrap();
+    folder
+}
+
+/// Runs `tests/it/packages/service` in a container with systemd.
+fn check_service(format: &str) {
+    let folder = prepare(&[format]);
+    run(build(&folder.path().join("2")).args(["--revision", "2", format]));
+    let log = run(Command::new(script("container")).arg(folder.path()).arg(format));
+    assert!(log.contains("all checks have passed"), "{log}");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn the_debian_package_works_under_systemd() {
+    check_service("deb");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn the_rpm_works_under_systemd() {
+    check_service("rpm");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn the_image_works_with_a_read_only_root() {
+    let folder = prepare(&["image"]);
+    let log = run(Command::new(script("image")).arg(folder.path()));
+    assert!(log.contains("all checks have passed"), "{log}");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn lintian_is_clean() {
+    let folder = TempDir::new().unwrap();
+    run(build_compressed(folder.path()).arg("deb"));
+    bash(folder.path(), "lintian --allow-root --fail-on error,warning *.deb");
+}
