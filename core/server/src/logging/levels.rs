@@ -27,6 +27,11 @@ const LOGGERS: [(&str, &[&str]); 10] = [
     ("token", &["access"]),
 ];
 
+/// Modules that pass on the lines of loaded plugins. These lines include those of the libraries in
+/// a plugin, so they belong to no logger.
+const PLUGIN_LINES: [&str; 3] =
+    ["plugin_host::native::host", "plugin_host::telemetry", "plugin_host::wasm::host_state"];
+
 /// The levels of standard error and of the log file.
 pub(super) struct Levels {
     configured: LevelFilter,
@@ -101,6 +106,9 @@ impl Levels {
 
 /// Returns the logger of a log target, or `None` for a library.
 fn logger(target: &str) -> Option<&'static str> {
+    if PLUGIN_LINES.contains(&target) {
+        return None;
+    }
     let name = target.split("::").next()?;
     let is_match = |own: &&str| name == *own || (own.ends_with('_') && name.starts_with(own));
     LOGGERS.iter().find(|(_, crates)| crates.iter().any(is_match)).map(|(logger, _)| *logger)
@@ -117,7 +125,9 @@ mod tests {
         assert_eq!(levels.of_target("storage_raft::log"), LevelFilter::TRACE);
         assert_eq!(levels.of_target("hashbrown"), LevelFilter::INFO);
         assert_eq!(levels.of_target("openraft::core"), LevelFilter::ERROR);
+        assert_eq!(levels.of_target("plugin_host::telemetry"), LevelFilter::INFO);
         levels.configure(LogLevel::Trace);
+        assert_eq!(levels.for_clients("plugin_host::telemetry"), LevelFilter::INFO);
         assert_eq!(levels.of_target("h2::codec"), LevelFilter::TRACE);
         assert_eq!(levels.for_clients("h2::codec"), LevelFilter::INFO);
     }
