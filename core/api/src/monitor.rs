@@ -56,7 +56,8 @@ impl Router {
         let mut timer = interval(SEAL_CHECK_PERIOD);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let connection = guard.set_endless();
-        let body = LogBody { lines, connection, node: Arc::clone(&self.node), period, timer };
+        let node = Arc::clone(&self.node);
+        let body = LogBody { lines, connection, node, period, timer, has_begun: false };
         response.large_body = Some(body.boxed_unsync());
         Ok(response)
     }
@@ -69,6 +70,7 @@ struct LogBody {
     node: Arc<Node>,
     period: UnsealedPeriod,
     timer: Interval,
+    has_begun: bool,
 }
 
 impl Body for LogBody {
@@ -80,6 +82,11 @@ impl Body for LogBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Frame<Bytes>>>> {
         let this = self.get_mut();
+        // An HTTP/2 response counts as unread until its first frame. Without this empty frame,
+        // `http_write_timeout` would end a stream that has had no line yet.
+        if !std::mem::replace(&mut this.has_begun, true) {
+            return Poll::Ready(Some(Ok(Frame::data(Bytes::new()))));
+        }
         while this.timer.poll_tick(context).is_ready() {}
         if this.node.unsealed_period().as_ref() != Some(&this.period) {
             return Poll::Ready(None);
