@@ -35,6 +35,7 @@ mod plugins;
 mod policies;
 mod raw;
 mod rekey;
+mod replication;
 mod root_token;
 mod rotate;
 mod schedule;

@@ -8,7 +8,8 @@ use sdk::{Engine, Reply, Routes};
 use crate::{
     Services, audit_devices, autopilot, capabilities, host_info, in_flight, internal, join, leases,
     locked_users, log, members, metrics, mounts, openapi, plugins, policies, raw, rekey,
-    root_token, rotate, seal, seals, snapshot_schedules, snapshots, versions, wrapping,
+    replication, root_token, rotate, seal, seals, snapshot_schedules, snapshots, versions,
+    wrapping,
 };
 
 /// Settings of the `sys/` backend from the configuration file.
@@ -73,6 +74,7 @@ impl Engine for Services {
         autopilot::routes(routes);
         snapshots::routes(routes);
         snapshot_schedules::routes(routes);
+        replication::routes(routes);
         raw::routes(routes);
     }
 

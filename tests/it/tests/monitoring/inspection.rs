@@ -201,7 +201,10 @@ async fn debug_writes_the_files_of_vault() {
         assert!(json("requests.json")[0]["in_flight_requests"].is_object());
         assert_eq!(json("server_status.json")[0]["seal"]["sealed"], false);
         assert!(text("vault.log").contains(FOLLOWS));
-        // Vault also asks for profiles and for the state of the replication.
+        if name == "theirs" {
+            assert_eq!(json("replication_status.json")[0]["mode"], "disabled");
+        }
+        // Vault also asks for profiles.
         assert!(
             name == "theirs" || json("index.json")["errors"] == json!([]),
             "{}",
