@@ -1,6 +1,6 @@
 //! Tests of address templates on real network interfaces.
 //!
-//! If `STRONGROOM_TEST_VAULT` names the program of Vault, that program must select the same addresses.
+//! Vault, which `tests/run` installs, must select the same addresses.
 
 use std::{
     collections::BTreeMap,
@@ -134,9 +134,7 @@ fn templates_select_the_same_addresses_as_in_vault() {
         println!("skipped: needs the program ip, and the permission to create a network namespace");
         return;
     }
-    if let Some(vault) = std::env::var_os("STRONGROOM_TEST_VAULT") {
-        check_selected_addresses(Path::new(&vault));
-    }
+    check_selected_addresses(Path::new("vault"));
     check_selected_addresses(&binary());
 }
 
