@@ -22,6 +22,8 @@ from pathlib import Path
 CENTURY = "876000h"
 SETTINGS = f'max_lease_ttl = "{CENTURY}"\nunsafe_allow_api_audit_creation = true\ndisable_mlock = true\n'
 SECRETS = ["app", "team/a/deep", "_under/score", "%/x", "ünï code", "x" * 255]
+# Secondaries store this address of their primary. Their test listens on it before it starts them.
+PRIMARY = "127.83.82.1:18201"
 
 
 def free_port():
@@ -55,13 +57,14 @@ def static_seal(name, digit):
 
 
 class Server:
-    def __init__(self, storage, seals=()):
-        port, cluster = free_port(), free_port()
+    def __init__(self, storage, seals=(), cluster=None):
+        port, cluster = free_port(), cluster or f"127.0.0.1:{free_port()}"
         self.url, self.facts = f"http://127.0.0.1:{port}", {"seals": list(seals), "tokens": {}}
-        Path("server.hcl").write_text(
+        self.config = Path(f"server-{port}.hcl")
+        self.config.write_text(
             f'{storage}\n{"".join(seals)}{SETTINGS}api_addr = "{self.url}"\n'
-            f'cluster_addr = "https://127.0.0.1:{cluster}"\nlistener "tcp" {{\n tls_disable = true\n'
-            f' address = "127.0.0.1:{port}"\n cluster_address = "127.0.0.1:{cluster}"\n}}\n')
+            f'cluster_addr = "https://{cluster}"\nlistener "tcp" {{\n tls_disable = true\n'
+            f' address = "127.0.0.1:{port}"\n cluster_address = "{cluster}"\n}}\n')
         self.start()
         kind = "recovery" if seals else "secret"
         keys = self.write("sys/init", {f"{kind}_shares": 3, f"{kind}_threshold": 2})
@@ -70,7 +73,7 @@ class Server:
         self.unseal()
 
     def start(self):
-        command = [PROGRAM, "server", "-config=server.hcl"]
+        command = [PROGRAM, "server", f"-config={self.config}"]
         with open("log", "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env={"HOME": os.getcwd()})
         CLEANUP.callback(self.process.kill)
@@ -309,6 +312,48 @@ def logins() -> None:
     server.fill(), server.record(*paths), server.stop()
 
 
+def join(primary: Server, kind: str, name: str, digit: str) -> Server:
+    """Starts a secondary with a seal of its own, and waits for its first copy."""
+    server = Server(f'storage "file" {{ path = "out/{name}" }}', [static_seal("static", digit)])
+    at = f"sys/replication/{kind}"
+    token = primary.write(f"{at}/primary/secondary-token", {"id": name})["wrap_info"]["token"]
+    server.write(f"{at}/secondary/enable", {"token": token})
+    catch_up(primary, kind, server)
+    primary.facts[name] = {"seals": server.facts["seals"]}
+    return server
+
+
+def catch_up(primary: Server, kind: str, secondary: Server) -> None:
+    def position(server: Server) -> str | None:
+        status = json.loads(server.send("GET", f"sys/replication/{kind}/status")[1])
+        return status.get("data", {}).get("merkle_root")
+
+    wait(lambda: position(secondary) == position(primary) is not None)
+
+
+def secondaries() -> None:
+    """Saves a primary with a DR secondary and a performance secondary. Both lack its last commit."""
+    west = Server('storage "file" { path = "out/data" }', [static_seal("static", "1")], PRIMARY)
+    for kind in ["dr", "performance"]:
+        west.write(f"sys/replication/{kind}/primary/enable", {"primary_cluster_addr": PRIMARY})
+    west.write("sys/replication/performance/primary/paths-filter/south", {"mode": "deny", "paths": ["kv2/"]})
+    west.fill_secrets()
+    east, south = join(west, "dr", "east", "2"), join(west, "performance", "south", "3")
+    west.fill_access()
+    west.write("sys/policies/acl/operator", {"policy": 'path "*" { capabilities = ["create", "read", "update", "sudo"] }'})
+    west.create_token("operation", type="batch", no_parent=True, policies=["operator"])
+    west.write("sys/auth/userpass", {"type": "userpass"})
+    west.write("auth/userpass/users/ada", {"password": "golden", "token_ttl": "800000h", "token_policies": "operator"})
+    catch_up(west, "performance", south)
+    token = south.write("auth/userpass/login/ada", {"password": "golden"})["auth"]["client_token"]
+    west.facts["tokens"]["south"] = south.facts["tokens"]["root"] = token
+    south.write("sys/mounts/own", {"type": "kv", "local": True})
+    south.write("own/app", {"n": 1})
+    catch_up(west, "dr", east), east.stop(), south.stop()
+    west.write("kv1/late", {"n": 1})
+    west.record("kv1/late"), west.stop()
+
+
 def vault():
     """Saves a file storage and a Raft snapshot of Vault."""
     os.mkdir("raft")
@@ -324,7 +369,7 @@ def vault():
 
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
-STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, vault]}
+STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, secondaries, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

@@ -11,4 +11,5 @@ mod migrations;
 mod newer;
 mod releases;
 mod seal_status;
+mod secondaries;
 mod upgrade;

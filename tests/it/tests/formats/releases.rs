@@ -15,7 +15,8 @@ use crate::{
 };
 
 /// Settings with which the fixtures were written.
-const SETTINGS: &str = "max_lease_ttl = \"876000h\"\nunsafe_allow_api_audit_creation = true\n";
+pub(super) const SETTINGS: &str =
+    "max_lease_ttl = \"876000h\"\nunsafe_allow_api_audit_creation = true\n";
 
 /// Starts a server with these stanzas and the seals of the fixture, and checks its content.
 pub(super) async fn check(fixture: &Fixture, stanzas: &str) {
