@@ -50,7 +50,7 @@ pub(crate) async fn login(
     given: Credentials,
 ) -> Result<Verdict<Session>> {
     let name = names::without_blanks(&given.username);
-    let lower_case = name.to_lowercase();
+    let lower_case = names::lower_case(&name);
     let key = names::key(&lower_case)?;
     check_length(&given.password)?;
     let question = question(cx.view, name).await?;

@@ -75,7 +75,7 @@ pub(crate) struct Rights {
 
 /// Returns a name in the case in which the mount compares it.
 pub(crate) fn folded(config: &Config, name: &str) -> String {
-    if config.case_sensitive_names { name.to_owned() } else { name.to_lowercase() }
+    if config.case_sensitive_names { name.to_owned() } else { names::lower_case(name) }
 }
 
 /// Returns the rights of a user.

@@ -5,6 +5,19 @@ use sdk::{Error, Result};
 /// Maximum length of the name of a user or a group. Its key is at most three times as long.
 const NAME_BYTES_MAX: usize = 340;
 
+/// The Kelvin, Angstrom and Ohm signs, and the theta symbol. Each has the lower case of a letter.
+const SIGNS: [char; 4] = ['\u{212a}', '\u{212b}', '\u{2126}', '\u{3f4}'];
+
+/// Converts a name to lower case, except for the [`SIGNS`]. A directory may treat a name with such a
+/// sign as another user or group, which must not get the rights of the name with the letter.
+pub(crate) fn lower_case(name: &str) -> String {
+    let convert = |part: &str| {
+        let (letters, sign) = part.split_at(part.trim_end_matches(SIGNS).len());
+        letters.to_lowercase() + sign
+    };
+    name.split_inclusive(SIGNS).map(convert).collect()
+}
+
 /// Returns a name without the blanks that directories ignore: at its ends, and repeated ones.
 pub(crate) fn without_blanks(name: &str) -> String {
     name.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -12,10 +25,9 @@ pub(crate) fn without_blanks(name: &str) -> String {
 
 /// Returns the part of `value` that is `name` in any case.
 pub(crate) fn spelling(value: &str, name: &str) -> Option<String> {
-    let (value, wanted, length) =
-        (without_blanks(value), name.to_lowercase(), name.chars().count());
+    let (value, wanted, length) = (without_blanks(value), lower_case(name), name.chars().count());
     let part = |start: usize| Some(value.get(start..)?.chars().take(length).collect::<String>());
-    value.char_indices().filter_map(|(start, _)| part(start)).find(|it| it.to_lowercase() == wanted)
+    value.char_indices().filter_map(|(start, _)| part(start)).find(|it| lower_case(it) == wanted)
 }
 
 /// Returns the key of a name in a collection. Names in a directory may contain slashes.

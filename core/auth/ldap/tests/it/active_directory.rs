@@ -83,3 +83,34 @@ async fn a_rotation_changes_the_unicode_password() {
         assert!(change.has("unicodePwd") && change.has(quoted));
     }
 }
+
+#[tokio::test]
+async fn a_sign_that_looks_like_a_letter_makes_another_user_and_another_group() {
+    const NAMES: [&str; 4] = ["kim", "\u{e5}sa", "\u{3c9}", "\u{3b8}"];
+    const WITH_SIGNS: [&str; 4] = ["\u{212a}im", "\u{212b}sa", "\u{2126}", "\u{3f4}"];
+    // The directory has all these users, and each is in a group of its own name.
+    let server = Scripted::start(|request| {
+        let name = NAMES.iter().chain(&WITH_SIGNS).find(|name| request.has(name));
+        let found = name.map(|it| entry(&format!("cn={it},dc=test"), &[("cn", &[it.as_bytes()])]));
+        Some(match request.operation {
+            BIND => vec![done(0x61, 0)],
+            _ => found.into_iter().chain([done(0x65, 0)]).collect(),
+        })
+    })
+    .await;
+    let config = json!({"url": server.url, "userdn": "dc=test", "groupdn": "dc=test"});
+    let mut kit = mount(config, json!({"username_as_alias": true, "discoverdn": true})).await;
+    for (name, with_sign) in NAMES.into_iter().zip(WITH_SIGNS) {
+        let upper = name.to_uppercase();
+        kit.write(&format!("users/{upper}"), json!({"policies": "user"})).await.unwrap();
+        kit.write(&format!("groups/{upper}"), json!({"policies": "group"})).await.unwrap();
+        assert_eq!(login(&mut kit, name).await.unwrap().policies, ["group", "user"]);
+        let token = login(&mut kit, with_sign).await.unwrap();
+        assert_eq!(groups(&token), [with_sign]);
+        assert_eq!(token.policies, [""; 0]);
+        assert_eq!([&token.alias.unwrap().name, &token.metadata["username"]], [with_sign; 2]);
+        kit.write(&format!("users/{with_sign}"), json!({"policies": "own"})).await.unwrap();
+        assert_eq!(login(&mut kit, with_sign).await.unwrap().policies, ["own"]);
+        assert_eq!(login(&mut kit, name).await.unwrap().policies, ["group", "user"]);
+    }
+}
