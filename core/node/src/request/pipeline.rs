@@ -160,8 +160,8 @@ async fn attempt<'r>(
         Decided::Refused(refused) => Err(client_error(&refused.error)),
     };
     mark.map_or(Ok(()), |mark| active.performance.check(mark))?;
-    if let Err(error) = result {
-        result = Err(Box::pin(detect_stale_read(&transaction, error)).await);
+    if result.as_ref().map_or(true, |response| response.auth.is_some()) {
+        result = Box::pin(detect_stale_read(&transaction, decided, result)).await;
     }
     if result.as_ref().is_err_and(Error::is_conflict) {
         return Box::pin(commit_requested(active, &received.namespace, memo)).await.and(result);
@@ -198,17 +198,25 @@ pub(super) fn for_client(decided: &Decided<'_>, mut response: Response) -> Resul
     }
 }
 
-/// Turns an internal error of a handler into a conflict if data that it read has changed in the
-/// meantime. The handler may have read inconsistent entries.
-async fn detect_stale_read(transaction: &Transaction, error: Error) -> Error {
-    if error.code != Code::Internal {
-        return error;
+/// Turns two kinds of results into a conflict if data that the handler read has changed in the
+/// meantime. An internal error may come from inconsistent entries. A login with a batch token may
+/// have no commit, which would notice that a lockout has begun.
+async fn detect_stale_read(
+    transaction: &Transaction,
+    decided: &Decided<'_>,
+    result: Result<Response>,
+) -> Result<Response> {
+    let needs_check = match (&result, decided) {
+        (Ok(_), Decided::Allowed(allowed)) => {
+            allowed.target.endpoint.auth == PathAuth::None && !transaction.has_writes()
+        }
+        (Ok(_), Decided::Refused(_)) => false,
+        (Err(error), _) => error.code == Code::Internal,
+    };
+    if needs_check && transaction.is_outdated().await.map_err(mount::translate)? {
+        return Err(mount::conflict());
     }
-    match transaction.is_outdated().await {
-        Ok(true) => mount::conflict(),
-        Ok(false) => error,
-        Err(failure) => mount::translate(failure),
-    }
+    result
 }
 
 /// Returns an error if the given wrapping token is invalid. Clients get this error whether or not

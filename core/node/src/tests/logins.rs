@@ -217,6 +217,32 @@ async fn a_lockout_stops_a_running_login_with_a_batch_token() {
     assert_eq!(late.unwrap_err().code, Code::PermissionDenied);
 }
 
+#[tokio::test]
+async fn a_lockout_stops_a_running_login_of_approle_that_writes_nothing() {
+    let server = Server::start().await;
+    server.write("sys/auth/approle", json!({"type": "approle"})).await;
+    server.write("auth/approle/role/app", json!({"token_type": "batch"})).await;
+    server.write("auth/approle/role/app/role-id", json!({"role_id": "app"})).await;
+    server.write("auth/approle/role/app/custom-secret-id", json!({"secret_id": "right"})).await;
+    let guess = |secret_id: &str| {
+        let credentials = json!({"role_id": "app", "secret_id": secret_id});
+        TestRequest::new(WRITE, "auth/approle/login").with(credentials)
+    };
+    // The first login writes the entity.
+    server.send(guess("right")).await.unwrap();
+    // The node reads the record of the mount after the handler has accepted the login.
+    server.storage.block_at(&server.namespace().mounts.at("auth/approle").unwrap().record.uuid);
+    let guesses = async {
+        server.storage.call_blocked().await;
+        for _ in 0..5 {
+            server.check(guess("wrong"), Err(Code::InvalidRequest)).await;
+        }
+        server.storage.unblock();
+    };
+    let (late, ()) = tokio::join!(server.send(guess("right")), guesses);
+    assert_eq!(late.unwrap_err().code, Code::PermissionDenied);
+}
+
 /// A mount queues 128 requests for slow work. So the first response to 129 requests is a refusal,
 /// and shows that the others wait.
 #[tokio::test]
