@@ -18,6 +18,7 @@ mod audited;
 mod classes;
 mod cluster;
 mod conflicts;
+mod connection;
 pub(crate) mod database;
 mod engines;
 pub(crate) mod identity;

@@ -59,9 +59,6 @@ async fn a_cluster_that_joins_loses_its_data_and_tokens() {
     south.write("sys/replication/performance/secondary/enable", json!({"token": token})).await;
     south.storage.call_blocked().await;
     assert_refused(south.get("kv/b", "").await, Code::Unavailable, "first copy");
-    let blocked = std::sync::Arc::clone(&south.storage);
-    south.kill().await;
-    blocked.unblock();
     south.restart().await;
     south.catch_up(Performance, &west).await;
     south.server.root = south.generate("sys/generate-root").await;

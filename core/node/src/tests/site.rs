@@ -17,6 +17,7 @@ use crate::{
     HealthState, InitRequest, Lock, Node,
     tests::{
         READ, WRITE,
+        connection::StorageConnection,
         server::{FlakyStorage, Server, TestRequest},
     },
 };
@@ -30,6 +31,7 @@ pub(super) struct Site {
     /// A clock that only the test advances.
     pub(super) clock: Clock,
     has_auto_seal: bool,
+    connection: Arc<StorageConnection>,
     links: watch::Sender<Option<Arc<dyn LinkAcceptor>>>,
     port: JoinHandle<()>,
 }
@@ -101,13 +103,14 @@ impl Site {
         let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("https://{}", tcp.local_addr().unwrap());
         let clock = Clock::manual(jiff::Timestamp::now());
-        let node = start_node(name, &address, &clock, has_auto_seal, &storage, lock).await;
+        let connection = StorageConnection::open(&storage);
+        let node = start_node(name, &address, &clock, has_auto_seal, &connection, lock).await;
         let (links, acceptor) = watch::channel(Some(node.link_acceptor()));
         let listener = ClusterListener::new(tcp, watch::channel(None).1, None).with_links(acceptor);
         let port = tokio::spawn(listener.run(|_| {}));
         let (root, key) = (String::new(), Vec::new().into());
         let server = Server { storage, node, root, key, standby: None };
-        Self { server, name, address, clock, has_auto_seal, links, port }
+        Self { server, name, address, clock, has_auto_seal, connection, links, port }
     }
 
     /// Ends the node and its links. Nothing reaches the storage any more.
@@ -119,16 +122,16 @@ impl Site {
             unsealed.send(crate::node::state::LeadershipCommand::Stop);
             unsealed.release_lock().await;
         }
-        // Lets the commits end that the node has begun.
-        tokio::time::sleep(Duration::from_millis(1)).await;
+        self.connection.cut().await;
     }
 
     /// Replaces the node of a single server by a new one on the same storage and port.
     pub(super) async fn restart(&mut self) {
         self.kill().await;
         self.storage.reconnect();
-        let Self { name, address, clock, has_auto_seal, server, .. } = self;
-        server.node = start_node(name, address, clock, *has_auto_seal, &server.storage, None).await;
+        self.connection = StorageConnection::open(&self.storage);
+        let Self { name, address, clock, has_auto_seal, connection, server, .. } = self;
+        server.node = start_node(name, address, clock, *has_auto_seal, connection, None).await;
         self.links.send_replace(Some(self.node.link_acceptor()));
         match self.has_auto_seal {
             true => self.node.auto_unseal().await,
@@ -249,7 +252,7 @@ async fn start_node(
     address: &str,
     clock: &Clock,
     has_auto_seal: bool,
-    storage: &Arc<FlakyStorage>,
+    storage: &Arc<StorageConnection>,
     lock: Option<Lock>,
 ) -> Arc<Node> {
     let mut components = Server::components(storage.clone(), protection(has_auto_seal).await);

@@ -271,3 +271,23 @@ async fn bad_filters_are_refused() {
     assert_eq!(warnings, ["No namespace or mount has the path \"later/\" yet."]);
     assert_eq!(west.read(FILTER).await["paths"], json!(["kv/", "later/"]));
 }
+
+#[tokio::test]
+async fn a_forced_promotion_deletes_the_filtered_data_on_the_former_primary() {
+    let (west, south) = pair().await;
+    west.write("sys/mounts/hidden", json!({"type": "kv"})).await;
+    west.write(FILTER, json!({"mode": "deny", "paths": ["hidden/"]})).await;
+    until_filtered(&west, &south).await;
+    west.write("sys/replication/performance/primary/demote", json!({})).await;
+    let promote = "sys/replication/performance/secondary/promote";
+    let refused = south.call(promote, "", json!({"force": false})).await;
+    assert_refused(refused, Code::InvalidRequest, "a path filter keeps data from this secondary");
+    south.write(promote, json!({"force": true})).await;
+    south.write("kv/a", json!({"k": "second"})).await;
+    let token = south.activation_token(Performance, "former").await;
+    let update = "sys/replication/performance/secondary/update-primary";
+    west.write(update, json!({"token": token})).await;
+    west.catch_up(Performance, &south).await;
+    assert_eq!(west.read("kv/a").await["k"], "second");
+    assert_eq!(mount_paths(&west, "").await, ["kv/"]);
+}

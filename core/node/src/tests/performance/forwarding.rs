@@ -17,7 +17,7 @@ use crate::{
         database::Database,
         server::TestRequest,
         site::{Site, until},
-        topology::add_standby,
+        topology::{add_standby, assert_same_shared_data},
     },
 };
 
@@ -68,6 +68,33 @@ async fn both_clusters_audit_a_forwarded_write_and_the_secondary_counts_the_use(
     assert_eq!(west.read("sys/audit").await["shared/"]["local"], false);
     south.delete("sys/audit/file").await;
     assert_eq!(west.read("sys/audit").await["file/"]["local"], true);
+}
+
+#[tokio::test]
+async fn a_local_audit_device_works_and_is_disabled_after_the_primary_has_taken_its_name() {
+    let (west, south) = pair().await;
+    let folder = tempfile::tempdir().unwrap();
+    for (site, name) in [(&south, "local"), (&west, "shared")] {
+        let options = json!({"file_path": folder.path().join(name)});
+        let device = json!({"type": "file", "local": name == "local", "options": options});
+        site.write("sys/audit/file", device).await;
+    }
+    south.catch_up(Performance, &west).await;
+    let devices_that_log = async |path: &str| {
+        south.read(path).await;
+        let text = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
+        ["local", "shared"]
+            .into_iter()
+            .filter(|name| text(*name).contains(path))
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(devices_that_log("kv/one").await, ["local", "shared"]);
+    south.delete("sys/audit/file").await;
+    assert_eq!(devices_that_log("kv/two").await, ["shared"]);
+    for site in [&west, &south] {
+        assert_eq!(site.read("sys/audit").await["file/"]["local"], false);
+    }
+    assert_same_shared_data(&west, &south).await;
 }
 
 #[tokio::test]

@@ -207,3 +207,28 @@ async fn performance_clusters_switch_and_keep_their_own_tokens() {
     }
     assert_refused(south.get("kv/a", &west.root).await, Code::PermissionDenied, "");
 }
+
+#[tokio::test]
+async fn only_force_promotes_while_a_demoted_primary_sends_its_last_commits() {
+    let (west, mut east) = pair().await;
+    let token = east.operation_token().await;
+    east.kill().await;
+    west.write("kv/last", json!({"k": "v"})).await;
+    west.write("sys/replication/dr/primary/demote", json!({})).await;
+    east.storage.block_at("/last");
+    east.restart().await;
+    east.storage.call_blocked().await;
+    let promote = "sys/replication/dr/secondary/promote";
+    let refused = east.call(promote, &token, json!({})).await;
+    assert_refused(refused, Code::InvalidRequest, "is still sending its last");
+
+    let active = east.active();
+    let release = async {
+        until("the role is stored", async || active.gate.invalidation().is_some()).await;
+        east.storage.unblock();
+    };
+    tokio::join!(east.call(promote, &token, json!({"force": true})), release).0.unwrap();
+    east.write("kv/a", json!({"k": "second"})).await;
+    assert_eq!(secret(&east, "kv/a").await, "second");
+    assert_eq!(east.status(Dr).await["epoch"], 2);
+}
