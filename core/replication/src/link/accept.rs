@@ -105,6 +105,10 @@ impl Links {
         let standing = self.standing(*kind, records.as_ref()).await?;
         Ok(match (&records, found, standing) {
             (_, None, Some(Standing::Secondary(_))) => (None, Reply::Secondary(Vec::new())),
+            // A demoted primary reaches itself, because its secondaries still name it as the primary.
+            (Some(records), None, Some(Standing::Demoted)) if records.own.id == *id => {
+                (None, Reply::Secondary(Vec::new()))
+            }
             (_, Some((_, secret)), Some(Standing::Secondary(primary))) => {
                 (Some(secret), Reply::Secondary(primary))
             }

@@ -34,6 +34,8 @@ const OPERATOR_PAUSE: Duration = Duration::from_secs(10);
 /// Time for which a demoted primary still serves its other secondaries after it has found the new
 /// primary. One that misses the last commits needs a full copy.
 const DRAIN_MAX: Duration = Duration::from_secs(3);
+/// Time for which a demoted primary waits for its successor before it logs a warning.
+const SWITCH_TIME: Duration = Duration::from_secs(10);
 
 /// Follows the primary until an operator changes the link.
 struct Follower<'a> {
@@ -107,13 +109,17 @@ impl Follower<'_> {
         let records = records.map_err(|error| self.storage_failed(&error))?;
         let mut search = self.search(&records);
         let is_demoted = records.own.side == Side::Demoted;
+        let began = Instant::now();
         let found = loop {
             match search.next().await {
                 Ok(found) => break found,
                 Err(miss) if is_demoted && miss.cause <= Cause::NotActive => {
                     let problem =
                         format!("this demoted cluster has found no new primary: {}", miss.problem);
-                    self.fail(problem);
+                    if records.own.successor.is_none() || began.elapsed() > SWITCH_TIME {
+                        self.log(&problem);
+                    }
+                    self.show(problem);
                 }
                 Err(miss) => drop(self.fail(miss.problem)),
             }
@@ -292,11 +298,15 @@ impl Follower<'_> {
     /// Shows a problem of the connection in the status and in the log.
     fn fail(&self, problem: String) -> Stopped {
         self.log(&problem);
+        self.show(problem.clone());
+        Stopped { problem, needs_operator: false }
+    }
+
+    fn show(&self, problem: String) {
         self.publish(|upstream| {
             (upstream.state, upstream.client) = (ConnectionState::TransientFailure, None);
-            upstream.problem = Some(problem.clone());
+            upstream.problem = Some(problem);
         });
-        Stopped { problem, needs_operator: false }
     }
 
     fn publish(&self, change: impl FnOnce(&mut Upstream)) {

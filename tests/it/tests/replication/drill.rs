@@ -111,7 +111,11 @@ async fn lose_the_primary(reader: &mut Reader, west: &mut Site, east: &Site) -> 
 /// Switches from `east` to `west` under load. Returns the secrets of `west`.
 async fn switch_back(reader: &mut Reader, east: &Site, west: &Site) -> BTreeSet<String> {
     let load = Load::start(east, &reader.client_token(), "b").await;
+    let logged = east.log();
     reader.follow("Switch back");
+    for warning in ["no secondary of this one", "does not know the dr secondary"] {
+        assert_eq!(east.log().matches(warning).count(), logged.matches(warning).count());
+    }
     let acknowledged = load.end().await;
     let found = keys(&west[west.active().await].with_token(&reader.client_token())).await;
     for (writer, count) in acknowledged.into_iter().enumerate() {
