@@ -6,6 +6,8 @@
 //!
 //! Start with `message.rs`, then read `sender/sets.rs` and `receiver/session.rs`.
 
+#[cfg(fuzzing)]
+pub mod fuzz;
 pub mod link;
 
 mod change;

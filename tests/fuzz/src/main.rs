@@ -8,6 +8,7 @@
 
 use std::{env, fs, path::Path, process, sync::OnceLock};
 
+use replication::fuzz as stream;
 use storage_raft::fuzz as raft;
 
 mod archive;
@@ -30,6 +31,7 @@ static TARGETS: &[Target] = &[
     Target { name: "barrier", run: barrier::fuzz::record, seeds: barrier::fuzz::record_seeds },
     Target { name: "raft-log", run: raft::log_segment, seeds: raft::log_segment_seeds },
     Target { name: "raft-message", run: raft::message, seeds: raft::message_seeds },
+    Target { name: "replication", run: stream::message, seeds: stream::message_seeds },
     Target { name: "snapshot", run: archive::snapshot, seeds: archive::snapshot_seeds },
     Target { name: "proxy", run: api::fuzz::proxy_header, seeds: http::proxy_seeds },
 ];
