@@ -14,6 +14,8 @@ pub struct Progress {
     state: Mutex<State>,
     /// Wakes the tasks that wait for a position.
     advanced: Notify,
+    /// Ends the pause of the sender on the primary.
+    hurried: Notify,
 }
 
 /// The progress of a secondary at one moment.
@@ -107,6 +109,17 @@ impl Progress {
     /// the secondary has not connected in this activation.
     pub fn needs_log_after(&self) -> Option<u64> {
         self.state.lock().needs_after
+    }
+
+    /// Tells the sender that somebody waits for the commits so far. It then gathers no further ones
+    /// for its next message.
+    pub fn hurry(&self) {
+        self.hurried.notify_one();
+    }
+
+    /// Waits for a call of [`hurry`](Self::hurry). A call since the last wait counts too.
+    pub(crate) async fn hurried(&self) {
+        self.hurried.notified().await;
     }
 
     /// Waits until the secondary has stored the commit with this number.

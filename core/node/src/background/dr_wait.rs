@@ -31,6 +31,7 @@ pub(super) async fn before_task(active: &Active, mount: &Mount, key: &str) {
         if progress.status().position.is_none() && progress.status().copy.is_some() {
             return;
         }
+        progress.hurry();
         if timeout(WAIT_MAX, progress.reached(number)).await.is_err() {
             tracing::warn!(
                 id,

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use identity::{Change, SecondaryAccessor};
 use logical::{Code, Error, Memo, Response, Result, View};
 use mount::TransactionView;
+use replication::Kind;
 use sys::{PathFilters, namespace_not_found};
 
 use crate::{
@@ -43,6 +44,8 @@ pub(crate) async fn answer(active: Arc<Active>, secondary: &str, call: Bytes) ->
     });
     let answer =
         PrimaryAnswer { number: index::replicated(&active), result: result.map(Into::into) };
+    // The secondary answers its client only when it has the commit with this number.
+    active.replication.hurry(Kind::Performance, secondary);
     // The secondary reports an empty answer as an unknown outcome.
     encode(&answer).unwrap_or_default()
 }

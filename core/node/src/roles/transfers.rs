@@ -46,6 +46,13 @@ impl Transfers {
         Arc::clone(self.secondaries.lock().entry((kind, id.to_owned())).or_default())
     }
 
+    /// Tells the sender of a secondary that somebody waits for the commits so far.
+    pub(crate) fn hurry(&self, kind: Kind, id: &str) {
+        if let Some(progress) = self.secondaries.lock().get(&(kind, id.to_owned())) {
+            progress.hurry();
+        }
+    }
+
     /// Drops the progress of a revoked secondary, whose ID may be used again.
     pub(super) fn forget(&self, kind: Kind, id: &str) {
         self.secondaries.lock().remove(&(kind, id.to_owned()));

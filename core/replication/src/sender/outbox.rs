@@ -3,7 +3,7 @@
 
 use std::mem;
 
-use barrier::{Class, Position};
+use barrier::{Class, Commit, Position};
 use plugin_api::MessageSender;
 
 use crate::{
@@ -35,6 +35,12 @@ pub(super) fn least_class(kind: Kind) -> Class {
     }
 }
 
+/// Returns the changes whose class a secondary of this kind receives.
+fn of_kind(kind: Kind, changes: Vec<barrier::Change>) -> impl Iterator<Item = Change> {
+    let least = least_class(kind);
+    changes.into_iter().filter(move |change| change.class >= least).map(Change::from)
+}
+
 impl<'a> Outbox<'a> {
     pub(super) async fn new(
         sender: &'a Sender,
@@ -53,25 +59,58 @@ impl<'a> Outbox<'a> {
     ///
     /// Fails if the filter has changed, so that no change set mixes two filters.
     pub(super) async fn add(&mut self, changes: Vec<barrier::Change>) -> Result<(usize, usize)> {
-        let least = least_class(self.sender.kind);
-        let changes: Vec<Change> =
-            changes.into_iter().filter(|change| change.class >= least).map(Change::from).collect();
-        let mut keep = vec![true; changes.len()];
-        if let Some(filter) = self.sender.filter.as_ref().filter(|_| !changes.is_empty())
-            && filter.apply(&changes, &mut keep).await? != self.generation
-        {
-            return Err(Error::FilterChanged);
-        }
+        let changes: Vec<_> = of_kind(self.sender.kind, changes).collect();
+        let keep = self.filter(&changes).await?;
         let (mut count, mut bytes) = (0, 0);
         for (change, _) in changes.into_iter().zip(keep).filter(|(_, keep)| *keep) {
             count += 1;
             bytes += change.key.len() + change.value_bytes();
-            self.push(Step::Change(change));
-            if self.bytes >= MESSAGE_BYTES {
-                self.flush().await?;
-            }
+            self.push_change(change).await?;
         }
         Ok((count, bytes))
+    }
+
+    /// Adds each commit as one change set. Otherwise this works like [`add`](Self::add).
+    ///
+    /// The path filter sees all commits in one call, because each call reads the storage.
+    pub(super) async fn add_commits(&mut self, commits: Vec<Commit>) -> Result<()> {
+        let (mut changes, mut sets) = (Vec::new(), Vec::with_capacity(commits.len()));
+        for commit in commits {
+            let before = changes.len();
+            changes.extend(of_kind(self.sender.kind, commit.changes));
+            sets.push((changes.len() - before, commit.position));
+        }
+        let keep = self.filter(&changes).await?;
+        self.steps.reserve(changes.len() + sets.len());
+        let mut decided = changes.into_iter().zip(keep);
+        for (count, position) in sets {
+            for (change, is_kept) in decided.by_ref().take(count) {
+                if is_kept {
+                    self.push_change(change).await?;
+                }
+            }
+            self.end(position);
+        }
+        Ok(())
+    }
+
+    /// Returns for each change whether it passes the path filter. Fails if the filter has changed.
+    async fn filter(&mut self, changes: &[Change]) -> Result<Vec<bool>> {
+        let mut keep = vec![true; changes.len()];
+        if let Some(filter) = self.sender.filter.as_ref().filter(|_| !changes.is_empty())
+            && filter.apply(changes, &mut keep).await? != self.generation
+        {
+            return Err(Error::FilterChanged);
+        }
+        Ok(keep)
+    }
+
+    async fn push_change(&mut self, change: Change) -> Result<()> {
+        self.push(Step::Change(change));
+        if self.bytes >= MESSAGE_BYTES {
+            self.flush().await?;
+        }
+        Ok(())
     }
 
     /// Completes a change set. An empty set joins the set before it.

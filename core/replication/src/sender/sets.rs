@@ -7,6 +7,7 @@ use std::{convert::Infallible, time::Duration};
 
 use barrier::{CommitLog, Position};
 use plugin_api::MessageSender;
+use tokio::time::{sleep, timeout};
 
 use super::outbox::{MESSAGE_BYTES, Outbox, least_class};
 use crate::{
@@ -19,6 +20,11 @@ const READS_MAX: usize = 64;
 /// Pause after a message, in which further commits gather. Under load this saves the primary most
 /// of its messages; a commit after an idle time is sent at once.
 const PAUSE: Duration = Duration::from_millis(3);
+/// Additional pause under load. Each message costs the primary an acknowledgement and several
+/// wakeups, and the secondary a commit.
+const BUSY_PAUSE: Duration = Duration::from_millis(22);
+/// Number of commits between two pauses from which the primary counts as under load.
+const BUSY_COMMITS: u64 = 8;
 
 /// The change sets of one connection.
 pub(super) struct Sets<'a> {
@@ -62,27 +68,28 @@ impl<'a> Sets<'a> {
         loop {
             self.log.wait_beyond(at.number).await?;
             let head = self.log.position();
+            let is_busy = head.number.saturating_sub(at.number) >= BUSY_COMMITS;
             while at.number < head.number {
                 at = match self.stream(at).await? {
                     Some(next) => next,
                     None => self.catch_up(Some(at)).await?,
                 };
             }
-            tokio::time::sleep(PAUSE).await;
+            sleep(PAUSE).await;
+            if is_busy {
+                let _ = timeout(BUSY_PAUSE, self.sender.progress.hurried()).await;
+            }
         }
     }
 
     /// Sends buffered commits, each as one set. Returns the position of the last one, or `None` if
     /// the first one has left the buffer.
-    async fn stream(&mut self, mut at: Position) -> Result<Option<Position>> {
+    async fn stream(&mut self, at: Position) -> Result<Option<Position>> {
         let Some(commits) = self.log.buffered(at.number, MESSAGE_BYTES)? else { return Ok(None) };
-        for commit in commits {
-            self.outbox.add(commit.changes).await?;
-            self.outbox.end(commit.position);
-            at = commit.position;
-        }
+        let last = commits.last().map_or(at, |commit| commit.position);
+        self.outbox.add_commits(commits).await?;
         self.outbox.flush().await?;
-        Ok(Some(at))
+        Ok(Some(last))
     }
 
     /// Sends one set that is read from the storage, and returns its position.

@@ -135,6 +135,43 @@ async fn filtered_and_local_keys_never_reach_the_link_of_a_performance_secondary
     assert_eq!(replication::stored_filter(&secondary.barrier, Kind::Performance).await, Ok(2));
 }
 
+/// Hides `hidden/`, and counts the calls that have changes.
+#[derive(Default)]
+struct Counting(AtomicU64);
+
+#[async_trait]
+impl Filter for Counting {
+    async fn apply(&self, changes: &[Change], keep: &mut [bool]) -> replication::Result<u64> {
+        self.0.fetch_add(u64::from(!changes.is_empty()), SeqCst);
+        Hiding(1.into()).apply(changes, keep).await
+    }
+}
+
+#[tokio::test]
+async fn the_commits_of_one_message_pass_the_filter_in_one_call() {
+    let (primary, secondary) = (Cluster::new(LARGE).await, Cluster::new(TINY).await);
+    let (receiver, counting) =
+        (secondary.receiver(Kind::Performance), Arc::new(Counting::default()));
+    let connect = || {
+        let filter = Some(counting.clone() as Arc<dyn Filter>);
+        let options = Options { is_performance: true, filter, is_demoted: false };
+        Transfer::with(&primary, &receiver, options)
+    };
+    primary.write(of_each_class("a")).await;
+    connect().complete().await;
+    for name in ["b", "c", "d"] {
+        primary.write(of_each_class(name)).await;
+        primary.write(vec![put("local/only", name)]).await;
+        primary.write(vec![put("hidden/only", name)]).await;
+    }
+    counting.0.store(0, SeqCst);
+    let transfer = connect();
+    transfer.caught_up().await;
+    assert_eq!(counting.0.load(SeqCst), 1);
+    assert!(!transfer.has_sent("hidden/") && !transfer.has_sent("local/"));
+    assert_eq!(keys(&secondary).await, "open/a open/b open/c open/d");
+}
+
 #[tokio::test]
 async fn the_target_learns_each_applied_key_and_pauses_only_for_a_stage() {
     let (primary, secondary, receiver) = pair(TINY).await;
