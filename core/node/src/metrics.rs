@@ -6,13 +6,15 @@
 use std::{collections::HashMap, time::Instant};
 
 use logical::Operation;
-use metrics::{Gauge, Histogram, counter, gauge, histogram};
+use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use mount::MountClass;
 use parking_lot::RwLock;
 
 /// Maximum number of mounts with their own metrics. Requests to further mounts appear only in the
 /// totals.
 const ROUTES_MAX: usize = 1024;
+/// Number of mounts whose metrics have quantiles. Those of one operation can take 768 KiB.
+const QUANTILE_ROUTES_MAX: usize = 64;
 
 pub(crate) struct Metrics {
     request: Histogram,
@@ -21,7 +23,36 @@ pub(crate) struct Metrics {
     in_flight: Gauge,
     /// Response times of the backends, by mount path and operation. Nested maps allow a lookup
     /// without a copy of the path.
-    routes: RwLock<HashMap<String, HashMap<Operation, Histogram>>>,
+    routes: RwLock<HashMap<String, HashMap<Operation, Times>>>,
+}
+
+/// The response times of one operation of a mount.
+enum Times {
+    Summary(Histogram),
+    /// The same series as those of a summary, without its quantiles.
+    Totals {
+        count: Counter,
+        sum: Gauge,
+    },
+}
+
+impl Times {
+    fn new(name: String, has_quantiles: bool) -> Self {
+        if has_quantiles {
+            return Self::Summary(histogram!(name));
+        }
+        Self::Totals { count: counter!(format!("{name}_count")), sum: gauge!(name + "_sum") }
+    }
+
+    fn record(&self, milliseconds: f64) {
+        match self {
+            Self::Summary(summary) => summary.record(milliseconds),
+            Self::Totals { count, sum } => {
+                count.increment(1);
+                sum.increment(milliseconds);
+            }
+        }
+    }
 }
 
 impl Metrics {
@@ -66,11 +97,15 @@ impl Metrics {
             return route.record(milliseconds(since));
         }
         let mut routes = self.routes.write();
-        if routes.len() < ROUTES_MAX {
-            let name = format!("vault.route.{}.{}", operation.name(), mount.replace('/', "-"));
-            let by_operation = routes.entry(mount.to_owned()).or_default();
-            by_operation.entry(operation).or_insert(histogram!(name)).record(milliseconds(since));
-        }
+        let known = routes.get(mount).and_then(|by_operation| by_operation.values().next());
+        let has_quantiles = match known {
+            Some(times) => matches!(times, Times::Summary(_)),
+            None if routes.len() < ROUTES_MAX => routes.len() < QUANTILE_ROUTES_MAX,
+            None => return,
+        };
+        let name = format!("vault.route.{}.{}", operation.name(), mount.replace('/', "-"));
+        let times = routes.entry(mount.to_owned()).or_default().entry(operation);
+        times.or_insert_with(|| Times::new(name, has_quantiles)).record(milliseconds(since));
     }
 }
 

@@ -225,6 +225,23 @@ async fn bad_input_creates_no_namespace() {
 }
 
 #[tokio::test]
+async fn only_the_first_mounts_have_quantiles() {
+    let (_server, root) = TestServer::dev().await;
+    for number in 0..70 {
+        assert_eq!(put(&root, &format!("sys/namespaces/n{number}"), json!({})).await, 200);
+        assert_eq!(get(&root, &format!("n{number}/sys/mounts")).await, 200);
+    }
+    assert_eq!(get(&root, "n69/sys/mounts").await, 200);
+    let metrics = root.send(&ApiRequest::get("sys/metrics").query("format", "prometheus")).await;
+    let metrics = metrics.unwrap().text;
+    assert!(metrics.contains("\nvault_route_read_n0_sys_{quantile="));
+    assert!(metrics.contains("\nvault_route_read_n0_sys__count 1\n"));
+    assert!(!metrics.contains("\nvault_route_read_n69_sys_{quantile="));
+    assert!(metrics.contains("\nvault_route_read_n69_sys__count 2\n"));
+    assert!(metrics.contains("\nvault_route_read_n69_sys__sum "));
+}
+
+#[tokio::test]
 async fn namespaces_are_audited_measured_and_restored() {
     let config = r#"storage "inmem" {}
         audit "file" "log" { options { file_path = "{folder}/audit.log" } }"#;
