@@ -19,11 +19,12 @@ const TOKENS_PER_NAMESPACE: usize = 1_000;
 /// Time after which the new active node has loaded what it loads in the background.
 const LOADING: Duration = Duration::from_secs(60);
 
-/// Fills three nodes with `tokens` tokens, which are spread over the namespaces like the entities.
+/// Fills a node with `tokens` tokens, which are spread over the namespaces like the entities. Two
+/// more nodes join afterwards, which is much faster than filling all three.
 pub(crate) async fn run(plan: &Plan, tokens: usize) -> Result<()> {
     let (entities, namespaces) =
         (tokens / TOKENS_PER_ENTITY, tokens.div_ceil(TOKENS_PER_NAMESPACE));
-    let mut cluster = Cluster::start(&plan.binary, None, 3, true).await?;
+    let mut cluster = Cluster::start(&plan.binary, None, 1, true).await?;
     let root = cluster.token.clone();
     let create = move |n| request("POST", &format!("/v1/sys/namespaces/n{n}"), &root, "{}");
     cluster.fill(namespaces, create).await?;
@@ -42,6 +43,10 @@ pub(crate) async fn run(plan: &Plan, tokens: usize) -> Result<()> {
         print_value(&format!("{name}: memory {when}"), &memory, "≤ 500 MiB")
     };
     print_memory(&cluster, "after their creation")?;
+    for _ in 0..2 {
+        cluster.add_node().await?;
+        cluster.settle().await?;
+    }
     let failovers = failover::measure(&mut cluster, Fault::Kill, plan.runs).await?;
     print_event(&format!("{name}: failover after SIGKILL"), &failovers, "", "≤ 2 s")?;
     sleep(LOADING).await;
