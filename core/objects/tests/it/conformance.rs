@@ -1,18 +1,19 @@
 //! Runs the conformance suite, and the other checks that each cloud must pass.
 
-use std::{collections::BTreeMap, fs, sync::Arc};
+use std::{collections::BTreeMap, fs, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use base64::{Engine, engine::general_purpose::STANDARD};
-use conformance::{Environment, Network, Options, Report, storage::Factory};
+use conformance::{Direction, Environment, Network, Options, Proxy, Report, storage::Factory};
 use objects::ObjectProvider;
-use plugin_api::{Result, Storage};
+use plugin_api::{ErrorKind, Op, Result, Storage};
 use tempfile::NamedTempFile;
 use testkit::objects::{ACCOUNT_KEY, BUCKET, Cloud, EMAIL, SECRET_KEY, Service};
+use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
     layout, lease,
-    support::{open_with, provider, with},
+    support::{op, open_with, provider, refusal, text, with},
 };
 
 const PARALLEL: usize = 20;
@@ -102,9 +103,10 @@ impl Network<dyn Storage> for ObjectFactory {
         Some(open_with(&self.provider, settings).await)
     }
 
-    /// The renewal of the lease has its own connection.
+    /// `max_parallel` limits requests, and the renewal of the lease is one more. A request may get
+    /// a free connection while its own one is still being opened, and the HTTP client keeps both.
     fn connections_max(&self) -> Option<usize> {
-        Some(PARALLEL + 1)
+        Some(2 * (PARALLEL + 1))
     }
 }
 
@@ -140,6 +142,37 @@ async fn azure_has_one_writer_keeps_its_names_and_passes_the_short_cases() {
 #[tokio::test(flavor = "multi_thread")]
 async fn gcs_has_one_writer_keeps_its_names_and_passes_the_short_cases() {
     check(Cloud::Gcs, "C01 F03 F10").await;
+}
+
+/// The conformance case F08 counts connections, so it cannot check the exact limit.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_more_than_max_parallel_requests_run_at_once() {
+    let service = Service::start(Cloud::Gcs);
+    let proxy = Proxy::start(&service.address()).await.unwrap();
+    // The long lease is not renewed during the test.
+    let more = [("max_parallel", "3"), ("lease_ttl", "60s")];
+    let settings = with(service.settings_at(&proxy.address(), BUCKET), &more);
+    let storage = open_with(&provider(Cloud::Gcs, &[]), settings).await.unwrap();
+    let before = proxy.received(Direction::Up);
+    text(&*storage, "k").await;
+    let start = proxy.received(Direction::Up);
+    let requests = || (proxy.received(Direction::Up) - start) / (start - before);
+
+    proxy.hold();
+    let (mut readers, op) = (JoinSet::new(), op());
+    for storage in vec![storage.clone(); 10] {
+        readers.spawn(async move { storage.get(op, "k").await.unwrap() });
+    }
+    while requests() < 3 {
+        assert!(!op.remaining().is_zero(), "only {} requests have arrived", requests());
+        sleep(Duration::from_millis(10)).await;
+    }
+    let late = storage.get(Op::within(Duration::from_millis(300)), "k").await;
+    refusal(late, ErrorKind::Timeout, "the deadline passed before the request");
+    assert_eq!(requests(), 3);
+    proxy.pass();
+    readers.join_all().await;
+    assert_eq!(requests(), 10);
 }
 
 #[tokio::test(flavor = "multi_thread")]
