@@ -64,8 +64,10 @@ fn cargo(project: &str, arguments: &[&str]) {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.current_dir(repository().join(project));
     cargo.args(["rustc", "--quiet", "--release", "--crate-type", "cdylib"]).args(arguments);
-    // The workspace sets a level for this crate, which no environment variable can override.
-    cargo.args(["--config", "profile.release.package.aws-lc-sys.opt-level=0"]);
+    // The workspace sets a level for these crates, which no environment variable can override.
+    for package in ["aws-lc-sys", "reqwest", "wasmparser"] {
+        cargo.args(["--config", &format!("profile.release.package.{package}.opt-level=0")]);
+    }
     // The plugin's side of the C ABI is in no other test program.
     cargo.args(["--config", "profile.release.package.plugin-api.overflow-checks=true"]);
     let output = use_shared_profile(&mut cargo).output().unwrap();
