@@ -117,7 +117,8 @@ impl Curve {
         }
     }
 
-    const fn coordinate_bytes(self) -> usize {
+    /// Returns the length of a coordinate, and of a private key, in bytes.
+    pub const fn coordinate_bytes(self) -> usize {
         match self {
             Self::P256 => 32,
             Self::P384 => 48,

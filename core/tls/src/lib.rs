@@ -26,7 +26,8 @@ pub use identity::Identity;
 pub use inspect::{Rejection, validity};
 pub use key::{private_key, private_key_pem, remember_passphrase};
 pub use pem::{
-    certificates, certificates_pem, is_pem, pem_contents, public_key, public_key_pem, read,
+    PemBlock, certificates, certificates_pem, encode as pem_encode, is_pem, pem_blocks,
+    pem_contents, public_key, public_key_pem, read,
 };
 pub use trust::Trust;
 pub use verifier::{

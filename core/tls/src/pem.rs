@@ -81,8 +81,29 @@ pub fn pem_contents(input: &[u8], label: &str) -> Result<Vec<Vec<u8>>> {
     wanted.map(|block| Ok(block.decode()?.to_vec())).collect()
 }
 
-/// Returns a standard PEM block.
-pub(crate) fn encode(label: &str, der: &[u8]) -> String {
+/// A decoded PEM block.
+pub struct PemBlock {
+    /// Label of the block, such as `CERTIFICATE`.
+    pub label: String,
+    /// Content of the block.
+    pub der: Zeroizing<Vec<u8>>,
+    /// Whether a passphrase protects the content.
+    pub is_encrypted: bool,
+}
+
+/// Returns all PEM blocks of the input, in their order.
+pub fn pem_blocks(input: &[u8]) -> Result<Vec<PemBlock>> {
+    let text = ascii(input);
+    let decode = |block: Block<'_>| {
+        let is_encrypted =
+            block.label.starts_with("ENCRYPTED") || block.header("DEK-Info:").is_some();
+        Ok(PemBlock { label: block.label.to_owned(), der: block.decode()?, is_encrypted })
+    };
+    blocks(&text)?.into_iter().map(decode).collect()
+}
+
+/// Returns a standard PEM block, which ends with a line end.
+pub fn encode(label: &str, der: &[u8]) -> String {
     let mut text = format!("{BEGIN}{label}{DASHES}\n");
     // 48 bytes are one line of 64 characters.
     for line in der.chunks(48) {
