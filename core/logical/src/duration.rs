@@ -9,6 +9,11 @@ pub fn seconds(text: &str) -> Result<i64, String> {
     units::signed_seconds(text).map_err(|error| error.to_string())
 }
 
+/// Parses a duration that is not negative, with its fractions of a second.
+pub fn parse(text: &str) -> Result<Duration, String> {
+    units::duration(text).map_err(|error| error.to_string())
+}
+
 /// Formats a duration as Go's `Duration.String` does: `0s`, `1.5s`, `24h0m0s`.
 pub fn text(duration: Duration) -> String {
     let seconds = duration.as_secs();

@@ -1,0 +1,214 @@
+//! The stored revocations.
+//!
+//! | key | content |
+//! |---|---|
+//! | `revoked/<serial>` | a [`Revocation`], with the certificate |
+//! | `crl/entries/<name>` | nothing; the name is an [`Entry`], so a CRL needs only a listing |
+//! | `crl/journal` | the [`Journal`], which counts the changes |
+//!
+//! These keys exist twice. The local ones have the certificates that this cluster has revoked. The
+//! shared ones have the revoked issuers, and their journal also counts changes of `config/crl`.
+
+use jiff::Timestamp;
+use sdk::{Base64, Collection, Error, Item, Nothing, Result, View};
+use serde::{Deserialize, Serialize};
+
+use crate::x509::{self, Certificate, Serial};
+
+pub(super) const REVOKED: Collection<Revocation> = Collection::new("revoked/");
+const ENTRIES: Collection<Nothing> = Collection::new("crl/entries/");
+const JOURNAL: Item<Journal> = Item::new("crl/journal");
+
+/// Number of names in one listing of the storage.
+pub(super) const PAGE_NAMES: usize = 4096;
+
+/// The revocation of one certificate.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Revocation {
+    pub(crate) time: Timestamp,
+    /// Empty if the mount did not have the issuer at the time of the revocation.
+    pub(crate) issuer_id: String,
+    /// The certificate in DER.
+    pub(super) certificate: Base64,
+    pub(super) not_after: i64,
+    /// Name of the [`Entry`]. A root has none, because it is not on its own CRL.
+    entry: Option<String>,
+}
+
+impl Revocation {
+    /// Reports whether the revoked certificate belongs to an authority.
+    pub(super) fn belongs_to(&self, authority: Authority) -> Result<bool> {
+        match &self.entry {
+            Some(name) => Ok(authority.covers(Entry::parse(name)?.authority)),
+            None => {
+                let root = Certificate::from_der(&self.certificate.0)?;
+                Ok(authority == Authority::of(&root)?)
+            }
+        }
+    }
+}
+
+/// Returns the revocation of a certificate or an issuer. `view` is the view of the mount.
+pub(crate) async fn revocation(view: &dyn View, serial: &Serial) -> Result<Option<Revocation>> {
+    let name = serial.key();
+    match REVOKED.get(&view.local(), &name).await? {
+        Some(revocation) => Ok(Some(revocation)),
+        None => REVOKED.get(view, &name).await,
+    }
+}
+
+/// Short hashes of the name and the key of a CA. Issuers with equal hashes have the same CRL, also
+/// after one was deleted and imported again.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) struct Authority {
+    name: u64,
+    /// 0 if the key is unknown.
+    key: u64,
+}
+
+impl Authority {
+    pub(super) fn of(issuer: &Certificate) -> Result<Self> {
+        let name = short_hash(&x509::encode(&issuer.subject)?);
+        Ok(Self { name, key: short_hash(&issuer.public_key_bits()) })
+    }
+
+    /// Returns the authority of a certificate whose issuer is not in the mount.
+    fn named_in(certificate: &Certificate) -> Result<Self> {
+        Ok(Self { name: short_hash(&x509::encode(&certificate.issuer)?), key: 0 })
+    }
+
+    /// Reports whether the CRL of this authority lists the entries of `other`.
+    pub(super) fn covers(self, other: Self) -> bool {
+        self.name == other.name && (self.key == other.key || other.key == 0)
+    }
+}
+
+fn short_hash(bytes: &[u8]) -> u64 {
+    crypto::hash::sha256(bytes).first_chunk().copied().map_or(0, u64::from_be_bytes)
+}
+
+/// What a CRL needs to know about one revocation.
+pub(super) struct Entry {
+    /// The version of the journal that added the entry.
+    version: u64,
+    pub(super) authority: Authority,
+    /// Time of the revocation, in Unix seconds.
+    pub(super) time: i64,
+    pub(super) serial: Serial,
+}
+
+impl Entry {
+    /// Returns the name in the storage. The names are in the order of the versions.
+    fn name(&self) -> String {
+        let Self { version, authority: Authority { name, key }, time, serial } = self;
+        format!("{version:016x}-{name:x}-{key:x}-{time}-{}", hex::encode(serial.as_bytes()))
+    }
+
+    fn parse(name: &str) -> Result<Self> {
+        let parsed = || {
+            let mut parts = name.split('-');
+            let mut number = || u64::from_str_radix(parts.next()?, 16).ok();
+            let (version, authority) = (number()?, Authority { name: number()?, key: number()? });
+            let time = parts.next()?.parse().ok()?;
+            let serial = Serial::from_bytes(&hex::decode(parts.next()?).ok()?);
+            Some(Self { version, authority, time, serial })
+        };
+        parsed().ok_or_else(|| Error::internal(format!("the CRL entry \"{name}\" is corrupt")))
+    }
+}
+
+/// The complete CRL to which the delta CRLs refer.
+#[derive(Clone, Copy, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct DeltaBase {
+    pub(super) crl_number: u64,
+    /// The version of the local journal in that CRL.
+    pub(super) version: u64,
+    /// Time at which that CRL became the base, in Unix seconds.
+    pub(super) time: i64,
+}
+
+/// The state of the local or the shared revocations. Its methods take the view of that data.
+#[derive(Clone, Copy, Default, Deserialize, Eq, PartialEq, Serialize)]
+pub(super) struct Journal {
+    /// Number of commits that have changed a CRL.
+    pub(super) version: u64,
+    /// Time of the last of these commits.
+    pub(super) changed: Timestamp,
+    /// Number of stored entries.
+    pub(super) entries: u64,
+    pub(super) delta_base: DeltaBase,
+}
+
+impl Journal {
+    pub(super) async fn load(view: &dyn View) -> Result<Self> {
+        Ok(JOURNAL.get(view).await?.unwrap_or_default())
+    }
+
+    /// Stores the next version, which gives all CRLs a new number.
+    pub(super) fn save(mut self, view: &dyn View, now: Timestamp) -> Result<()> {
+        self.version += 1;
+        self.changed = self.changed.max(now);
+        JOURNAL.put(view, &self)
+    }
+
+    /// Stores a revocation. `issuer` has the ID and the certificate of its issuer. The caller then
+    /// saves the journal.
+    pub(super) fn add(
+        &mut self,
+        view: &dyn View,
+        certificate: &Certificate,
+        issuer: Option<(&str, &Certificate)>,
+        now: Timestamp,
+    ) -> Result<Revocation> {
+        let authority = match issuer {
+            Some((_, issuer)) => Some(Authority::of(issuer)?),
+            None if certificate.is_signed_by(certificate) => None,
+            None => Some(Authority::named_in(certificate)?),
+        };
+        let entry = authority.map(|authority| {
+            let serial = certificate.serial.clone();
+            Entry { version: self.version + 1, authority, time: now.as_second(), serial }.name()
+        });
+        if let Some(name) = &entry {
+            ENTRIES.put(view, name, &Nothing {})?;
+            self.entries += 1;
+        }
+        let revocation = Revocation {
+            time: now,
+            issuer_id: issuer.map(|(id, _)| id.to_owned()).unwrap_or_default(),
+            certificate: Base64(certificate.der.clone()),
+            not_after: certificate.not_after,
+            entry,
+        };
+        REVOKED.put(view, &certificate.serial.key(), &revocation)?;
+        Ok(revocation)
+    }
+
+    /// Deletes a revocation with two writes. The caller then saves the journal.
+    pub(super) fn remove(&mut self, view: &dyn View, name: &str, it: &Revocation) -> Result<()> {
+        if let Some(entry) = &it.entry {
+            ENTRIES.delete(view, entry)?;
+            self.entries = self.entries.saturating_sub(1);
+        }
+        REVOKED.delete(view, name)
+    }
+
+    /// Lists the entries that were added after the version `after`, up to this version. Later
+    /// entries are left out, so that each CRL number has one content.
+    pub(super) async fn list(&self, view: &dyn View, after: u64) -> Result<Vec<Entry>> {
+        let mut entries = Vec::new();
+        let mut cursor = format!("{:016x}", after + 1);
+        loop {
+            let mut page = ENTRIES.page(view, &cursor, PAGE_NAMES).await?;
+            for name in &page.keys {
+                entries.push(Entry::parse(name)?);
+            }
+            match page.keys.pop() {
+                Some(last) if page.more => cursor = last,
+                _ => break,
+            }
+        }
+        entries.retain(|entry| entry.version <= self.version);
+        Ok(entries)
+    }
+}

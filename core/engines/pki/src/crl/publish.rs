@@ -1,0 +1,211 @@
+//! The current CRLs of the issuers.
+//!
+//! The number, the times and the entries of a CRL follow from the stored journals and the clock. So
+//! all nodes of a cluster sign the same content, and a read writes nothing.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+use jiff::Timestamp;
+use sdk::{BackgroundCall, Context, Error, Result, View};
+use tokio::sync::Mutex;
+use x509_cert::{
+    AlgorithmIdentifier,
+    der::asn1::Ia5String,
+    ext::pkix::{
+        crl::dp::DistributionPoint,
+        name::{DistributionPointName, GeneralName},
+    },
+};
+
+use super::{
+    config::Config,
+    encode::{Draft, Revoked},
+    journal::{Authority, DeltaBase, Entry, Journal},
+};
+use crate::{
+    issuers::{Issuers, Signer, Usage},
+    x509::{self, Extension, Oid},
+};
+
+const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
+
+#[derive(Clone, Copy, Eq, Hash, PartialEq)]
+pub(super) enum Scope {
+    Complete,
+    Delta,
+}
+
+/// The last signed CRLs, by the ID of their issuer. A CRL is reused only after its inputs have been
+/// read from the storage again.
+#[derive(Default)]
+pub(crate) struct Cache(Mutex<HashMap<(String, Scope), Signed>>);
+
+struct Signed {
+    inputs: (Edition, AlgorithmIdentifier, Vec<String>),
+    der: Arc<Vec<u8>>,
+}
+
+/// The state of all CRLs of the mount at one time.
+#[derive(Clone, Copy, PartialEq)]
+struct Edition {
+    local: Journal,
+    shared: Journal,
+    /// Time of the last renewal or the last shared change, in Unix seconds. It never decreases, also
+    /// if the interval of the renewals changes.
+    renewed: i64,
+}
+
+impl Edition {
+    async fn load(view: &dyn View, config: &Config, now: Timestamp) -> Result<Self> {
+        let (local, shared) = (Journal::load(&view.local()).await?, Journal::load(view).await?);
+        let due = now.as_second() - now.as_second().rem_euclid(config.renewal_interval()?);
+        Ok(Self { local, shared, renewed: due.max(shared.changed.as_second()) })
+    }
+
+    /// Returns the CRL number, which grows with each renewal and each change.
+    fn number(&self) -> u64 {
+        self.renewed.unsigned_abs() + self.local.version + self.shared.version
+    }
+
+    /// Gives the CRLs a new number, and makes the new complete CRL the base of the delta CRLs.
+    fn rotate(self, view: &dyn View, now: Timestamp) -> Result<()> {
+        let (crl_number, version) = (self.number() + 1, self.local.version + 1);
+        let delta_base = DeltaBase { crl_number, version, time: now.as_second() };
+        Journal { delta_base, ..self.local }.save(&view.local(), now)
+    }
+}
+
+/// One CRL of one issuer.
+pub(super) struct Crl {
+    config: Config,
+    issuers: Arc<Issuers>,
+    signer: Signer,
+    edition: Edition,
+    scope: Scope,
+}
+
+impl Crl {
+    /// Finds the CRL of an issuer. Another issuer with the same name and key may sign it.
+    pub(super) async fn load(cx: &Context<'_>, reference: &str, scope: Scope) -> Result<Self> {
+        let (issuers, config) = (Issuers::load(cx.view).await?, Config::load(cx.view).await?);
+        let named = issuers.get(reference)?;
+        let mut equivalent = issuers.all.iter().filter(|it| it.is_equivalent(named));
+        let signing = match named.allows(Usage::CrlSigning) {
+            true => named,
+            false => equivalent.find(|it| it.allows(Usage::CrlSigning)).unwrap_or(named),
+        };
+        let signer = Signer::load(cx.view, &issuers, &signing.record.id, Usage::CrlSigning).await?;
+        let edition = Edition::load(cx.view, &config, cx.now).await?;
+        Ok(Self { config, issuers, signer, edition, scope })
+    }
+
+    /// Returns the time of the last change, in Unix seconds. A new issuer had no CRL before its start.
+    pub(super) fn this_update(&self, now: Timestamp) -> i64 {
+        let start = Some(self.signer.issuer.certificate.not_before);
+        let start = start.filter(|start| *start <= now.as_second()).unwrap_or_default();
+        self.edition.renewed.max(self.edition.local.changed.as_second()).max(start)
+    }
+
+    /// Returns the signed CRL in DER.
+    pub(super) async fn signed(&self, cx: &Context<'_>, cache: &Cache) -> Result<Arc<Vec<u8>>> {
+        let issuer = &self.signer.issuer;
+        let algorithm = self.signer.algorithm(issuer.revocation_scheme())?;
+        let delta_urls = self.signer.urls.delta_crl_distribution_points.clone();
+        let (key, inputs) =
+            ((issuer.record.id.clone(), self.scope), (self.edition, algorithm, delta_urls));
+        // Anybody can read a CRL. With the lock, a mount builds only one at a time.
+        let mut cache = cache.0.lock().await;
+        if let Some(signed) = cache.get(&key).filter(|signed| signed.inputs == inputs) {
+            return Ok(Arc::clone(&signed.der));
+        }
+        let entries = self.entries(cx.view).await?;
+        // A listing is no snapshot: tidy may have deleted entries since the journal was read.
+        let is_exact = self.scope == Scope::Delta
+            || self.config.disable
+            || entries.len() as u64 == self.edition.local.entries + self.edition.shared.entries;
+        let der = cx.compute(self.draft(entries, cx.now)?, Draft::sign).await?;
+        cache.retain(|(id, _), _| self.issuers.find(id).is_some());
+        if is_exact {
+            cache.insert(key, Signed { inputs, der: Arc::clone(&der) });
+        }
+        Ok(der)
+    }
+
+    /// Lists the entries of all issuers. A delta CRL repeats the revoked issuers, which are few.
+    async fn entries(&self, view: &dyn View) -> Result<Vec<Entry>> {
+        let Edition { local, shared, .. } = &self.edition;
+        let after = match self.scope {
+            _ if self.config.disable => return Ok(Vec::new()),
+            Scope::Complete => 0,
+            Scope::Delta if self.config.enable_delta => local.delta_base.version,
+            Scope::Delta => return Ok(Vec::new()),
+        };
+        let mut entries = local.list(&view.local(), after).await?;
+        entries.extend(shared.list(view, 0).await?);
+        Ok(entries)
+    }
+
+    fn draft(&self, entries: Vec<Entry>, now: Timestamp) -> Result<Draft> {
+        let authority = Authority::of(&self.signer.issuer.certificate)?;
+        // A certificate that was revoked, imported and revoked as an issuer has two entries.
+        let mut times = BTreeMap::new();
+        for entry in entries.into_iter().filter(|entry| authority.covers(entry.authority)) {
+            times.entry(entry.serial).or_insert(entry.time);
+        }
+        let revoked = |(serial, time)| Revoked { serial, time, extensions: Vec::new() };
+        let (number, this_update) = (self.edition.number(), self.this_update(now));
+        let (base_number, extensions) = match self.scope {
+            Scope::Complete => (None, freshest(&self.signer.urls.delta_crl_distribution_points)?),
+            Scope::Delta if self.config.enable_delta => {
+                (Some(self.edition.local.delta_base.crl_number), Vec::new())
+            }
+            Scope::Delta => (Some(number), Vec::new()),
+        };
+        Ok(Draft {
+            signer: self.signer.clone(),
+            number,
+            base_number,
+            this_update,
+            next_update: this_update + self.config.expiry()?,
+            revoked: times.into_iter().map(revoked).collect(),
+            extensions,
+        })
+    }
+}
+
+/// Returns the extension that tells clients where the delta CRL is, if there are URLs.
+fn freshest(urls: &[String]) -> Result<Vec<Extension>> {
+    let point = |url: &String| {
+        let url = Ia5String::new(url).map_err(Error::internal)?;
+        let names = vec![GeneralName::UniformResourceIdentifier(url)];
+        let distribution_point = Some(DistributionPointName::FullName(names));
+        Ok(DistributionPoint { distribution_point, reasons: None, crl_issuer: None })
+    };
+    let points = urls.iter().map(point).collect::<Result<Vec<_>>>()?;
+    match points.is_empty() {
+        true => Ok(Vec::new()),
+        false => Ok(vec![x509::extension(FRESHEST_CRL, false, &points)?]),
+    }
+}
+
+/// Renews all CRLs of this cluster, and empties the delta CRLs.
+pub(super) async fn rotate(view: &dyn View, now: Timestamp) -> Result<()> {
+    Edition::load(view, &Config::load(view).await?, now).await?.rotate(view, now)
+}
+
+/// Empties the delta CRLs as often as the complete CRLs are renewed.
+pub(super) async fn advance_delta_base(call: BackgroundCall<'_>) -> Result<()> {
+    let config = Config::load(call.view).await?;
+    if !config.enable_delta {
+        return Ok(());
+    }
+    let edition = Edition::load(call.view, &config, call.now).await?;
+    let age = call.now.as_second() - edition.local.delta_base.time;
+    match age >= config.renewal_interval()? {
+        true => edition.rotate(call.view, call.now),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,291 @@
+//! A tidy operation: its stored progress, and its steps. Each step is one commit.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use logical::PeekView;
+use sdk::{BackgroundCall, Item, JsonSchema, Result, Seconds, View};
+use serde::{Deserialize, Serialize};
+
+use super::settings::Settings;
+use crate::{
+    acme,
+    crl::{
+        self,
+        journal::{Journal, REVOKED},
+        revoke::issuer_of,
+    },
+    issuers::{Issuers, Records},
+    store::{CERTS, Stored},
+    x509::Certificate,
+};
+
+const RUN: Item<Run> = Item::new("tidy/run");
+
+/// Maximum number of records that one step reads.
+const STEP_RECORDS_MAX: usize = 256;
+/// With a pause, a step examines as many records as this time allows, and at least one.
+const STEP_TIME: Duration = Duration::from_secs(1);
+/// Longest pause. The node cancels a step after a minute.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Writes of a step for the task, the progress and the journal.
+const OWN_WRITES: usize = 4;
+
+#[derive(Clone, Copy, Default, Deserialize, Eq, JsonSchema, PartialEq, Serialize)]
+pub(super) enum State {
+    #[default]
+    Inactive,
+    Running,
+    Finished,
+    Cancelled,
+}
+
+/// The parts of an operation, in their order.
+#[derive(Clone, Copy, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Phase {
+    Certificates,
+    Revocations,
+    Issuers,
+    Acme,
+}
+
+impl Phase {
+    const ALL: [Self; 4] = [Self::Certificates, Self::Revocations, Self::Issuers, Self::Acme];
+
+    pub(super) fn message(self) -> &'static str {
+        match self {
+            Self::Certificates => "Tidying certificate store",
+            Self::Revocations => "Tidying revoked certificates",
+            Self::Issuers => "Tidying expired issuers",
+            Self::Acme => "Tidying ACME accounts and orders",
+        }
+    }
+
+    fn is_wanted(self, settings: &Settings) -> bool {
+        match self {
+            Self::Certificates => settings.tidy_cert_store || settings.tidy_invalid_certs,
+            Self::Revocations => {
+                settings.tidy_revoked_certs || settings.tidy_revoked_cert_issuer_associations
+            }
+            Self::Issuers => settings.tidy_expired_issuers,
+            Self::Acme => settings.tidy_acme,
+        }
+    }
+}
+
+/// What a tidy operation has done to the data of ACME.
+#[derive(Default, Deserialize, Serialize)]
+pub(crate) struct AcmeCounts {
+    /// Number of examined accounts.
+    pub(crate) accounts: u64,
+    pub(crate) accounts_revoked: u64,
+    pub(crate) accounts_deleted: u64,
+    pub(crate) orders_deleted: u64,
+}
+
+/// The running or the last tidy operation of this cluster.
+#[derive(Deserialize, Serialize)]
+pub(super) struct Run {
+    pub(super) settings: Settings,
+    pub(super) state: State,
+    pub(super) phase: Phase,
+    /// Name of the last record that the phase has examined.
+    after: String,
+    pub(super) started: Timestamp,
+    /// End of this operation, or of the previous one while this one runs.
+    pub(super) ended: Option<Timestamp>,
+    pub(super) certificates_deleted: u64,
+    pub(super) revocations_deleted: u64,
+    pub(super) issuers_missing: u64,
+    pub(super) acme: AcmeCounts,
+}
+
+impl Run {
+    pub(super) fn new(settings: Settings, previous: Option<Self>, now: Timestamp) -> Self {
+        let mut run = Self {
+            settings,
+            state: State::Running,
+            phase: Phase::Certificates,
+            after: String::new(),
+            started: now,
+            ended: previous.and_then(|previous| previous.ended),
+            certificates_deleted: 0,
+            revocations_deleted: 0,
+            issuers_missing: 0,
+            acme: AcmeCounts::default(),
+        };
+        if !run.phase.is_wanted(&run.settings) {
+            run.next_phase(now);
+        }
+        run
+    }
+
+    pub(super) async fn load(view: &dyn View) -> Result<Option<Self>> {
+        RUN.get(&view.local()).await
+    }
+
+    /// Stores the progress, and the task for the next step if work remains.
+    pub(super) fn save(&self, view: &dyn View) -> Result<()> {
+        if self.state == State::Running {
+            add_task(view)?;
+        }
+        RUN.put(&view.local(), self)
+    }
+
+    pub(super) fn end(&mut self, state: State, now: Timestamp) {
+        (self.state, self.ended) = (state, Some(now));
+    }
+
+    fn next_phase(&mut self, now: Timestamp) {
+        self.after.clear();
+        match Phase::ALL.into_iter().find(|it| *it > self.phase && it.is_wanted(&self.settings)) {
+            Some(next) => self.phase = next,
+            None => self.end(State::Finished, now),
+        }
+    }
+
+    /// Returns the number of records for one step, and the pause before that step.
+    fn pace(&self) -> Result<(usize, Duration)> {
+        let (most, pause) = (self.settings.page_size.min(STEP_RECORDS_MAX), self.settings.pause()?);
+        if pause.is_zero() || self.phase > Phase::Revocations {
+            return Ok((most, Duration::ZERO));
+        }
+        let records = (STEP_TIME.div_duration_f64(pause) as usize).clamp(1, most);
+        Ok((records, pause.min(PAUSE_MAX).mul_f64(records as f64)))
+    }
+
+    /// Deletes expired certificates. Returns the name after which the next step continues.
+    async fn certificates(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
+        let (local, settings) = (call.view.local(), &self.settings);
+        let page = CERTS.page(&local, &self.after, self.pace()?.0).await?;
+        let mut writes_left = call.view.writes_max().saturating_sub(OWN_WRITES);
+        for name in &page.keys {
+            let Some(value) = local.peek(&format!("certs/{name}")).await? else { continue };
+            let stored = sdk::decode::<Stored>(name, &value).ok();
+            let is_invalid = || stored.as_ref().is_none_or(|stored| stored.parse().is_err());
+            let mut is_due = settings.tidy_invalid_certs && is_invalid();
+            let not_after = stored.map_or(i64::MAX, |stored| stored.not_after);
+            if settings.tidy_cert_store && not_after < call.now.as_second() {
+                let buffer = match REVOKED.contains(&PeekView(&local), name).await? {
+                    true => settings.revoked_safety_buffer(),
+                    false => settings.safety_buffer,
+                };
+                is_due |= is_past(not_after, buffer, call.now);
+            }
+            if is_due {
+                CERTS.delete(&local, name)?;
+                self.certificates_deleted += 1;
+                writes_left = writes_left.saturating_sub(1);
+            }
+            if writes_left == 0 {
+                return Ok(Some(name.clone()));
+            }
+        }
+        Ok(page.keys.last().filter(|_| page.more).cloned())
+    }
+
+    /// Deletes the revocations of expired certificates, and corrects the issuer IDs of the others.
+    async fn revocations(&mut self, call: BackgroundCall<'_>) -> Result<Option<String>> {
+        let (local, settings) = (call.view.local(), &self.settings);
+        let issuers = Issuers::load(call.view).await?;
+        let page = REVOKED.page(&local, &self.after, self.pace()?.0).await?;
+        let mut next = page.keys.last().filter(|_| page.more).cloned();
+        // A deletion has three writes.
+        let mut changes_left = call.view.writes_max().saturating_sub(OWN_WRITES) / 3;
+        let mut expired = Vec::new();
+        for name in &page.keys {
+            let Some(mut it) = REVOKED.get(&PeekView(&local), name).await? else { continue };
+            let is_expired = is_past(it.not_after, settings.revoked_safety_buffer(), call.now);
+            let is_orphan = issuers.all.iter().all(|issuer| issuer.record.id != it.issuer_id);
+            if settings.tidy_revoked_certs && is_expired {
+                expired.push((name, it));
+            } else if settings.tidy_revoked_cert_issuer_associations && is_orphan {
+                self.issuers_missing += 1;
+                let issuer = issuer_of(&issuers, &Certificate::from_der(&it.certificate.0)?);
+                it.issuer_id = issuer.map(|issuer| issuer.record.id.clone()).unwrap_or_default();
+                REVOKED.put(&local, name, &it)?;
+            } else {
+                continue;
+            }
+            changes_left = changes_left.saturating_sub(1);
+            if changes_left == 0 {
+                next = Some(name.clone());
+                break;
+            }
+        }
+        // The journal is read last, because each revocation changes it.
+        if !expired.is_empty() {
+            let mut journal = Journal::load(&local).await?;
+            for (name, revocation) in expired {
+                journal.remove(&local, name, &revocation)?;
+                CERTS.delete(&local, name)?;
+                self.revocations_deleted += 1;
+            }
+            journal.save(&local, call.now)?;
+        }
+        Ok(next)
+    }
+}
+
+fn add_task(view: &dyn View) -> Result<()> {
+    sdk::add_task(&view.local(), "tidy", &crate::Task::Crl(crl::Task::Tidy))
+}
+
+/// Reports whether something expired more than `buffer` ago.
+fn is_past(not_after: i64, buffer: Seconds, now: Timestamp) -> bool {
+    not_after.saturating_add_unsigned(buffer.0) < now.as_second()
+}
+
+/// Deletes the expired issuers, and reports whether there were any.
+async fn remove_issuers(call: BackgroundCall<'_>, buffer: Seconds) -> Result<bool> {
+    let issuers = Issuers::load(call.view).await?;
+    let others = issuers.all.iter().filter(|issuer| issuer.record.id != issuers.default_id);
+    let expired: Vec<_> =
+        others.filter(|issuer| is_past(issuer.certificate.not_after, buffer, call.now)).collect();
+    if expired.is_empty() {
+        return Ok(false);
+    }
+    let mut records = Records::load(call.view).await?;
+    for issuer in expired {
+        records.remove_issuer(&issuer.record.id);
+        let (mount, id) = (call.mount.path.clone(), issuer.record.id.clone());
+        let log = move || tracing::info!(mount, issuer = id, "tidy has deleted an expired issuer");
+        call.view.on_commit(Box::new(log));
+    }
+    records.save(call.view, call.now)?;
+    Ok(true)
+}
+
+/// Does the next step of the running operation.
+pub(in crate::crl) async fn step(call: BackgroundCall<'_>) -> Result<()> {
+    let Some(mut run) = Run::load(call.view).await?.filter(|run| run.state == State::Running)
+    else {
+        return Ok(());
+    };
+    let (_, pause) = run.pace()?;
+    if !pause.is_zero() {
+        tokio::time::sleep(pause).await;
+    }
+    let next = match run.phase {
+        Phase::Certificates => run.certificates(call).await?,
+        Phase::Revocations => run.revocations(call).await?,
+        Phase::Issuers => {
+            // Issuers are shared, so this commit leaves the local progress and the task as they
+            // were. The next step finds no expired issuer and continues.
+            if call.is_primary && remove_issuers(call, run.settings.issuer_safety_buffer).await? {
+                return add_task(call.view);
+            }
+            None
+        }
+        Phase::Acme => {
+            let buffer = run.settings.acme_account_safety_buffer.into();
+            acme::tidy(call, buffer, &run.after, &mut run.acme).await?
+        }
+    };
+    match next {
+        Some(name) => run.after = name,
+        None => run.next_phase(call.now),
+    }
+    run.save(call.view)
+}
