@@ -82,6 +82,9 @@ impl Telemetry {
         if let Some(node) = self.node() {
             metrics::with_local_recorder(&current, || node.set_cluster_gauges());
         }
-        [self.handle.render(), current.handle().render(), process::render(self.started)].concat()
+        // A recorder cannot remove a gauge, so an engine withdraws one by setting it to NaN.
+        let all = self.handle.render();
+        let kept: String = all.split_inclusive('\n').filter(|it| !it.ends_with(" NaN\n")).collect();
+        [kept, current.handle().render(), process::render(self.started)].concat()
     }
 }

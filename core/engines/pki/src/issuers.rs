@@ -1,0 +1,131 @@
+//! Issuers and their keys: the certificates with which a mount signs.
+
+mod defaults;
+mod expiry;
+mod fetch;
+mod import;
+mod intermediate;
+mod keys;
+mod loaded;
+mod records;
+mod request;
+mod root;
+mod settings;
+mod signer;
+
+use sdk::{JsonSchema, PathAuth, Routes, Writes};
+use serde::Deserialize;
+
+pub(crate) use self::{
+    expiry::ExpiryGauges,
+    keys::delete_keys,
+    loaded::{Issuer, Issuers},
+    records::{IssuerRecord, Records, Usage},
+    settings::Details as IssuerDetails,
+    signer::Signer,
+};
+use crate::Pki;
+
+/// The reference to the default issuer or key.
+const DEFAULT: &str = "default";
+
+/// The issuer in the path of a request.
+#[derive(Deserialize, JsonSchema)]
+struct IssuerRef {
+    /// ID or name of the issuer, or `default`.
+    issuer_ref: String,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Pki>) {
+    public_routes(routes);
+    creation_routes(routes);
+    key_routes(routes);
+    routes
+        .at(
+            "issuer/:issuer_ref",
+            "Manages the name, the usages, the chain and the URLs of an issuer.",
+        )
+        .read(settings::read)
+        .write(settings::write)
+        .patch(settings::patch)
+        .delete(settings::delete);
+    routes
+        .at("config/issuers", "Selects the default issuer.")
+        .read(defaults::read_issuer)
+        .write(defaults::write_issuer);
+    routes.at("root/replace", "Makes another issuer the default.").write(defaults::replace_root);
+    routes.at("root", "Deletes all issuers and keys.").delete(root::delete).auth(PathAuth::Sudo);
+    routes
+        .at("root/sign-intermediate", "Signs the request of an intermediate CA.")
+        .also_at("issuer/:issuer_ref/sign-intermediate")
+        .write(intermediate::sign)
+        .writes(Writes::Local);
+    let help = "Signs a self-issued CA certificate, without any check of its content.";
+    routes
+        .at("root/sign-self-issued", help)
+        .write(intermediate::sign_self_issued)
+        .writes(Writes::Nothing)
+        .auth(PathAuth::Sudo);
+    routes
+        .at("issuer/:issuer_ref/sign-self-issued", help)
+        .write(intermediate::sign_self_issued)
+        .writes(Writes::Nothing);
+}
+
+/// Declares the endpoints that need no token. None of them has an operation that writes.
+fn public_routes(routes: &mut Routes<Pki>) {
+    let open = PathAuth::None;
+    routes.at("issuers", "Lists the issuers.").list(fetch::list).auth(open);
+    routes.at("ca", "Returns the default issuer in DER.").read(fetch::default_der).auth(open);
+    routes.at("ca/pem", "Returns the default issuer in PEM.").read(fetch::default_pem).auth(open);
+    routes.at("cert/ca", "Returns the default issuer.").read(fetch::default_json).auth(open);
+    let help = "Returns the chain of the default issuer.";
+    routes.at("ca_chain", help).read(fetch::chain_pem).auth(open);
+    routes.at("cert/ca_chain", help).read(fetch::chain_json).auth(open);
+    let help = "Returns the certificate of an issuer.";
+    routes.at("issuer/:issuer_ref/json", help).read(fetch::json).auth(open);
+    routes.at("issuer/:issuer_ref/der", help).read(fetch::der).auth(open);
+    routes.at("issuer/:issuer_ref/pem", help).read(fetch::pem).auth(open);
+}
+
+fn creation_routes(routes: &mut Routes<Pki>) {
+    routes
+        .at("root/generate/:exported", "Generates a self-signed issuer.")
+        .also_at("issuers/generate/root/:exported")
+        .write(root::generate);
+    let help = "Generates a self-signed issuer, by default with the name `next`.";
+    routes.at("root/rotate/:exported", help).write(root::rotate);
+    routes
+        .at("intermediate/generate/:exported", "Generates the signing request of an issuer.")
+        .also_at("issuers/generate/intermediate/:exported")
+        .write(intermediate::generate);
+    let help = "Generates a signing request for an existing key.";
+    routes.at("intermediate/cross-sign", help).write(intermediate::cross_sign);
+    routes
+        .at("config/ca", "Imports issuers and keys.")
+        .also_at("issuers/import/bundle")
+        .write(import::bundle);
+    routes
+        .at("intermediate/set-signed", "Imports issuers, and refuses keys.")
+        .also_at("issuers/import/cert")
+        .write(import::certificates);
+}
+
+fn key_routes(routes: &mut Routes<Pki>) {
+    routes.at("keys", "Lists the keys.").list(keys::list);
+    routes
+        .at("keys/generate/internal", "Generates a key, and returns it only under `exported`.")
+        .also_at("keys/generate/exported")
+        .also_at("keys/generate/kms")
+        .write(keys::generate);
+    routes.at("keys/import", "Imports a key.").write(keys::import);
+    routes
+        .at("key/:key_ref", "Manages a key. No operation returns its private part.")
+        .read(keys::read)
+        .write(keys::rename)
+        .delete(keys::delete);
+    routes
+        .at("config/keys", "Selects the default key.")
+        .read(defaults::read_key)
+        .write(defaults::write_key);
+}

@@ -1,0 +1,263 @@
+//! Intermediate CAs: their signing requests, and the certificates that an issuer gives them.
+
+use sdk::{Context, Error, JsonSchema, Reply, Result};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    DEFAULT, Issuer, Issuers, Records, Signer, Usage,
+    request::{CaFields, ExportedKey, KeySource, Lifetime, NO_URLS, Names},
+};
+use crate::{
+    Pki,
+    output::Format,
+    store,
+    x509::{
+        Certificate, Constraints, Csr, KeySpec, KeyUsage, Scheme, Subject, Template, Urls, oid,
+    },
+};
+
+/// Maximum length of a subject key identifier.
+const KEY_ID_BYTES_MAX: usize = 64;
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Generate {
+    #[serde(flatten)]
+    key: KeySource,
+    #[serde(flatten)]
+    names: Names,
+    /// A request has no validity. Vault accepts these parameters, and clients send them.
+    #[serde(flatten)]
+    _lifetime: Lifetime,
+    /// Whether the request asks for a CA certificate. Active Directory Certificate Services need it.
+    add_basic_constraints: bool,
+    /// Key usages that the request asks for, such as `CertSign`.
+    key_usage: Vec<String>,
+    /// Size of the digest for an RSA signature: 256 (the default), 384 or 512.
+    signature_bits: i64,
+    /// Format of the response.
+    format: Format,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Request {
+    /// The signing request.
+    csr: String,
+    key_id: String,
+    #[serde(flatten)]
+    exported: ExportedKey,
+}
+
+pub(super) async fn generate(
+    engine: &Pki,
+    cx: Context<'_>,
+    input: Generate,
+) -> Result<Reply<Request>> {
+    let (subject, alt_names) = (input.names.subject()?, input.names.alt_names()?);
+    let scheme = Scheme::new(input.signature_bits, false)?;
+    let mut extensions = Vec::new();
+    if input.add_basic_constraints {
+        extensions.extend(Constraints::Ca { path_length: None }.to_extension()?);
+    }
+    let usage = KeyUsage::from_names(&input.key_usage);
+    if !usage.is_empty() {
+        extensions.push(usage.to_extension()?);
+    }
+    let mut records = Records::load(cx.view).await?;
+    let (record, key) = input.key.obtain(&cx, &mut records).await?;
+    records.publish(engine, &cx)?;
+    let exported = input.key.export(&key, input.format)?;
+    let csr = Csr { subject, public_key: key.public_key().to_vec(), alt_names, extensions };
+    let der = cx.compute((csr, key, scheme), |(csr, key, scheme)| csr.sign(key, *scheme)).await?;
+    let csr = exported.bundle(input.format, input.format.encode("CERTIFICATE REQUEST", &der));
+    Reply::new(&Request { csr, key_id: record.id, exported })
+}
+
+pub(super) async fn cross_sign(
+    engine: &Pki,
+    cx: Context<'_>,
+    mut input: Generate,
+) -> Result<Reply<Request>> {
+    "existing".clone_into(&mut input.key.exported);
+    generate(engine, cx, input).await
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Sign {
+    /// ID or name of the signing issuer. The default is the default issuer.
+    issuer_ref: Option<String>,
+    /// The signing request as PEM.
+    csr: String,
+    /// Whether the subject, the alternative names and further extensions come from the request.
+    use_csr_values: bool,
+    /// Subject key identifier in hexadecimal. The default is derived from the key.
+    skid: String,
+    /// Whether a certificate that would outlive the issuer is treated like a leaf, and not shortened.
+    enforce_leaf_not_after_behavior: bool,
+    /// Has no effect. Name the issuer in the mount that imports the certificate.
+    #[serde(rename = "issuer_name")]
+    _issuer_name: String,
+    #[serde(flatten)]
+    fields: CaFields,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Signed {
+    certificate: String,
+    issuing_ca: String,
+    /// The new certificate, followed by the chain of the issuer.
+    ca_chain: Vec<String>,
+    serial_number: String,
+    /// End of the validity, in seconds since 1970.
+    expiration: i64,
+}
+
+pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Signed>> {
+    let signer = load_signer(&cx, input.issuer_ref.as_deref()).await?;
+    let (scheme, format) = (input.fields.scheme()?, input.fields.format);
+    let mut warnings = Vec::from_iter((signer.urls == Urls::default()).then(|| NO_URLS.to_owned()));
+    let template = input.template(&cx, &signer.issuer, &mut warnings)?;
+    let certificate = signer.issue(&cx, template, scheme).await?;
+    store::put(cx.view, &certificate, &signer.issuer.record.id)?;
+    let chain = [&certificate.der].into_iter().chain(&signer.issuer.chain_der);
+    let ca_chain: Vec<String> = chain.map(|der| format.certificate(der)).collect();
+    let reply = Reply::new(&Signed {
+        certificate: match format {
+            Format::PemBundle => ca_chain.join("\n"),
+            Format::Pem | Format::Der => format.certificate(&certificate.der),
+        },
+        issuing_ca: format.certificate(&signer.issuer.certificate.der),
+        ca_chain,
+        serial_number: certificate.serial.to_string(),
+        expiration: certificate.not_after,
+    })?;
+    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+}
+
+impl Sign {
+    fn template(
+        mut self,
+        cx: &Context<'_>,
+        issuer: &Issuer,
+        warnings: &mut Vec<String>,
+    ) -> Result<Template> {
+        let csr = Csr::from_pem("csr", &self.csr)?;
+        let (names, requested) = (&mut self.fields.names, Subject::of(&csr.subject));
+        if names.common_name.is_empty() {
+            names.common_name = requested.common_name;
+        }
+        if names.serial_number.is_empty() {
+            names.serial_number = requested.serial_number;
+        }
+        let mut template = self.fields.template(cx, path_length_below(issuer)?, warnings)?;
+        template.subject_key_id = parse_key_id(&self.skid)?;
+        template.public_key.clone_from(&csr.public_key);
+        if self.use_csr_values {
+            take_values(&mut template, csr);
+        }
+        let wanted = template.not_after;
+        let is_ca = !self.enforce_leaf_not_after_behavior;
+        template.not_after = issuer.limit_not_after(wanted, is_ca)?;
+        if template.not_after < wanted {
+            warnings.push("the certificate is shortened, so it expires with its issuer".to_owned());
+        } else if wanted > issuer.certificate.not_after {
+            warnings.push("the certificate outlives its issuer, and fails after that".to_owned());
+        }
+        Ok(template)
+    }
+}
+
+/// Copies the names and extensions of a request. What the operator's parameters set stays.
+fn take_values(template: &mut Template, csr: Csr) {
+    let mut kept: Vec<_> = template.extensions.iter().map(|it| it.extn_id).collect();
+    kept.push(oid::BASIC_CONSTRAINTS);
+    kept.extend((!template.subject_key_id.is_empty()).then_some(oid::SUBJECT_KEY_ID));
+    kept.extend((!template.ext_key_usage.is_empty()).then_some(oid::EXT_KEY_USAGE));
+    let others = std::mem::take(&mut template.alt_names.others);
+    kept.extend((!others.is_empty()).then_some(oid::SUBJECT_ALT_NAME));
+    template.subject = csr.subject;
+    template.alt_names = csr.alt_names;
+    template.alt_names.others.extend(others);
+    template.extensions.extend(csr.extensions.into_iter().filter(|it| !kept.contains(&it.extn_id)));
+}
+
+/// Returns the path length that remains for a CA below an issuer.
+fn path_length_below(issuer: &Issuer) -> Result<Option<u8>> {
+    match issuer.certificate.constraints() {
+        Constraints::Ca { path_length: Some(0) } => Err(Error::invalid(
+            "signing certificate has a max path length of zero, and cannot issue further CA \
+             certificates",
+        )),
+        Constraints::Ca { path_length: Some(length) } => Ok(Some(length - 1)),
+        _ => Ok(None),
+    }
+}
+
+fn parse_key_id(text: &str) -> Result<Vec<u8>> {
+    let bytes = hex::decode(text.trim().replace(':', "")).ok();
+    bytes.filter(|it| it.len() <= KEY_ID_BYTES_MAX).ok_or_else(|| {
+        Error::invalid(format!("skid must be at most {KEY_ID_BYTES_MAX} bytes in hexadecimal"))
+    })
+}
+
+async fn load_signer(cx: &Context<'_>, reference: Option<&str>) -> Result<Signer> {
+    let issuers = Issuers::load(cx.view).await?;
+    let reference = reference.filter(|it| !it.is_empty()).unwrap_or(DEFAULT);
+    Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct SelfIssued {
+    /// ID or name of the signing issuer. The default is the default issuer.
+    issuer_ref: Option<String>,
+    /// A CA certificate as PEM, whose subject is also its issuer.
+    certificate: String,
+    /// Whether its key must have the same type as that of the signing issuer.
+    require_matching_certificate_algorithms: bool,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct CrossSigned {
+    certificate: String,
+    issuing_ca: String,
+}
+
+pub(super) async fn sign_self_issued(
+    _: &Pki,
+    cx: Context<'_>,
+    input: SelfIssued,
+) -> Result<Reply<CrossSigned>> {
+    let given = Certificate::from_pem("certificate", &input.certificate)?;
+    if !given.is_ca() {
+        return Err(Error::invalid("given certificate is not a CA certificate"));
+    }
+    if given.subject != given.issuer {
+        return Err(Error::invalid("given certificate is not self-issued"));
+    }
+    let signer = load_signer(&cx, input.issuer_ref.as_deref()).await?;
+    let kind = |it: &Certificate| KeySpec::of_public(&it.public_key).map(|spec| spec.kind);
+    if kind(&given)? != kind(&signer.issuer.certificate)?
+        && input.require_matching_certificate_algorithms
+    {
+        return Err(Error::invalid(
+            "the key of the certificate has another type than that of the issuer, and \
+             require_matching_certificate_algorithms is true",
+        ));
+    }
+    let mut extensions = given.extensions;
+    let urls = [oid::AUTHORITY_INFO_ACCESS, oid::CRL_DISTRIBUTION_POINTS, oid::FRESHEST_CRL];
+    extensions.retain(|it| !urls.contains(&it.extn_id));
+    let template = Template {
+        subject: given.subject,
+        public_key: given.public_key,
+        not_before: given.not_before,
+        not_after: given.not_after,
+        extensions,
+        ..Template::default()
+    };
+    let signed =
+        signer.issue_numbered(&cx, template, Scheme::default(), Some(given.serial)).await?;
+    Reply::new(&CrossSigned { certificate: signed.pem(), issuing_ca: signer.issuer.pem.clone() })
+}

@@ -1,0 +1,184 @@
+//! The issuers of a mount in parsed form, with their chains.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use sdk::{Error, Result, View};
+
+use super::{
+    records::{IssuerRecord, NotAfterBehavior, RECORDS, Records, Usage, resolve, unknown},
+    settings::signature_algorithm,
+};
+use crate::{
+    urls::UrlSettings,
+    x509::{Certificate, NameConstraints, Scheme, Serial, format_time},
+};
+
+/// All issuers of a mount.
+#[derive(Default)]
+pub(crate) struct Issuers {
+    /// The issuers, oldest first.
+    pub(crate) all: Vec<Arc<Issuer>>,
+    /// ID of the default issuer, or empty.
+    pub(crate) default_id: String,
+    /// The URLs of the issuers that have none of their own.
+    pub(crate) urls: UrlSettings,
+    pub(crate) modified: Option<Timestamp>,
+}
+
+/// An issuer, without its private key.
+pub(crate) struct Issuer {
+    pub(crate) record: IssuerRecord,
+    pub(crate) certificate: Certificate,
+    /// The certificate as PEM, without a final line end.
+    pub(crate) pem: String,
+    /// The chain as PEM, beginning with this issuer.
+    pub(crate) chain: Vec<String>,
+    pub(crate) chain_der: Vec<Vec<u8>>,
+    pub(super) key_identifier: Option<Vec<u8>>,
+    /// The constraints that hold on every path from this issuer to a root.
+    pub(super) name_constraints: Vec<NameConstraints>,
+}
+
+impl Issuers {
+    /// Reads the issuers. They are parsed only after a change.
+    pub(crate) async fn load(view: &dyn View) -> Result<Arc<Self>> {
+        Ok(RECORDS.get_parsed(view).await?.unwrap_or_default())
+    }
+
+    /// Returns the issuer with this ID or name. The reference `default` names the default issuer.
+    pub(crate) fn find(&self, reference: &str) -> Option<&Arc<Issuer>> {
+        let names = self.all.iter().map(|it| (it, &*it.record.id, &*it.record.name));
+        resolve(names, reference, &self.default_id)
+    }
+
+    /// Returns an issuer like [`find`](Self::find), or an error for the client.
+    pub(crate) fn get(&self, reference: &str) -> Result<&Arc<Issuer>> {
+        self.find(reference).ok_or_else(|| unknown("issuer", reference))
+    }
+
+    pub(crate) fn by_serial(&self, serial: &Serial) -> Option<&Arc<Issuer>> {
+        self.all.iter().find(|it| it.certificate.serial == *serial)
+    }
+
+    /// Returns the roots that this mount has generated. The store of certificates lacks them,
+    /// because a handler cannot write both shared and local data.
+    pub(crate) fn generated(&self) -> impl Iterator<Item = &Arc<Issuer>> {
+        self.all.iter().filter(|it| it.record.is_generated)
+    }
+
+    /// Returns the settings that give the certificates of an issuer their URLs.
+    pub(crate) fn urls_of<'a>(&'a self, issuer: &'a Issuer) -> &'a UrlSettings {
+        if issuer.record.urls.is_empty() { &self.urls } else { &issuer.record.urls }
+    }
+}
+
+/// A record with its parsed certificate.
+type Member = (IssuerRecord, Certificate);
+
+impl TryFrom<Records> for Issuers {
+    type Error = Error;
+
+    fn try_from(records: Records) -> Result<Self> {
+        let parse = |record: IssuerRecord| {
+            let certificate = Certificate::from_der(&record.certificate.0);
+            Ok((record, certificate.map_err(Error::internal)?))
+        };
+        let members = records.issuers.into_iter().map(parse).collect::<Result<Vec<Member>>>()?;
+        let all = members.iter().map(|it| Issuer::new(it, &members).map(Arc::new));
+        Ok(Self {
+            all: all.collect::<Result<_>>()?,
+            default_id: records.default_issuer,
+            urls: records.urls,
+            modified: records.modified,
+        })
+    }
+}
+
+impl Issuer {
+    fn new(member: &Member, all: &[Member]) -> Result<Self> {
+        let (record, certificate) = member.clone();
+        let chain = chain(member, all);
+        let constraints = only_path(member, all).into_iter().map(|it| it.1.name_constraints());
+        Ok(Self {
+            pem: certificate.pem(),
+            chain: chain.iter().map(|it| it.1.pem()).collect(),
+            chain_der: chain.iter().map(|it| it.1.der.clone()).collect(),
+            key_identifier: certificate.subject_key_id(),
+            name_constraints: constraints.filter_map(Result::transpose).collect::<Result<_>>()?,
+            record,
+            certificate,
+        })
+    }
+
+    pub(crate) fn allows(&self, usage: Usage) -> bool {
+        usage == Usage::ReadOnly || self.record.usage.contains(&usage)
+    }
+
+    /// Returns the scheme for the signatures of CRLs and OCSP responses.
+    pub(crate) fn revocation_scheme(&self) -> Scheme {
+        let found = signature_algorithm(&self.record.revocation_signature_algorithm);
+        found.map(|it| it.scheme()).unwrap_or_default()
+    }
+
+    /// Reports whether both issuers have the same subject and key. Clients cannot tell them apart.
+    pub(crate) fn is_equivalent(&self, other: &Self) -> bool {
+        let (own, other) = (&self.certificate, &other.certificate);
+        own.subject == other.subject && own.public_key == other.public_key
+    }
+
+    /// Applies `leaf_not_after_behavior` to the end of a new certificate.
+    pub(crate) fn limit_not_after(&self, not_after: i64, is_ca: bool) -> Result<i64> {
+        let end = self.certificate.not_after;
+        match self.record.leaf_not_after_behavior {
+            _ if not_after <= end => Ok(not_after),
+            NotAfterBehavior::Permit => Ok(not_after),
+            NotAfterBehavior::Truncate => Ok(end),
+            NotAfterBehavior::Err if is_ca => Ok(end),
+            NotAfterBehavior::Err | NotAfterBehavior::AlwaysEnforceErr => {
+                Err(Error::invalid(format!(
+                    "cannot satisfy request, as TTL would result in notAfter of {} that is beyond \
+                     the expiration of the CA certificate at {}",
+                    format_time(not_after),
+                    format_time(end)
+                )))
+            }
+        }
+    }
+}
+
+fn members<'a>(ids: &'a [String], all: &'a [Member]) -> impl Iterator<Item = &'a Member> {
+    ids.iter().filter_map(|id| all.iter().find(|it| it.0.id == *id))
+}
+
+/// Returns the manual chain, or else the issuer and all its ancestors, the nearest first.
+/// Cross-signed issuers form cycles, so each issuer appears once.
+fn chain<'a>(start: &'a Member, all: &'a [Member]) -> Vec<&'a Member> {
+    if !start.0.manual_chain.is_empty() {
+        return members(&start.0.manual_chain, all).collect();
+    }
+    let mut chain = vec![start];
+    let mut next = 0;
+    while let Some((child, _)) = chain.get(next).copied() {
+        for parent in members(&child.signed_by, all) {
+            if chain.iter().all(|known| known.0.id != parent.0.id) {
+                chain.push(parent);
+            }
+        }
+        next += 1;
+    }
+    chain
+}
+
+/// Returns the issuer and its ancestors, as far as each has exactly one parent.
+fn only_path<'a>(start: &'a Member, all: &'a [Member]) -> Vec<&'a Member> {
+    let (mut path, mut last) = (vec![start], start);
+    while last.0.signed_by.len() == 1
+        && let Some(parent) = members(&last.0.signed_by, all).next()
+        && path.iter().all(|known| known.0.id != parent.0.id)
+    {
+        path.push(parent);
+        last = parent;
+    }
+    path
+}

@@ -1,0 +1,314 @@
+//! The stored form of issuers and keys.
+//!
+//! One entry has all issuers, the names of the keys and the defaults. So each change of names, links
+//! and chains is atomic, and a request reads one entry for a whole chain. Private keys have entries
+//! of their own.
+
+use jiff::Timestamp;
+use sdk::{Base64, Collection, Context, Error, Item, Result, Sensitive, View};
+use serde::{Deserialize, Serialize};
+
+use super::{DEFAULT, Issuers};
+use crate::{
+    Pki,
+    urls::UrlSettings,
+    x509::{Certificate, Key, KeyUsage},
+};
+
+pub(super) const RECORDS_KEY: &str = "issuers";
+pub(super) const RECORDS: Item<Records> = Item::new(RECORDS_KEY);
+pub(super) const PRIVATE_KEYS: Collection<PrivateKeyRecord> = Collection::new("keys/");
+
+/// Maximum size of the entry with all issuers. The node caches no larger entry in parsed form.
+const RECORDS_BYTES_MAX: usize = 256 << 10;
+/// Maximum length of the name of an issuer or a key.
+const NAME_BYTES_MAX: usize = 256;
+
+/// All issuers and keys of a mount, without the private keys.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct Records {
+    /// The issuers, oldest first.
+    pub(crate) issuers: Vec<IssuerRecord>,
+    pub(crate) keys: Vec<KeyRecord>,
+    /// ID of the default issuer, or empty.
+    pub(crate) default_issuer: String,
+    /// ID of the default key, or empty.
+    pub(crate) default_key: String,
+    pub(crate) default_follows_latest_issuer: bool,
+    /// The URLs of the issuers that have none of their own.
+    pub(crate) urls: UrlSettings,
+    /// Time of the last change, for the header `If-Modified-Since`.
+    pub(crate) modified: Option<Timestamp>,
+    /// Size of the entry when it was read.
+    #[serde(skip)]
+    stored_bytes: usize,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct IssuerRecord {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// Empty if the mount lacks the key.
+    pub(crate) key_id: String,
+    /// The certificate in DER.
+    pub(crate) certificate: Base64,
+    /// IDs of the issuers whose name and key have signed this one. A root names itself.
+    pub(crate) signed_by: Vec<String>,
+    /// IDs of the chain that an operator has set, or empty.
+    pub(crate) manual_chain: Vec<String>,
+    pub(crate) usage: Vec<Usage>,
+    pub(crate) leaf_not_after_behavior: NotAfterBehavior,
+    /// A name such as `SHA256WithRSA`, or empty for the default of the key.
+    pub(crate) revocation_signature_algorithm: String,
+    pub(crate) revocation_time: Option<Timestamp>,
+    pub(crate) urls: UrlSettings,
+    /// Whether this mount has generated the certificate as a root.
+    pub(crate) is_generated: bool,
+}
+
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct KeyRecord {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    /// The `SubjectPublicKeyInfo`.
+    pub(crate) public_key: Base64,
+}
+
+#[derive(Deserialize, Serialize)]
+pub(super) struct PrivateKeyRecord {
+    /// The key in PKCS #8, as PEM.
+    private_key: Sensitive,
+}
+
+/// The parsed form of a private key, for `get_parsed`.
+pub(super) struct ParsedKey(pub(super) Key);
+
+impl TryFrom<PrivateKeyRecord> for ParsedKey {
+    type Error = Error;
+
+    fn try_from(record: PrivateKeyRecord) -> Result<Self> {
+        let key = Key::from_pem("a stored key", record.private_key.expose());
+        key.map(Self).map_err(Error::internal)
+    }
+}
+
+/// What an issuer may be used for. The variants are in the order of their names.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Usage {
+    CrlSigning,
+    IssuingCertificates,
+    OcspSigning,
+    ReadOnly,
+}
+
+impl Usage {
+    pub(super) const ALL: [Self; 4] =
+        [Self::CrlSigning, Self::IssuingCertificates, Self::OcspSigning, Self::ReadOnly];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::CrlSigning => "crl-signing",
+            Self::IssuingCertificates => "issuing-certificates",
+            Self::OcspSigning => "ocsp-signing",
+            Self::ReadOnly => "read-only",
+        }
+    }
+
+    /// Reports whether the key usage of a certificate allows this usage.
+    pub(super) fn suits(self, certificate: &Certificate) -> bool {
+        let signs_crls = certificate.key_usage().is_some_and(|it| it.contains(KeyUsage::CRL_SIGN));
+        self != Self::CrlSigning || signs_crls
+    }
+}
+
+/// What happens to a certificate that would outlive its issuer.
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, sdk::JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NotAfterBehavior {
+    #[default]
+    Err,
+    AlwaysEnforceErr,
+    Truncate,
+    Permit,
+}
+
+impl Records {
+    /// Reads the records for a change.
+    pub(crate) async fn load(view: &dyn View) -> Result<Self> {
+        let Some(value) = view.get(RECORDS_KEY).await? else { return Ok(Self::default()) };
+        Ok(Self { stored_bytes: value.len(), ..sdk::decode(RECORDS_KEY, &value)? })
+    }
+
+    /// Stores the records without a check of their size, so that a revocation never fails.
+    pub(crate) fn save(&mut self, view: &dyn View, now: Timestamp) -> Result<()> {
+        self.modified = self.modified.max(Some(now));
+        RECORDS.put(view, self)
+    }
+
+    /// Stores the change of a request, and updates the metrics after the commit.
+    pub(crate) fn publish(&mut self, engine: &Pki, cx: &Context<'_>) -> Result<()> {
+        self.modified = self.modified.max(Some(cx.now));
+        let value = sdk::encode(RECORDS_KEY, self)?;
+        if value.len() > RECORDS_BYTES_MAX.max(self.stored_bytes) {
+            return Err(Error::invalid(format!(
+                "the issuers and keys of this mount would need more than {} KiB; delete unused \
+                 ones, or use another mount",
+                RECORDS_BYTES_MAX >> 10
+            )));
+        }
+        let (gauges, mount) = (engine.expiry.clone(), cx.mount.clone());
+        let issuers = Issuers::try_from(self.clone())?;
+        cx.view.on_commit(Box::new(move || gauges.set(&mount, &issuers)));
+        cx.view.put(RECORDS_KEY, value)
+    }
+
+    /// Returns the issuer with this ID or name, or the default issuer.
+    pub(super) fn issuer(&self, reference: &str) -> Result<&IssuerRecord> {
+        let names = self.issuers.iter().map(|it| (it, &*it.id, &*it.name));
+        resolve(names, reference, &self.default_issuer).ok_or_else(|| unknown("issuer", reference))
+    }
+
+    /// Returns the key with this ID or name, or the default key.
+    pub(super) fn key(&self, reference: &str) -> Result<&KeyRecord> {
+        let names = self.keys.iter().map(|it| (it, &*it.id, &*it.name));
+        resolve(names, reference, &self.default_key).ok_or_else(|| unknown("key", reference))
+    }
+
+    /// Checks a new name of the issuer `id`. An empty name is always free.
+    pub(super) fn check_issuer_name(&self, id: &str, name: &str) -> Result<()> {
+        check_name("issuer", name, self.issuer(name).is_ok_and(|it| it.id != id))
+    }
+
+    /// Checks a new name of the key `id`. An empty name is always free.
+    pub(super) fn check_key_name(&self, id: &str, name: &str) -> Result<()> {
+        check_name("key", name, self.key(name).is_ok_and(|it| it.id != id))
+    }
+
+    /// Stores a key, unless the mount has it. Returns its record, and whether it is new.
+    pub(super) fn add_key(
+        &mut self,
+        view: &dyn View,
+        key: &Key,
+        name: &str,
+    ) -> Result<(KeyRecord, bool)> {
+        if let Some(known) = self.keys.iter().find(|it| it.public_key.0 == key.public_key()) {
+            return Ok((known.clone(), false));
+        }
+        let id = crypto::random::uuid();
+        self.check_key_name(&id, name)?;
+        let private_key = String::clone(&*key.to_pem(true)?).into();
+        PRIVATE_KEYS.put(view, &id, &PrivateKeyRecord { private_key })?;
+        for issuer in self.issuers.iter_mut().filter(|it| it.key_id.is_empty()) {
+            if Certificate::from_der(&issuer.certificate.0)?.public_key == key.public_key() {
+                issuer.key_id.clone_from(&id);
+                if self.default_issuer.is_empty() {
+                    self.default_issuer.clone_from(&issuer.id);
+                }
+            }
+        }
+        if self.default_key.is_empty() {
+            self.default_key.clone_from(&id);
+        }
+        let public_key = Base64(key.public_key().to_vec());
+        let record = KeyRecord { id, name: name.to_owned(), public_key };
+        self.keys.push(record.clone());
+        Ok((record, true))
+    }
+
+    /// Adds an issuer. Call [`link`](Self::link) afterwards.
+    pub(super) fn add_issuer(&mut self, id: &str, certificate: &Certificate) -> &mut IssuerRecord {
+        let key = self.keys.iter().find(|it| it.public_key.0 == certificate.public_key);
+        if key.is_some() && self.default_issuer.is_empty() {
+            id.clone_into(&mut self.default_issuer);
+        }
+        self.issuers.push_mut(IssuerRecord {
+            id: id.to_owned(),
+            key_id: key.map(|it| it.id.clone()).unwrap_or_default(),
+            certificate: Base64(certificate.der.clone()),
+            usage: Usage::ALL.into_iter().filter(|it| it.suits(certificate)).collect(),
+            ..IssuerRecord::default()
+        })
+    }
+
+    /// Finds the parents and children of the issuers from the position `first_new` on.
+    pub(super) async fn link(&mut self, cx: &Context<'_>, first_new: usize) -> Result<()> {
+        let all: Vec<Base64> = self.issuers.iter().map(|it| it.certificate.clone()).collect();
+        let links = cx.compute((all, first_new), |(all, first_new)| links(all, *first_new)).await?;
+        let ids: Vec<String> = self.issuers.iter().map(|it| it.id.clone()).collect();
+        for (issuer, parents) in self.issuers.iter_mut().zip(links.iter()) {
+            issuer.signed_by.extend(parents.iter().filter_map(|it| ids.get(*it).cloned()));
+        }
+        Ok(())
+    }
+
+    /// Marks an issuer as revoked. It signs no more certificates.
+    pub(crate) fn revoke(&mut self, id: &str, now: Timestamp) {
+        for issuer in self.issuers.iter_mut().filter(|it| it.id == id) {
+            issuer.revocation_time.get_or_insert(now);
+            issuer.usage.retain(|it| *it != Usage::IssuingCertificates);
+        }
+    }
+
+    /// Removes an issuer, but not its key. Reports whether it was the default.
+    pub(crate) fn remove_issuer(&mut self, id: &str) -> bool {
+        self.issuers.retain(|it| it.id != id);
+        for issuer in &mut self.issuers {
+            issuer.signed_by.retain(|it| it != id);
+            issuer.manual_chain.retain(|it| it != id);
+        }
+        let was_default = self.default_issuer == id;
+        if was_default {
+            self.default_issuer.clear();
+        }
+        was_default
+    }
+}
+
+/// Returns, for each certificate, the positions of its parents that are not known yet.
+fn links(all: &[Base64], first_new: usize) -> Result<Vec<Vec<usize>>> {
+    let all = all.iter().map(|it| Certificate::from_der(&it.0)).collect::<Result<Vec<_>>>()?;
+    let parents = |(position, child): (usize, &Certificate)| {
+        let unknown = all.iter().enumerate().skip(if position < first_new { first_new } else { 0 });
+        unknown.filter(|(_, parent)| child.is_signed_by(parent)).map(|(at, _)| at).collect()
+    };
+    Ok(all.iter().enumerate().map(parents).collect())
+}
+
+/// Finds an item by a reference. `items` has the ID and the name of each.
+pub(super) fn resolve<'a, T>(
+    mut items: impl Iterator<Item = (T, &'a str, &'a str)>,
+    reference: &str,
+    default_id: &str,
+) -> Option<T> {
+    let reference = if reference == DEFAULT { default_id } else { reference };
+    let found = items.find(|(_, id, name)| *id == reference || *name == reference);
+    found.filter(|_| !reference.is_empty()).map(|(item, ..)| item)
+}
+
+/// Returns Vault's error for a missing issuer or key. Clients match these texts.
+pub(super) fn unknown(kind: &str, reference: &str) -> Error {
+    let shown: String = reference.escape_debug().take(NAME_BYTES_MAX).collect();
+    Error::invalid(match reference {
+        DEFAULT => format!("no default {kind} currently configured"),
+        _ => format!("unable to find PKI {kind} for reference: {shown}"),
+    })
+}
+
+fn check_name(kind: &str, name: &str, is_taken: bool) -> Result<()> {
+    let problem = match name {
+        "" => return Ok(()),
+        _ if name.eq_ignore_ascii_case(DEFAULT) => {
+            format!("reserved keyword 'default' can not be used as {kind} name")
+        }
+        _ if name.len() > NAME_BYTES_MAX => {
+            format!("{kind}_name has more than {NAME_BYTES_MAX} bytes; shorten it")
+        }
+        _ if is_taken => format!("{kind} name already in use"),
+        _ => return sdk::check_name(&format!("{kind}_name"), name),
+    };
+    Err(Error::invalid(problem))
+}

@@ -1,0 +1,338 @@
+//! The parameters that roots, intermediates and their signing requests have in common.
+
+use std::time::Duration;
+
+use sdk::{Context, Error, JsonSchema, Result, Seconds};
+use serde::{Deserialize, Serialize};
+
+use super::{DEFAULT, Records, keys::NewKey, records::KeyRecord, signer::private_key};
+use crate::{
+    output::{Format, KeyFormat},
+    x509::{
+        self, AltNames, Constraints, Key, KeyUsage, Name, NameLimits, OtherName, Subject, Template,
+    },
+};
+
+pub(super) const NO_URLS: &str = "this mount has no URLs for its issuers, CRLs and OCSP, so clients \
+                                  cannot check revocations; set them in config/urls";
+
+/// Time by which a certificate is backdated, for clients whose clocks are late.
+const BACKDATING: Seconds = Seconds(30);
+/// Maximum number of alternative names of a CA.
+const ALT_NAMES_MAX: usize = 256;
+
+/// The names of a CA.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Names {
+    /// Common name of the subject.
+    pub(super) common_name: String,
+    /// DNS names and e-mail addresses, separated by commas.
+    alt_names: String,
+    /// IP addresses among the alternative names.
+    ip_sans: Vec<String>,
+    /// URIs among the alternative names.
+    uri_sans: Vec<String>,
+    /// Other alternative names, each in the form `<oid>;UTF8:<value>`.
+    other_sans: Vec<String>,
+    /// Whether the common name is left out of the alternative names.
+    exclude_cn_from_sans: bool,
+    /// The attribute `serialNumber` of the subject. It is not the number of the certificate.
+    pub(super) serial_number: String,
+    /// Organizational units of the subject.
+    ou: Vec<String>,
+    /// Organizations of the subject.
+    organization: Vec<String>,
+    /// Countries of the subject.
+    country: Vec<String>,
+    /// Localities of the subject.
+    locality: Vec<String>,
+    /// Provinces of the subject.
+    province: Vec<String>,
+    /// Street addresses of the subject.
+    street_address: Vec<String>,
+    /// Postal codes of the subject.
+    postal_code: Vec<String>,
+}
+
+impl Names {
+    pub(super) fn subject(&self) -> Result<Name> {
+        let subject = Subject {
+            common_name: self.common_name.clone(),
+            serial_number: self.serial_number.clone(),
+            country: self.country.clone(),
+            province: self.province.clone(),
+            locality: self.locality.clone(),
+            street_address: self.street_address.clone(),
+            postal_code: self.postal_code.clone(),
+            organization: self.organization.clone(),
+            ou: self.ou.clone(),
+            user_ids: Vec::new(),
+        };
+        subject.to_name()
+    }
+
+    pub(super) fn alt_names(&self) -> Result<AltNames> {
+        let given = self.alt_names.split(',').map(str::trim).filter(|it| !it.is_empty());
+        let lists = self.ip_sans.len() + self.uri_sans.len() + self.other_sans.len();
+        if given.clone().count() + lists > ALT_NAMES_MAX {
+            let text = format!("a CA can have at most {ALT_NAMES_MAX} alternative names");
+            return Err(Error::invalid(text));
+        }
+        let refuse = |field: &str, value: &str, what: &str| {
+            Error::invalid(format!("{field}: {value:?} is not {what}; correct or remove it"))
+        };
+        let mut names = AltNames::default();
+        if !self.exclude_cn_from_sans {
+            // The common name of a CA is often no host name.
+            add_name(&mut names, &self.common_name);
+        }
+        if let Some(name) = given.into_iter().find(|name| !add_name(&mut names, name)) {
+            return Err(refuse("alt_names", name, "a DNS name or an e-mail address"));
+        }
+        for text in &self.ip_sans {
+            names.ips.push(text.parse().map_err(|_| refuse("ip_sans", text, "an IP address"))?);
+        }
+        for text in &self.uri_sans {
+            if url::Url::parse(text).is_err() || !text.bytes().all(|it| it.is_ascii_graphic()) {
+                return Err(refuse("uri_sans", text, "an absolute URI in ASCII"));
+            }
+            names.uris.push(text.clone());
+        }
+        for text in &self.other_sans {
+            names.others.push(OtherName::parse("other_sans", text)?);
+        }
+        Ok(names)
+    }
+}
+
+/// Adds a DNS name or an e-mail address, unless it is there. Reports whether the name is valid.
+fn add_name(names: &mut AltNames, name: &str) -> bool {
+    let (list, valid) = match name.split_once('@') {
+        Some((user, domain)) => {
+            let is_user = !user.is_empty() && user.bytes().all(|it| it.is_ascii_graphic());
+            (&mut names.emails, host(domain).filter(|_| is_user).map(|it| format!("{user}@{it}")))
+        }
+        None => match name.strip_prefix("*.") {
+            Some(domain) => (&mut names.dns, host(domain).map(|it| format!("*.{it}"))),
+            None => (&mut names.dns, host(name)),
+        },
+    };
+    let Some(name) = valid else { return false };
+    if !list.contains(&name) {
+        list.push(name);
+    }
+    true
+}
+
+/// Returns a host name in ASCII, if it is valid. An ASCII name keeps its case, as in Vault.
+fn host(name: &str) -> Option<String> {
+    let ascii = idna::domain_to_ascii_strict(name).ok()?;
+    Some(if name.is_ascii() { name.to_owned() } else { ascii })
+}
+
+/// The validity of a CA.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct Lifetime {
+    /// Lifetime of the certificate. The mount sets its default and its maximum.
+    ttl: Seconds,
+    /// End of the validity, such as `2040-12-31T23:59:59Z`, instead of `ttl`. It has no maximum.
+    not_after: String,
+    /// Time by which the certificate is backdated. The default is 30 s.
+    not_before_duration: Seconds,
+    /// Start of the validity, instead of `not_before_duration`.
+    not_before: String,
+}
+
+impl Lifetime {
+    /// Returns the start and the end of the validity.
+    fn range(&self, cx: &Context<'_>, warnings: &mut Vec<String>) -> Result<(i64, i64)> {
+        let now = cx.now.as_second();
+        let start = match (self.not_before.as_str(), self.not_before_duration) {
+            ("", Seconds(0)) => now.saturating_sub_unsigned(BACKDATING.0),
+            ("", backdating) => now.saturating_sub_unsigned(backdating.0),
+            (text, _) => x509::parse_time("not_before", text)?,
+        };
+        let ttl = match (self.not_after.as_str(), self.ttl) {
+            ("", Seconds(0)) => cx.mount.default_ttl,
+            ("", ttl) => Duration::from(ttl),
+            (text, Seconds(0)) => return Ok((start, x509::parse_time("not_after", text)?)),
+            _ => {
+                return Err(Error::invalid(
+                    "Either ttl or not_after should be provided. Both should not be provided in \
+                     the same request.",
+                ));
+            }
+        };
+        let ttl_max = cx.mount.max_ttl;
+        if ttl > ttl_max {
+            warnings.push(format!(
+                "ttl is longer than the maximum of the mount, so the certificate gets {} s; raise \
+                 max_lease_ttl of the mount for a longer lifetime",
+                ttl_max.as_secs()
+            ));
+        }
+        Ok((start, now.saturating_add_unsigned(ttl.min(ttl_max).as_secs())))
+    }
+}
+
+/// The parameters of a CA certificate.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct CaFields {
+    #[serde(flatten)]
+    pub(super) names: Names,
+    #[serde(flatten)]
+    lifetime: Lifetime,
+    #[serde(flatten)]
+    limits: NameLimits,
+    /// Number of CAs that may follow below this one, or -1 for no limit. The default is one less
+    /// than the limit of the signing issuer.
+    max_path_length: Option<i64>,
+    /// A CA always has `CertSign` and `CRLSign`. This parameter can add `DigitalSignature`.
+    key_usage: Vec<String>,
+    /// Extended key usages to which the CA is limited, such as `ServerAuth`.
+    ext_key_usage: Vec<String>,
+    /// Further extended key usages, as OIDs.
+    ext_key_usage_oids: Vec<String>,
+    /// Size of the digest for an RSA signature: 256 (the default), 384 or 512.
+    signature_bits: i64,
+    /// Whether an RSA signature uses PSS.
+    use_pss: bool,
+    /// Format of the response.
+    pub(super) format: Format,
+}
+
+impl CaFields {
+    pub(super) fn scheme(&self) -> Result<x509::Scheme> {
+        x509::Scheme::new(self.signature_bits, self.use_pss)
+    }
+
+    /// Returns the certificate without its key. `path_length_max` is what the issuer leaves.
+    pub(super) fn template(
+        &self,
+        cx: &Context<'_>,
+        path_length_max: Option<u8>,
+        warnings: &mut Vec<String>,
+    ) -> Result<Template> {
+        let (not_before, not_after) = self.lifetime.range(cx, warnings)?;
+        let path_length = match self.max_path_length {
+            None => path_length_max,
+            Some(..0) => None,
+            Some(length) => Some(u8::try_from(length).map_err(|_| {
+                Error::invalid("max_path_length must be at most 255, or -1 for no limit")
+            })?),
+        };
+        if let Some(max) = path_length_max
+            && path_length.is_none_or(|it| it > max)
+        {
+            return Err(Error::invalid(format!(
+                "max_path_length exceeds what the issuer allows; set it to a value from 0 to {max}"
+            )));
+        }
+        if path_length == Some(0) {
+            warnings.push("the maximum path length is zero, so this CA cannot sign CAs".to_owned());
+        }
+        Ok(Template {
+            subject: self.names.subject()?,
+            not_before,
+            not_after,
+            alt_names: self.names.alt_names()?,
+            key_usage: self.key_usage(warnings),
+            ext_key_usage: self.ext_key_usage()?,
+            constraints: Constraints::Ca { path_length },
+            extensions: self.limits.to_extension()?.into_iter().collect(),
+            ..Template::default()
+        })
+    }
+
+    fn key_usage(&self, warnings: &mut Vec<String>) -> KeyUsage {
+        let always = KeyUsage::CERT_SIGN.with(KeyUsage::CRL_SIGN);
+        let given = KeyUsage::from_names(&self.key_usage);
+        let ignored = given.without(always).without(KeyUsage::DIGITAL_SIGNATURE);
+        if !ignored.is_empty() {
+            let text = "key_usage of a CA can add only DigitalSignature; other values are ignored";
+            warnings.push(text.to_owned());
+        }
+        always.with(given.without(ignored))
+    }
+
+    fn ext_key_usage(&self) -> Result<Vec<x509::Oid>> {
+        let named = self.ext_key_usage.iter().map(|name| {
+            x509::ext_key_usage(name).ok_or_else(|| {
+                Error::invalid(format!("ext_key_usage: {name:?} is unknown; use its OID instead"))
+            })
+        });
+        let oids = self.ext_key_usage_oids.iter();
+        named.chain(oids.map(|it| x509::parse_oid("ext_key_usage_oids", it))).collect()
+    }
+}
+
+/// The parameters that select or generate the key of a CA.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+pub(super) struct KeySource {
+    /// Source of the key: `internal` generates it, `exported` also returns it, and `existing`
+    /// takes `key_ref`.
+    pub(super) exported: String,
+    /// ID or name of an existing key. The default is the default key.
+    key_ref: Option<String>,
+    #[serde(flatten)]
+    new: NewKey,
+    /// Form of an exported key: `der` for PKCS #1 or SEC 1, or `pkcs8`.
+    private_key_format: KeyFormat,
+}
+
+/// The private key in a response, if the client has asked for it.
+#[derive(Default, JsonSchema, Serialize)]
+pub(super) struct ExportedKey {
+    /// The private key. No later request returns it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    private_key: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    private_key_type: Option<&'static str>,
+}
+
+impl ExportedKey {
+    /// Returns a certificate or a request, after the key if the format is a bundle.
+    pub(super) fn bundle(&self, format: Format, text: String) -> String {
+        match &self.private_key {
+            Some(key) if format == Format::PemBundle => format!("{key}\n{text}"),
+            _ => text,
+        }
+    }
+}
+
+impl KeySource {
+    /// Returns the key. A new key is added to the records.
+    pub(super) async fn obtain(
+        &self,
+        cx: &Context<'_>,
+        records: &mut Records,
+    ) -> Result<(KeyRecord, Key)> {
+        self.new.refuse_managed(&self.exported)?;
+        match self.exported.as_str() {
+            "internal" | "exported" => self.new.generate(cx, records).await,
+            "existing" if self.new.key_type.is_some() || self.new.key_bits.is_some() => {
+                Err(Error::invalid("an existing key has its type; leave out key_type and key_bits"))
+            }
+            "existing" => {
+                let record = records.key(self.key_ref.as_deref().unwrap_or(DEFAULT))?.clone();
+                let key = private_key(cx.view, &record.id).await?;
+                Ok((record, key))
+            }
+            _ => Err(Error::invalid("the path must end in internal, exported or existing")),
+        }
+    }
+
+    pub(super) fn export(&self, key: &Key, format: Format) -> Result<ExportedKey> {
+        if self.exported != "exported" {
+            return Ok(ExportedKey::default());
+        }
+        Ok(ExportedKey {
+            private_key: Some(String::clone(&*format.private_key(key, self.private_key_format)?)),
+            private_key_type: Some(key.spec().kind.as_str()),
+        })
+    }
+}

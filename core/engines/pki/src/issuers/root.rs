@@ -1,0 +1,110 @@
+//! Self-signed issuers.
+
+use sdk::{Context, JsonSchema, Nothing, Reply, Result};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Records, delete_keys,
+    request::{CaFields, ExportedKey, KeySource, NO_URLS},
+    settings::algorithm_name,
+};
+use crate::{
+    Pki,
+    x509::{Certificate, Key, Parent, Scheme, Serial, Template, Urls, key_id},
+};
+
+/// The name that `root/rotate` gives by default, and that `root/replace` looks for.
+pub(super) const NEXT: &str = "next";
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Input {
+    /// Name of the new issuer.
+    #[serde(default)]
+    issuer_name: String,
+    #[serde(flatten)]
+    key: KeySource,
+    #[serde(flatten)]
+    fields: CaFields,
+}
+
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Root {
+    certificate: String,
+    /// The certificate again, because it is its own issuer.
+    issuing_ca: String,
+    serial_number: String,
+    /// End of the validity, in seconds since 1970.
+    expiration: i64,
+    issuer_id: String,
+    issuer_name: String,
+    key_id: String,
+    key_name: String,
+    #[serde(flatten)]
+    exported: ExportedKey,
+}
+
+pub(super) async fn generate(engine: &Pki, cx: Context<'_>, input: Input) -> Result<Reply<Root>> {
+    let mut records = Records::load(cx.view).await?;
+    let (id, name) = (crypto::random::uuid(), input.issuer_name.trim().to_owned());
+    records.check_issuer_name(&id, &name)?;
+    let mut warnings = Vec::new();
+    let mut template = input.fields.template(&cx, None, &mut warnings)?;
+    let (scheme, format) = (input.fields.scheme()?, input.fields.format);
+    let urls = records.urls.resolve(cx.view, &id).await?;
+    let (key_record, key) = input.key.obtain(&cx, &mut records).await?;
+    template.public_key = key.public_key().to_vec();
+    let certificate = cx.compute((template, key.clone(), urls, scheme), self_sign).await?;
+
+    let first_new = records.issuers.len();
+    let issuer = records.add_issuer(&id, &certificate);
+    issuer.name.clone_from(&name);
+    issuer.is_generated = true;
+    issuer.revocation_signature_algorithm = algorithm_name(key.spec(), scheme);
+    if records.default_follows_latest_issuer {
+        records.default_issuer.clone_from(&id);
+    }
+    records.link(&cx, first_new).await?;
+    records.publish(engine, &cx)?;
+
+    if certificate.subject.is_empty() {
+        warnings
+            .push("the issuer has no subject, so clients refuse it; set common_name".to_owned());
+    }
+    warnings.extend(records.urls.is_empty().then(|| NO_URLS.to_owned()));
+    let (exported, text) = (input.key.export(&key, format)?, format.certificate(&certificate.der));
+    let reply = Reply::new(&Root {
+        certificate: exported.bundle(format, text.clone()),
+        issuing_ca: text,
+        serial_number: certificate.serial.to_string(),
+        expiration: certificate.not_after,
+        issuer_id: id,
+        issuer_name: name,
+        key_id: key_record.id,
+        key_name: key_record.name,
+        exported,
+    })?;
+    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
+}
+
+fn self_sign((template, key, urls, scheme): &(Template, Key, Urls, Scheme)) -> Result<Certificate> {
+    let id = key_id(key.public_key())?;
+    let parent = Parent { name: &template.subject, key_id: Some(&id), key, urls };
+    template.sign(Serial::random(), &parent, *scheme)
+}
+
+pub(super) async fn rotate(engine: &Pki, cx: Context<'_>, mut input: Input) -> Result<Reply<Root>> {
+    if input.issuer_name.is_empty() && Records::load(cx.view).await?.issuer(NEXT).is_err() {
+        NEXT.clone_into(&mut input.issuer_name);
+    }
+    generate(engine, cx, input).await
+}
+
+pub(super) async fn delete(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    let mut records = Records::load(cx.view).await?;
+    delete_keys(cx.view, records.keys.drain(..).map(|it| it.id).collect())?;
+    records.issuers.clear();
+    records.default_issuer.clear();
+    records.default_key.clear();
+    records.publish(engine, &cx)?;
+    Ok(Reply::warning("all issuers and keys are deleted; issuer/ and key/ delete single ones"))
+}

@@ -1,0 +1,78 @@
+//! The secrets engine `pki`, a certificate authority with the API of Vault's engine.
+//!
+//! Issuers, keys and roles are shared data. Certificates, revocations and the state of ACME are
+//! local data, so each cluster issues and revokes without its primary. See `docs/pki.md`.
+
+// The derive macros of this crate refer to it by its own name.
+extern crate x509_der as der;
+
+mod acme;
+mod crl;
+mod issuers;
+mod leaves;
+mod output;
+mod roles;
+mod store;
+mod urls;
+mod x509;
+
+use sdk::{BackgroundCall, Engine, Result, Routes};
+use serde::{Deserialize, Serialize};
+
+/// The engine of one mount.
+#[derive(Default)]
+pub struct Pki {
+    acme: acme::State,
+    crls: crl::Cache,
+    counts: crl::CountGauges,
+
+    expiry: issuers::ExpiryGauges,
+}
+
+/// Work that continues after a request.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Task {
+    /// IDs of private keys that remain to be deleted.
+    DeleteKeys(Vec<String>),
+    Crl(crl::Task),
+}
+
+/// Returns the backend of a new mount.
+pub fn open() -> std::sync::Arc<dyn sdk::Backend> {
+    sdk::backend(Pki::default())
+}
+
+impl Engine for Pki {
+    const HELP: &'static str = "Issues and revokes X.509 certificates. Generate or import an \
+                                issuer first, and then write a role that names what it may sign.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        issuers::routes(routes);
+        urls::routes(routes);
+        crl::routes(routes);
+        acme::routes(routes);
+        roles::routes(routes);
+        leaves::routes(routes);
+        store::routes(routes);
+        routes.internal_task(run);
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        let peeked = logical::PeekView(call.view);
+        self.expiry.set(call.mount, &*issuers::Issuers::load(&peeked).await?);
+        crl::periodic(self, call).await
+    }
+
+    async fn close(&self) {
+        self.expiry.clear();
+        self.counts.clear();
+    }
+}
+
+async fn run(engine: &Pki, call: BackgroundCall<'_>, task: Task) -> Result<()> {
+    match task {
+        Task::DeleteKeys(ids) => issuers::delete_keys(call.view, ids),
+        Task::Crl(task) => crl::run(engine, call, task).await,
+    }
+}

@@ -1,0 +1,161 @@
+//! Certificates, signing requests and keys, on top of the crates `x509-cert` and `keypair`.
+//!
+//! Times are seconds since 1970, because the end of the year 9999 is outside the range of `jiff`.
+
+mod alt_names;
+mod certificate;
+mod csr;
+mod key;
+mod name_constraints;
+mod serial;
+mod subject;
+mod template;
+mod times;
+mod usage;
+
+use sdk::{Error, Result};
+use x509_cert::der::{
+    Decode, Encode, Reader, SliceReader, Tag, TagNumber,
+    asn1::{AnyRef, BitStringRef, Ia5String, OctetString},
+};
+pub(crate) use x509_cert::{der::asn1::ObjectIdentifier as Oid, ext::Extension, name::Name};
+
+pub(crate) use self::{
+    alt_names::{AltNames, OtherName},
+    certificate::Certificate,
+    csr::Csr,
+    key::{Key, KeySpec, KeyType, Scheme},
+    name_constraints::{NameConstraints, NameLimits},
+    serial::Serial,
+    subject::Subject,
+    template::{Constraints, Parent, Policy, Template, Urls, key_id},
+    times::{format_time, parse_time, time},
+    usage::{KeyUsage, ext_key_usage},
+};
+
+/// Maximum size of a parameter with PEM blocks.
+const PEM_BYTES_MAX: usize = 512 << 10;
+/// Maximum size of a certificate or a signing request, in DER.
+const DER_BYTES_MAX: usize = 64 << 10;
+
+/// Object identifiers of extensions and of extended key usages.
+pub(crate) mod oid {
+    use super::Oid;
+
+    pub(crate) const SERVER_AUTH: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.1");
+    pub(crate) const CLIENT_AUTH: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.2");
+    pub(crate) const CODE_SIGNING: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.3");
+    pub(crate) const EMAIL_PROTECTION: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.4");
+    pub(crate) const SUBJECT_KEY_ID: Oid = Oid::new_unwrap("2.5.29.14");
+    pub(crate) const KEY_USAGE: Oid = Oid::new_unwrap("2.5.29.15");
+    pub(crate) const SUBJECT_ALT_NAME: Oid = Oid::new_unwrap("2.5.29.17");
+    pub(crate) const BASIC_CONSTRAINTS: Oid = Oid::new_unwrap("2.5.29.19");
+    pub(crate) const NAME_CONSTRAINTS: Oid = Oid::new_unwrap("2.5.29.30");
+    pub(crate) const CRL_DISTRIBUTION_POINTS: Oid = Oid::new_unwrap("2.5.29.31");
+    pub(crate) const POLICIES: Oid = Oid::new_unwrap("2.5.29.32");
+    pub(crate) const AUTHORITY_KEY_ID: Oid = Oid::new_unwrap("2.5.29.35");
+    pub(crate) const EXT_KEY_USAGE: Oid = Oid::new_unwrap("2.5.29.37");
+    pub(crate) const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
+    pub(crate) const AUTHORITY_INFO_ACCESS: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.1.1");
+}
+
+/// Parses an object identifier in dotted form.
+pub(crate) fn parse_oid(field: &str, text: &str) -> Result<Oid> {
+    Oid::new(text.trim()).map_err(|_| {
+        Error::invalid(format!("{field}: {text:?} is not an OID; write it like 1.3.6.1.4.1.311"))
+    })
+}
+
+/// Returns a PEM block without a final line end, as Vault does.
+pub(crate) fn pem(label: &str, der: &[u8]) -> String {
+    let mut text = keypair::pem::encode(label, der);
+    text.truncate(text.trim_end().len());
+    text
+}
+
+/// Returns the PEM blocks of a parameter.
+pub(crate) fn pem_blocks(field: &str, text: &str) -> Result<Vec<keypair::pem::Block>> {
+    check_size(field, text.len(), PEM_BYTES_MAX)?;
+    keypair::pem::blocks(text.as_bytes()).map_err(|error| invalid(field, error))
+}
+
+/// Returns a value in DER.
+pub(crate) fn encode(value: &impl Encode) -> Result<Vec<u8>> {
+    value.to_der().map_err(Error::internal)
+}
+
+/// Returns an extension with this value.
+pub(crate) fn extension(oid: Oid, critical: bool, value: &impl Encode) -> Result<Extension> {
+    let extn_value = OctetString::new(encode(value)?).map_err(Error::internal)?;
+    Ok(Extension { extn_id: oid, critical, extn_value })
+}
+
+/// Returns bytes in the form `1a:2b`.
+pub(crate) fn hex_colons(bytes: &[u8]) -> String {
+    hex_with(':', bytes)
+}
+
+/// Reports whether a certificate, a signing request or a CRL has a signature by a public key.
+pub(crate) fn is_signed_by(signed: &[u8], public_key: &[u8]) -> bool {
+    let verify = || {
+        let key = keypair::PublicKey::from_der(public_key).ok()?;
+        // The signature covers the original bytes, which a decoded value may not reproduce.
+        let mut fields = SliceReader::new(AnyRef::from_der(signed).ok()?.value()).ok()?;
+        let content = fields.tlv_bytes().ok()?;
+        let algorithm = x509_cert::AlgorithmIdentifier::decode(&mut fields).ok()?;
+        let signature = BitStringRef::decode(&mut fields).ok()?.as_bytes()?;
+        Some(keypair::x509::verify(&key, &algorithm, content, signature))
+    };
+    verify().unwrap_or(false)
+}
+
+fn hex_with(separator: char, bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len() * 3);
+    for byte in bytes {
+        text.extend(
+            [byte >> 4, byte & 15].iter().flat_map(|it| char::from_digit((*it).into(), 16)),
+        );
+        text.push(separator);
+    }
+    text.pop();
+    text
+}
+
+/// Returns the DER value with this tag whose content consists of `parts`.
+fn wrap(tag: Tag, parts: &[&[u8]]) -> Result<Vec<u8>> {
+    encode(&AnyRef::new(tag, &parts.concat()).map_err(Error::internal)?)
+}
+
+/// Returns the tag of the field `[number]` that contains other values.
+const fn field_tag(number: u32) -> Tag {
+    Tag::ContextSpecific { constructed: true, number: TagNumber(number) }
+}
+
+fn ia5(what: &str, text: &str) -> Result<Ia5String> {
+    Ia5String::new(text)
+        .map_err(|_| Error::invalid(format!("{what} {text:?} must consist of ASCII characters")))
+}
+
+fn find_extension(extensions: &[Extension], oid: Oid) -> Option<&[u8]> {
+    extensions.iter().find(|it| it.extn_id == oid).map(|it| it.extn_value.as_bytes())
+}
+
+/// Refuses a repeated extension, because programs disagree on which one counts.
+fn check_unique(field: &str, extensions: &[Extension]) -> Result<()> {
+    let mut seen = std::collections::BTreeSet::new();
+    match extensions.iter().find(|it| !seen.insert(it.extn_id)) {
+        Some(it) => Err(invalid(field, format!("the extension {} appears twice", it.extn_id))),
+        None => Ok(()),
+    }
+}
+
+fn check_size(field: &str, bytes: usize, bytes_max: usize) -> Result<()> {
+    match bytes > bytes_max {
+        true => Err(Error::invalid(format!("{field} has {bytes} bytes, the limit is {bytes_max}"))),
+        false => Ok(()),
+    }
+}
+
+fn invalid(field: &str, cause: impl std::fmt::Display) -> Error {
+    Error::invalid(format!("{field}: {cause}"))
+}

@@ -1,0 +1,102 @@
+//! Subject alternative names.
+
+use std::net::IpAddr;
+
+use sdk::{Error, Result};
+use x509_cert::{
+    der::{Any, Decode, Tag, Tagged},
+    ext::pkix::name::{self, GeneralName},
+};
+
+use super::{Extension, Oid, extension, find_extension, ia5, oid, parse_oid};
+
+/// The subject alternative names of a certificate or a signing request.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct AltNames {
+    pub(crate) dns: Vec<String>,
+    pub(crate) emails: Vec<String>,
+    pub(crate) uris: Vec<String>,
+    pub(crate) ips: Vec<IpAddr>,
+    pub(crate) others: Vec<OtherName>,
+    /// Whether the parsed input had a name of another type. Such names are never written.
+    pub(crate) has_unsupported: bool,
+}
+
+/// A name of the type `otherName` whose value is a `UTF8String`.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct OtherName {
+    pub(crate) oid: Oid,
+    pub(crate) value: String,
+}
+
+impl OtherName {
+    /// Parses the form `<oid>;UTF8:<value>`.
+    pub(crate) fn parse(field: &str, text: &str) -> Result<Self> {
+        let parts = text.split_once(';').and_then(|(oid, rest)| Some((oid, rest.split_once(':')?)));
+        match parts {
+            Some((oid, (kind, value))) if matches!(&*kind.to_lowercase(), "utf8" | "utf-8") => {
+                Ok(Self { oid: parse_oid(field, oid)?, value: value.to_owned() })
+            }
+            _ => Err(Error::invalid(format!(
+                "{field}: {text:?} is not valid; write it like 1.3.6.1.4.1.311.20.2.3;UTF8:value"
+            ))),
+        }
+    }
+}
+
+impl AltNames {
+    pub(crate) fn is_empty(&self) -> bool {
+        let texts = [&self.dns, &self.emails, &self.uris];
+        texts.iter().all(|it| it.is_empty()) && self.ips.is_empty() && self.others.is_empty()
+    }
+
+    /// Reads the names from a list of extensions.
+    pub(super) fn of(extensions: &[Extension]) -> Result<Self> {
+        let mut names = Self::default();
+        let Some(value) = find_extension(extensions, oid::SUBJECT_ALT_NAME) else {
+            return Ok(names);
+        };
+        let malformed = || Error::invalid("the subject alternative names are malformed");
+        for name in Vec::<GeneralName>::from_der(value).map_err(|_| malformed())? {
+            match name {
+                GeneralName::DnsName(it) => names.dns.push(it.to_string()),
+                GeneralName::Rfc822Name(it) => names.emails.push(it.to_string()),
+                GeneralName::UniformResourceIdentifier(it) => names.uris.push(it.to_string()),
+                GeneralName::IpAddress(it) => {
+                    names.ips.push(address(it.as_bytes()).ok_or_else(malformed)?);
+                }
+                GeneralName::OtherName(it) if it.value.tag() == Tag::Utf8String => {
+                    let value = str::from_utf8(it.value.value()).map_err(|_| malformed())?;
+                    names.others.push(OtherName { oid: it.type_id, value: value.to_owned() });
+                }
+                _ => names.has_unsupported = true,
+            }
+        }
+        Ok(names)
+    }
+
+    pub(super) fn to_extension(&self, critical: bool) -> Result<Extension> {
+        let mut names = Vec::new();
+        for other in &self.others {
+            let value = Any::new(Tag::Utf8String, other.value.as_bytes());
+            let value = value.map_err(Error::internal)?;
+            names.push(GeneralName::OtherName(name::OtherName { type_id: other.oid, value }));
+        }
+        for name in &self.dns {
+            names.push(GeneralName::DnsName(ia5("the DNS name", name)?));
+        }
+        for address in &self.emails {
+            names.push(GeneralName::Rfc822Name(ia5("the e-mail address", address)?));
+        }
+        names.extend(self.ips.iter().map(|it| GeneralName::from(it.to_canonical())));
+        for uri in &self.uris {
+            names.push(GeneralName::UniformResourceIdentifier(ia5("the URI", uri)?));
+        }
+        extension(oid::SUBJECT_ALT_NAME, critical, &names)
+    }
+}
+
+fn address(bytes: &[u8]) -> Option<IpAddr> {
+    let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+    short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+}

@@ -1,0 +1,78 @@
+//! Certificate signing requests (PKCS #10).
+
+use sdk::{Error, Result};
+use x509_cert::{
+    der::{Decode, Tag},
+    request::CertReq,
+};
+
+use super::{
+    AltNames, DER_BYTES_MAX, Extension, Key, Name, Oid, Scheme, check_size, check_unique, encode,
+    field_tag, invalid, is_signed_by, pem_blocks, wrap,
+};
+
+const EXTENSION_REQUEST: Oid = Oid::new_unwrap("1.2.840.113549.1.9.14");
+
+/// A signing request whose signature is valid.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Csr {
+    pub(crate) subject: Name,
+    /// The `SubjectPublicKeyInfo`.
+    pub(crate) public_key: Vec<u8>,
+    pub(crate) alt_names: AltNames,
+    /// All requested extensions, including that of `alt_names`.
+    pub(crate) extensions: Vec<Extension>,
+}
+
+impl Csr {
+    /// Parses the first request of a PEM text, and verifies its signature.
+    pub(crate) fn from_pem(field: &str, text: &str) -> Result<Self> {
+        let blocks = pem_blocks(field, text)?;
+        match blocks.iter().find(|it| it.label.ends_with("CERTIFICATE REQUEST")) {
+            Some(block) => Self::from_der(field, &block.der),
+            None => Err(Error::invalid(format!(
+                "{field} contains no data; send a PEM block with the label CERTIFICATE REQUEST"
+            ))),
+        }
+    }
+
+    /// Parses a request, and verifies its signature.
+    pub(crate) fn from_der(field: &str, der: &[u8]) -> Result<Self> {
+        check_size(field, der.len(), DER_BYTES_MAX)?;
+        let malformed = |error: x509_cert::der::Error| {
+            invalid(field, format!("certificate request could not be parsed: {error}"))
+        };
+        let info = CertReq::from_der(der).map_err(malformed)?.info;
+        let public_key = encode(&info.public_key)?;
+        keypair::PublicKey::from_der(&public_key).map_err(|error| invalid(field, error))?;
+        if !is_signed_by(der, &public_key) {
+            return Err(invalid(field, "request signature invalid; create the request again"));
+        }
+        let mut extensions = Vec::new();
+        let requests = info.attributes.iter().filter(|it| it.oid == EXTENSION_REQUEST);
+        for value in requests.flat_map(|it| it.values.iter()) {
+            extensions.extend(value.decode_as::<Vec<Extension>>().map_err(malformed)?);
+        }
+        check_unique(field, &extensions)?;
+        let alt_names = AltNames::of(&extensions).map_err(|error| invalid(field, error.public))?;
+        Ok(Self { subject: info.subject, public_key, alt_names, extensions })
+    }
+
+    /// Returns the request in DER, with `alt_names` as a further extension.
+    pub(crate) fn sign(&self, key: &Key, scheme: Scheme) -> Result<Vec<u8>> {
+        let mut extensions = self.extensions.clone();
+        if !self.alt_names.is_empty() {
+            extensions.insert(0, self.alt_names.to_extension(self.subject.is_empty())?);
+        }
+        let mut attribute = Vec::new();
+        if !extensions.is_empty() {
+            let values = wrap(Tag::Set, &[&encode(&extensions)?])?;
+            attribute = wrap(Tag::Sequence, &[&encode(&EXTENSION_REQUEST)?, &values])?;
+        }
+        let (version, attributes) = (encode(&0_u8)?, wrap(field_tag(0), &[&attribute])?);
+        let fields: [&[u8]; 4] = [&version, &encode(&self.subject)?, &self.public_key, &attributes];
+        let content = wrap(Tag::Sequence, &fields)?;
+        check_size("the signing request", content.len(), DER_BYTES_MAX)?;
+        key.seal(scheme, &content)
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests of the import of issuers and keys that `openssl` has made.
+
+use logical::Operation;
+use serde_json::{Value, json};
+use testkit::authority::AUTHORITY;
+
+use crate::support::{Openssl, assert_refused, mount_now, text};
+
+/// Returns a folder with the CAs `top` and `ca`, and the leaf `web`.
+fn files() -> Openssl {
+    let openssl = Openssl::default();
+    openssl.0.issue("top", "top", "/CN=Top", &[AUTHORITY]);
+    openssl.0.issue("ca", "top", "/CN=Issuing", &[AUTHORITY, "keyUsage=keyCertSign"]);
+    openssl.0.issue("web", "ca", "/CN=web", &["basicConstraints=CA:FALSE"]);
+    openssl
+}
+
+#[tokio::test]
+async fn certificates_and_keys_find_each_other_in_any_order() {
+    let (mut kit, files) = (mount_now(), files().0);
+    let bundle = |text: String| json!({"pem_bundle": text});
+    let first = kit.write("issuers/import/cert", bundle(files.pem(&["ca"]))).await.unwrap();
+    let id = text(&first["imported_issuers"][0]);
+    assert_eq!(first["mapping"], json!({&id: ""}));
+    let sign = format!("issuer/{id}/sign-intermediate");
+    assert_refused(&mut kit, &sign, json!({}), "corresponding key").await;
+
+    let key = kit.write("keys/import", bundle(files.read("ca.key"))).await.unwrap();
+    kit.write("config/ca", bundle(files.pem(&["top"]))).await.unwrap();
+    let issuer = kit.read("issuer/default").await.unwrap();
+    assert_eq!((&issuer["issuer_id"], &issuer["key_id"]), (&json!(id), &key["key_id"]));
+    assert_eq!(issuer["ca_chain"], json!([files.pem(&["ca"]), files.pem(&["top"])]));
+    assert_eq!(issuer["usage"], "issuing-certificates,ocsp-signing,read-only");
+    assert_refused(&mut kit, "issuer/default", json!({"usage": "crl-signing"}), "CRLSign").await;
+
+    let all = files.read("ca.key") + &files.pem(&["ca"]);
+    let again = kit.write("issuers/import/bundle", bundle(all)).await.unwrap();
+    assert_eq!((&again["existing_issuers"], &again["imported_keys"]), (&json!([id]), &Value::Null));
+    let listed = kit.send(Operation::List, "keys", Value::Null).await.unwrap();
+    assert_eq!(listed.data.unwrap()["keys"], json!([key["key_id"]]));
+}
+
+#[tokio::test]
+async fn a_bundle_is_read_as_people_save_it() {
+    let files = files().0;
+    let clean = files.pem(&["ca"]) + &files.read("ca.key");
+    for saved in [
+        format!("\u{feff}{}", clean.replace('\n', "\r\n")),
+        clean.replace('\n', " \n  "),
+        format!("Bag Attributes\nsubject=CN = Issuing\n{}", clean.replace("\n-----B", "-----B")),
+        clean.chars().flat_map(|it| [it, '\0']).collect(),
+    ] {
+        let mut kit = mount_now();
+        kit.write("config/ca", json!({"pem_bundle": saved})).await.unwrap();
+        let issuer = kit.read("issuer/default").await.unwrap();
+        assert_eq!(issuer["certificate"], files.pem(&["ca"]));
+    }
+}
+
+#[tokio::test]
+async fn a_bad_bundle_stores_nothing() {
+    let (mut kit, openssl) = (mount_now(), files());
+    let (ca, key) = (openssl.0.pem(&["ca"]), openssl.0.read("ca.key"));
+    let locked = openssl.run("pkey -in in.pem -aes128 -passout pass:word", &key);
+    let cut = keypair::pem::encode("CERTIFICATE", &[0x30; 80]);
+    for (bundle, part) in [
+        ("@ca.pem".to_owned(), "too short"),
+        ("no PEM ".repeat(20), "no certificate or key"),
+        (key.clone() + &openssl.0.pem(&["ca", "web"]), "certificate 2: Refusing to import non-CA"),
+        (ca.clone() + &cut, "certificate 2: error parsing"),
+        (ca.clone() + &locked, "passphrase"),
+        (ca.repeat(65), "the limit is 64"),
+        (ca[..ca.len() / 2].to_owned(), "pem_bundle"),
+    ] {
+        assert_refused(&mut kit, "config/ca", json!({"pem_bundle": bundle}), part).await;
+    }
+    for path in ["issuers/import/cert", "intermediate/set-signed"] {
+        assert_refused(&mut kit, path, json!({"pem_bundle": key}), "not allowed by the path").await;
+    }
+    assert_refused(&mut kit, "keys/import", json!({"pem_bundle": key.repeat(2)}), "several").await;
+}
