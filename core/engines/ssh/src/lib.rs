@@ -1,0 +1,51 @@
+//! The engine `ssh`: certificates for SSH users and hosts, and one-time passwords.
+//!
+//! | storage key | content |
+//! |---|---|
+//! | `config/issuers` | the names and public keys of all issuers, and the default issuer |
+//! | `issuer_key/<ID>` | the private key of an issuer |
+//! | `roles/<name>` | a role |
+//! | `config/zeroaddress` | the roles whose passwords are valid for any address |
+//! | `otp/<SHA-256 of the password>` | an unused one-time password; local data |
+//!
+//! Certificates are not stored.
+
+mod addresses;
+mod certificate;
+mod issuer;
+mod issuers;
+mod key_lengths;
+mod otp;
+mod permissions;
+mod principals;
+mod private_key;
+mod public_key;
+mod role;
+mod roles;
+mod sign;
+
+use std::sync::Arc;
+
+use sdk::{Backend, Engine, Routes};
+
+/// Returns the backend for one mount.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(Ssh)
+}
+
+struct Ssh;
+
+impl Engine for Ssh {
+    const HELP: &'static str = "Issues SSH certificates and one-time passwords. For certificates, \
+                                create a key at config/ca and a role at roles/<role>, and send \
+                                public keys to sign/<role>. Passwords come from creds/<role>, and \
+                                hosts check them at verify.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        issuers::routes(routes);
+        roles::routes(routes);
+        sign::routes(routes);
+        otp::routes(routes);
+        addresses::routes(routes);
+    }
+}

@@ -1,0 +1,202 @@
+//! The stored role, and the checks of its fields.
+
+use keypair::Digest;
+use logical::{MountInfo, network::IpNet};
+use sdk::{Collection, Data, Error, JsonSchema, Result, Seconds};
+use serde::{Deserialize, Serialize};
+
+use crate::{certificate::Options, issuer::DEFAULT, key_lengths::KeyLengths, permissions};
+
+pub(crate) const ROLES: Collection<Role> = Collection::new("roles/");
+
+/// Maximum size of a role as JSON.
+const ROLE_BYTES_MAX: usize = 256 * 1024;
+
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct Role {
+    /// What the role issues: "ca" for certificates, or "otp" for one-time passwords.
+    pub(crate) key_type: String,
+    /// User for requests that name none.
+    pub(crate) default_user: String,
+    /// Users that a request may name, separated by commas, or "*" for all.
+    pub(crate) allowed_users: String,
+    /// Lifetime for requests that set none. The default is that of the mount.
+    pub(crate) ttl: Seconds,
+    /// Maximum lifetime. The default is that of the mount.
+    pub(crate) max_ttl: Seconds,
+    #[serde(flatten)]
+    pub(crate) otp: OtpSettings,
+    #[serde(flatten)]
+    pub(crate) ca: CaSettings,
+}
+
+/// The fields of a role for one-time passwords.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct OtpSettings {
+    /// Networks of the hosts for which passwords are issued, separated by commas.
+    pub(crate) cidr_list: String,
+    /// Networks for which no passwords are issued, separated by commas.
+    pub(crate) exclude_cidr_list: String,
+    /// SSH port of the hosts, which clients get with a password. The default is 22.
+    pub(crate) port: u16,
+}
+
+/// The fields of a role for certificates.
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct CaSettings {
+    /// Whether the role signs certificates for users.
+    pub(crate) allow_user_certificates: bool,
+    /// Whether the role signs certificates for hosts.
+    pub(crate) allow_host_certificates: bool,
+    /// Whether default_user may contain identity templates.
+    pub(crate) default_user_template: bool,
+    /// Whether allowed_users may contain identity templates.
+    pub(crate) allowed_users_template: bool,
+    /// Domains of host certificates, separated by commas, or "*" for all.
+    pub(crate) allowed_domains: String,
+    /// Whether allowed_domains may contain identity templates.
+    pub(crate) allowed_domains_template: bool,
+    /// Whether the value of a template may be a list of users or domains.
+    pub(crate) allow_commas_in_identity_templates: bool,
+    /// Whether a host may have a name in allowed_domains itself.
+    pub(crate) allow_bare_domains: bool,
+    /// Whether a host may have a name below one in allowed_domains.
+    pub(crate) allow_subdomains: bool,
+    /// Whether a certificate may have no principals. It can then be valid for all users or hosts.
+    pub(crate) allow_empty_principals: bool,
+    /// Critical options that a request may set, separated by commas. Empty allows all.
+    pub(crate) allowed_critical_options: String,
+    /// Critical options for requests that set none.
+    pub(crate) default_critical_options: Options,
+    /// Extensions that a request may set, separated by commas, or "*" for all.
+    pub(crate) allowed_extensions: String,
+    /// Extensions for requests that set none.
+    pub(crate) default_extensions: Options,
+    /// Whether the values of default_extensions may contain identity templates.
+    pub(crate) default_extensions_template: bool,
+    /// Whether a request may set key_id.
+    pub(crate) allow_user_key_ids: bool,
+    /// Key ID of certificates, with {{token_display_name}}, {{role_name}} and {{public_key_hash}}.
+    pub(crate) key_id_format: String,
+    /// Accepted key types, each with its sizes in bits. Empty accepts all keys.
+    #[schemars(with = "Data")]
+    pub(crate) allowed_user_key_lengths: KeyLengths,
+    /// Signature algorithm of an RSA issuer: rsa-sha2-256 (the default) or rsa-sha2-512.
+    pub(crate) algorithm_signer: String,
+    /// Time by which certificates are backdated. The default is 30 s.
+    pub(crate) not_before_duration: Option<Seconds>,
+    /// Name or ID of the issuer, or "default".
+    pub(crate) issuer_ref: String,
+}
+
+impl Role {
+    /// Reports whether the role issues certificates.
+    pub(crate) fn is_ca(&self) -> bool {
+        self.key_type == "ca"
+    }
+
+    /// Checks the fields, fills in defaults, and drops the fields of the other type of role.
+    pub(crate) fn validate(&mut self) -> Result<()> {
+        if sdk::encode("role", self)?.len() > ROLE_BYTES_MAX {
+            let text = format!("a role has at most {ROLE_BYTES_MAX} bytes; shorten its lists");
+            return Err(Error::invalid(text));
+        }
+        let (included, excluded) = self.otp.networks()?;
+        self.key_type.make_ascii_lowercase();
+        match self.key_type.as_str() {
+            "" => return Err(Error::invalid("missing key type; set key_type to ca or otp")),
+            "otp" if self.default_user.is_empty() => {
+                return Err(Error::invalid("missing default user; set default_user"));
+            }
+            "otp" => {
+                self.otp.port = if self.otp.port == 0 { 22 } else { self.otp.port };
+                self.ca = CaSettings::default();
+            }
+            "ca" if !excluded.is_empty() || included.iter().any(|it| it.prefix_len() > 0) => {
+                return Err(Error::invalid(
+                    "cidr_list and exclude_cidr_list do not restrict certificates; leave them \
+                     out, and set source-address in default_critical_options",
+                ));
+            }
+            "ca" => {
+                self.ca.validate()?;
+                self.otp = OtpSettings::default();
+            }
+            _ => return Err(Error::invalid("invalid key type; set key_type to ca or otp")),
+        }
+        if self.max_ttl.0 > 0 && self.ttl > self.max_ttl {
+            return Err(Error::invalid(
+                "\"ttl\" value must be less than \"max_ttl\" when both are specified",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns the lifetime of a credential in seconds. A `requested` lifetime of 0 is the default.
+    pub(crate) fn lifetime(&self, requested: Seconds, mount: &MountInfo) -> Result<u64> {
+        let or_mount =
+            |own: Seconds, of_mount| if own.0 > 0 { own } else { Seconds::from(of_mount) };
+        let Seconds(max) = or_mount(self.max_ttl, mount.max_ttl);
+        match requested.0 {
+            0 => Ok(or_mount(self.ttl, mount.default_ttl).0.min(max)),
+            ttl if ttl <= max => Ok(ttl),
+            _ => Err(Error::invalid(format!("ttl is larger than maximum allowed {max}"))),
+        }
+    }
+}
+
+impl OtpSettings {
+    /// Returns the included and the excluded networks.
+    pub(crate) fn networks(&self) -> Result<(Vec<IpNet>, Vec<IpNet>)> {
+        let parse = |field: &str, list: &str| {
+            let invalid = |_| {
+                Error::invalid(format!(
+                    "failed to validate {field}: give networks like 10.0.0.0/8, separated by commas"
+                ))
+            };
+            items(list).map(logical::network::parse).collect::<Result<_, _>>().map_err(invalid)
+        };
+        let included = parse("cidr_list", &self.cidr_list)?;
+        Ok((included, parse("exclude_cidr_list", &self.exclude_cidr_list)?))
+    }
+}
+
+impl CaSettings {
+    fn validate(&mut self) -> Result<()> {
+        if !self.allow_user_certificates && !self.allow_host_certificates {
+            return Err(Error::invalid(
+                "Either 'allow_user_certificates' or 'allow_host_certificates' must be set to 'true'",
+            ));
+        }
+        for field in [&mut self.algorithm_signer, &mut self.issuer_ref] {
+            if field.is_empty() {
+                field.push_str(DEFAULT);
+            }
+        }
+        self.not_before_duration.get_or_insert(Seconds(30));
+        self.rsa_digest()?;
+        permissions::check_text("key_id_format", &self.key_id_format)?;
+        permissions::check_options("default_critical_options", &self.default_critical_options)?;
+        permissions::check_options("default_extensions", &self.default_extensions)
+    }
+
+    /// Returns the hash algorithm with which an RSA issuer signs.
+    pub(crate) fn rsa_digest(&self) -> Result<Digest> {
+        match self.algorithm_signer.as_str() {
+            DEFAULT | "rsa-sha2-256" => Ok(Digest::Sha256),
+            "rsa-sha2-512" => Ok(Digest::Sha512),
+            _ => Err(Error::invalid(
+                "algorithm_signer must be default, rsa-sha2-256 or rsa-sha2-512; ssh-rsa uses \
+                 SHA-1, which OpenSSH refuses in certificates",
+            )),
+        }
+    }
+}
+
+/// Returns the items of a list with commas, without blanks around them.
+pub(crate) fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|item| !item.is_empty())
+}

@@ -1,0 +1,123 @@
+//! The endpoints of roles.
+
+use std::collections::BTreeMap;
+
+use logical::PeekView;
+use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds, View};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Ssh, addresses,
+    role::{CaSettings, OtpSettings, ROLES, Role},
+};
+
+#[derive(Deserialize, JsonSchema)]
+struct Named {
+    /// Name of the role.
+    role: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Name of the role.
+    role: String,
+    #[serde(flatten)]
+    fields: Role,
+}
+
+/// A role with the fields of its type.
+#[derive(JsonSchema, Serialize)]
+struct Shown {
+    key_type: String,
+    default_user: String,
+    allowed_users: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ttl: Option<Seconds>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_ttl: Option<Seconds>,
+    #[serde(flatten)]
+    otp: Option<OtpSettings>,
+    #[serde(flatten)]
+    ca: Option<CaSettings>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Listed {
+    /// Names of the roles.
+    keys: Vec<String>,
+    /// The roles by name.
+    key_info: BTreeMap<String, ListedRole>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct ListedRole {
+    key_type: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    issuer_ref: Option<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Tidied {
+    message: &'static str,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Ssh>) {
+    routes.at("roles", "Lists the roles.").list(list);
+    routes
+        .at("roles/:role", "Manages a role. A write resets the fields that it does not give.")
+        .read(read)
+        .write(write)
+        .delete(delete);
+    routes
+        .at("tidy/dynamic-keys", "Does nothing: the roles of the type dynamic no longer exist.")
+        .delete(tidy);
+}
+
+/// Reads a page of the roles. The commit does not check them, because their number has no limit.
+pub(crate) async fn page(view: &dyn View, paging: &Paging) -> Result<BTreeMap<String, Role>> {
+    let mut roles = BTreeMap::new();
+    for name in ROLES.page(view, &paging.after, paging.limit()).await?.keys {
+        if let Some(role) = ROLES.get(&PeekView(view), &name).await? {
+            roles.insert(name, role);
+        }
+    }
+    Ok(roles)
+}
+
+async fn list(_: &Ssh, cx: Context<'_>, paging: Paging) -> Result<Reply<Listed>> {
+    let mut listed = Listed { keys: Vec::new(), key_info: BTreeMap::new() };
+    for (name, role) in page(cx.view, &paging).await? {
+        let issuer_ref = role.is_ca().then_some(role.ca.issuer_ref);
+        listed.keys.push(name.clone());
+        listed.key_info.insert(name, ListedRole { key_type: role.key_type, issuer_ref });
+    }
+    Reply::found(Some(listed).filter(|listed| !listed.keys.is_empty()))
+}
+
+async fn read(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
+    Reply::found(ROLES.get(cx.view, &input.role).await?.map(|role| {
+        let is_ca = role.is_ca();
+        // Vault shows no lifetimes for passwords, and clients compare the whole response.
+        let [ttl, max_ttl] = [role.ttl, role.max_ttl].map(|it| (is_ca || it.0 > 0).then_some(it));
+        let Role { key_type, default_user, allowed_users, otp, ca, .. } = role;
+        let (otp, ca) = if is_ca { (None, Some(ca)) } else { (Some(otp), None) };
+        Shown { key_type, default_user, allowed_users, ttl, max_ttl, otp, ca }
+    }))
+}
+
+async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
+    sdk::check_name("apart from \"@\", a role name", &input.role.replace('@', "."))?;
+    input.fields.validate()?;
+    ROLES.put(cx.view, &input.role, &input.fields)?;
+    Ok(Reply::none())
+}
+
+async fn delete(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply> {
+    ROLES.delete(cx.view, &input.role)?;
+    addresses::forget_role(cx.view, &input.role).await?;
+    Ok(Reply::none())
+}
+
+async fn tidy(_: &Ssh, _: Context<'_>, _: Nothing) -> Result<Reply<Tidied>> {
+    Reply::new(&Tidied { message: "Removed 0 of 0 host keys." })
+}

@@ -1,0 +1,103 @@
+//! The endpoint that generates and verifies codes.
+
+use sdk::{Collection, Context, Error, JsonSchema, Reply, Result, Routes, Sensitive};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Totp,
+    key::{KEYS, Key},
+    keys::Named,
+};
+
+pub(crate) const USED: Collection<Vec<UsedCode>> = Collection::new("used/");
+
+/// Number of periods, from the start of its own, for which a used code is remembered. The code is
+/// valid for two of them at most. The third covers a new active node whose clock is behind.
+const REMEMBERED_PERIODS: u64 = 3;
+
+#[derive(Deserialize, Serialize)]
+pub(crate) struct UsedCode {
+    code: String,
+    /// Unix time at which the code can be forgotten.
+    until: u64,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Generated {
+    /// The code of the current period.
+    code: String,
+    /// Unix time of the request.
+    generated: u64,
+    /// Unix time at which the next period begins.
+    expire_time: u64,
+    /// Length of a period, such as "30s".
+    period: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Verify {
+    /// Name of the key.
+    name: String,
+    /// The code to verify.
+    #[serde(default)]
+    code: Sensitive,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Verified {
+    /// Whether the code is correct.
+    valid: bool,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Totp>) {
+    routes
+        .at("code/:name", "Returns the current code of a key, or accepts a correct code once.")
+        .read(generate)
+        .write(verify);
+}
+
+async fn generate(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply<Generated>> {
+    let (key, now) = (load(cx, &input.name).await?, unix_time(cx));
+    let step = key.step_at(now);
+    Reply::new(&Generated {
+        code: key.code(step)?,
+        generated: now,
+        expire_time: key.start_of(step + 1),
+        period: logical::duration::text(key.settings.period.into()),
+    })
+}
+
+async fn verify(_: &Totp, cx: Context<'_>, input: Verify) -> Result<Reply<Verified>> {
+    let (key, now) = (load(cx, &input.name).await?, unix_time(cx));
+    // Only this form is compared and remembered, so no other spelling works again (CVE-2025-6014).
+    let code = input.code.expose().trim();
+    if code.is_empty() {
+        return Err(Error::invalid("the code value is required"));
+    }
+    let is_given = |other: &str| crypto::ct_eq(code.as_bytes(), other.as_bytes());
+    let mut used = USED.get(cx.view, &input.name).await?.unwrap_or_default();
+    used.retain(|it| it.until > now);
+    if used.iter().any(|it| is_given(&it.code)) {
+        return Err(Error::invalid("code already used; wait until the next time period"));
+    }
+    let (current, mut matched) = (key.step_at(now), None);
+    for step in current.saturating_sub(key.skew)..=current + key.skew {
+        if is_given(&key.code(step)?) {
+            matched = Some(step);
+        }
+    }
+    if let Some(step) = matched {
+        let until = key.start_of(step + REMEMBERED_PERIODS);
+        used.push(UsedCode { code: code.to_owned(), until });
+        USED.put(cx.view, &input.name, &used)?;
+    }
+    Reply::new(&Verified { valid: matched.is_some() })
+}
+
+async fn load(cx: Context<'_>, name: &str) -> Result<Key> {
+    KEYS.get(cx.view, name).await?.ok_or_else(|| Error::invalid(format!("unknown key: {name}")))
+}
+
+fn unix_time(cx: Context<'_>) -> u64 {
+    u64::try_from(cx.now.as_second()).unwrap_or(0)
+}

@@ -1,0 +1,134 @@
+//! The endpoints that generate, import, show and delete keys.
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Sensitive};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Totp, barcode,
+    codes::USED,
+    key::{KEYS, Key, SECRET_BYTES_MAX, Settings, decode_secret, encode_secret},
+    otpauth,
+};
+
+/// Maximum width of a QR code, in pixels.
+const QR_SIZE_MAX: u16 = 2048;
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Named {
+    /// Name of the key.
+    pub(crate) name: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Name of the key.
+    name: String,
+    /// Whether the server generates the key. Otherwise key or url must contain it.
+    #[serde(default)]
+    generate: bool,
+    /// Whether the response contains a generated key, as a URL and a QR code. The default is true.
+    exported: Option<bool>,
+    /// Length of a generated key in bytes. The default is 20.
+    key_size: Option<usize>,
+    /// Width of the QR code in pixels, or 0 for no QR code. The default is 200.
+    qr_size: Option<u64>,
+    /// The key of another service, in base32.
+    #[serde(default)]
+    key: Sensitive,
+    /// The key of another service with its settings, as an otpauth URL.
+    #[serde(default)]
+    url: Sensitive,
+    /// Number of periods by which a verified code may be early or late: 0 or 1. The default is 1.
+    skew: Option<u64>,
+    #[serde(flatten)]
+    settings: Settings,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Exported {
+    /// The key with its settings, as an otpauth URL.
+    url: String,
+    /// The URL as a QR code: a PNG image in base64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    barcode: Option<String>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Totp>) {
+    routes.at("keys", "Lists the keys.").list(list);
+    routes
+        .at("keys/:name", "Generates, imports or deletes a key, or shows its settings.")
+        .read(read)
+        .write(write)
+        .delete(delete);
+}
+
+async fn list(_: &Totp, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(KEYS.page(cx.view, &paging.after, paging.limit()).await?.keys))
+}
+
+async fn read(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply<Settings>> {
+    Reply::found(KEYS.get(cx.view, &input.name).await?.map(|key| key.settings))
+}
+
+async fn delete(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply> {
+    KEYS.delete(cx.view, &input.name)?;
+    USED.delete(cx.view, &input.name)?;
+    Ok(Reply::none())
+}
+
+async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Exported>> {
+    sdk::check_name("apart from \"@\", a key name", &input.name.replace('@', "."))?;
+    let skew = input.skew.unwrap_or(1);
+    if skew > 1 {
+        return Err(Error::invalid("the skew value must be 0 or 1"));
+    }
+    let key = if input.generate { generate(&mut input)? } else { import(&mut input)? };
+    let key = Key { key, skew, settings: input.settings };
+    KEYS.put(cx.view, &input.name, &key)?;
+    if !input.generate || input.exported == Some(false) {
+        return Ok(Reply::none());
+    }
+    let size = u16::try_from(input.qr_size.unwrap_or(200)).ok().filter(|it| *it <= QR_SIZE_MAX);
+    let size = size.ok_or_else(|| {
+        Error::invalid(format!("the qr_size value must be at most {QR_SIZE_MAX}"))
+    })?;
+    let url = otpauth::format(&key.settings, &key.key);
+    let mut exported = Exported { url: url.expose().to_owned(), barcode: None };
+    if size > 0 {
+        let image = cx.compute((url, size), |(url, size)| barcode::png(url.expose(), *size));
+        exported.barcode = Some(BASE64_STANDARD.encode(image.await?.as_slice()));
+    }
+    Reply::new(&exported)
+}
+
+fn generate(input: &mut Write) -> Result<Sensitive> {
+    for (field, value) in [("key", &input.key), ("url", &input.url)] {
+        if !value.expose().is_empty() {
+            let text = format!("a {field} should not be passed if generate is true");
+            return Err(Error::invalid(text));
+        }
+    }
+    input.settings.validate()?;
+    let Settings { account_name, issuer, .. } = &input.settings;
+    for (field, value) in [("account_name", account_name), ("issuer", issuer)] {
+        if value.is_empty() {
+            let text = format!("the {field} value is required for generated keys");
+            return Err(Error::invalid(text));
+        }
+    }
+    match input.key_size.unwrap_or(20) {
+        size @ 1..=SECRET_BYTES_MAX => Ok(encode_secret(crypto::random::secret(size).expose())),
+        _ => Err(Error::invalid(format!(
+            "the key_size value must be greater than zero, and at most {SECRET_BYTES_MAX}"
+        ))),
+    }
+}
+
+fn import(input: &mut Write) -> Result<Sensitive> {
+    if !input.url.expose().is_empty() {
+        input.key = otpauth::parse(input.url.expose(), &mut input.settings)?;
+    }
+    input.settings.validate()?;
+    Ok(encode_secret(&decode_secret(input.key.expose())?))
+}

@@ -1,0 +1,37 @@
+//! The engine `totp`: generates and verifies time-based one-time codes (RFC 6238).
+//!
+//! | storage key | content |
+//! |---|---|
+//! | `key/<name>` | a key with its settings |
+//! | `used/<name>` | the accepted codes of a key that would still be valid |
+//!
+//! Both are shared data, so that all clusters together accept a code once. The second record does
+//! not grow with usage, because only a few codes are valid at a time.
+
+mod barcode;
+mod codes;
+mod key;
+mod keys;
+mod otpauth;
+
+use std::sync::Arc;
+
+use sdk::{Backend, Engine, Routes};
+
+/// Returns the backend for one mount.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(Totp)
+}
+
+struct Totp;
+
+impl Engine for Totp {
+    const HELP: &'static str = "Generates and verifies time-based one-time codes. Create or import \
+                                a key at keys/<name>. Read code/<name> to get a code, and write to \
+                                it to verify a code.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        keys::routes(routes);
+        codes::routes(routes);
+    }
+}
