@@ -133,6 +133,12 @@ impl Profile {
     }
 }
 
+impl logical::TemplateValues for Profile {
+    fn value(&self, template: &str) -> Option<String> {
+        Self::value(self, template)
+    }
+}
+
 /// Returns the field `id`, `name` or `metadata.<key>` of an entity, an alias or a group.
 fn select<'v>(
     field: &str,

@@ -98,6 +98,14 @@ pub struct Caller {
     pub cubbyhole_id: String,
     /// Namespace of the token, its policies and its entity: that of the request, or an ancestor.
     pub namespace: Namespace,
+    /// The entity of the token, for templates in roles.
+    pub identity: Option<Arc<dyn TemplateValues>>,
+}
+
+/// An entity with its aliases and groups, as the source of the values of templates.
+pub trait TemplateValues: std::fmt::Debug + Send + Sync {
+    /// Returns the value of a template such as `identity.entity.name`, without its braces.
+    fn value(&self, template: &str) -> Option<String>;
 }
 
 impl Caller {

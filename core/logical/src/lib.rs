@@ -40,7 +40,7 @@ pub use policy::{PathAuth, Spellings};
 pub use crate::{
     auth::{Alias, Auth, LockoutRules, Login, LoginTerms, TokenType},
     backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal},
-    call::{Call, Caller, MountInfo, WriteTarget},
+    call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
     clock::Clock,
     data::Data,
     description::{BackendDescription, EndpointDescription, OperationDescription},
@@ -56,5 +56,5 @@ pub use crate::{
     prefix_view::{LOCAL, PrefixView},
     request::{Peer, Request, Upload, Wrap, WrapFormat},
     response::{LeaseTerms, NodeAction, Outcome, Raw, Refusal, Response, WrapInfo},
-    view::{INTENTS, PeekView, View, WRITES_MAX},
+    view::{INTENTS, PASSWORD_POLICIES, PeekView, View, WRITES_MAX},
 };

@@ -24,8 +24,10 @@ mod reply;
 mod resource;
 mod routes;
 mod slow;
+mod template;
 #[cfg(feature = "testing")]
 pub mod testing;
+pub mod tools;
 
 pub use logical::{
     Alias, Backend, BackgroundCall, Code, Data, Error, LeaseCall, LeaseTerms, LoginAttempt,
@@ -51,4 +53,5 @@ pub use crate::{
     reply::{Encoded, Keys, Output, Reply},
     resource::Resource,
     routes::{Endpoint, Handler, Routes},
+    template::fill_template,
 };

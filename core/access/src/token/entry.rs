@@ -175,6 +175,7 @@ impl TokenEntry {
             token_id: id.into(),
             cubbyhole_id: self.cubbyhole_id.clone(),
             namespace: logical::Namespace::root(),
+            identity: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The caller of a request, as its token identifies it.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::Arc};
 
 use arc_swap::ArcSwapOption;
 use crypto::Secret;
@@ -43,6 +43,9 @@ impl Identity {
         if !holder.policies().is_empty() {
             self.caller.policies = holder.with_policies(&self.caller.token_policies);
             self.caller.identity_policies = holder.policies().to_vec();
+        }
+        if let Holder::Entity(profile) = &holder {
+            self.caller.identity = Some(Arc::<identity::Profile>::clone(profile));
         }
         Self { holder, ..self }
     }

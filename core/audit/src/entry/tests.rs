@@ -141,6 +141,7 @@ fn caller(auth: &Value) -> Option<Caller> {
         num_uses: auth["remaining_uses"].as_i64().unwrap_or(0),
         token_id: "".into(),
         cubbyhole_id: String::new(),
+        identity: None,
     })
 }
 

@@ -46,6 +46,7 @@ pub fn caller() -> Caller {
         num_uses: 0,
         token_id: "token".into(),
         cubbyhole_id: "cubbyhole".to_owned(),
+        identity: None,
     }
 }
 
