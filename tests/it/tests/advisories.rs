@@ -1,8 +1,10 @@
 //! Attacks from the published security advisories of HashiCorp Vault and OpenBao, run against a
 //! real server. `advisories/README.md` lists the advisories and names the test of each.
 
+mod acme;
 mod audit;
 mod cluster;
+mod databases;
 mod directory;
 mod identity;
 mod jwt;
@@ -10,9 +12,13 @@ mod limits;
 mod logins;
 mod machines;
 mod namespaces;
+mod pki;
 mod policies;
+mod ssh;
 mod surface;
 mod table;
+mod totp;
+mod transit;
 
 use std::{
     fs,

@@ -1,6 +1,8 @@
 //! The integration tests, in one binary.
 
 #[cfg(test)]
+mod acme;
+#[cfg(test)]
 mod advisories;
 #[cfg(test)]
 mod alerts;
@@ -10,6 +12,8 @@ mod approle;
 mod auto_unseal;
 #[cfg(test)]
 mod buckets;
+#[cfg(test)]
+mod certificates;
 #[cfg(test)]
 mod cli;
 #[cfg(test)]
@@ -22,6 +26,8 @@ mod cluster;
 mod connections;
 #[cfg(test)]
 mod consul;
+#[cfg(test)]
+mod database_engine;
 #[cfg(test)]
 mod databases;
 #[cfg(test)]
@@ -59,6 +65,10 @@ mod page;
 #[cfg(test)]
 mod peers;
 #[cfg(test)]
+mod pki_issuers;
+#[cfg(test)]
+mod pki_revocation;
+#[cfg(test)]
 mod plugin;
 #[cfg(test)]
 mod replication;
@@ -69,6 +79,8 @@ mod setup;
 #[cfg(test)]
 mod snapshots;
 #[cfg(test)]
+mod ssh;
+#[cfg(test)]
 mod support;
 #[cfg(test)]
 mod sys;
@@ -78,5 +90,9 @@ mod terraform;
 mod tidy;
 #[cfg(test)]
 mod tools;
+#[cfg(test)]
+mod totp;
+#[cfg(test)]
+mod transit;
 #[cfg(test)]
 mod walk_throughs;

@@ -22,6 +22,7 @@ const COMPARED: &[&str] = &[
     "/auth/jwt/",
     "/auth/kubernetes/",
     "/auth/ldap/",
+    "/pki/",
     "/secret/",
     "/sys/config/auditing/",
     "/sys/config/cors",
@@ -31,7 +32,11 @@ const COMPARED: &[&str] = &[
     "/sys/remount",
     "/sys/tools/",
     "/kv/",
+    "/transit/",
+    "/ssh/",
+    "/totp/",
     "/cubbyhole/",
+    "/database/",
     "/identity/alias",
     "/identity/entity",
     "/identity/group",
@@ -51,6 +56,12 @@ const DIFFERENCES: &str = include_str!("../corpus/openapi-differences.txt");
 
 async fn mount_engines(root: &Client) {
     mount_kv(root).await;
+    for kind in ["ssh", "totp"] {
+        root.write(&format!("sys/mounts/{kind}"), &json!({ "type": kind })).await.unwrap();
+    }
+    root.write("sys/mounts/database", &json!({"type": "database"})).await.unwrap();
+    root.write("sys/mounts/pki", &json!({"type": "pki"})).await.unwrap();
+    root.write("sys/mounts/transit", &json!({ "type": "transit" })).await.unwrap();
     for kind in ["aws", "azure", "jwt", "cert", "kubernetes", "ldap"] {
         root.write(&format!("sys/auth/{kind}"), &json!({ "type": kind })).await.unwrap();
     }

@@ -6,7 +6,7 @@ use super::Shared;
 
 impl Shared {
     /// Logs a new user in who has a policy, and returns the token and the path of the entity.
-    async fn entity_with(&self, name: &str, policy: Value) -> (String, String) {
+    pub(super) async fn entity_with(&self, name: &str, policy: Value) -> (String, String) {
         let write = async |path: String, body| self.root.write(&path, &body).await.unwrap();
         write(format!("sys/policies/acl/{name}"), policy).await;
         write(format!("sys/auth/{name}"), json!({"type": "userpass"})).await;

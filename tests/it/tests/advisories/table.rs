@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 
 const TABLE: &str = include_str!("README.md");
-const SOURCES: [&str; 11] = [
+const SOURCES: &[&str] = &[
+    include_str!("../../../../core/engines/pki/tests/it/acme/advisories.rs"),
+    include_str!("acme.rs"),
     include_str!("audit.rs"),
     include_str!("cluster.rs"),
+    include_str!("databases.rs"),
     include_str!("directory.rs"),
     include_str!("identity.rs"),
     include_str!("jwt.rs"),
@@ -13,8 +16,12 @@ const SOURCES: [&str; 11] = [
     include_str!("logins.rs"),
     include_str!("machines.rs"),
     include_str!("namespaces.rs"),
+    include_str!("pki.rs"),
     include_str!("policies.rs"),
+    include_str!("ssh.rs"),
     include_str!("surface.rs"),
+    include_str!("totp.rs"),
+    include_str!("transit.rs"),
 ];
 
 #[test]

@@ -1,0 +1,100 @@
+//! The endpoint `sign-verbatim`, which copies the subject and the extensions of a CSR.
+
+use sdk::{Context, Error, JsonSchema, Reply, Result};
+use serde::Deserialize;
+use x509_cert::{der::Decode as _, ext::pkix::BasicConstraints};
+
+use super::{Identity, Issued, Sign, scheme, template};
+use crate::{
+    Pki,
+    roles::{self, Role},
+    x509::{Csr, Template, oid},
+};
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct Verbatim {
+    #[serde(flatten)]
+    sign: Sign,
+    /// Key usages, if the CSR has none.
+    #[serde(default = "Role::default_key_usage")]
+    key_usage: Vec<String>,
+    /// Names of extended key usages, if the CSR has none.
+    #[serde(default)]
+    ext_key_usage: Vec<String>,
+    /// OIDs of extended key usages, if the CSR has none.
+    #[serde(default)]
+    ext_key_usage_oids: Vec<String>,
+    /// Size of the digest that an RSA issuer signs: 256, 384 or 512. 0 means 256.
+    #[serde(default)]
+    signature_bits: i64,
+    /// Whether an RSA issuer signs with PSS.
+    #[serde(default)]
+    use_pss: bool,
+}
+
+pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Reply<Issued>> {
+    let order = &input.sign.order;
+    let named = match order.role.as_str() {
+        "" => Role::default().into(),
+        name => roles::get(cx.view, name).await?,
+    };
+    let csr = input.sign.parse_csr()?;
+    let role = input.role(&named, has_leaf_constraints(&csr)?);
+    role.check_sizes()?;
+    let signer = order.signer(&cx, &role).await?;
+    let key = role.check_key(&csr.public_key)?;
+    let mut warnings = role.unknown_usages();
+    order.names.warn_of_overrides(&role, &mut warnings);
+    let validity = order.validity(&cx, &role, &signer, &mut warnings)?;
+
+    let Csr { subject, public_key, mut alt_names, mut extensions } = csr;
+    let others = order.names.other_names()?;
+    let replaced = [oid::BASIC_CONSTRAINTS, oid::AUTHORITY_KEY_ID];
+    extensions.retain(|extension| !replaced.contains(&extension.extn_id));
+    if !others.is_empty() {
+        extensions.retain(|extension| extension.extn_id != oid::SUBJECT_ALT_NAME);
+    }
+    alt_names.others.extend(others);
+    let defaults = template(&role, Identity::default(), validity, key)?;
+    let template = Template { subject, public_key, alt_names, extensions, ..defaults };
+    let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
+    let issued = Issued::new(order, &signer, &certificate, None)?;
+    issued.deliver(&cx, &role, &signer, &certificate, warnings)
+}
+
+impl Verbatim {
+    /// Returns the role of the request. The named role only sets the issuer, the times and the storage.
+    fn role(&self, named: &Role, has_constraints: bool) -> Role {
+        Role {
+            issuer_ref: named.issuer_ref.clone(),
+            ttl: named.ttl,
+            max_ttl: named.max_ttl,
+            not_before_duration: named.not_before_duration,
+            not_after_bound: named.not_after_bound.clone(),
+            generate_lease: named.generate_lease,
+            no_store: named.no_store,
+            key_usage: self.key_usage.clone(),
+            ext_key_usage: self.ext_key_usage.clone(),
+            ext_key_usage_oids: self.ext_key_usage_oids.clone(),
+            signature_bits: self.signature_bits,
+            use_pss: self.use_pss,
+            server_flag: false,
+            basic_constraints_valid_for_non_ca: has_constraints,
+            ..Role::verbatim()
+        }
+    }
+}
+
+/// Reports whether a CSR asks for `CA:FALSE`. Fails if it asks to become an authority.
+fn has_leaf_constraints(csr: &Csr) -> Result<bool> {
+    let found = csr.extensions.iter().find(|it| it.extn_id == oid::BASIC_CONSTRAINTS);
+    match found.map(|extension| BasicConstraints::from_der(extension.extn_value.as_bytes())) {
+        None => Ok(false),
+        Some(Ok(constraints)) if !constraints.ca => Ok(true),
+        Some(Ok(_)) => Err(Error::invalid(
+            "refusing to accept CSR with Basic Constraints extension setting isCA=true; use \
+             root/sign-intermediate for an authority",
+        )),
+        Some(Err(_)) => Err(Error::invalid("csr has a malformed Basic Constraints extension")),
+    }
+}
