@@ -109,6 +109,12 @@ pub trait Backend: Send + Sync {
         Ok(())
     }
 
+    /// Reports whether [`periodic`](Self::periodic) also runs every 5 s. It must then ask no other
+    /// system, because the next round waits for all such mounts.
+    fn has_short_period(&self) -> bool {
+        false
+    }
+
     /// Ends the backend's connections to other systems. The node calls this when the mount is
     /// removed or opened anew, and when the node stops being active.
     async fn close(&self) {}

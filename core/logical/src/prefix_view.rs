@@ -136,6 +136,10 @@ impl View for PrefixView<'_> {
         }
     }
 
+    async fn password_policy(&self, name: &str) -> Result<Option<Bytes>> {
+        self.inner.password_policy(name).await
+    }
+
     fn transaction(&self) -> Option<&dyn Any> {
         let may_write = self.writes != Some(Writes::Nothing);
         self.inner.transaction().filter(|_| self.prefix.is_empty() && may_write)

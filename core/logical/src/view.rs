@@ -14,6 +14,9 @@ mod tests;
 /// the mount and the name of the intent.
 pub const INTENTS: &str = "core/intents/";
 
+/// Storage folder of the password policies of a namespace.
+pub const PASSWORD_POLICIES: &str = "sys/password_policy/";
+
 /// Maximum number of keys that a handler may change in one commit, on any storage.
 pub const WRITES_MAX: usize = 96;
 
@@ -71,6 +74,12 @@ pub trait View: Send + Sync {
     /// with usage belongs there, such as counters of failed logins.
     fn local(&self) -> PrefixView<'_>;
 
+    /// Returns the record of a password policy of the namespace, like [`peek`](Self::peek). These
+    /// are the only records outside its mount that an engine can read. `name` is a key segment.
+    async fn password_policy(&self, name: &str) -> Result<Option<Bytes>> {
+        self.peek(&format!("{PASSWORD_POLICIES}{name}")).await
+    }
+
     /// Returns the barrier transaction, which `sys/` uses to change the encryption keys. Only a
     /// view of the whole storage that allows writes returns one.
     fn transaction(&self) -> Option<&dyn Any> {
@@ -125,6 +134,10 @@ impl View for PeekView<'_> {
 
     fn local(&self) -> PrefixView<'_> {
         self.0.local().peeking()
+    }
+
+    async fn password_policy(&self, name: &str) -> Result<Option<Bytes>> {
+        self.0.password_policy(name).await
     }
 
     fn in_namespace(&self, storage_prefix: &str) -> Result<Box<dyn View + '_>> {

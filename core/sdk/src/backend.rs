@@ -150,6 +150,10 @@ impl<E: Engine> Backend for Mounted<E> {
         self.engine.periodic(call).await
     }
 
+    fn has_short_period(&self) -> bool {
+        E::HAS_SHORT_PERIOD
+    }
+
     async fn close(&self) {
         self.engine.close().await;
     }

@@ -16,6 +16,9 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// Whether logins use roles, which [`login_role`](Self::login_role) finds.
     const HAS_LOGIN_ROLES: bool = false;
 
+    /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
+    const HAS_SHORT_PERIOD: bool = false;
+
     /// Declares the endpoints. The first pattern that matches a path handles the request. This
     /// function runs once in the life of the server.
     fn routes(routes: &mut Routes<Self>);

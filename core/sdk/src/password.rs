@@ -4,8 +4,11 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use crypto::random;
 use hcl::Body;
-use logical::{Error, Result};
+use logical::{Error, PASSWORD_POLICIES, Result, View};
 use plugin_api::Secret;
+use serde::Deserialize;
+
+use crate::{Collection, decode};
 
 /// Allowed numbers of characters in a password.
 const LENGTHS: RangeInclusive<usize> = 4..=100;
@@ -31,7 +34,21 @@ struct CharsetRule {
     count: usize,
 }
 
+/// The part of a stored policy that engines read.
+#[derive(Deserialize)]
+struct Stored {
+    #[serde(default)]
+    policy: String,
+}
+
 impl PasswordPolicy {
+    /// Reads a policy of `sys/policies/password` in the namespace of a mount.
+    pub async fn named(view: &dyn View, name: &str) -> Result<Option<Self>> {
+        let key = Collection::<()>::new(PASSWORD_POLICIES).key(name)?;
+        let Some(record) = view.password_policy(name).await? else { return Ok(None) };
+        Self::parse(&decode::<Stored>(&key, &record)?.policy).map(Some)
+    }
+
     /// Parses and validates a policy in Vault's format.
     pub fn parse(text: &str) -> Result<Self> {
         if text.len() > TEXT_BYTES_MAX {

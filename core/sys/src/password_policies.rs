@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Services;
 
-const POLICIES: Collection<Stored> = Collection::new("sys/password_policy/");
+const POLICIES: Collection<Stored> = Collection::new(logical::PASSWORD_POLICIES);
 
 #[derive(Deserialize, JsonSchema)]
 struct Named {

@@ -1,14 +1,116 @@
 //! Creates and runs PostgreSQL servers.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io,
+    net::TcpListener,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    process::Command,
+    process::{Child, Command},
+    thread::sleep,
+    time::{Duration, Instant},
 };
+
+use tempfile::TempDir;
+
+/// Superuser of a [`Server`].
+pub const USER: &str = "postgres";
+/// Password of [`USER`].
+pub const PASSWORD: &str = "canary-password-5d92";
+/// Maximum time until a server accepts connections.
+const START_TIME: Duration = Duration::from_secs(120);
 
 /// Folder in which Debian installs one folder for each PostgreSQL version.
 const VERSIONS: &str = "/usr/lib/postgresql";
+
+/// A server with its data in a temporary folder. Logins over TCP need a password. The server ends
+/// on drop, or with the thread that has started it.
+pub struct Server {
+    process: Child,
+    folder: TempDir,
+    port: u16,
+}
+
+impl Server {
+    /// Creates a server and starts it on a free port.
+    pub fn start() -> io::Result<Self> {
+        Self::start_with(&[], &[])
+    }
+
+    /// Starts a server with further files in its data folder, and with settings such as `ssl=on`.
+    pub fn start_with(files: &[(&str, &str)], settings: &[&str]) -> io::Result<Self> {
+        let folder = TempDir::new()?;
+        let options = ["--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256", "-U", USER];
+        create(folder.path(), &options)?;
+        for (name, content) in files {
+            // PostgreSQL wants to own its key, and to be the only one who can read it.
+            let script = r#"umask 077; printf %s "$1" >"$0""#;
+            let mut write = command(Path::new("sh"));
+            run(write
+                .args(["-c", script])
+                .arg(folder.path().join("data").join(name))
+                .arg(content))?;
+        }
+        let (start, log) = (Instant::now(), folder.path().join("log"));
+        let set_password = format!("ALTER ROLE {USER} PASSWORD '{PASSWORD}'");
+        loop {
+            let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
+            let mut command = server(folder.path(), port)?;
+            command.arg("-F").args(settings.iter().flat_map(|setting| ["-c", setting]));
+            let mut process = command.stderr(File::create(&log)?).spawn()?;
+            while process.try_wait()?.is_none() && start.elapsed() < START_TIME {
+                if run(client(folder.path(), port)?.arg(&set_password)).is_ok() {
+                    return Ok(Self { process, folder, port });
+                }
+                sleep(Duration::from_millis(20));
+            }
+            // Another process may have taken the port.
+            let text = fs::read_to_string(&log)?;
+            if !text.contains("could not bind") || start.elapsed() >= START_TIME {
+                return Err(io::Error::other(format!("the database does not start:\n{text}")));
+            }
+        }
+    }
+
+    /// Returns the address of the server, as `host:port`.
+    pub fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
+    /// Returns the URL with which [`USER`] logs in.
+    pub fn url(&self) -> String {
+        format!("postgresql://{USER}:{PASSWORD}@{}/postgres", self.address())
+    }
+
+    /// Runs SQL statements as [`USER`] and returns the values, one row per line.
+    pub fn sql(&self, statements: &str) -> io::Result<String> {
+        Ok(run(client(self.folder.path(), self.port)?.arg(statements))?.trim_end().to_owned())
+    }
+
+    /// Reports whether a user can log in with a password.
+    pub fn accepts(&self, user: &str, password: &str) -> bool {
+        let mut psql = Command::new(program("psql").unwrap());
+        psql.env_clear().env("PGUSER", user).env("PGPASSWORD", password);
+        psql.args(["-Xw", "-h", "127.0.0.1", "-d", "postgres", "-p", &self.port.to_string()]);
+        run(psql.args(["-c", "SELECT"])).is_ok()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // Unlike SIGKILL, this signal also ends the children and frees the shared memory.
+        let _ = run(Command::new("sh").args(["-c", &format!("kill -QUIT {}", self.process.id())]));
+        let _ = self.process.wait();
+    }
+}
+
+/// Returns a client on the Unix socket in `folder`. Its next argument is the SQL text.
+fn client(folder: &Path, port: u16) -> io::Result<Command> {
+    let mut psql = Command::new(program("psql")?);
+    psql.env_clear().env("PGCLIENTENCODING", "UTF8").arg("-h").arg(folder);
+    psql.args(["-XAtqw", "-U", USER, "-p", &port.to_string(), "-c"]);
+    Ok(psql)
+}
 
 /// Returns the path of a program of the newest installed PostgreSQL version.
 pub fn program(name: &str) -> io::Result<PathBuf> {

@@ -1,0 +1,260 @@
+//! Parsers of `connection_url`, in the notations of libpq and of the MySQL driver of Go.
+//!
+//! The placeholders are filled after parsing, so a user name or password needs no escaping. No
+//! error quotes the text, because any part of a malformed one may belong to a password.
+
+use std::{collections::BTreeMap, fmt, time::Duration};
+
+use percent_encoding::percent_decode_str;
+use sdk::{Error, Result, Sensitive};
+use zeroize::Zeroizing;
+
+use crate::connection::{Details, given};
+
+const USERNAME: &str = "{{username}}";
+const PASSWORD: &str = "{{password}}";
+const HOSTS_MAX: usize = 16;
+/// Default time for the login at one host.
+const CONNECT_TIME: Duration = Duration::from_secs(20);
+/// Default time for the login at one of several hosts.
+const CONNECT_TIME_PER_HOST: Duration = Duration::from_secs(5);
+
+/// The parts of a connection string, with their placeholders.
+#[derive(Default)]
+pub(crate) struct Address {
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) database: String,
+    /// The parameters that have no field here.
+    pub(crate) parameters: BTreeMap<String, String>,
+    /// The connection string with `xxxxx` instead of a password.
+    pub(crate) redacted: String,
+    user: String,
+    password: Zeroizing<String>,
+    timeout: Option<Duration>,
+}
+
+pub(crate) struct Host {
+    /// Host name, IP address, or the path of a Unix socket.
+    pub(crate) name: String,
+    pub(crate) port: u16,
+}
+
+// === impl Address ===
+
+impl Address {
+    /// Parses `postgresql://user:password@host:port/database?name=value`, or `name=value …`.
+    pub(crate) fn of_postgresql(text: &str) -> Result<Self> {
+        let mut address = Self::default();
+        let parsed = match text.split_once("://") {
+            Some((scheme @ ("postgres" | "postgresql"), url)) => address.read_url(scheme, url),
+            _ => address.read_pairs(text),
+        };
+        let form = "postgresql://{{username}}:{{password}}@HOST:5432/DATABASE";
+        parsed
+            .and_then(|()| address.take_postgresql_parameters())
+            .ok_or_else(|| malformed(form))?;
+        address.checked(form)
+    }
+
+    /// Parses `user:password@tcp(host:port)/database?name=value`.
+    pub(crate) fn of_mysql(text: &str) -> Result<Self> {
+        let (mut address, form) = (Self::default(), "{{username}}:{{password}}@tcp(HOST:3306)/");
+        address.read_source_name(text).ok_or_else(|| malformed(form))?;
+        address.checked(form)
+    }
+
+    /// Returns the name for the login.
+    pub(crate) fn user(&self, details: &Details) -> String {
+        let template = if self.user.is_empty() { USERNAME } else { &self.user };
+        template.replace(USERNAME, given(&details.username).unwrap_or_default())
+    }
+
+    /// Returns the password for the login. `parameter` replaces the placeholder.
+    pub(crate) fn password(&self, parameter: &Sensitive) -> Zeroizing<String> {
+        let template = if self.password.is_empty() { PASSWORD } else { self.password.as_str() };
+        template.replace(PASSWORD, parameter.expose()).into()
+    }
+
+    /// Reports whether the connection string contains a password instead of the placeholder.
+    pub(crate) fn has_own_password(&self) -> bool {
+        !matches!(self.password.as_str(), "" | PASSWORD)
+    }
+
+    /// Reports whether the connection string names another user than `username`.
+    pub(crate) fn has_other_user(&self, username: &str) -> bool {
+        !self.user.is_empty() && !self.user.contains(USERNAME) && self.user != username
+    }
+
+    /// Returns the maximum time for the login at one host.
+    pub(crate) fn connect_time(&self) -> Duration {
+        let default = if self.hosts.len() > 1 { CONNECT_TIME_PER_HOST } else { CONNECT_TIME };
+        self.timeout.filter(|time| !time.is_zero()).unwrap_or(default)
+    }
+
+    fn read_url(&mut self, scheme: &str, url: &str) -> Option<()> {
+        let (path, query) = url.split_once('?').unwrap_or((url, ""));
+        let (authority, database) = path.split_once('/').unwrap_or((path, ""));
+        let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+        // A "/" in a password has ended the hosts too early.
+        if database.contains('@') {
+            return None;
+        }
+        let split: Vec<_> = hosts.split(',').map(split_port).collect::<Option<_>>()?;
+        let (names, ports): (Vec<&str>, Vec<&str>) = split.into_iter().unzip();
+        let parts = [user, password, &names.join(","), &ports.join(","), database];
+        for (name, value) in ["user", "password", "host", "port", "dbname"].into_iter().zip(parts) {
+            self.parameters.insert(name.to_owned(), decode(value)?);
+        }
+        self.redacted = match password {
+            "" => format!("{scheme}://{path}"),
+            _ => format!("{scheme}://{user}:{}{}", redact(password), path.strip_prefix(login)?),
+        };
+        self.read_query(query)
+    }
+
+    fn read_query(&mut self, query: &str) -> Option<()> {
+        for (index, pair) in query.split('&').filter(|pair| !pair.is_empty()).enumerate() {
+            self.redacted.push(if index == 0 { '?' } else { '&' });
+            let (name, value) = pair.split_once('=')?;
+            self.add_parameter(name, value, decode(value)?)?;
+        }
+        Some(())
+    }
+
+    fn read_pairs(&mut self, mut text: &str) -> Option<()> {
+        while !text.is_empty() {
+            let (name, rest) = text.split_once('=')?;
+            let start = rest.trim_start();
+            let (value, rest) = split_value(start)?;
+            self.add_parameter(name.trim_end(), start.strip_suffix(rest)?, value)?;
+            text = rest.trim_start();
+            self.redacted.push_str(rest.strip_suffix(text)?);
+        }
+        Some(())
+    }
+
+    fn add_parameter(&mut self, name: &str, written: &str, value: String) -> Option<()> {
+        let is_name = |it: char| it.is_ascii_alphanumeric() || matches!(it, '_' | '.');
+        let shown = if name.ends_with("password") { redact(written) } else { written };
+        self.redacted.push_str(&format!("{name}={shown}"));
+        self.parameters.insert(if name == "database" { "dbname" } else { name }.to_owned(), value);
+        (!name.is_empty() && name.chars().all(is_name)).then_some(())
+    }
+
+    fn take_postgresql_parameters(&mut self) -> Option<()> {
+        let mut take = |name: &str| self.parameters.remove(name).unwrap_or_default();
+        let [user, password, names, ports, database, timeout] =
+            ["user", "password", "host", "port", "dbname", "connect_timeout"].map(&mut take);
+        (self.user, self.password, self.database) = (user, password.into(), database);
+        if !timeout.is_empty() {
+            self.timeout = Some(Duration::from_secs(timeout.parse().ok()?));
+        }
+        let ports: Vec<&str> = ports.split(',').collect();
+        for (index, name) in names.split(',').enumerate() {
+            self.hosts.push(Host::new(name, ports.get(index).or(ports.first())?, 5432)?);
+        }
+        Some(())
+    }
+
+    fn read_source_name(&mut self, text: &str) -> Option<()> {
+        let (server, path) = text.rsplit_once('/')?;
+        let (login, network) = server.rsplit_once('@').unwrap_or(("", server));
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+        let (database, query) = path.split_once('?').unwrap_or((path, ""));
+        (self.user, self.password) = (user.to_owned(), password.to_owned().into());
+        self.database = decode(database)?;
+        self.hosts = match network.strip_suffix(')')?.split_once('(')? {
+            ("unix", path) if path.starts_with('/') => vec![Host::new(path, "", 0)?],
+            ("tcp", hosts) => {
+                let host = |text: &str| {
+                    let (name, port) = split_port(text.trim())?;
+                    Host::new(name, port, 3306).filter(|host| !host.is_socket())
+                };
+                hosts.split(',').map(host).collect::<Option<_>>()?
+            }
+            _ => return None,
+        };
+        self.redacted = match password {
+            "" => format!("{server}/{database}"),
+            _ => format!("{user}:{}@{network}/{database}", redact(password)),
+        };
+        self.read_query(query)?;
+        if let Some(timeout) = self.parameters.remove("timeout") {
+            let seconds = logical::duration::seconds(&timeout).ok()?;
+            self.timeout = Some(Duration::from_secs(seconds.try_into().ok()?));
+        }
+        Some(())
+    }
+
+    fn checked(self, form: &str) -> Result<Self> {
+        // Anywhere else, the database could repeat the password in an error.
+        let is_misplaced = |text: &String| text.contains(PASSWORD);
+        if self.hosts.len() > HOSTS_MAX
+            || self.hosts.iter().any(|host| is_misplaced(&host.name))
+            || self.parameters.values().chain([&self.user, &self.database]).any(is_misplaced)
+        {
+            return Err(malformed(form));
+        }
+        Ok(self)
+    }
+}
+
+// === impl Host ===
+
+impl Host {
+    fn new(name: &str, port: &str, default_port: u16) -> Option<Self> {
+        let port = if port.is_empty() { default_port } else { port.parse().ok()? };
+        (!name.is_empty()).then(|| Self { name: name.to_owned(), port })
+    }
+
+    pub(crate) fn is_socket(&self) -> bool {
+        self.name.starts_with('/')
+    }
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.is_socket() {
+            true => f.write_str(&self.name),
+            false => write!(f, "{} port {}", self.name, self.port),
+        }
+    }
+}
+
+/// Splits `host:port` or `[IPv6 address]:port`. A missing port is empty.
+fn split_port(address: &str) -> Option<(&str, &str)> {
+    let Some(address) = address.strip_prefix('[') else {
+        return Some(address.split_once(':').unwrap_or((address, "")));
+    };
+    let (host, rest) = address.split_once(']')?;
+    Some((host, if rest.is_empty() { rest } else { rest.strip_prefix(':')? }))
+}
+
+/// Splits off the first value of a list of parameters, and removes its quotes and backslashes.
+fn split_value(text: &str) -> Option<(String, &str)> {
+    let quoted = text.strip_prefix('\'');
+    let (mut letters, mut value) = (quoted.unwrap_or(text).chars(), String::new());
+    loop {
+        let rest = letters.as_str();
+        match (letters.next(), quoted.is_some()) {
+            (Some('\\'), _) => value.extend(letters.next()),
+            (Some('\''), true) | (None, false) => return Some((value, letters.as_str())),
+            (Some(letter), false) if letter.is_whitespace() => return Some((value, rest)),
+            (Some(letter), _) => value.push(letter),
+            (None, true) => return None,
+        }
+    }
+}
+
+fn decode(text: &str) -> Option<String> {
+    percent_decode_str(text).decode_utf8().ok().map(String::from)
+}
+
+fn redact(password: &str) -> &str {
+    if matches!(password.trim_matches('\''), "" | PASSWORD) { password } else { "xxxxx" }
+}
+
+fn malformed(form: &str) -> Error {
+    Error::invalid(format!("connection_url is malformed or has no host; write it like {form}"))
+}

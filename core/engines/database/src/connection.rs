@@ -1,0 +1,288 @@
+//! The stored record of a connection: the address of a database, and the account of the engine.
+
+use std::time::Duration;
+
+use sdk::{Collection, DurationText, Error, JsonSchema, Result, Sensitive, View};
+use serde::{Deserialize, Serialize};
+
+use crate::{address::Address, mysql, postgresql, statements::Statements, trim, username};
+
+pub(crate) const CONNECTIONS: Collection<Connection> = Collection::new("config/");
+
+/// Maximum length of `connection_url`, `username` and `password`.
+const TEXT_BYTES_MAX: usize = 8192;
+
+#[derive(Clone, Deserialize, Serialize)]
+pub(crate) struct Connection {
+    pub(crate) settings: Settings,
+    pub(crate) details: Details,
+    /// The password of an unfinished rotation.
+    #[serde(default)]
+    pub(crate) next_password: Option<Sensitive>,
+    /// The latest passwords that rotations have sent to the database, the newest first. A command
+    /// that arrives late can make one of them valid again.
+    #[serde(default)]
+    pub(crate) sent_passwords: Vec<Sensitive>,
+}
+
+#[derive(Clone, Deserialize, JsonSchema, Serialize)]
+pub(crate) struct Settings {
+    /// Type of the database: "postgresql-database-plugin" or "mysql-database-plugin".
+    #[serde(default)]
+    pub(crate) plugin_name: String,
+    /// Version of the plugin. Only the built-in version exists.
+    #[serde(default)]
+    pub(crate) plugin_version: String,
+    /// Whether a write of the connection logs in to the database first.
+    #[serde(default = "yes")]
+    pub(crate) verify_connection: bool,
+    /// Names of the roles that may use the connection. "*" stands for any text.
+    #[serde(default)]
+    pub(crate) allowed_roles: Vec<String>,
+    /// SQL statements that set the password of the connection's own user.
+    #[serde(default)]
+    pub(crate) root_rotation_statements: Statements,
+    /// Name of the password policy for new passwords.
+    #[serde(default)]
+    pub(crate) password_policy: String,
+}
+
+/// The parameters that Vault passes to its plugins. A response has only those that were written.
+#[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
+#[serde(default)]
+pub(crate) struct Details {
+    /// Connection string, in which {{username}} and {{password}} stand for these parameters.
+    pub(crate) connection_url: String,
+    /// User that manages the other users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) username: Option<String>,
+    /// Password of the user that manages the other users.
+    #[serde(skip_serializing_if = "is_unset")]
+    pub(crate) password: Sensitive,
+    /// Template for the names of dynamic users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) username_template: Option<String>,
+    /// Maximum number of open connections. 0 means 4.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_open_connections: Option<i64>,
+    /// Maximum number of idle connections. 0 means all, and a negative number means none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_idle_connections: Option<i64>,
+    /// Age after which a connection is not used again. 0 means no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) max_connection_lifetime: Option<DurationText>,
+    /// Has no effect, because the user name and the password never need escaping.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) disable_escaping: Option<bool>,
+    /// With "scram-sha-256", PostgreSQL gets the hashes of new passwords. The default is "password".
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) password_authentication: Option<String>,
+    /// Authorities that the certificate of the database is verified with, in PEM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tls_ca: Option<String>,
+    /// Client certificate, in PEM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tls_certificate: Option<String>,
+    /// Private key of tls_certificate, in PEM.
+    #[serde(skip_serializing_if = "is_unset")]
+    pub(crate) private_key: Sensitive,
+    /// Client certificate and its private key in one text, in PEM.
+    #[serde(skip_serializing_if = "is_unset")]
+    pub(crate) tls_certificate_key: Sensitive,
+    /// Name that the certificate of a MySQL server must have, instead of the host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tls_server_name: Option<String>,
+    /// Whether any certificate of a MySQL server is accepted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) tls_skip_verify: Option<bool>,
+}
+
+/// The type of a database.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Plugin {
+    Postgresql,
+    Mysql,
+    /// MySQL with user names of at most 16 characters.
+    MysqlLegacy,
+}
+
+// === impl Connection ===
+
+impl Connection {
+    /// Reads a connection that must exist.
+    pub(crate) async fn named(view: &dyn View, name: &str) -> Result<Self> {
+        CONNECTIONS.get(view, name).await?.ok_or_else(|| {
+            Error::invalid(format!(
+                "failed to find entry for connection with name: {name:?}; write config/{name} first"
+            ))
+        })
+    }
+
+    /// Reads the connection of a role, and fails unless `allowed_roles` has the role.
+    pub(crate) async fn for_role(view: &dyn View, name: &str, role: &str) -> Result<Self> {
+        let connection = Self::named(view, name).await?;
+        if connection.settings.allowed_roles.iter().any(|pattern| matches(pattern, role)) {
+            return Ok(connection);
+        }
+        Err(Error::invalid(format!(
+            "{role:?} is not an allowed role; add it to allowed_roles of config/{name}"
+        )))
+    }
+
+    pub(crate) fn plugin(&self) -> Result<Plugin> {
+        match self.settings.plugin_name.as_str() {
+            "postgresql-database-plugin" => Ok(Plugin::Postgresql),
+            "mysql-database-plugin" => Ok(Plugin::Mysql),
+            "mysql-aurora-database-plugin"
+            | "mysql-rds-database-plugin"
+            | "mysql-legacy-database-plugin" => Ok(Plugin::MysqlLegacy),
+            other => Err(Error::invalid(format!(
+                "plugin not found in the catalog: {other:.100}; plugin_name must be \
+                 postgresql-database-plugin or mysql-database-plugin"
+            ))),
+        }
+    }
+
+    pub(crate) fn address(&self) -> Result<Address> {
+        let url = trim(&self.details.connection_url);
+        match self.plugin()? {
+            _ if url.is_empty() => Err(Error::invalid("connection_url cannot be empty")),
+            Plugin::Postgresql => Address::of_postgresql(url),
+            Plugin::Mysql | Plugin::MysqlLegacy => Address::of_mysql(url),
+        }
+    }
+
+    /// Returns the name with which the engine logs in.
+    pub(crate) fn user(&self) -> Result<String> {
+        Ok(self.address()?.user(&self.details))
+    }
+
+    /// Returns the passwords that the engine's own user may have, in the order of the logins.
+    pub(crate) fn passwords(&self) -> Vec<&Sensitive> {
+        let current = &self.details.password;
+        let others = self.next_password.iter().chain(&self.sent_passwords);
+        [current].into_iter().chain(others.filter(|other| *other != current)).collect()
+    }
+
+    /// Returns a new name for a dynamic user.
+    pub(crate) fn new_username(&self, inputs: username::Inputs<'_>) -> Result<String> {
+        let template = match given(&self.details.username_template) {
+            Some(template) => template,
+            None => username::default_template(self.plugin()?),
+        };
+        username::generate(template, inputs)
+            .map_err(|why| Error::invalid(format!("invalid username_template: {why}")))
+    }
+
+    /// Checks all settings without asking the database.
+    pub(crate) fn validate(&self) -> Result<()> {
+        let details = &self.details;
+        let username = details.username.as_deref().unwrap_or_default();
+        for (name, text) in [
+            ("connection_url", details.connection_url.as_str()),
+            ("username", username),
+            ("password", details.password.expose()),
+        ] {
+            if text.len() > TEXT_BYTES_MAX || text.contains('\0') {
+                return Err(Error::invalid(format!(
+                    "{name} must have at most {TEXT_BYTES_MAX} bytes, and no zero byte"
+                )));
+            }
+        }
+        let address = self.address()?;
+        if address.user(details).is_empty() {
+            return Err(Error::invalid("the connection has no user; set username"));
+        }
+        let version = &self.settings.plugin_version;
+        if !version.is_empty() && !version.contains("+builtin") {
+            return Err(Error::invalid("only built-in plugins exist; leave plugin_version out"));
+        }
+        details.lifetime()?;
+        details.hashes_passwords()?;
+        details.authorities()?;
+        details.identity()?;
+        let now = jiff::Timestamp::UNIX_EPOCH;
+        self.new_username(username::Inputs { display_name: "token", role_name: "role", now })?;
+        self.settings.root_rotation_statements.check("root_rotation_statements")?;
+        match self.plugin()? {
+            Plugin::Postgresql => postgresql::Options::new(&address, details).map(drop),
+            Plugin::Mysql | Plugin::MysqlLegacy => mysql::Options::new(&address, details).map(drop),
+        }
+    }
+}
+
+// === impl Details ===
+
+impl Details {
+    /// Returns `max_connection_lifetime`.
+    pub(crate) fn lifetime(&self) -> Result<Duration> {
+        let text = self.max_connection_lifetime.as_ref().map(|text| text.0.as_str());
+        let seconds =
+            text.filter(|text| !text.is_empty()).map_or(Ok(0), logical::duration::seconds);
+        let seconds = seconds
+            .map_err(|_| Error::invalid("max_connection_lifetime must be a duration like 30m"))?;
+        Ok(if seconds > 0 { Duration::from_secs(seconds.unsigned_abs()) } else { Duration::MAX })
+    }
+
+    /// Reports whether PostgreSQL gets hashes instead of passwords.
+    pub(crate) fn hashes_passwords(&self) -> Result<bool> {
+        match given(&self.password_authentication) {
+            None | Some("password") => Ok(false),
+            Some("scram-sha-256") => Ok(true),
+            Some(_) => Err(Error::invalid(
+                "password_authentication must be \"password\" or \"scram-sha-256\"",
+            )),
+        }
+    }
+
+    /// Returns the certificates of `tls_ca`.
+    pub(crate) fn authorities(&self) -> Result<Option<tls::Trust>> {
+        let trust = given(&self.tls_ca).map(|pem| tls::Trust::from_pem(pem.as_bytes()));
+        trust.transpose().map_err(|error| Error::invalid(format!("cannot use tls_ca: {error}")))
+    }
+
+    /// Returns the texts that contain the client certificate and its key.
+    pub(crate) fn identity_pem(&self) -> Option<(&str, &str)> {
+        let (both, key) =
+            (trim(self.tls_certificate_key.expose()), trim(self.private_key.expose()));
+        match given(&self.tls_certificate) {
+            Some(certificate) => Some((certificate, key)),
+            None if !key.is_empty() => Some(("", key)),
+            None => (!both.is_empty()).then_some((both, both)),
+        }
+    }
+
+    /// Returns the client certificate with its key.
+    pub(crate) fn identity(&self) -> Result<Option<tls::Identity>> {
+        let Some((chain, key)) = self.identity_pem() else { return Ok(None) };
+        tls::Identity::from_pem(chain.as_bytes(), key.as_bytes(), None).map(Some).map_err(|error| {
+            Error::invalid(format!(
+                "cannot use tls_certificate with private_key, or tls_certificate_key: {error}"
+            ))
+        })
+    }
+}
+
+/// Returns the text of a parameter, unless it is missing or empty.
+pub(crate) fn given(text: &Option<String>) -> Option<&str> {
+    text.as_deref().map(trim).filter(|text| !text.is_empty())
+}
+
+fn is_unset(secret: &Sensitive) -> bool {
+    secret.expose().is_empty()
+}
+
+fn yes() -> bool {
+    true
+}
+
+/// Reports whether a name matches a pattern, in which `*` stands for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));
+    let find_parts = |inner| {
+        middle.split('*').try_fold(inner, |rest: &str, part| Some(rest.split_once(part)?.1))
+    };
+    inner.and_then(find_parts).is_some()
+}

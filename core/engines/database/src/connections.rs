@@ -1,0 +1,200 @@
+//! The endpoints `config`, `reset` and `reload`, which manage connections.
+
+use sdk::{
+    Changes, Context, Data, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, WriteTarget,
+    Writes, check_name, refuse_parameters,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DatabaseEngine, Named,
+    connection::{CONNECTIONS, Connection, Details, Settings},
+    pool,
+    statements::Statements,
+};
+
+/// Parameters of Vault for logins through a cloud, and for features of its paid edition.
+const UNSUPPORTED: [&str; 6] = [
+    "auth_type",
+    "service_account_json",
+    "rotation_period",
+    "rotation_policy",
+    "rotation_schedule",
+    "rotation_window",
+];
+
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Name of the connection.
+    name: String,
+    #[serde(flatten)]
+    settings: Changes<Settings>,
+    #[serde(flatten)]
+    details: Changes<Details>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Shown {
+    /// Type of the database.
+    plugin_name: String,
+    /// Version of the plugin.
+    plugin_version: String,
+    /// Whether a write of the connection logs in to the database first.
+    verify_connection: bool,
+    /// Names of the roles that may use the connection.
+    allowed_roles: Vec<String>,
+    /// SQL statements that set the password of the connection's own user.
+    root_credentials_rotate_statements: Statements,
+    /// Name of the password policy for new passwords.
+    password_policy: String,
+    /// The other parameters, without passwords and keys.
+    connection_details: Details,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Reload {
+    /// Type of the database.
+    plugin_name: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Reloaded {
+    /// Names of the connections.
+    connections: Vec<String>,
+    /// Number of the connections.
+    count: usize,
+}
+
+pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
+    routes.at("config", "Lists the connections.").list(list);
+    routes
+        .at("config/:name", "Reads, writes and deletes the connection to a database.")
+        .read(read)
+        .write(write)
+        .delete(delete)
+        .exists(exists);
+    // The sessions belong to the active node of each cluster.
+    routes
+        .at("reset/:name", "Closes the sessions of a connection, and logs in again.")
+        .write(reset)
+        .writes(Writes::Local);
+    routes
+        .at("reload/:plugin_name", "Closes the sessions of all connections of one type.")
+        .write(reload)
+        .writes(Writes::Local);
+}
+
+async fn list(_: &DatabaseEngine, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    crate::list(CONNECTIONS, cx.view, paging).await
+}
+
+async fn exists(_: &DatabaseEngine, target: WriteTarget<'_>, input: Named) -> Result<bool> {
+    CONNECTIONS.contains(target.view, &input.name).await
+}
+
+async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
+    let Some(connection) = CONNECTIONS.get(cx.view, &input.name).await? else {
+        return Ok(Reply::none());
+    };
+    let connection_url = connection.address()?.redacted;
+    let Connection { settings, details, .. } = connection;
+    Reply::new(&Shown {
+        plugin_name: settings.plugin_name,
+        plugin_version: settings.plugin_version,
+        verify_connection: settings.verify_connection,
+        allowed_roles: settings.allowed_roles,
+        root_credentials_rotate_statements: settings.root_rotation_statements,
+        password_policy: settings.password_policy,
+        connection_details: Details { connection_url, ..details },
+    })
+}
+
+async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
+    check_name("the name of a connection", &input.name)?;
+    refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
+    refuse_flags(&cx.request.data, &["self_managed", "skip_static_role_import_rotation"])?;
+    let before = CONNECTIONS.get(cx.view, &input.name).await?;
+    let has_password = input.details.has("password");
+    let mut connection = Connection {
+        settings: input.settings.apply(before.as_ref().map(|it| &it.settings))?,
+        details: input.details.apply(before.as_ref().map(|it| &it.details))?,
+        next_password: None,
+        sent_passwords: Vec::new(),
+    };
+    if connection.settings.plugin_name.is_empty() {
+        return Err(Error::invalid("empty plugin name"));
+    }
+    connection.validate()?;
+    // A password of the request is verified alone, without those of earlier rotations.
+    let alone = has_password.then(|| connection.clone());
+    if let Some(before) = before {
+        keep_rotation(&mut connection, before, has_password);
+    }
+    if connection.settings.verify_connection {
+        let verified = alone.as_ref().unwrap_or(&connection);
+        let key = (verified.settings.plugin_name.clone(), verified.details.clone());
+        cx.once(key, pool::working_password(verified)).await.map_err(|error| {
+            let text = "error creating database object: error verifying connection";
+            Error::invalid(format!("{text}: {error}"))
+        })?;
+    }
+    CONNECTIONS.put(cx.view, &input.name, &connection)?;
+    Ok(match connection.address()?.has_own_password() {
+        true => Reply::warning(
+            "Password found in connection_url. Write {{password}} there and set the parameter \
+             password, so that rotate-root can change it.",
+        ),
+        false => Reply::none(),
+    })
+}
+
+/// Keeps the passwords of rotations, unless the connection now uses another account.
+fn keep_rotation(connection: &mut Connection, before: Connection, has_password: bool) {
+    let has_moved = connection.details.connection_url != before.details.connection_url;
+    if connection.details.username != before.details.username || (has_password && has_moved) {
+        return;
+    }
+    connection.sent_passwords = before.sent_passwords;
+    match before.next_password {
+        // The rotation ends here, but the database may have its password already.
+        Some(next) if has_password => crate::root::remember(connection, next),
+        next => connection.next_password = next,
+    }
+}
+
+async fn delete(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
+    CONNECTIONS.delete(cx.view, &input.name)?;
+    engine.pools.close(&input.name);
+    Ok(Reply::none())
+}
+
+async fn reset(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
+    let connection = Connection::named(cx.view, &input.name).await?;
+    engine.pools.close(&input.name);
+    cx.once(connection.details.clone(), pool::working_password(&connection)).await?;
+    Ok(Reply::none())
+}
+
+async fn reload(
+    engine: &DatabaseEngine,
+    cx: Context<'_>,
+    input: Reload,
+) -> Result<Reply<Reloaded>> {
+    let (view, mut connections) = (logical::PeekView(cx.view), Vec::new());
+    for name in CONNECTIONS.page(&view, "", 0).await?.keys {
+        let found = CONNECTIONS.get(&view, &name).await?;
+        if found.is_some_and(|it| it.settings.plugin_name == input.plugin_name) {
+            engine.pools.close(&name);
+            connections.push(name);
+        }
+    }
+    Reply::new(&Reloaded { count: connections.len(), connections })
+}
+
+/// Fails if a request turns on one of these features of Vault, which the engine lacks.
+pub(crate) fn refuse_flags(given: &Data, names: &[&str]) -> Result<()> {
+    let is_off = |it: &serde_json::Value| *it == false || *it == "false";
+    let set: Vec<&str> =
+        names.iter().copied().filter(|name| !given.get(*name).is_some_and(is_off)).collect();
+    refuse_parameters(given, &set)
+}

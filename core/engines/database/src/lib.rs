@@ -1,0 +1,108 @@
+//! The secrets engine `database`: users and passwords of PostgreSQL, MySQL and MariaDB.
+//!
+//! The endpoints are in `connections`, `roles`, `users` and `static_roles`. `rotation` and `root`
+//! change passwords. Each change of a database is stored as a [`Task`] first, so that a crash loses
+//! no user and no password. `pool` carries out a change in a session of `postgresql` or `mysql`.
+
+mod address;
+mod connection;
+mod connections;
+mod mysql;
+mod password;
+mod pool;
+mod postgresql;
+mod roles;
+mod root;
+mod rotation;
+mod schedule;
+mod session;
+mod sql;
+mod statements;
+mod static_roles;
+mod username;
+mod users;
+
+use std::{sync::Arc, time::Duration};
+
+use jiff::Timestamp;
+use sdk::{
+    Backend, BackgroundCall, Collection, Engine, JsonSchema, Keys, Paging, Record, Reply, Result,
+    Routes, View,
+};
+use serde::{Deserialize, Serialize};
+
+/// Returns the backend for a mount of the type `database`.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(DatabaseEngine::default())
+}
+
+/// The engine of one mount.
+#[derive(Default)]
+struct DatabaseEngine {
+    pools: pool::Pools,
+}
+
+/// A stored change of a database.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Task {
+    CreateUser(users::Creation),
+    DropUser(users::User),
+    /// Sets the password of the static role with this name.
+    RotateRole(String),
+    /// Sets the password of the connection with this name.
+    RotateRoot(String),
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Named {
+    /// Name of the connection or role.
+    name: String,
+}
+
+impl Engine for DatabaseEngine {
+    const HELP: &'static str = "Creates users of PostgreSQL, MySQL and MariaDB that end with their \
+                                lease, and rotates the passwords of existing users.";
+
+    const HAS_SHORT_PERIOD: bool = true;
+
+    fn routes(routes: &mut Routes<Self>) {
+        connections::routes(routes);
+        root::routes(routes);
+        roles::routes(routes);
+        users::routes(routes);
+        static_roles::routes(routes);
+        routes.task(run);
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        if call.is_primary { rotation::start_due(call).await } else { Ok(()) }
+    }
+
+    async fn close(&self) {
+        self.pools.close_all();
+    }
+}
+
+async fn run(engine: &DatabaseEngine, call: BackgroundCall<'_>, task: Task) -> Result<()> {
+    match task {
+        Task::CreateUser(creation) => users::create(engine, call, creation).await,
+        Task::DropUser(user) => users::drop_leftover(engine, call, user).await,
+        Task::RotateRole(name) => rotation::finish(engine, call, &name).await,
+        Task::RotateRoot(name) => root::finish(engine, call, &name).await,
+    }
+}
+
+async fn list<T: Record>(all: Collection<T>, view: &dyn View, at: Paging) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(all.page(view, &at.after, at.limit()).await?.keys))
+}
+
+/// Adds a duration to a time. The result is in the year 9999 at the latest.
+fn after(time: Timestamp, duration: Duration) -> Timestamp {
+    time.checked_add(duration).unwrap_or(Timestamp::MAX)
+}
+
+/// Removes the byte order mark and the white space that a text from a file may have.
+fn trim(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}').trim()
+}

@@ -1,0 +1,137 @@
+//! Changes of the users of MySQL and MariaDB.
+//!
+//! Each statement about a user commits by itself. So a crash can leave a part of a change, and a
+//! repeated change accepts the errors that say that a statement has run before.
+
+mod options;
+
+use mysql_async::{Conn, Row, prelude::Queryable};
+
+pub(crate) use self::options::Options;
+use crate::{
+    session::{Action, Answer, Change, Failure, FailureKind},
+    sql::Dialect,
+};
+
+const DROP: &str = "DROP USER '{{name}}'@'%'";
+const SET_PASSWORD: &str = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'";
+
+/// Errors of `REVOKE` for a privilege or a user that does not exist.
+const NO_SUCH_GRANT: [u16; 5] = [1133, 1141, 1147, 1269, 1403];
+/// Error of `DROP USER` for a user that does not exist.
+const NO_SUCH_USER: u16 = 1396;
+/// Error for a password that the user has had before.
+const PASSWORD_IN_HISTORY: u16 = 3638;
+/// Errors for a table or column that the session may not read.
+const ACCESS_DENIED: [u16; 3] = [1044, 1142, 1143];
+/// Errors of Galera clusters that forbid named locks.
+const NO_LOCKS: [u16; 2] = [1105, 1235];
+
+/// An open connection to MySQL or MariaDB.
+pub(crate) struct Session(Conn);
+
+impl Session {
+    pub(crate) async fn execute(&mut self, sql: &str) -> Answer<()> {
+        self.execute_accepting(sql, &[]).await
+    }
+
+    pub(crate) async fn has_user(&mut self, user: &str) -> Answer<Option<bool>> {
+        let name = hex::encode(user);
+        match self.value(&format!("SELECT 1 FROM mysql.user WHERE user = x'{name}'")).await {
+            Ok(found) => Ok(Some(found.is_some())),
+            Err(error) if has_code(&error, &ACCESS_DENIED) => Ok(None),
+            Err(error) => Err(failure(error)),
+        }
+    }
+
+    pub(crate) async fn apply(&mut self, change: &Change<'_>) -> Answer<()> {
+        // The hash keeps the name within the limit of 64 characters.
+        let lock =
+            format!("'strongroom-{}'", hex::encode(crypto::hash::sha1(change.user.as_bytes())));
+        self.lock(&lock).await?;
+        self.change(change).await?;
+        self.execute_accepting(&format!("DO RELEASE_LOCK({lock})"), &NO_LOCKS).await?;
+        self.execute("SET SESSION wait_timeout = DEFAULT").await
+    }
+
+    async fn change(&mut self, change: &Change<'_>) -> Answer<()> {
+        let exists = self.has_user(change.user).await?;
+        let (default, accepted) = match (change.action, exists) {
+            (Action::Create { .. }, Some(true))
+            | (Action::DropIfExists, Some(false))
+            | (Action::Renew(_), _) => return Ok(()),
+            (Action::Create { .. }, _) => ("", Vec::new()),
+            (Action::SetPassword(_), _) => (SET_PASSWORD, vec![PASSWORD_IN_HISTORY]),
+            (Action::Drop | Action::DropIfExists, _) => {
+                (DROP, NO_SUCH_GRANT.into_iter().chain([NO_SUCH_USER]).collect())
+            }
+        };
+        let filler = change.filler(self.dialect().await?);
+        let commands = filler.fill(&change.statements.or(default)).map_err(Failure::unavailable)?;
+        self.execute("START TRANSACTION").await?;
+        let mut refusal = None;
+        for command in commands {
+            match self.0.query_drop(command.as_str()).await {
+                Err(error) if has_code(&error, &accepted) => refusal = Some(error),
+                other => other.map_err(failure)?,
+            }
+        }
+        self.execute("COMMIT").await?;
+        // The statement has named another host than that of the user.
+        if let Some(error) = refusal.filter(|error| has_code(error, &[NO_SUCH_USER]))
+            && self.has_user(change.user).await? == Some(true)
+        {
+            return Err(failure(error));
+        }
+        Ok(())
+    }
+
+    /// Waits for the changes of a user by all nodes. So a revocation cannot overtake a creation
+    /// that the database has begun. The timeout ends the session of a node that has stopped.
+    async fn lock(&mut self, name: &str) -> Answer<()> {
+        self.execute("SET SESSION wait_timeout = 20").await?;
+        match self.value(&format!("SELECT GET_LOCK({name}, 20)")).await {
+            Ok(granted) if granted.as_deref() == Some("1") => Ok(()),
+            Ok(_) => Err(Failure::unavailable("an earlier change of the user has not ended")),
+            Err(error) if has_code(&error, &NO_LOCKS) => Ok(()),
+            Err(error) => Err(failure(error)),
+        }
+    }
+
+    async fn dialect(&mut self) -> Answer<Dialect> {
+        let modes = self.value("SELECT @@SESSION.sql_mode").await.map_err(failure)?;
+        let has = |mode| modes.as_deref().unwrap_or_default().split(',').any(|it| it == mode);
+        Ok(Dialect::Mysql {
+            has_backslash_escapes: !has("NO_BACKSLASH_ESCAPES"),
+            has_ansi_quotes: has("ANSI_QUOTES"),
+        })
+    }
+
+    /// Runs a statement, and ignores the errors with these codes.
+    async fn execute_accepting(&mut self, sql: &str, codes: &[u16]) -> Answer<()> {
+        match self.0.query_drop(sql).await {
+            Err(error) if !has_code(&error, codes) => Err(failure(error)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the first value of a query.
+    async fn value(&mut self, query: &str) -> mysql_async::Result<Option<String>> {
+        let row: Option<Row> = self.0.query_first(query).await?;
+        Ok(row.and_then(|row| row.get_opt::<String, usize>(0)?.ok()))
+    }
+}
+
+fn has_code(error: &mysql_async::Error, codes: &[u16]) -> bool {
+    matches!(error, mysql_async::Error::Server(refusal) if codes.contains(&refusal.code))
+}
+
+fn failure(error: mysql_async::Error) -> Failure {
+    match error {
+        mysql_async::Error::Server(refusal) => Failure {
+            kind: FailureKind::Statement,
+            text: format!("error {}: {}", refusal.code, refusal.message),
+        },
+        other => Failure::of_transport(&other),
+    }
+}

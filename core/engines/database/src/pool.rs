@@ -1,0 +1,169 @@
+//! The open sessions of each connection, and the time limit of all calls of a database.
+
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use sdk::{Result, Sensitive};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
+
+use crate::{
+    connection::{Connection, Details},
+    session::{Answer, Change, Failure, FailureKind, Session},
+};
+
+/// Maximum duration of a call, including the wait for a session. The SDK cancels calls after 30 s.
+const CALL_TIME_MAX: Duration = Duration::from_secs(25);
+/// Time in which an idle session must answer. A firewall may have dropped it silently.
+const PING_TIME: Duration = Duration::from_secs(2);
+const SESSIONS_DEFAULT: usize = 4;
+const SESSIONS_MAX: usize = 64;
+
+/// The pools of a mount, by the name of their connection.
+#[derive(Default)]
+pub(crate) struct Pools(Mutex<BTreeMap<String, Arc<Pool>>>);
+
+struct Pool {
+    /// The settings that the sessions were opened with.
+    details: Details,
+    permits: Semaphore,
+    /// Idle sessions, with the times at which they were opened.
+    idle: Mutex<Vec<(Session, Instant)>>,
+    idle_max: usize,
+}
+
+/// A session in use. Unless it is given back, it is closed.
+struct Borrowed<'p> {
+    session: Session,
+    opened: Instant,
+    _permit: SemaphorePermit<'p>,
+}
+
+// === impl Pools ===
+
+impl Pools {
+    /// Reports whether a user exists. `None` means that the connection may not find out.
+    pub(crate) async fn has_user(
+        &self,
+        name: &str,
+        connection: &Connection,
+        user: &str,
+    ) -> Result<Option<bool>> {
+        let pool = self.pool(name, connection);
+        let call = async {
+            let mut borrowed = pool.borrow(connection).await?;
+            let exists = borrowed.session.has_user(user).await?;
+            pool.give_back(borrowed);
+            Ok(exists)
+        };
+        in_time(call).await.map_err(|failure| failure.into_error(&format!("config/{name} fails")))
+    }
+
+    /// Carries out a change. An error has the code `Upstream`.
+    pub(crate) async fn apply(
+        &self,
+        name: &str,
+        connection: &Connection,
+        change: &Change<'_>,
+    ) -> Result<()> {
+        let pool = self.pool(name, connection);
+        let call = async {
+            let mut borrowed = pool.borrow(connection).await?;
+            borrowed.session.apply(change).await?;
+            pool.give_back(borrowed);
+            Ok(())
+        };
+        in_time(call).await.map_err(|failure| failure.into_error(&change.failed()))
+    }
+
+    /// Closes the sessions of a connection as soon as their calls have ended.
+    pub(crate) fn close(&self, name: &str) {
+        self.0.lock().remove(name);
+    }
+
+    pub(crate) fn close_all(&self) {
+        self.0.lock().clear();
+    }
+
+    fn pool(&self, name: &str, connection: &Connection) -> Arc<Pool> {
+        let mut pools = self.0.lock();
+        if let Some(pool) = pools.get(name).filter(|pool| pool.details == connection.details) {
+            return Arc::clone(pool);
+        }
+        let pool = Arc::new(Pool::new(connection.details.clone()));
+        pools.insert(name.to_owned(), Arc::clone(&pool));
+        pool
+    }
+}
+
+// === impl Pool ===
+
+impl Pool {
+    fn new(details: Details) -> Self {
+        let open_max = match details.max_open_connections.unwrap_or(0) {
+            0 => SESSIONS_DEFAULT,
+            count => usize::try_from(count).unwrap_or(SESSIONS_MAX).min(SESSIONS_MAX),
+        };
+        let idle_max = match details.max_idle_connections.unwrap_or(0) {
+            0 => open_max,
+            count => usize::try_from(count).unwrap_or(0),
+        };
+        Self { details, permits: Semaphore::new(open_max), idle: Mutex::default(), idle_max }
+    }
+
+    async fn borrow(&self, connection: &Connection) -> Answer<Borrowed<'_>> {
+        let permit = self.permits.acquire().await.map_err(sdk::Error::internal)?;
+        let lifetime = self.details.lifetime()?;
+        let idle = self.idle.lock().pop().filter(|(_, opened)| opened.elapsed() < lifetime);
+        if let Some((mut session, opened)) = idle
+            && timeout(PING_TIME, session.is_alive()).await == Ok(true)
+        {
+            return Ok(Borrowed { session, opened, _permit: permit });
+        }
+        let (session, _) = log_in(connection).await?;
+        Ok(Borrowed { session, opened: Instant::now(), _permit: permit })
+    }
+
+    fn give_back(&self, borrowed: Borrowed<'_>) {
+        let mut idle = self.idle.lock();
+        if idle.len() < self.idle_max {
+            idle.push((borrowed.session, borrowed.opened));
+        }
+    }
+}
+
+/// Logs in with a new session, and returns the password that the database has accepted.
+pub(crate) async fn working_password(connection: &Connection) -> Result<Sensitive> {
+    let logged_in = in_time(log_in(connection)).await;
+    Ok(logged_in.map_err(|failure| failure.into_error("the connection fails"))?.1)
+}
+
+/// Tries each password that the account of the connection may have.
+async fn log_in(connection: &Connection) -> Answer<(Session, Sensitive)> {
+    let mut refusal = None;
+    for password in connection.passwords() {
+        match Box::pin(Session::open(connection, password)).await {
+            Ok(session) => return Ok((session, password.clone())),
+            Err(failure) if failure.kind == FailureKind::Login => {
+                refusal = refusal.or(Some(failure))
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    Err(refusal.unwrap_or_else(|| Failure::unavailable("the connection has no password")))
+}
+
+async fn in_time<T>(call: impl Future<Output = Answer<T>>) -> Answer<T> {
+    timeout(CALL_TIME_MAX, Box::pin(call)).await.unwrap_or_else(|_| {
+        Err(Failure::unavailable(format!(
+            "the database did not answer within {} s; check its load and its locks",
+            CALL_TIME_MAX.as_secs()
+        )))
+    })
+}

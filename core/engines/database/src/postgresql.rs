@@ -1,0 +1,185 @@
+//! Changes of the users of PostgreSQL. Each change is one transaction.
+
+mod options;
+
+use postgres_protocol::escape::{escape_identifier, escape_literal};
+use sdk::Error;
+use tokio::task::AbortHandle;
+use tokio_postgres::{Client, SimpleQueryMessage};
+use zeroize::Zeroizing;
+
+pub(crate) use self::options::Options;
+use crate::{
+    session::{Action, Answer, Change, Failure, FailureKind},
+    sql::{Dialect, Filler},
+};
+
+/// Starts a change. The timeouts end the transaction of a node that has stopped.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
+    SET LOCAL standard_conforming_strings = on;
+    SET LOCAL statement_timeout = '20s';
+    SET LOCAL idle_in_transaction_session_timeout = '20s'";
+/// Waits for the other changes of all nodes. So a revocation cannot overtake a creation that the
+/// database has begun. Concurrent grants on one table would also fail.
+const LOCK: &str = "SELECT pg_catalog.pg_advisory_xact_lock(1937011311, 1)";
+const RENEW: &str = r#"ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'"#;
+const SET_PASSWORD: &str = r#"ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'"#;
+/// Lists the objects of this database on which a role has privileges. The identities are quoted.
+const GRANTED: &str = "
+    SELECT DISTINCT CASE
+        WHEN d.classid = 'pg_catalog.pg_class'::regclass THEN 'TABLE'
+        WHEN d.classid = 'pg_catalog.pg_proc'::regclass THEN 'ROUTINE'
+        WHEN o.type = 'server' THEN 'FOREIGN SERVER'
+        ELSE pg_catalog.translate(o.type, '-', ' ')
+    END || ' ' || o.identity
+    FROM pg_catalog.pg_shdepend d
+    JOIN pg_catalog.pg_roles r ON r.oid = d.refobjid
+    LEFT JOIN pg_catalog.pg_database b ON b.oid = d.dbid,
+    pg_catalog.pg_identify_object(d.classid, d.objid, 0) o
+    WHERE d.deptype = 'a' AND d.classid <> 'pg_catalog.pg_default_acl'::regclass
+        AND (d.dbid = 0 OR b.datname = pg_catalog.current_database()) AND r.rolname = ";
+/// Classes of SQLSTATE for passing problems, such as a lack of resources, a lock or a standby.
+const PASSING: [&str; 8] = ["08", "25", "40", "53", "55", "57", "58", "XX"];
+
+/// An open connection to PostgreSQL.
+pub(crate) struct Session {
+    client: Client,
+    /// The task that owns the socket.
+    task: AbortHandle,
+    hashes_passwords: bool,
+}
+
+impl Session {
+    pub(crate) async fn execute(&self, sql: &str) -> Answer<()> {
+        self.client.batch_execute(sql).await.map_err(|error| failure(&error))
+    }
+
+    pub(crate) async fn has_user(&self, user: &str) -> Answer<bool> {
+        let query = "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ";
+        Ok(!self.column(query, user).await?.is_empty())
+    }
+
+    pub(crate) async fn apply(&self, change: &Change<'_>) -> Answer<()> {
+        let mut filler = change.filler(Dialect::Postgresql);
+        let hash = match filler.password.filter(|_| self.hashes_passwords) {
+            Some(password) => Some(hash(password).await?),
+            None => None,
+        };
+        filler.password = hash.as_deref().or(filler.password);
+        self.execute(BEGIN).await?;
+        // A database may forbid advisory locks.
+        self.attempt(LOCK).await?;
+        let changed = self.change(change, &filler).await;
+        let refusal = changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
+        self.execute("COMMIT").await?;
+        refusal.map_or(Ok(()), Err)
+    }
+
+    /// Runs the statements of a change. Returns a failure that is reported after the commit.
+    async fn change(&self, change: &Change<'_>, filler: &Filler<'_>) -> Answer<Option<Failure>> {
+        let Change { action, user, statements } = *change;
+        let commands =
+            |default: &str| filler.fill(&statements.or(default)).map_err(Failure::unavailable);
+        let exists = self.has_user(user).await?;
+        match action {
+            Action::Create { .. } if exists => {}
+            Action::Create { limits_validity, .. } => {
+                self.execute_all(&commands("")?).await?;
+                // A promotion of another cluster can lose the lease, so the user expires by itself.
+                if limits_validity && self.is_unlimited(user).await? {
+                    for limit in filler.fill(&[RENEW.to_owned()]).map_err(Failure::unavailable)? {
+                        self.attempt(&limit).await?;
+                    }
+                }
+            }
+            Action::Renew(_) => self.execute_all(&commands(RENEW)?).await?,
+            Action::SetPassword(_) => self.execute_all(&commands(SET_PASSWORD)?).await?,
+            Action::DropIfExists if !exists => {}
+            Action::Drop | Action::DropIfExists if statements.is_empty() => {
+                return if exists { self.drop_user(user).await } else { Ok(None) };
+            }
+            Action::Drop | Action::DropIfExists => match self.execute_all(&commands("")?).await {
+                // The commit of the failed transaction rolls it back.
+                Err(failure) if !exists && failure.kind == FailureKind::Statement => {}
+                other => other?,
+            },
+        }
+        Ok(None)
+    }
+
+    /// Revokes the privileges of a user, and drops it. If the user owns objects, it cannot be
+    /// dropped, but it loses its privileges and its login.
+    async fn drop_user(&self, user: &str) -> Answer<Option<Failure>> {
+        let role = escape_identifier(user);
+        for object in self.column(GRANTED, user).await? {
+            self.attempt(&format!("REVOKE ALL ON {object} FROM {role} CASCADE")).await?;
+        }
+        let refusal = self.attempt(&format!("DROP ROLE {role}")).await?;
+        if refusal.is_some() {
+            self.attempt(&format!("ALTER ROLE {role} NOLOGIN")).await?;
+        }
+        Ok(refusal)
+    }
+
+    async fn is_unlimited(&self, user: &str) -> Answer<bool> {
+        let query = "SELECT 1 FROM pg_catalog.pg_roles WHERE rolvaliduntil IS NULL AND rolname = ";
+        Ok(!self.column(query, user).await?.is_empty())
+    }
+
+    async fn execute_all(&self, commands: &[Zeroizing<String>]) -> Answer<()> {
+        for command in commands {
+            self.execute(command).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs a statement whose refusal does not end the transaction, and returns the refusal.
+    async fn attempt(&self, sql: &str) -> Answer<Option<Failure>> {
+        match self.execute(&format!("SAVEPOINT attempt; {sql}; RELEASE attempt")).await {
+            Err(refusal) if refusal.kind == FailureKind::Statement => {
+                self.execute("ROLLBACK TO attempt").await.map(|()| Some(refusal))
+            }
+            other => other.map(|()| None),
+        }
+    }
+
+    /// Returns the first column of a query whose text ends before the name of a user. The query is
+    /// not prepared, because connection poolers may not support that.
+    async fn column(&self, query: &str, user: &str) -> Answer<Vec<String>> {
+        let query = format!("{query}{}", escape_literal(user));
+        let messages = self.client.simple_query(&query).await.map_err(|error| failure(&error))?;
+        let value = |message: &SimpleQueryMessage| match message {
+            SimpleQueryMessage::Row(row) => row.try_get(0).ok()?.map(str::to_owned),
+            _ => None,
+        };
+        Ok(messages.iter().filter_map(value).collect())
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        // An idle session says goodbye by itself, but an outstanding answer may never come.
+        let task = self.task.clone();
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(async move {
+                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+                task.abort();
+            });
+        }
+    }
+}
+
+/// Returns the SCRAM hash of a password, which takes milliseconds.
+async fn hash(password: &str) -> Answer<String> {
+    let password = Zeroizing::new(password.as_bytes().to_vec());
+    let hashing = move || postgres_protocol::password::scram_sha_256(&password);
+    Ok(tokio::task::spawn_blocking(hashing).await.map_err(Error::internal)?)
+}
+
+fn failure(error: &tokio_postgres::Error) -> Failure {
+    let Some(refusal) = error.as_db_error() else { return Failure::of_transport(error) };
+    let code = refusal.code().code();
+    let is_passing = PASSING.iter().any(|class| code.starts_with(class));
+    let kind = if is_passing { FailureKind::Unavailable } else { FailureKind::Statement };
+    Failure { kind, text: format!("SQLSTATE {code}: {}", refusal.message()) }
+}

@@ -1,0 +1,181 @@
+//! Opens sessions of PostgreSQL, with the parameters of libpq.
+//!
+//! Environment variables and the files in the server's home folder have no effect. They belong to
+//! the operator of the server, and not to the owner of a mount.
+
+use std::{path::PathBuf, time::Duration};
+
+use postgres_protocol::escape::escape_literal;
+use sdk::{Error, Result};
+use tls::{Identity, Trust, Verification};
+use tokio_postgres::{
+    Config,
+    config::{ChannelBinding, SslMode, TargetSessionAttrs},
+};
+use tokio_postgres_rustls::MakeRustlsConnect;
+
+use super::Session;
+use crate::{
+    address::{Address, Host},
+    connection::{Details, given},
+    session::{Answer, Failure, FailureKind},
+};
+
+/// Parameters that only tune the driver of Vault.
+const WITHOUT_EFFECT: [&str; 11] = [
+    "binary_parameters",
+    "client_encoding",
+    "default_query_exec_mode",
+    "description_cache_capacity",
+    "keepalives",
+    "keepalives_count",
+    "keepalives_idle",
+    "keepalives_interval",
+    "prefer_simple_protocol",
+    "statement_cache_capacity",
+    "statement_cache_mode",
+];
+/// Starts of the other parameters of libpq. They name secret files, or ask for unavailable checks.
+const UNSUPPORTED: [&str; 7] = ["ssl", "gss", "krb", "require", "passfile", "service", "hostaddr"];
+
+/// The checked settings of a connection.
+pub(crate) struct Options {
+    config: Config,
+    encryption: Encryption,
+    /// SQL statements that set parameters such as `search_path`.
+    setup: String,
+    hashes_passwords: bool,
+}
+
+struct Encryption {
+    /// The effective `sslmode`.
+    mode: String,
+    authorities: Option<Trust>,
+    authorities_file: Option<PathBuf>,
+    identity: Option<Identity>,
+}
+
+// === impl Options ===
+
+impl Options {
+    pub(crate) fn new(address: &Address, details: &Details) -> Result<Self> {
+        let (mut config, mut setup) = (Config::new(), String::new());
+        config.application_name("strongroom").keepalives_idle(Duration::from_secs(30));
+        if !address.database.is_empty() {
+            config.dbname(&address.database);
+        }
+        // Users can be changed only on a primary.
+        if address.hosts.len() > 1 {
+            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        }
+        for (name, value) in &address.parameters {
+            match (name.as_str(), value.as_str()) {
+                ("sslmode" | "sslrootcert" | "target_session_attrs", _)
+                | ("sslsni", "1")
+                | ("gssencmode" | "channel_binding", "disable" | "prefer") => {}
+                ("channel_binding", _) => _ = config.channel_binding(ChannelBinding::Require),
+                ("application_name", _) => _ = config.application_name(value),
+                ("options", _) => _ = config.options(value),
+                (name, _) if WITHOUT_EFFECT.contains(&name) => {}
+                (name, _) if UNSUPPORTED.iter().any(|start| name.starts_with(start)) => {
+                    return Err(Error::invalid(format!(
+                        "connection_url cannot have {name}; for certificates, set tls_ca, \
+                         tls_certificate and private_key"
+                    )));
+                }
+                (name, value) => {
+                    let (name, value) = (escape_literal(name), escape_literal(value));
+                    setup += &format!("SELECT pg_catalog.set_config({name}, {value}, false);");
+                }
+            }
+        }
+        let encryption = Encryption::new(address, details)?;
+        Ok(Self { config, encryption, setup, hashes_passwords: details.hashes_passwords()? })
+    }
+
+    pub(crate) async fn open(self, host: &Host, user: &str, password: &str) -> Answer<Session> {
+        let Self { mut config, encryption, setup, hashes_passwords } = self;
+        let mode = match encryption.mode.as_str() {
+            _ if host.is_socket() => SslMode::Disable,
+            "disable" => SslMode::Disable,
+            "allow" | "prefer" => SslMode::Prefer,
+            _ => SslMode::Require,
+        };
+        config.host(&host.name).port(host.port).user(user).password(password).ssl_mode(mode);
+        let connector = tokio::task::spawn_blocking(|| encryption.connector());
+        let connector = connector.await.map_err(Error::internal)??;
+        let mut connected = config.connect(connector.clone()).await;
+        // A `hostnossl` line in pg_hba.conf permits the login only without TLS.
+        let refusal = connected.as_ref().err().and_then(|error| error.code());
+        if mode == SslMode::Prefer && refusal.is_some_and(|code| code.code() == "28000") {
+            connected = config.ssl_mode(SslMode::Disable).connect(connector).await.or(connected);
+        }
+        let (client, socket) = connected.map_err(|error| match error.as_db_error() {
+            // Connection poolers refuse a password with various codes.
+            Some(refusal) => Failure { kind: FailureKind::Login, text: refusal.message().into() },
+            None => Failure::of_transport(&error),
+        })?;
+        let task = tokio::spawn(socket).abort_handle();
+        let session = Session { client, task, hashes_passwords };
+        if !setup.is_empty() {
+            session.execute(&setup).await?;
+        }
+        Ok(session)
+    }
+}
+
+// === impl Encryption ===
+
+impl Encryption {
+    fn new(address: &Address, details: &Details) -> Result<Self> {
+        let parameter = |name: &str| address.parameters.get(name).filter(|it| !it.is_empty());
+        let (authorities, identity) = (details.authorities()?, details.identity()?);
+        let file = parameter("sslrootcert").map(String::as_str);
+        let has_authorities = authorities.is_some() || file.is_some();
+        let mode = match parameter("sslmode").map_or("prefer", String::as_str) {
+            "disable" if authorities.is_some() || identity.is_some() => {
+                let text = "sslmode=disable would ignore the certificates; set sslmode=verify-full";
+                return Err(Error::invalid(text));
+            }
+            // Anybody can get a certificate from a public authority, so only the name protects.
+            "allow" | "prefer" | "require" | "verify-ca" if file == Some("system") => "verify-full",
+            "allow" | "prefer" | "require" if has_authorities => "verify-ca",
+            mode @ ("disable" | "allow" | "prefer" | "require" | "verify-ca" | "verify-full") => {
+                mode
+            }
+            _ => {
+                return Err(Error::invalid(
+                    "sslmode must be disable, allow, prefer, require, verify-ca or verify-full",
+                ));
+            }
+        };
+        if given(&details.tls_server_name).is_some() || details.tls_skip_verify == Some(true) {
+            let text = "tls_server_name and tls_skip_verify are only for MySQL; set sslmode";
+            return Err(Error::invalid(text));
+        }
+        let authorities_file = file.filter(|file| *file != "system").map(PathBuf::from);
+        Ok(Self { mode: mode.to_owned(), authorities, authorities_file, identity })
+    }
+
+    /// Reads the trusted certificates, and returns the TLS client. Blocks the thread.
+    fn connector(self) -> Result<MakeRustlsConnect> {
+        let unusable = |error: tls::Error| Error::invalid(format!("TLS cannot be used: {error}"));
+        let trust = || match (self.authorities, self.authorities_file) {
+            (Some(trust), _) => Ok(trust),
+            // One text for all causes tells the owner of a mount nothing about other files.
+            (None, Some(file)) => Some(file)
+                .filter(|file| file.is_file())
+                .and_then(|file| Trust::from_pem(&tls::read(&file).ok()?).ok())
+                .ok_or_else(|| Error::invalid("sslrootcert is no readable file of certificates")),
+            (None, None) => Trust::system().map_err(unusable),
+        };
+        let verification = match self.mode.as_str() {
+            "verify-full" => Verification::Full(trust()?.with_common_names()),
+            "verify-ca" => Verification::Chain(trust()?),
+            _ => Verification::Off,
+        };
+        tls::client_config(verification, self.identity)
+            .map(MakeRustlsConnect::new)
+            .map_err(unusable)
+    }
+}

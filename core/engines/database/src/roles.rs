@@ -1,0 +1,130 @@
+//! The endpoints `roles`: how dynamic users are created, renewed and dropped.
+
+use std::collections::BTreeMap;
+
+use sdk::{
+    Changes, Collection, Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds,
+    WriteTarget, check_name,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DatabaseEngine, Named, connection::Connection, rotation::STATIC_ROLES, statements::Statements,
+};
+
+pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
+
+/// Error for a name that a role of the other kind has.
+pub(crate) const NAME_IN_USE: &str = "Role and Static Role names must be unique";
+
+#[derive(Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct Role {
+    /// Name of the connection.
+    pub(crate) db_name: String,
+    /// SQL statements that create a user, with {{name}}, {{password}} and {{expiration}}.
+    pub(crate) creation_statements: Statements,
+    /// SQL statements that drop a user, instead of the default ones.
+    pub(crate) revocation_statements: Statements,
+    /// SQL statements that extend the life of a PostgreSQL user, instead of the default one.
+    pub(crate) renew_statements: Statements,
+    /// Has no effect. After a failed creation, the revocation statements run.
+    rollback_statements: Statements,
+    /// Lifetime of a new lease. 0 means the default of the mount.
+    pub(crate) default_ttl: Seconds,
+    /// Maximum lifetime of a lease. 0 means the maximum of the mount.
+    pub(crate) max_ttl: Seconds,
+    #[serde(flatten)]
+    pub(crate) credential: Credential,
+}
+
+/// The settings for new passwords, which both kinds of roles have.
+#[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct Credential {
+    /// Type of the credentials. These databases support only "password".
+    credential_type: String,
+    /// Settings of the credentials. "password_policy" replaces the policy of the connection.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    credential_config: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Name of the role.
+    name: String,
+    #[serde(flatten)]
+    changes: Changes<Role>,
+}
+
+impl Credential {
+    /// Checks the settings, and adds the default type.
+    pub(crate) fn validate(&mut self) -> Result<()> {
+        if !matches!(self.credential_type.as_str(), "" | "password") {
+            return Err(Error::invalid(
+                "unsupported credential_type; PostgreSQL and MySQL support only \"password\"",
+            ));
+        }
+        "password".clone_into(&mut self.credential_type);
+        match self.credential_config.keys().all(|key| key == "password_policy") {
+            true => Ok(()),
+            false => Err(Error::invalid("credential_config can have only \"password_policy\"")),
+        }
+    }
+
+    /// Returns the name of the password policy, or an empty text.
+    pub(crate) fn policy<'a>(&'a self, connection: &'a Connection) -> &'a str {
+        let own = self.credential_config.get("password_policy").filter(|name| !name.is_empty());
+        own.unwrap_or(&connection.settings.password_policy)
+    }
+}
+
+pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
+    routes.at("roles", "Lists the roles for dynamic users.").list(list);
+    routes
+        .at("roles/:name", "Reads, writes and deletes a role for dynamic users.")
+        .read(read)
+        .write(write)
+        .delete(delete)
+        .exists(exists);
+}
+
+pub(crate) fn unknown(name: &str) -> Error {
+    Error::invalid(format!("unknown role: {name}"))
+}
+
+async fn list(_: &DatabaseEngine, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    crate::list(ROLES, cx.view, paging).await
+}
+
+async fn exists(_: &DatabaseEngine, target: WriteTarget<'_>, input: Named) -> Result<bool> {
+    ROLES.contains(target.view, &input.name).await
+}
+
+async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Role>> {
+    Reply::found(ROLES.get(cx.view, &input.name).await?)
+}
+
+async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
+    check_name("a role name", &input.name)?;
+    if STATIC_ROLES.contains(cx.view, &input.name).await? {
+        return Err(Error::invalid(NAME_IN_USE));
+    }
+    let mut role = input.changes.apply(ROLES.get(cx.view, &input.name).await?.as_ref())?;
+    if role.db_name.is_empty() {
+        return Err(Error::invalid("database name is required"));
+    }
+    check_name("db_name", &role.db_name)?;
+    role.credential.validate()?;
+    role.creation_statements.check("creation_statements")?;
+    role.revocation_statements.check("revocation_statements")?;
+    role.renew_statements.check("renew_statements")?;
+    role.rollback_statements.check("rollback_statements")?;
+    ROLES.put(cx.view, &input.name, &role)?;
+    Ok(Reply::none())
+}
+
+async fn delete(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
+    ROLES.delete(cx.view, &input.name)?;
+    Ok(Reply::none())
+}

@@ -1,0 +1,195 @@
+//! The record of a static role, and the rotation of its password.
+//!
+//! A rotation stores the new password and a task. The task sets the password in the database, and
+//! then makes it the current one. So the storage always has the password that the database has.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use logical::PeekView;
+use sdk::{
+    BackgroundCall, Code, Collection, JsonSchema, Result, Seconds, Sensitive, View, add_task,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DatabaseEngine, Task, after,
+    connection::Connection,
+    password,
+    roles::Credential,
+    schedule::Schedule,
+    session::{Action, Change},
+    statements::Statements,
+};
+
+pub(crate) const STATIC_ROLES: Collection<StaticRole> = Collection::new("static-role/");
+
+/// Folder with an empty entry `<seconds>-<role>` for each planned rotation, the earliest first.
+const DUE: &str = "due/";
+
+/// Pause before a rotation that could not start is tried again.
+const RETRY_TIME: Duration = Duration::from_secs(60);
+
+#[derive(Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(crate) struct StaticRole {
+    pub(crate) settings: Settings,
+    /// The current password. It is missing until the first rotation is finished.
+    pub(crate) password: Option<Sensitive>,
+    /// The password of an unfinished rotation.
+    pub(crate) next_password: Option<Sensitive>,
+    pub(crate) last_rotation: Option<Timestamp>,
+    pub(crate) next_rotation: Option<Timestamp>,
+    /// The time of the role's entry in [`DUE`]. A role with an unfinished rotation has none.
+    due: Option<Timestamp>,
+}
+
+#[derive(Clone, Default, Deserialize, JsonSchema, Serialize)]
+#[serde(default)]
+pub(crate) struct Settings {
+    /// Name of the connection.
+    pub(crate) db_name: String,
+    /// Name of the existing user. It cannot be changed.
+    pub(crate) username: String,
+    /// SQL statements that set the password, instead of the default one.
+    pub(crate) rotation_statements: Statements,
+    #[serde(flatten)]
+    pub(crate) timing: Timing,
+    #[serde(flatten)]
+    pub(crate) credential: Credential,
+}
+
+#[derive(Clone, Default, Deserialize, JsonSchema, PartialEq, Serialize)]
+#[serde(default)]
+pub(crate) struct Timing {
+    /// Time between two rotations, at least 5 seconds.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) rotation_period: Seconds,
+    /// Times of the rotations in UTC, as the five fields of cron, instead of rotation_period.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) rotation_schedule: String,
+    /// Time after a scheduled time in which its rotation may start, at least an hour.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) rotation_window: Seconds,
+}
+
+impl StaticRole {
+    /// Plans the first rotation after `start`. The caller stores the role.
+    pub(crate) fn plan(&mut self, view: &dyn View, name: &str, start: Timestamp) -> Result<()> {
+        let timing = &self.settings.timing;
+        self.next_rotation = match timing.rotation_schedule.as_str() {
+            "" => Some(after(start, timing.rotation_period.into())),
+            schedule => Schedule::parse(schedule)?.next(start),
+        };
+        self.set_due(view, name, self.next_rotation)
+    }
+
+    /// Moves or removes the role's entry in the folder of planned rotations.
+    pub(crate) fn set_due(
+        &mut self,
+        view: &dyn View,
+        name: &str,
+        due: Option<Timestamp>,
+    ) -> Result<()> {
+        let key = |time: Timestamp| format!("{DUE}{:012}-{name}", time.as_second());
+        if let Some(before) = std::mem::replace(&mut self.due, due) {
+            view.delete(&key(before))?;
+        }
+        due.map_or(Ok(()), |due| view.put(&key(due), "{}".into()))
+    }
+
+    fn has_missed_window(&self, now: Timestamp) -> bool {
+        let window = self.settings.timing.rotation_window;
+        window.0 > 0 && self.next_rotation.is_some_and(|next| after(next, window.into()) < now)
+    }
+}
+
+/// Stores a role with a new password and its task, and returns the name of the task.
+pub(crate) async fn start(
+    view: &dyn View,
+    name: &str,
+    mut role: StaticRole,
+    connection: &Connection,
+) -> Result<String> {
+    let policy = role.settings.credential.policy(connection);
+    role.next_password = Some(password::generate(view, policy).await?);
+    role.set_due(view, name, None)?;
+    STATIC_ROLES.put(view, name, &role)?;
+    let task = format!("role-{name}");
+    add_task(view, &task, &Task::RotateRole(name.to_owned()))?;
+    Ok(task)
+}
+
+/// Sets the password of a role in the database, and plans the next rotation.
+pub(crate) async fn finish(
+    engine: &DatabaseEngine,
+    call: BackgroundCall<'_>,
+    name: &str,
+) -> Result<()> {
+    let Some(mut role) = STATIC_ROLES.get(call.view, name).await? else { return Ok(()) };
+    // After a failover, the task runs again to undo a late command of the previous active node.
+    let Some(password) = role.next_password.as_ref().or(role.password.as_ref()) else {
+        return Ok(());
+    };
+    let Settings { db_name, username, rotation_statements: statements, .. } = &role.settings;
+    let connection = Connection::named(&PeekView(call.view), db_name).await?;
+    let change = Change { action: Action::SetPassword(password), user: username, statements };
+    engine.pools.apply(db_name, &connection, &change).await?;
+    if let Some(next) = role.next_password.take() {
+        (role.password, role.last_rotation) = (Some(next), Some(call.now));
+        role.plan(call.view, name, call.now)?;
+        STATIC_ROLES.put(call.view, name, &role)?;
+    }
+    Ok(())
+}
+
+/// Starts as many of the due rotations as fit into one commit.
+pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
+    let BackgroundCall { view, now, .. } = call;
+    // Each role changes three keys.
+    for key in view.list(DUE, "", view.writes_max() / 3).await?.keys {
+        let Some((seconds, name)) = key.split_once('-') else { continue };
+        if seconds.parse().is_ok_and(|seconds: i64| seconds > now.as_second()) {
+            break;
+        }
+        let Some(mut role) = STATIC_ROLES.get(view, name).await? else { continue };
+        // The list is not checked by the commit, so only the record of the role counts.
+        if role.due.is_none_or(|due| due > now) {
+            continue;
+        }
+        if role.has_missed_window(now) {
+            role.plan(view, name, now)?;
+            STATIC_ROLES.put(view, name, &role)?;
+            continue;
+        }
+        start_or_postpone(call, name, role).await?;
+    }
+    Ok(())
+}
+
+/// Starts a rotation. A role with wrong settings is postponed, so that it does not block others.
+async fn start_or_postpone(call: BackgroundCall<'_>, name: &str, role: StaticRole) -> Result<()> {
+    let view = call.view;
+    let started = match Connection::for_role(&PeekView(view), &role.settings.db_name, name).await {
+        Ok(connection) => start(view, name, role, &connection).await,
+        Err(error) => Err(error),
+    };
+    let error = match started {
+        Err(error) if error.code == Code::InvalidRequest => error.to_string(),
+        other => return other.map(drop),
+    };
+    tracing::error!(
+        mount = call.mount.path,
+        role = name,
+        error,
+        "cannot rotate the password of a static role, retrying in {} s",
+        RETRY_TIME.as_secs()
+    );
+    let Some(mut role) = STATIC_ROLES.get(view, name).await? else { return Ok(()) };
+    role.set_due(view, name, Some(after(call.now, RETRY_TIME)))?;
+    STATIC_ROLES.put(view, name, &role)
+}
+
+fn is_zero(duration: &Seconds) -> bool {
+    duration.0 == 0
+}

@@ -1,0 +1,222 @@
+//! The endpoints of static roles, each of which owns the password of an existing user.
+
+use sdk::{
+    Changes, Code, Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds,
+    WriteTarget, check_name, refuse_parameters,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DatabaseEngine, Named,
+    connection::{Connection, given},
+    connections::refuse_flags,
+    roles::{self, NAME_IN_USE, ROLES},
+    rotation::{self, STATIC_ROLES, Settings, StaticRole, Timing},
+    schedule::Schedule,
+    username,
+};
+
+/// The shortest `rotation_period`. The node looks for due rotations at this interval.
+const PERIOD_MIN: Seconds = Seconds(5);
+const WINDOW_MIN: Seconds = Seconds(3600);
+
+#[derive(Deserialize, JsonSchema)]
+struct Write {
+    /// Name of the static role.
+    name: String,
+    #[serde(flatten)]
+    changes: Changes<Settings>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    settings: Settings,
+    /// Time of the last rotation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_vault_rotation: Option<String>,
+    /// Always false: a new role rotates its password at once.
+    skip_import_rotation: bool,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Credentials {
+    /// Name of the user.
+    username: String,
+    /// Current password of the user.
+    password: String,
+    /// Time until the next rotation.
+    ttl: Seconds,
+    /// Time of the last rotation.
+    last_vault_rotation: String,
+    #[serde(flatten)]
+    timing: Timing,
+}
+
+pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
+    routes.at("static-roles", "Lists the static roles.").list(list);
+    routes
+        .at("static-roles/:name", "Reads, writes and deletes the role of an existing user.")
+        .read(read)
+        .write(write)
+        .delete(delete)
+        .exists(exists);
+    routes.at("static-creds/:name", "Returns the password of a static role.").read(credentials);
+    routes.at("rotate-role/:name", "Replaces the password of a static role.").write(rotate);
+}
+
+async fn list(_: &DatabaseEngine, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    crate::list(STATIC_ROLES, cx.view, paging).await
+}
+
+async fn exists(_: &DatabaseEngine, target: WriteTarget<'_>, input: Named) -> Result<bool> {
+    STATIC_ROLES.contains(target.view, &input.name).await
+}
+
+async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
+    Reply::found(STATIC_ROLES.get(cx.view, &input.name).await?.map(|role| Shown {
+        settings: role.settings,
+        last_vault_rotation: role.last_rotation.map(|time| time.to_string()),
+        skip_import_rotation: false,
+    }))
+}
+
+async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
+    let Write { name, changes } = input;
+    check_name("a role name", &name)?;
+    refuse_parameters(&cx.request.data, &["self_managed_password"])?;
+    refuse_flags(&cx.request.data, &["skip_import_rotation"])?;
+    if ROLES.contains(cx.view, &name).await? {
+        return Err(Error::invalid(NAME_IN_USE));
+    }
+    let mut role = STATIC_ROLES.get(cx.view, &name).await?.unwrap_or_default();
+    let settings = changed(&role.settings, changes)?;
+    let connection = Connection::for_role(cx.view, &settings.db_name, &name).await?;
+    let own_names = [connection.user()?, given(&connection.details.username).unwrap_or("").into()];
+    if own_names.contains(&settings.username) {
+        return Err(Error::invalid(
+            "username is the user of the connection, which would lose its password; use \
+             rotate-root for that user",
+        ));
+    }
+    let has_new_timing = settings.timing != role.settings.timing;
+    let has_moved = settings.db_name != role.settings.db_name;
+    role.settings = settings;
+    // A write also repeats a rotation that has failed, for example because of a wrong statement.
+    if has_moved || role.next_password.is_some() {
+        return start_rotation(engine, cx, &name, role, &connection).await;
+    }
+    if has_new_timing {
+        let last = role.last_rotation.unwrap_or(cx.now);
+        let has_period = role.settings.timing.rotation_period.0 > 0;
+        role.plan(cx.view, &name, if has_period { last } else { cx.now })?;
+    }
+    STATIC_ROLES.put(cx.view, &name, &role)?;
+    Ok(Reply::none())
+}
+
+/// Returns the settings of a role after a write, and checks them.
+fn changed(before: &Settings, changes: Changes<Settings>) -> Result<Settings> {
+    // A period replaces a schedule, and a schedule replaces a period.
+    let mut kept = before.clone();
+    if changes.has("rotation_period") {
+        kept.timing = Timing::default();
+    } else if changes.has("rotation_schedule") {
+        kept.timing.rotation_period = Seconds(0);
+    }
+    let mut settings = changes.apply(Some(&kept))?;
+    if settings.db_name.is_empty() {
+        return Err(Error::invalid("database name is a required field"));
+    }
+    if settings.username.is_empty() {
+        return Err(Error::invalid("username is a required field to create a static account"));
+    }
+    if !before.username.is_empty() && settings.username != before.username {
+        return Err(Error::invalid("cannot update static account username"));
+    }
+    username::check(&settings.username)
+        .map_err(|why| Error::invalid(format!("username: {why}")))?;
+    settings.credential.validate()?;
+    settings.rotation_statements.check("rotation_statements")?;
+    check_timing(&settings.timing)?;
+    Ok(settings)
+}
+
+fn check_timing(timing: &Timing) -> Result<()> {
+    let Timing { rotation_period: period, rotation_schedule: schedule, rotation_window: window } =
+        timing;
+    Err(Error::invalid(match (period.0 > 0, !schedule.is_empty()) {
+        (false, false) => {
+            "one of rotation_schedule or rotation_period must be provided to create a static account"
+        }
+        (true, true) => {
+            "mutually exclusive fields rotation_period and rotation_schedule were both specified; \
+             only one of them can be provided"
+        }
+        (true, false) if *period < PERIOD_MIN => "rotation_period must be 5 seconds or more",
+        (true, false) if window.0 > 0 => "rotation_window is invalid with use of rotation_period",
+        (true, false) => return Ok(()),
+        (false, true) if window.0 > 0 && *window < WINDOW_MIN => {
+            "rotation_window must be 3600 seconds or more"
+        }
+        (false, true) => return Schedule::parse(schedule).map(drop),
+    }))
+}
+
+async fn delete(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
+    if let Some(mut role) = STATIC_ROLES.get(cx.view, &input.name).await? {
+        role.set_due(cx.view, &input.name, None)?;
+        STATIC_ROLES.delete(cx.view, &input.name)?;
+    }
+    Ok(Reply::none())
+}
+
+async fn credentials(
+    _: &DatabaseEngine,
+    cx: Context<'_>,
+    input: Named,
+) -> Result<Reply<Credentials>> {
+    let role = STATIC_ROLES.get(cx.view, &input.name).await?;
+    let role = role.ok_or_else(|| roles::unknown(&input.name))?;
+    Connection::for_role(cx.view, &role.settings.db_name, &input.name).await?;
+    let (Some(password), Some(last)) = (role.password, role.last_rotation) else {
+        let text = "the first rotation of this role is not finished; the server log has the cause";
+        return Err(Error::new(Code::Upstream, text));
+    };
+    let next = role.next_rotation.filter(|_| role.next_password.is_none()).unwrap_or(cx.now);
+    let milliseconds = next.as_millisecond() - cx.now.as_millisecond();
+    Reply::new(&Credentials {
+        username: role.settings.username,
+        password: password.expose().to_owned(),
+        ttl: Seconds(u64::try_from((milliseconds + 500) / 1000).unwrap_or(0)),
+        last_vault_rotation: last.to_string(),
+        timing: role.settings.timing,
+    })
+}
+
+async fn rotate(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
+    let role = STATIC_ROLES.get(cx.view, &input.name).await?;
+    let role = role.ok_or_else(|| Error::invalid("no static role found for role name"))?;
+    let connection = Connection::for_role(cx.view, &role.settings.db_name, &input.name).await?;
+    start_rotation(engine, cx, &input.name, role, &connection).await
+}
+
+/// Stores a rotation that the request waits for. Stores nothing if the database does not answer.
+async fn start_rotation(
+    engine: &DatabaseEngine,
+    cx: Context<'_>,
+    name: &str,
+    role: StaticRole,
+    connection: &Connection,
+) -> Result<Reply> {
+    let Settings { db_name, username, rotation_statements, .. } = &role.settings;
+    let lookup = engine.pools.has_user(db_name, connection, username);
+    let exists = *cx.once((db_name.clone(), username.clone()), lookup).await?;
+    // The statements of a role may create its user.
+    if exists == Some(false) && rotation_statements.is_empty() {
+        return Err(Error::invalid(format!(
+            "the database has no user {username:?}; create it first, or correct username"
+        )));
+    }
+    Ok(Reply::none().awaiting(rotation::start(cx.view, name, role, connection).await?))
+}

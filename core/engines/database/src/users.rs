@@ -1,0 +1,232 @@
+//! Dynamic users: the endpoint `creds`, and the renewal and revocation of its leases.
+//!
+//! One commit stores the lease and the task that creates the user. So no user exists without a
+//! lease. A revocation drops the user before it removes the lease.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use logical::PeekView;
+use sdk::{
+    BackgroundCall, Code, Collection, Context, Error, JsonSchema, LeaseCall, LeaseTerms, Leased,
+    Reply, Result, Routes, Sensitive, View, Writes, add_task,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    DatabaseEngine, Named, Task, after,
+    connection::{CONNECTIONS, Connection, Plugin},
+    password,
+    roles::{self, ROLES, Role},
+    session::{Action, Change},
+    statements::Statements,
+    username::Inputs,
+};
+
+/// For each user, the time until which its creation may still run. This is local data.
+const RESERVED: Collection<Timestamp> = Collection::new("users/");
+
+/// Time after which no request waits for a creation, and its lease has ended.
+const CREATION_TIME: Duration = Duration::from_secs(120);
+
+/// Time by which a user outlives its lease, because the clock of the database may differ.
+const GRACE_TIME: Duration = Duration::from_secs(5);
+
+/// The record of a lease.
+#[derive(Clone, Deserialize, Serialize)]
+pub(crate) struct User {
+    username: String,
+    role: String,
+    db_name: String,
+    /// The statements that drop the user if its role is deleted.
+    revocation_statements: Statements,
+}
+
+/// The task that creates a user.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Creation {
+    db_name: String,
+    username: String,
+    password: Sensitive,
+    statements: Statements,
+    expiration: Timestamp,
+    /// Whether the default statement of renewals also sets the first expiry time.
+    limits_validity: bool,
+    /// Time after which the task does nothing.
+    deadline: Timestamp,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Issued {
+    /// Name of the new user.
+    username: String,
+    /// Password of the new user.
+    password: String,
+}
+
+impl User {
+    /// Returns the name of the user's record and tasks. So a revocation replaces an open creation.
+    fn key(&self) -> String {
+        let name = format!("{}/{}", self.db_name, self.username);
+        format!("user-{}", hex::encode(crypto::hash::sha256(name.as_bytes())))
+    }
+
+    /// Returns the role of the user, unless it is deleted or now belongs to another database.
+    async fn role(&self, view: &dyn View) -> Result<Option<Role>> {
+        Ok(ROLES.get(view, &self.role).await?.filter(|role| role.db_name == self.db_name))
+    }
+}
+
+impl Leased for User {
+    type Engine = DatabaseEngine;
+
+    const KIND: &'static str = "creds";
+
+    async fn renew(
+        self,
+        engine: &DatabaseEngine,
+        call: LeaseCall<'_>,
+        increment: Duration,
+    ) -> Result<LeaseTerms> {
+        let view = PeekView(call.view);
+        let role = self.role(&view).await?.ok_or_else(|| {
+            Error::invalid(format!(
+                "could not find role with name {:?} for this database; request a new user",
+                self.role
+            ))
+        })?;
+        let connection = Connection::for_role(&view, &self.db_name, &self.role).await?;
+        let end = after(call.issued, max_ttl(&role, call.mount.max_ttl));
+        let expiration = after(after(call.now, increment).min(end), GRACE_TIME);
+        // The users of MySQL have no expiry time.
+        if connection.plugin()? == Plugin::Postgresql {
+            let (user, statements) = (self.username.as_str(), &role.renew_statements);
+            let change = Change { action: Action::Renew(expiration), user, statements };
+            engine.pools.apply(&self.db_name, &connection, &change).await?;
+        }
+        Ok(terms(&role, increment))
+    }
+
+    async fn revoke(mut self, engine: &DatabaseEngine, call: LeaseCall<'_>) -> Result<()> {
+        let view = PeekView(call.view);
+        if let Some(role) = self.role(&view).await? {
+            self.revocation_statements = role.revocation_statements;
+        }
+        let connection = CONNECTIONS.get(&view, &self.db_name).await?.ok_or_else(|| {
+            let text = format!(
+                "failed to find entry for connection with name: {:?}; write it again, or force \
+                 the revocation and drop the user {:?} yourself",
+                self.db_name, self.username
+            );
+            Error::new(Code::Upstream, text)
+        })?;
+        let (user, statements) = (self.username.as_str(), &self.revocation_statements);
+        let change = Change { action: Action::Drop, user, statements };
+        engine.pools.apply(&self.db_name, &connection, &change).await?;
+        let (local, key) = (call.view.local(), self.key());
+        RESERVED.delete(&local, &key)?;
+        add_task(&local, &key, &Task::DropUser(self))
+    }
+}
+
+pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
+    routes.at("creds/:name", "Creates a user with a lease.").read(issue).writes(Writes::Local);
+    routes.lease::<User>();
+}
+
+async fn issue(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Issued>> {
+    let role = ROLES.get(cx.view, &input.name).await?.ok_or_else(|| roles::unknown(&input.name))?;
+    let connection = Connection::for_role(cx.view, &role.db_name, &input.name).await?;
+    if role.creation_statements.is_empty() {
+        return Err(Error::invalid(
+            "empty creation statements; set creation_statements of the role",
+        ));
+    }
+    let password = password::generate(cx.view, role.credential.policy(&connection)).await?;
+    let display_name = cx.caller.map_or("", |caller| caller.display_name.as_str());
+    let inputs = Inputs { display_name, role_name: &input.name, now: cx.now };
+    let user = User {
+        username: connection.new_username(inputs)?,
+        role: input.name.clone(),
+        db_name: role.db_name.clone(),
+        revocation_statements: role.revocation_statements.clone(),
+    };
+    let is_random = connection.new_username(inputs)? != user.username;
+    check_unused(engine, cx, &connection, &user, is_random).await?;
+    let ttl = if role.default_ttl.0 == 0 { cx.mount.default_ttl } else { role.default_ttl.into() };
+    let creation = Creation {
+        db_name: role.db_name.clone(),
+        username: user.username.clone(),
+        password: password.clone(),
+        statements: role.creation_statements.clone(),
+        expiration: after(after(cx.now, ttl.min(max_ttl(&role, cx.mount.max_ttl))), GRACE_TIME),
+        limits_validity: role.renew_statements.is_empty(),
+        deadline: after(cx.now, CREATION_TIME),
+    };
+    let (local, key) = (cx.view.local(), user.key());
+    RESERVED.put(&local, &key, &creation.deadline)?;
+    add_task(&local, &key, &Task::CreateUser(creation))?;
+    let issued = Issued { username: user.username.clone(), password: password.expose().to_owned() };
+    Reply::new(&issued)?.awaiting(key).with_lease(&user, terms(&role, role.default_ttl.into()))
+}
+
+/// Fails if a user of this name exists or is being created. The revocation would drop that user.
+async fn check_unused(
+    engine: &DatabaseEngine,
+    cx: Context<'_>,
+    connection: &Connection,
+    user: &User,
+    is_random: bool,
+) -> Result<()> {
+    let reserved = RESERVED.get(&cx.view.local(), &user.key()).await?;
+    let lookup = engine.pools.has_user(&user.db_name, connection, &user.username);
+    let why = match *cx.once(user.key(), lookup).await? {
+        Some(true) => "exists already",
+        _ if reserved.is_some_and(|until| until > cx.now) => "is being created already",
+        None if !is_random => "may exist, because the connection cannot read mysql.user",
+        Some(false) | None => return Ok(()),
+    };
+    Err(Error::invalid(format!(
+        "the database user {:?} {why}; use the function random in username_template",
+        user.username
+    )))
+}
+
+/// Creates a user, unless an earlier attempt has done so.
+pub(crate) async fn create(
+    engine: &DatabaseEngine,
+    call: BackgroundCall<'_>,
+    creation: Creation,
+) -> Result<()> {
+    if call.now > creation.deadline {
+        return Ok(());
+    }
+    let Creation { db_name, username, password, statements, expiration, limits_validity, .. } =
+        creation;
+    let connection = Connection::named(&PeekView(call.view), &db_name).await?;
+    let action = Action::Create { password: &password, expiration, limits_validity };
+    let change = Change { action, user: &username, statements: &statements };
+    engine.pools.apply(&db_name, &connection, &change).await
+}
+
+/// Drops a user whose creation has reached the database after the revocation.
+pub(crate) async fn drop_leftover(
+    engine: &DatabaseEngine,
+    call: BackgroundCall<'_>,
+    user: User,
+) -> Result<()> {
+    let Some(connection) = CONNECTIONS.get(&PeekView(call.view), &user.db_name).await? else {
+        return Ok(());
+    };
+    let statements = &user.revocation_statements;
+    let change = Change { action: Action::DropIfExists, user: &user.username, statements };
+    engine.pools.apply(&user.db_name, &connection, &change).await
+}
+
+fn terms(role: &Role, ttl: Duration) -> LeaseTerms {
+    LeaseTerms { ttl, max_ttl: role.max_ttl.into(), renewable: true, ..LeaseTerms::default() }
+}
+
+fn max_ttl(role: &Role, of_mount: Duration) -> Duration {
+    if role.max_ttl.0 == 0 { of_mount } else { of_mount.min(role.max_ttl.into()) }
+}

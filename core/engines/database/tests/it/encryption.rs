@@ -1,0 +1,107 @@
+//! Tests of TLS between the engine and a database.
+
+use serde_json::{Value, json};
+use testkit::{
+    authority::{AUTHORITY, Authority},
+    mysql::{self, Flavor},
+    postgresql,
+};
+
+use crate::{
+    mount::{Mount, POSTGRESQL, url_of, with},
+    mysql::MYSQL,
+};
+
+/// Returns an authority with a server certificate for `db.test`, and a client certificate.
+fn authority() -> Authority {
+    let authority = Authority::default();
+    authority.issue("server", "root", "/CN=db.test", &["subjectAltName=DNS:db.test"]);
+    authority.issue("client", "root", "/CN=client", &[]);
+    authority.issue("other", "other", "/CN=other", &[AUTHORITY]);
+    authority
+}
+
+/// Writes a new connection for each case. An empty text means that the login works.
+async fn check(base: &Value, cases: impl IntoIterator<Item = (Value, &str)>) {
+    for (changes, text) in cases {
+        let (mut mount, config) = (Mount::new(), with(base, changes));
+        if text.is_empty() {
+            mount.set("config/db", config).await;
+            assert!(!mount.read("config/db").await.unwrap().to_string().contains("PRIVATE KEY"));
+        } else {
+            mount.refuses("config/db", config, text).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn postgresql_is_verified_as_sslmode_says() {
+    let ca = authority();
+    let [root, other, certificate, key] =
+        ["root.pem", "other.pem", "server.pem", "server.key"].map(|file| ca.read(file));
+    let rules = "local all all trust\nhostssl all client all cert\nhostssl all all all password\n";
+    let files = [
+        ("server.crt", &*certificate),
+        ("server.key", &key),
+        ("ca", &root),
+        ("pg_hba.conf", rules),
+    ];
+    let server = postgresql::Server::start_with(&files, &["ssl=on", "ssl_ca_file=ca"]).unwrap();
+    server.sql("CREATE ROLE client LOGIN").unwrap();
+    let url = |query: &str| json!({"connection_url": format!("{}?{query}", url_of(&server))});
+    let file =
+        |name: &str| url(&format!("sslmode=require&sslrootcert={}", ca.path(name).display()));
+    let login = json!({
+        "plugin_name": POSTGRESQL, "username": postgresql::USER, "password": postgresql::PASSWORD,
+    });
+    let identity = json!({
+        "username": "client", "tls_certificate": ca.read("client.pem"),
+        "private_key": ca.read("client.key"),
+    });
+    let port = server.address().replace("127.0.0.1:", "");
+    // The first host is a folder without a socket.
+    let pairs =
+        format!("host={},127.0.0.1 port={port} password='{{{{password}}}}'", ca.path("").display());
+    let cases = [
+        (json!({}), ""),
+        (json!({"connection_url": pairs}), ""),
+        (url("sslmode=disable"), "no encryption"),
+        (json!({"tls_ca": format!("\u{feff}{}", root.replace('\n', "\r\n"))}), ""),
+        (json!({"tls_ca": other}), "certificate"),
+        (with(&url("sslmode=verify-full"), json!({"tls_ca": root})), "db.test"),
+        (with(&url("sslmode=disable"), json!({"tls_ca": root})), "would ignore"),
+        (file("root.pem"), ""),
+        (file("other.pem"), "certificate"),
+        (file("missing"), "no readable file"),
+        (json!({"username": "client"}), "client certificate"),
+        (identity, ""),
+    ];
+    check(&with(&login, url("")), cases).await;
+}
+
+#[tokio::test]
+async fn mariadb_is_verified_as_the_settings_say() {
+    let ca = authority();
+    let options = [("ca", "root.pem"), ("cert", "server.pem"), ("key", "server.key")]
+        .map(|(name, file)| format!("--ssl-{name}={}", ca.path(file).display()));
+    let server =
+        mysql::Server::start(Flavor::Mariadb, &options.each_ref().map(|it| &**it)).unwrap();
+    let users = "CREATE USER a IDENTIFIED BY 'p' REQUIRE SSL; \
+        CREATE USER client IDENTIFIED BY 'p' REQUIRE X509";
+    server.sql(users).unwrap();
+    let url = |query: &str| json!({"connection_url": crate::mysql::url_of(&server, query)});
+    let trusting = json!({"tls_ca": ca.read("root.pem"), "tls_server_name": "db.test"});
+    let both = ca.read("client.pem") + &ca.read("client.key");
+    let cases = [
+        (json!({}), "Access denied"),
+        (url("?tls=skip-verify"), ""),
+        (url("?tls=true"), "certificate"),
+        (trusting.clone(), ""),
+        (json!({"tls_ca": ca.read("root.pem")}), "db.test"),
+        (with(&trusting, json!({"tls_ca": ca.read("other.pem")})), "certificate"),
+        (with(&trusting, json!({"username": "client"})), "Access denied"),
+        (with(&trusting, json!({"username": "client", "tls_certificate_key": both})), ""),
+    ];
+    let login = json!({"plugin_name": MYSQL, "username": "a", "password": "p"});
+    check(&with(&login, url("")), cases).await;
+}

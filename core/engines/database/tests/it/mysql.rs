@@ -1,0 +1,123 @@
+//! Tests with MariaDB and MySQL.
+
+use std::time::Duration;
+
+use mysql_async::{Conn, OptsBuilder};
+use serde_json::json;
+use testkit::mysql::{Flavor, PASSWORD, Server, USER};
+
+use crate::mount::{Mount, failure};
+
+pub(crate) const MYSQL: &str = "mysql-database-plugin";
+const CREATE: &str = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; # it's a user
+    GRANT SELECT, INSERT ON app.* TO `{{name}}`@`%`; -- the end";
+const REVOKE: &str =
+    "REVOKE ALL PRIVILEGES, GRANT OPTION FROM '{{name}}'@'%'; DROP USER '{{name}}'@'%';";
+
+#[tokio::test]
+async fn users_and_rotations_of_mariadb() {
+    all_cases(&Server::start(Flavor::Mariadb, &[]).unwrap()).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn users_and_rotations_of_mysql() {
+    all_cases(&Server::start(Flavor::Mysql, &["--password-history=5"]).unwrap()).await;
+}
+
+async fn all_cases(server: &Server) {
+    a_user_lives_as_long_as_its_lease(server).await;
+    names_and_passwords_stay_text(server).await;
+    a_partly_created_user_is_dropped(server).await;
+    passwords_are_rotated(server).await;
+    an_account_that_cannot_list_users_works(server).await;
+}
+
+pub(crate) fn url_of(server: &Server, parameters: &str) -> String {
+    ["{{username}}:{{password}}@tcp(", &server.address(), ")/", parameters].concat()
+}
+
+async fn accepts(server: &Server, user: &str, password: &str) -> bool {
+    let port = server.address().rsplit_once(':').unwrap().1.parse().unwrap();
+    let host = OptsBuilder::default().ip_or_hostname("127.0.0.1").tcp_port(port);
+    Conn::new(host.prefer_socket(false).user(Some(user)).pass(Some(password))).await.is_ok()
+}
+
+fn exists(server: &Server, user: &str) -> bool {
+    let names = server.sql("SELECT LOWER(HEX(user)) FROM mysql.user").unwrap();
+    names.lines().any(|name| name == hex::encode(user))
+}
+
+async fn a_user_lives_as_long_as_its_lease(server: &Server) {
+    for (plugin, start, length, revocation) in
+        [(MYSQL, "v-token-app-", 32, ""), ("mysql-legacy-database-plugin", "v-app-", 16, REVOKE)]
+    {
+        let url = url_of(server, "?parseTime=true&timeout=20s&tls=preferred");
+        let mut mount = Mount::connected(plugin, &url, USER, PASSWORD).await;
+        mount.role(CREATE, revocation).await;
+        let user = mount.user().await;
+        assert!(user.name.starts_with(start) && user.name.len() == length, "{}", user.name);
+        assert!(accepts(server, &user.name, &user.password).await);
+        assert!(
+            server.sql(&format!("SHOW GRANTS FOR '{}'", user.name)).unwrap().contains("INSERT")
+        );
+        assert!(mount.renew(&user.lease, Duration::from_secs(60)).await.unwrap().renewable);
+        mount.end(&user).await;
+        assert!(!exists(server, &user.name));
+    }
+}
+
+async fn names_and_passwords_stay_text(server: &Server) {
+    for mode in ["", "NO_BACKSLASH_ESCAPES", "ANSI_QUOTES"] {
+        let url = url_of(server, &format!("?charset=gbk&sql_mode=%27{mode}%27"));
+        let mut mount = Mount::connected(MYSQL, &url, USER, PASSWORD).await;
+        mount.use_charset("'\"\\`;#-%ä").await;
+        mount.set("config/db", json!({"username_template": r#"a'b"c\;`{{random 4}}"#})).await;
+        mount.role(format!(r#"{CREATE}{}GRANT DELETE ON app.* TO "{{{{name}}}}""#, '\n'), "").await;
+        let user = mount.user().await;
+        assert!(accepts(server, &user.name, &user.password).await, "{mode}");
+        mount.end(&user).await;
+        assert!(!exists(server, &user.name));
+    }
+}
+
+async fn a_partly_created_user_is_dropped(server: &Server) {
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    mount.role("CREATE USER '{{name}}'@'10.%'; wrong '{{password}}'", "").await;
+    let user = mount.request_user().await.unwrap();
+    let error = failure(mount.work().await);
+    assert!(error.ends_with("wrong '[password]") && exists(server, &user.name), "{error}");
+    // The default statement drops only the user of the host "%", so the lease stays.
+    assert!(failure(mount.revoke(&user.lease).await).contains("error 1396"));
+    mount.role(CREATE, "DROP USER '{{name}}'@'10.%'").await;
+    mount.end(&user).await;
+    assert!(!exists(server, &user.name));
+}
+
+async fn passwords_are_rotated(server: &Server) {
+    let users = "CREATE USER app, admin IDENTIFIED BY 'p@ss/w:rd'; GRANT ALL ON *.* TO admin";
+    server.sql(users).unwrap();
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "admin", "p@ss/w:rd").await;
+    mount.set("rotate-root/db", json!({})).await;
+    assert!(!accepts(server, "admin", "p@ss/w:rd").await);
+    let role = json!({"db_name": "db", "username": "app", "rotation_period": 5});
+    mount.set("static-roles/app", role).await;
+    let first = mount.password("app").await;
+    mount.wait(5).await;
+    assert!(accepts(server, "app", &mount.password("app").await).await);
+    assert!(!accepts(server, "app", &first).await);
+}
+
+async fn an_account_that_cannot_list_users_works(server: &Server) {
+    server
+        .sql("CREATE USER small IDENTIFIED BY 'small'; GRANT CREATE USER ON *.* TO small")
+        .unwrap();
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "small", "small").await;
+    mount.role("CREATE USER IF NOT EXISTS '{{name}}' IDENTIFIED BY '{{password}}'", REVOKE).await;
+    let user = mount.user().await;
+    assert!(accepts(server, &user.name, &user.password).await);
+    mount.end(&user).await;
+    assert!(!exists(server, &user.name));
+    mount.set("config/db", json!({"username_template": USER})).await;
+    assert!(failure(mount.request_user().await).contains("cannot read mysql.user"));
+}

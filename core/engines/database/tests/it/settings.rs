@@ -1,0 +1,134 @@
+//! Tests of the parameters of connections and roles. None of them connects to a database.
+
+use logical::Operation;
+use serde_json::{Value, json};
+
+use crate::mount::{Mount, POSTGRESQL, failure, with};
+
+const MYSQL: &str = "mysql-database-plugin";
+
+fn unverified(plugin: &str, url: &str) -> Value {
+    json!({
+        "plugin_name": plugin, "connection_url": url, "username": "u", "password": "canary",
+        "verify_connection": false, "allowed_roles": "app-*,*-ro",
+    })
+}
+
+#[tokio::test]
+async fn a_read_shows_no_password() {
+    let mut mount = Mount::new();
+    for (plugin, url) in [
+        (POSTGRESQL, "postgres://u:canary@127.0.0.1:0/d?sslmode=disable"),
+        (POSTGRESQL, "postgres://u@srv:canary@[::1]:0,127.0.0.1:0"),
+        (POSTGRESQL, "postgres://127.0.0.1:0/d?user=u&password=canary"),
+        (POSTGRESQL, "host=127.0.0.1 password=canary port=0"),
+        (POSTGRESQL, "postgres://{{username}}:{{password}}@127.0.0.1:0/d"),
+        (MYSQL, "u:canary@tcp(127.0.0.1:0)/d?parseTime=true"),
+        (MYSQL, "{{username}}:{{password}}@unix(/nowhere/socket)/"),
+    ] {
+        let config = unverified(plugin, &format!("\u{feff}{url}\r\n"));
+        let written = mount.send(Operation::Update, "config/db", config).await.unwrap();
+        assert_eq!(written.warnings.len(), usize::from(url.contains("canary")), "{url}");
+        let expected = json!({"connection_url": url.replace("canary", "xxxxx"), "username": "u"});
+        assert_eq!(mount.read("config/db").await.unwrap()["connection_details"], expected);
+    }
+}
+
+#[tokio::test]
+async fn wrong_connections_are_refused() {
+    let mut mount = Mount::new();
+    let url =
+        |rest: &str| json!({"connection_url": format!("postgres://u:canary@127.0.0.1:0{rest}")});
+    let template = |text: &str| json!({"username_template": text});
+    let base = unverified(POSTGRESQL, "host=127.0.0.1 port=0");
+    for (changes, text) in [
+        (json!({"plugin_name": ""}), "empty plugin name"),
+        (json!({"plugin_name": "redis-database-plugin"}), "plugin not found"),
+        (json!({"plugin_name": MYSQL}), "@tcp(HOST:3306)/"),
+        (json!({"connection_url": " "}), "connection_url cannot be empty"),
+        (json!({"connection_url": "postgres:///d"}), "has no host"),
+        (json!({"connection_url": "postgres://u:1/canary@127.0.0.1:0"}), "malformed"),
+        (json!({"connection_url": "password='canary"}), "malformed"),
+        (url("/{{password}}"), "malformed"),
+        (url("?sslmode=maybe"), "sslmode must be"),
+        (url("?sslkey=/key"), "cannot have sslkey"),
+        (url("?require_auth=gss"), "cannot have require_auth"),
+        (json!({"username": ""}), "set username"),
+        (json!({"password": "canary".repeat(2000)}), "at most 8192 bytes"),
+        (json!({"auth_type": "gcp_iam"}), "auth_type is not supported"),
+        (json!({"self_managed": true}), "self_managed is not supported"),
+        (json!({"rotation_period": 60}), "rotation_period is not supported"),
+        (json!({"max_connection_lifetime": "soon"}), "max_connection_lifetime"),
+        (json!({"password_authentication": "md5"}), "password_authentication"),
+        (json!({"tls_ca": "canary"}), "cannot use tls_ca"),
+        (json!({"private_key": "canary"}), "cannot use tls_certificate"),
+        (json!({"root_rotation_statements": [1]}), "root_rotation_statements"),
+        (template("{{nothing}}"), "no function \"nothing\""),
+        (template("{{random 99999}}"), "a length must be"),
+        (template("{{.Other}}"), "the only fields"),
+        (template("{{if .RoleName}}a"), "no end"),
+        (template("{{random 8"), "incomplete"),
+        (template("{{printf `%s`}}"), "printf needs"),
+        (template(&format!("{{{{{}", "(".repeat(4000))), "incomplete"),
+        (template("{{random 999 | replace `` (random 999)}}"), "more than 1024 bytes"),
+    ] {
+        mount.refuses("config/db", with(&base, changes), text).await;
+    }
+}
+
+#[tokio::test]
+async fn roles_are_checked_and_need_the_consent_of_their_connection() {
+    let mut mount = Mount::new();
+    mount.set("config/db", unverified(POSTGRESQL, "host=127.0.0.1 port=0")).await;
+    let role = json!({"db_name": "db", "creation_statements": "GRANT a, b TO c", "max_ttl": "1h"});
+    mount.set("roles/app", role.clone()).await;
+    mount.set("roles/app", json!({"default_ttl": 60})).await;
+    let expected = json!({
+        "db_name": "db", "creation_statements": ["GRANT a, b TO c"], "revocation_statements": [],
+        "renew_statements": [], "rollback_statements": [], "default_ttl": 60, "max_ttl": 3600,
+        "credential_type": "password",
+    });
+    assert_eq!(mount.read("roles/app").await.unwrap(), expected);
+    assert!(failure(mount.read("creds/app").await).contains("not an allowed role"));
+    assert_eq!(failure(mount.read("creds/other").await), "unknown role: other");
+    mount.set("roles/x-ro", json!({"db_name": "db"})).await;
+    assert!(failure(mount.read("creds/x-ro").await).contains("empty creation statements"));
+    for (changes, text) in [
+        (json!({"db_name": ""}), "database name is required"),
+        (json!({"credential_type": "rsa_private_key"}), "unsupported credential_type"),
+        (json!({"credential_config": {"key_bits": "2048"}}), "only \"password_policy\""),
+        (json!({"renew_statements": "x".repeat(70_000)}), "at most 65536 bytes"),
+    ] {
+        mount.refuses("roles/new", with(&role, changes), text).await;
+    }
+}
+
+#[tokio::test]
+async fn wrong_static_roles_are_refused() {
+    let mut mount = Mount::new();
+    mount.set("config/db", unverified(POSTGRESQL, "host=127.0.0.1 port=0")).await;
+    mount.set("roles/app-1", json!({"db_name": "db"})).await;
+    let role = json!({"db_name": "db", "username": "app", "rotation_period": 60});
+    mount.refuses("static-roles/app-1", role.clone(), "must be unique").await;
+    mount.refuses("static-roles/other", role.clone(), "not an allowed role").await;
+    let schedule = |text: &str| json!({"rotation_period": 0, "rotation_schedule": text});
+    for (changes, text) in [
+        (json!({"db_name": "none"}), "failed to find entry for connection"),
+        (json!({"username": ""}), "username is a required field"),
+        (json!({"username": "a\nb"}), "no control character"),
+        (json!({"username": "u"}), "use rotate-root"),
+        (json!({"skip_import_rotation": true}), "not supported"),
+        (json!({"rotation_period": 4}), "5 seconds or more"),
+        (json!({"rotation_window": 3600}), "invalid with use of rotation_period"),
+        (json!({"rotation_schedule": "* * * * *"}), "mutually exclusive"),
+        (schedule(""), "one of rotation_schedule or rotation_period"),
+        (schedule("@daily"), "five fields"),
+        (schedule("0 0 * * 7"), "the weekday"),
+        (schedule("*/0 0 * * *"), "the minute"),
+        (schedule("0 9-3 * * *"), "the hour"),
+        (schedule("0 0 30 feb *"), "such a day"),
+        (with(&schedule("0 0 * * *"), json!({"rotation_window": 60})), "3600 seconds or more"),
+    ] {
+        mount.refuses("static-roles/app-2", with(&role, changes), text).await;
+    }
+}

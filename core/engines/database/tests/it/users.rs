@@ -1,0 +1,187 @@
+//! Tests of dynamic users of PostgreSQL.
+
+use std::time::Duration;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use sdk::Code;
+use serde_json::json;
+use testkit::postgresql::Server;
+
+use crate::mount::{CREATE_ROLE, Mount, User, failure};
+
+#[tokio::test]
+async fn dynamic_users_of_postgresql() {
+    let server = Server::start().unwrap();
+    a_user_lives_as_long_as_its_lease(&server).await;
+    statements_have_several_forms(&server).await;
+    names_and_passwords_stay_text(&server).await;
+    values_that_cannot_be_escaped_are_refused(&server).await;
+    templates_give_the_names(&server).await;
+    an_existing_user_is_not_taken_over(&server).await;
+    an_open_creation_ends_with_its_lease(&server).await;
+    a_user_that_cannot_be_dropped_keeps_its_lease(&server).await;
+}
+
+fn exists(server: &Server, user: &User) -> bool {
+    server.sql("SELECT rolname FROM pg_roles").unwrap().lines().any(|name| name == user.name)
+}
+
+fn column(server: &Server, expression: &str, user: &User) -> String {
+    let query = format!("SELECT {expression} FROM pg_authid WHERE rolname = '{}'", user.name);
+    server.sql(&query).unwrap()
+}
+
+async fn a_user_lives_as_long_as_its_lease(server: &Server) {
+    let objects = "CREATE SCHEMA s; CREATE TABLE s.t (a serial); CREATE VIEW v AS SELECT 1 AS b;
+        CREATE FUNCTION s.f(int) RETURNS int RETURN 1";
+    server.sql(objects).unwrap();
+    let grants = r#"GRANT USAGE ON SCHEMA s TO "{{name}}"; GRANT SELECT (b) ON v TO "{{name}}";
+        GRANT SELECT, INSERT ON s.t TO "{{name}}"; GRANT USAGE ON s.t_a_seq TO "{{username}}";
+        GRANT EXECUTE ON FUNCTION s.f TO "{{name}}"; GRANT TEMP ON DATABASE postgres TO "{{name}}""#;
+    let mut mount = Mount::on(server).await;
+    mount.role(json!([CREATE_ROLE, grants]), "").await;
+    mount.set("roles/app", json!({"default_ttl": 1000, "max_ttl": 3000})).await;
+    let (user, now) = (mount.user().await, mount.now.as_second());
+    assert!(user.name.starts_with("v-token-app-") && user.name.ends_with(&format!("-{now}")));
+    assert!(user.password.len() == 20 && server.accepts(&user.name, &user.password));
+    let lifetime = format!("extract(epoch FROM rolvaliduntil)::bigint - {now}");
+    assert_eq!(column(server, &lifetime, &user), "1005");
+    for (increment, expected) in [(2000, "2005"), (9000, "3005")] {
+        mount.renew(&user.lease, Duration::from_secs(increment)).await.unwrap();
+        assert_eq!(column(server, &lifetime, &user), expected);
+    }
+    // The database ends the sessions of the pool, and the role is gone.
+    let others = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
+        WHERE application_name = 'strongroom'";
+    server.sql(others).unwrap();
+    mount.send(logical::Operation::Delete, "roles/app", json!({})).await.unwrap();
+    assert!(
+        failure(mount.renew(&user.lease, Duration::ZERO).await).contains("could not find role")
+    );
+    mount.end(&user).await;
+    assert!(!exists(server, &user));
+    assert_eq!(mount.storage.keys(), ["config/db"]);
+}
+
+async fn statements_have_several_forms(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.set("config/db", json!({"password_authentication": "scram-sha-256"})).await;
+    let comment = r#"COMMENT ON ROLE "{{name}}" IS '{{password}}'"#;
+    let both = format!("-- it's a user\r\n{CREATE_ROLE}; /* a /* \" */ */\r\n{comment};\r\n");
+    for statements in [
+        format!("\u{feff}{both}"),
+        BASE64_STANDARD.encode(&both),
+        json!([CREATE_ROLE, comment]).to_string(),
+    ] {
+        mount.role(statements, r#"DROP ROLE "{{name}}""#).await;
+        let user = mount.user().await;
+        assert!(server.accepts(&user.name, &user.password));
+        let sent = column(server, "shobj_description(oid, 'pg_authid')", &user);
+        assert!(sent.starts_with("SCRAM-SHA-256$"), "{sent}");
+        mount.end(&user).await;
+        assert!(!exists(server, &user));
+    }
+}
+
+async fn names_and_passwords_stay_text(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.use_charset("'\"\\`;$-%{}ä").await;
+    mount.caller.as_mut().unwrap().display_name = "o'n\"; -- $$\\".to_owned();
+    let config = json!({
+        "username_template": r#"a'b"c\;{{.DisplayName}}{{random 4}}"#,
+        "connection_url": crate::mount::url_of(server) + "?standard_conforming_strings=off",
+    });
+    mount.set("config/db", config).await;
+    for statement in [
+        CREATE_ROLE,
+        r#"CREATE ROLE "{{name}}" LOGIN PASSWORD E'{{password}}'"#,
+        r#"CREATE ROLE "{{name}}" LOGIN PASSWORD $pw${{password}}$pw$"#,
+        "DO $do$ BEGIN
+            EXECUTE format('CREATE ROLE %I LOGIN PASSWORD %L', '{{name}}', '{{password}}');
+        END $do$",
+    ] {
+        mount.role(statement, "").await;
+        let user = mount.user().await;
+        assert!(user.name.starts_with(r#"a'b"c\;o-n---------"#), "{}", user.name);
+        assert!(server.accepts(&user.name, &user.password), "{statement}");
+        mount.end(&user).await;
+        assert!(!exists(server, &user));
+    }
+}
+
+async fn values_that_cannot_be_escaped_are_refused(server: &Server) {
+    for (statement, text) in [
+        ("CREATE ROLE {{name}}", "put {{name}} in quotes"),
+        ("DO 'BEGIN PERFORM ''{{password}}''; END'", "put {{password}} alone in quotes"),
+        ("SELECT $${{password}}$$", "use a longer tag"),
+        ("SELECT '{{password}}", "closing quote"),
+        (r#"CREATE ROLE "{{name}}"; SELECT '{{password}}'::int"#, "integer: \"[password]"),
+    ] {
+        let mut mount = Mount::on(server).await;
+        mount.use_charset(if text.contains("tag") { "$" } else { "'a" }).await;
+        mount.role(statement, "").await;
+        let user = mount.request_user().await.unwrap();
+        let error = failure(mount.work().await);
+        assert!(error.contains(text) && !exists(server, &user), "{error}");
+        mount.end(&user).await;
+    }
+}
+
+async fn templates_give_the_names(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.now = "2031-02-03T04:05:06.789Z".parse().unwrap();
+    mount.role(CREATE_ROLE, "").await;
+    // Vault 2.0.1 gives the same names, except for the times.
+    for (template, name) in [
+        ("{{.RoleName | uppercase}}_{{.DisplayName | replace \"o\" \"0\"}}\n", "APP_t0ken"),
+        (r#"{{printf "%s-%.2s-%d%%" .RoleName .DisplayName 7 | truncate 9}}"#, "app-to-7%"),
+        (r#"{{"abcdefghijklmnop" | truncate_sha256 12}}"#, "abcdc1bd5d19"),
+        ("a {{- .RoleName | base64 -}} b{{sha256 `` | truncate 4}}", "aYXBwbe3b0"),
+        (r#"{{if eq .RoleName "x"}}a{{else if (eq .RoleName "app")}}b{{else}}c{{end}}"#, "b"),
+        (r#"{{timestamp "2006-01-02T15:04:05Z"}}"#, "2031-02-03T04:05:06Z"),
+        ("t{{unix_time_millis}}", "t1927857906789"),
+    ] {
+        mount.write("config/db", json!({"username_template": template})).await.unwrap();
+        assert_eq!(mount.request_user().await.unwrap().name, name);
+    }
+}
+
+async fn an_existing_user_is_not_taken_over(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.role(CREATE_ROLE, "").await;
+    mount.set("config/db", json!({"username_template": "postgres"})).await;
+    assert!(failure(mount.request_user().await).contains("exists already"));
+    mount.set("config/db", json!({"username_template": "fixed"})).await;
+    let first = mount.request_user().await.unwrap();
+    assert!(failure(mount.request_user().await).contains("is being created"));
+    mount.revoke(&first.lease).await.unwrap();
+    let second = mount.user().await;
+    assert!(server.accepts("fixed", &second.password));
+}
+
+async fn an_open_creation_ends_with_its_lease(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.role(CREATE_ROLE, r#"DROP ROLE "{{name}}""#).await;
+    let user = mount.request_user().await.unwrap();
+    mount.revoke(&user.lease).await.unwrap();
+    // The command of a deposed node arrives after the revocation.
+    server.sql(&format!("CREATE ROLE \"{}\"", user.name)).unwrap();
+    mount.work().await.unwrap();
+    assert!(!exists(server, &user));
+    // A forced revocation removes a lease without the engine.
+    let user = mount.request_user().await.unwrap();
+    mount.wait(121).await;
+    assert!(!exists(server, &user));
+}
+
+async fn a_user_that_cannot_be_dropped_keeps_its_lease(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.role(json!([CREATE_ROLE, r#"CREATE SCHEMA own AUTHORIZATION "{{name}}""#]), "").await;
+    let user = mount.user().await;
+    assert_eq!(mount.revoke(&user.lease).await.unwrap_err().code, Code::Upstream);
+    assert!(exists(server, &user) && !server.accepts(&user.name, &user.password));
+    // A revocation uses the current statements of the role.
+    mount.role(CREATE_ROLE, r#"DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}""#).await;
+    mount.end(&user).await;
+    assert!(!exists(server, &user));
+}
