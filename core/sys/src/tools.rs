@@ -1,128 +1,22 @@
 //! `sys/tools`: hashes and random bytes.
 
-use base64::{Engine, engine::general_purpose::STANDARD};
-use logical::budget;
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Writes};
-use serde::{Deserialize, Serialize};
+use sdk::{
+    Routes, Writes,
+    tools::{hash, random},
+};
 
 use crate::Services;
-
-/// Maximum number of random bytes in one response.
-const RANDOM_BYTES_MAX: usize = 128 << 10;
-
-#[derive(Deserialize, JsonSchema)]
-struct HashInput {
-    /// The data, encoded in base64.
-    #[serde(default)]
-    input: String,
-    /// "sha2-" or "sha3-", followed by 224, 256, 384 or 512. The default is "sha2-256".
-    algorithm: Option<String>,
-    /// The algorithm, as part of the path. It overrides "algorithm".
-    urlalgorithm: Option<String>,
-    /// Encoding of the hash: "hex" (the default) or "base64".
-    format: Option<String>,
-}
-
-#[derive(JsonSchema, Serialize)]
-struct Hash {
-    /// The hash of the input.
-    sum: String,
-}
-
-#[derive(Deserialize, JsonSchema)]
-struct RandomInput {
-    /// Number of bytes. The default is 32.
-    bytes: Option<i64>,
-    /// The number of bytes, as part of the path. It overrides "bytes".
-    urlbytes: Option<String>,
-    /// "platform", "seal" or "all". The bytes always come from the generator of the platform.
-    source: Option<String>,
-    /// "auto" or "hmacdrbg". Accepted, but has no effect.
-    drbg: Option<String>,
-    /// Encoding of the bytes: "base64" (the default) or "hex".
-    format: Option<String>,
-}
-
-#[derive(JsonSchema, Serialize)]
-struct Random {
-    /// The random bytes.
-    random_bytes: String,
-}
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("tools/hash", "Returns the hash of the given data.")
         .also_at("tools/hash/:urlalgorithm")
-        .write(hash)
+        .write(hash::<Services>)
         .writes(Writes::Nothing);
     routes
         .at("tools/random", "Returns random bytes.")
         .also_at("tools/random/:urlbytes")
         .also_at("tools/random/:source/:urlbytes")
-        .write(random)
+        .write(random::<Services>)
         .writes(Writes::Nothing);
-}
-
-async fn hash(_: &Services, _: Context<'_>, input: HashInput) -> Result<Reply<Hash>> {
-    budget::spend(budget::of_bytes(input.input.len())).await;
-    // Programs such as base64 break long lines.
-    let data = STANDARD.decode(input.input.replace(['\r', '\n'], ""));
-    let data = data.map_err(|_| Error::invalid("unable to decode input as base64"))?;
-    let algorithm = input.urlalgorithm.or(input.algorithm);
-    let algorithm = algorithm.as_deref().unwrap_or("sha2-256");
-    let sum = crypto::hash::by_name(algorithm, &data);
-    let sum = sum.ok_or_else(|| Error::invalid(format!("unsupported algorithm {algorithm}")))?;
-    Reply::new(&Hash { sum: encode(&sum, input.format.as_deref().unwrap_or("hex"))? })
-}
-
-async fn random(_: &Services, _: Context<'_>, input: RandomInput) -> Result<Reply<Random>> {
-    // A single segment of the path is either the source or the number of bytes.
-    let (source, in_path) = match input.urlbytes {
-        Some(word) if input.source.is_none() && is_source(&word) => (Some(word), None),
-        in_path => (input.source, in_path),
-    };
-    if source.as_deref().is_some_and(|source| !source.is_empty() && !is_source(source)) {
-        let text = "unsupported entropy source; source must be \"platform\", \"seal\" or \"all\"";
-        return Err(Error::invalid(text));
-    }
-    if !matches!(input.drbg.as_deref(), None | Some("" | "auto" | "hmacdrbg")) {
-        return Err(Error::invalid(
-            "invalid setting for drbg; it must be \"auto\" or \"hmacdrbg\"",
-        ));
-    }
-    let in_path = in_path.map(|text| text.parse::<i64>()).transpose();
-    let in_path = in_path.map_err(|_| {
-        Error::invalid("error parsing url-set byte count: urlbytes is not a number")
-    })?;
-    let count = match usize::try_from(in_path.or(input.bytes).unwrap_or(32)) {
-        Ok(0) | Err(_) => return Err(Error::invalid("'bytes' cannot be less than 1")),
-        Ok(count) if count > RANDOM_BYTES_MAX => {
-            return Err(Error::invalid(format!("'bytes' should be less than {RANDOM_BYTES_MAX}")));
-        }
-        Ok(count) => count,
-    };
-    budget::spend(budget::of_bytes(count)).await;
-    let format = input.format.as_deref().unwrap_or("base64");
-    let reply = Reply::new(&Random {
-        random_bytes: encode(crypto::random::secret(count).expose(), format)?,
-    })?;
-    Ok(match source.as_deref() {
-        Some("seal") => reply
-            .with_warning("no seal/entropy augmentation available, using platform entropy source"),
-        _ => reply,
-    })
-}
-
-fn is_source(word: &str) -> bool {
-    matches!(word, "platform" | "seal" | "all")
-}
-
-fn encode(bytes: &[u8], format: &str) -> Result<String> {
-    match format {
-        "hex" => Ok(hex::encode(bytes)),
-        "base64" => Ok(STANDARD.encode(bytes)),
-        _ => Err(Error::invalid(format!(
-            "unsupported encoding format {format:?}; must be \"hex\" or \"base64\""
-        ))),
-    }
 }
