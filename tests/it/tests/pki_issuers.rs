@@ -88,8 +88,10 @@ async fn issuers_are_public_but_protected_and_have_a_metric() {
     server.until("withdraw the metric", async |_| expiries(&root).await.is_empty()).await;
 
     root.write("sys/mounts/pki", &json!({"type": "pki"})).await.unwrap();
-    let gone = "pki/issuer/00000000-0000-0000-0000-000000000000/pem";
-    let error = anybody.read(gone).await.unwrap_err();
-    assert_eq!(error.status().unwrap(), 500, "Terraform's provider expects this status");
-    assert!(error.errors()[0].contains("unable to find PKI issuer for reference"));
+    for form in ["", "/pem"] {
+        let gone = format!("pki/issuer/00000000-0000-0000-0000-000000000000{form}");
+        let error = root.without_retries().read(&gone).await.unwrap_err();
+        assert_eq!(error.status().unwrap(), 500, "hvac and Terraform expect this status");
+        assert!(error.errors()[0].contains("unable to find PKI issuer for reference"));
+    }
 }

@@ -6,7 +6,7 @@ use jiff::fmt::rfc2822::{DateTimeParser, DateTimePrinter};
 use sdk::{Code, Context, Error, JsonSchema, Nothing, Paging, Reply, Result};
 use serde::Serialize;
 
-use super::{DEFAULT, Issuer, IssuerRef, Issuers, records::unknown};
+use super::{DEFAULT, Issuer, IssuerRef, Issuers};
 use crate::{
     Pki,
     x509::{format_time, hex_colons},
@@ -172,14 +172,17 @@ pub(super) async fn der(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Re
 
 pub(super) async fn pem(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Reply> {
     let issuers = Issuers::load(cx.view).await?;
-    let Some(issuer) = issuers.find(&input.issuer_ref) else {
-        // Terraform's provider creates a deleted root again only after status 500 with this text.
-        let is_id = input.issuer_ref.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-        let code = if is_id { Code::Internal } else { Code::NotFound };
-        return Err(Error::new(code, unknown("issuer", &input.issuer_ref).public));
-    };
+    let issuer = find_for_client(&issuers, &input.issuer_ref)?;
     let file = || Reply::raw(200, PEM, format!("{}\n", issuer.pem));
     Ok(unchanged(&cx, &issuers).unwrap_or_else(file))
+}
+
+/// Returns an issuer, or Vault's status 500 for an unknown ID. Terraform's provider creates a deleted
+/// root again only after this status, and hvac expects it.
+pub(super) fn find_for_client<'a>(issuers: &'a Issuers, reference: &str) -> Result<&'a Issuer> {
+    let is_id = reference.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    let code = if is_id { Code::Internal } else { Code::NotFound };
+    Ok(issuers.get(reference).map_err(|error| Error::new(code, error.public))?)
 }
 
 /// Gives the error for an unknown reference the status of a read.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     IssuerRecord, IssuerRef, Issuers, Records, Usage,
-    fetch::{Public, not_found},
+    fetch::{Public, find_for_client},
     records::NotAfterBehavior,
 };
 use crate::{
@@ -232,7 +232,7 @@ impl Details {
 
 pub(super) async fn read(_: &Pki, cx: Context<'_>, input: IssuerRef) -> Result<Reply<Details>> {
     let issuers = Issuers::load(cx.view).await?;
-    Reply::new(&Details::of(issuers.get(&input.issuer_ref).map_err(not_found)?))
+    Reply::new(&Details::of(find_for_client(&issuers, &input.issuer_ref)?))
 }
 
 pub(super) async fn write(engine: &Pki, cx: Context<'_>, input: Update) -> Result<Reply<Details>> {
