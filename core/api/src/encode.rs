@@ -65,11 +65,12 @@ fn encode(mut response: Response, info: &RequestInfo) -> HttpResponse {
     encoded
 }
 
-const fn status(outcome: Outcome) -> StatusCode {
+fn status(outcome: Outcome) -> StatusCode {
     match outcome {
         Outcome::Done => StatusCode::OK,
         Outcome::Accepted => StatusCode::ACCEPTED,
         Outcome::NotFound => StatusCode::NOT_FOUND,
+        Outcome::FailedItems(code) => StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST),
     }
 }
 

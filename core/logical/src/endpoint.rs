@@ -3,7 +3,7 @@
 use policy::{Parameter, ParameterConverter, PathAuth, Verbatim};
 use serde_json::Value;
 
-use crate::{Field, duration, field::ValueFormat};
+use crate::{Field, Operation, duration, field::ValueFormat};
 
 /// The properties of an endpoint. By default it requires a token.
 #[derive(Clone, Copy, Debug, Default)]
@@ -20,8 +20,20 @@ pub struct EndpointInfo {
     pub takes_wrapping_token: bool,
     /// Which data the requested operation may change.
     pub writes: Writes,
+    /// Whether a write whose target does not exist changes shared data, whatever `writes` says.
+    pub creates_shared: bool,
     /// The binary request body that the endpoint takes instead of parameters.
     pub body: Option<BinaryBody>,
+}
+
+impl EndpointInfo {
+    /// Returns the data that a request may change, once it is known whether it creates its target.
+    pub fn writes_of(&self, operation: Operation) -> Writes {
+        match self.creates_shared && operation == Operation::Create {
+            true => Writes::Shared,
+            false => self.writes,
+        }
+    }
 }
 
 /// The data that a handler may change. No commit can span two clusters, so a handler never writes

@@ -192,6 +192,8 @@ pub enum Outcome {
     /// The object does not exist, but the response has content, such as metadata of a deleted
     /// version.
     NotFound,
+    /// Items of a batch have failed. The response has the results of all items, and this HTTP status.
+    FailedItems(u16),
 }
 
 /// Terms of a secret's lease, such as its TTL.

@@ -81,7 +81,7 @@ impl Kit {
     /// Handles a request. A refusal is committed, and then returned as an error.
     pub async fn handle(&mut self, request: &Request) -> Result<Response> {
         let (backend, memo) = (Arc::clone(&self.backend), Memo::default());
-        let writes = backend.endpoint(&request.path, request.operation).writes;
+        let writes = self.allowed_writes(request).await?;
         let (grant, mount, now) = (requests::grant(request), self.mount.clone(), self.now);
         let (path, caller) = (request.path.as_str(), self.caller.clone());
         let attempt = async |view: &dyn View| {
@@ -172,6 +172,15 @@ impl Kit {
         let handled: HashSet<_> = self.handled.iter().filter_map(handler).collect();
         let missing: Vec<_> = declared.filter(|it| !handled.contains(it)).collect();
         assert!(missing.is_empty(), "no test has run these handlers: {missing:?}");
+    }
+
+    /// Returns the data that the endpoint of a request may change.
+    async fn allowed_writes(&self, request: &Request) -> Result<Writes> {
+        let endpoint = self.backend.endpoint(&request.path, request.operation);
+        let (path, data, caller) = (request.path.as_str(), &request.data, self.caller.as_ref());
+        let target = WriteTarget { path, data, caller, view: &self.storage };
+        let creates = endpoint.creates_shared && self.backend.exists(target).await? == Some(false);
+        Ok(endpoint.writes_of(if creates { Operation::Create } else { request.operation }))
     }
 
     async fn with_lease<T>(

@@ -115,6 +115,7 @@ pub(crate) fn to_http(operation_reads: bool, answer: Result<Response>) -> (u16, 
                 logical::Outcome::Done => 200,
                 logical::Outcome::Accepted => 202,
                 logical::Outcome::NotFound => 404,
+                logical::Outcome::FailedItems(status) => status,
             };
             let envelope = Envelope { request_id: "id", response: &response };
             (status, serde_json::to_value(envelope).unwrap_or_default())

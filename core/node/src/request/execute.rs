@@ -182,7 +182,7 @@ async fn wrap(
     let names = response.data.as_ref().is_some_and(|data| data.contains_key("keys"));
     let nothing = response.is_empty() || (operation.lists() && !names);
     if nothing
-        || response.outcome != Outcome::Done
+        || matches!(response.outcome, Outcome::Accepted | Outcome::NotFound)
         || response.raw.is_some()
         || response.archive.is_some()
         || response.wrap_info.is_some()

@@ -325,7 +325,8 @@ pub(super) async fn authorize<'r>(
         Decision::Denied => return refuse(identified, Error::denied()),
     };
     match identified.routed.target.take() {
-        Some(target) => {
+        Some(mut target) => {
+            target.endpoint.writes = target.endpoint.writes_of(operation);
             let authorized = Authorized { identified, target, operation, grant };
             Ok(Decided::Allowed(Box::new(authorized)))
         }

@@ -102,7 +102,9 @@ impl Remote {
             let text = "the mount was replaced on the primary; retry the request";
             return Err(Error::new(Code::Unavailable, text));
         }
-        if placement::of(active, request) == Placement::Here {
+        // The secondary has forwarded a creation, but the target may exist here already.
+        let was_creation = request.target.endpoint.creates_shared && !mount.record.local;
+        if placement::of(active, request) == Placement::Here && !was_creation {
             return Err(not_replicated());
         }
         if let Some(filter) = PathFilters::read(&*view.in_namespace("")?).await?.of(&self.secondary)

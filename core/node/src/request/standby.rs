@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Instant};
 
 use barrier::ReadSet;
-use logical::{Request, Response, budget};
+use logical::{Request, Response, Writes, budget};
 use quota::{Kind, Place};
 
 use crate::{
@@ -145,9 +145,13 @@ async fn attempt<'r>(
         None if received.request.token.is_some() => return Err(Forward::Refused),
         Some(_) | None => {}
     }
-    let Ok(decided @ Decided::Allowed(_)) = authorize(identified, &view).await else {
-        return Err(Forward::Refused);
-    };
+    let decided = authorize(identified, &view).await.map_err(|_| Forward::Refused)?;
+    match &decided {
+        Decided::Allowed(allowed) if allowed.target.endpoint.writes == Writes::Nothing => {}
+        // The request would create its target.
+        Decided::Allowed(_) => return Err(Forward::Endpoint),
+        Decided::Refused(_) => return Err(Forward::Refused),
+    }
     active.metrics.checked_token(began);
     let entry = write_request_entry(active, audited, decided).await;
     let RequestAudit { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;

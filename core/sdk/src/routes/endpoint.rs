@@ -111,6 +111,13 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
+    /// Declares that a write changes shared data if [`exists`](Self::exists) finds no target. All
+    /// other writes change only what [`writes`](Self::writes) declares.
+    pub fn creating_shared(&mut self) -> &mut Self {
+        self.info.creates_shared = true;
+        self
+    }
+
     /// Serves the endpoint under a further pattern.
     pub fn also_at(&mut self, pattern: &'static str) -> &mut Self {
         self.patterns.push(Pattern(pattern));

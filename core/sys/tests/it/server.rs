@@ -252,6 +252,7 @@ fn to_http(operation: Operation, result: Result<Response>) -> (u16, Value) {
     let status = match response.outcome {
         Outcome::Accepted => 202,
         Outcome::NotFound => 404,
+        Outcome::FailedItems(status) => status,
         Outcome::Done if nothing && reads => return (404, json!({ "errors": [] })),
         Outcome::Done if nothing => return (204, Value::Null),
         Outcome::Done => 200,

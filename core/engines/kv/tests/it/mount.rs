@@ -88,6 +88,7 @@ fn to_reply(result: Result<Response>, operation: Operation) -> Reply {
         Outcome::Done => 200,
         Outcome::Accepted => 202,
         Outcome::NotFound => 404,
+        Outcome::FailedItems(status) => status,
     };
     let warnings =
         if response.warnings.is_empty() { Value::Null } else { json!(response.warnings) };
