@@ -1,6 +1,9 @@
 //! `sys/plugins/runtime`: status of the providers and plugins that this server uses.
+//! `sys/plugins/reload/backend` exists for clients that reload an engine after they configure it.
 
-use sdk::{Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{
+    Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, Writes,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -21,6 +24,21 @@ struct PluginList {
     plugins: Vec<Data>,
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Reload {
+    /// Paths of the mounts.
+    mounts: Vec<String>,
+    /// Type of the mounts, instead of their paths.
+    plugin: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Reloaded {
+    /// ID of the request.
+    reload_id: String,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("plugins/runtime", "Returns the status of all providers and plugins of this node.")
@@ -29,6 +47,15 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .list(names);
     let help = "Returns the file, permissions and call statistics of a provider.";
     routes.at("plugins/runtime/:name", help).auth(PathAuth::Sudo).read(read_one);
+    let help = "Does nothing, because engines always use their stored settings.";
+    routes.at("plugins/reload/backend", help).write(reload).writes(Writes::Nothing);
+}
+
+async fn reload(_: &Services, cx: Context<'_>, input: Reload) -> Result<Reply<Reloaded>> {
+    match input.mounts.is_empty() == input.plugin.is_empty() {
+        true => Err(Error::invalid("set either plugin or mounts")),
+        false => Reply::new(&Reloaded { reload_id: cx.request.id.clone() }),
+    }
 }
 
 async fn read_all(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<PluginList>> {

@@ -3,9 +3,14 @@
 //! A line `# On …` in a code block names the machines for the following commands. A comment after a
 //! command states its result.
 
-use std::fs;
+use std::{
+    fs,
+    process::{Command, Stdio},
+};
 
-use crate::support::repository;
+use tempfile::TempDir;
+
+use crate::support::{TestServer, binary, repository};
 
 /// A page with the heading and the lines of each section.
 pub(crate) struct Page(Vec<(String, Vec<String>)>);
@@ -34,6 +39,14 @@ impl Page {
         Self(sections)
     }
 
+    /// Replaces a text that the page must have, such as an example address.
+    pub(crate) fn replace(mut self, from: &str, to: &str) -> Self {
+        assert!(self.0.iter().flat_map(|(_, lines)| lines).any(|line| line.contains(from)));
+        let lines = self.0.iter_mut().flat_map(|(_, lines)| lines);
+        lines.for_each(|line| *line = line.replace(from, to));
+        self
+    }
+
     pub(crate) fn headings(&self) -> Vec<String> {
         self.0.iter().map(|(heading, _)| heading.clone()).collect()
     }
@@ -41,6 +54,31 @@ impl Page {
     pub(crate) fn lines(&self, heading: &str) -> &[String] {
         let section = self.0.iter().find(|(found, _)| found == heading);
         &section.unwrap_or_else(|| panic!("the page has no section {heading:?}")).1
+    }
+
+    /// Runs the commands of a section in one shell, against a development server. Each command must
+    /// succeed, and print the text of its comment `# prints: …`. Returns the working folder.
+    pub(crate) fn follow(&self, heading: &str, server: &TestServer) -> TempDir {
+        const END: &str = "--- end of a step ---";
+        let (home, steps) = (TempDir::new().unwrap(), self.steps(heading));
+        assert!(!steps.is_empty(), "the section {heading:?} has no commands");
+        std::os::unix::fs::symlink(binary(), home.path().join("strongroom")).unwrap();
+        let lines: Vec<_> =
+            steps.iter().map(|it| format!("{}\necho '{END}'", it.command)).collect();
+        let script = format!("exec 2>&1\n{}", lines.join("\n"));
+        let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap());
+        let mut shell = Command::new("bash");
+        shell.args(["-e", "-o", "pipefail", "-c", &script]).current_dir(home.path());
+        shell.env_clear().env("HOME", home.path()).env("PATH", path).stdin(Stdio::null());
+        let output = shell.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", "root").output();
+        let output = output.unwrap();
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success(), "{printed}");
+        for (step, printed) in steps.iter().zip(printed.split(END)) {
+            let expected = step.comment.trim().strip_prefix("prints: ").unwrap_or_default();
+            assert!(printed.contains(expected), "{} prints {printed}", step.command);
+        }
+        home
     }
 
     /// Returns the commands of a section. A code block of the type `text` shows output.

@@ -1,0 +1,228 @@
+//! One version of a key in a backup. Vault writes the parts of RSA and ECDSA keys as JSON numbers.
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use jiff::Timestamp;
+use keypair::{Components, KeyKind, PrivateComponents, PrivateKey, PublicKey, decimal};
+use sdk::{Base64, Error, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::Number;
+use zeroize::Zeroizing;
+
+use crate::{
+    batch,
+    key::ed25519_secret,
+    kind::KeyType,
+    record::{Material, Record, Version},
+};
+
+/// Maximum length of a number. The modulus of an RSA key with 4096 bits has 1234 digits.
+const DIGITS_MAX: usize = 1300;
+
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub(super) struct Entry {
+    key: Option<Material>,
+    hmac_key: Option<Material>,
+    time: Option<Timestamp>,
+    /// Unix time of the creation. Versions from early releases of Vault have only this.
+    creation_time: i64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ec_x: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ec_y: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ec_d: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rsa_key: Option<RsaPrivate>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rsa_public_key: Option<RsaPublic>,
+    /// PEM for ECDSA, and base64 for Ed25519.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    public_key: String,
+    convergent_version: u8,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    certificate_chain: Option<Vec<Base64>>,
+}
+
+#[derive(Clone, Deserialize, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct RsaPublic {
+    n: Number,
+    e: Number,
+}
+
+#[derive(Clone, Deserialize, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct RsaPrivate {
+    n: Number,
+    e: Number,
+    d: Number,
+    primes: (Number, Number),
+    /// Vault signs much faster with these values. A restore computes them anew.
+    #[serde(skip_deserializing)]
+    precomputed: Option<Precomputed>,
+}
+
+#[derive(Clone, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Precomputed {
+    dp: Number,
+    dq: Number,
+    qinv: Number,
+}
+
+fn number(bytes: &[u8]) -> Result<Number> {
+    decimal::from_bytes(bytes).parse().map_err(Error::internal)
+}
+
+fn secret(number: &Number) -> Result<Zeroizing<Vec<u8>>> {
+    let digits = Some(number.as_str()).filter(|digits| digits.len() <= DIGITS_MAX);
+    digits
+        .and_then(decimal::to_bytes)
+        .ok_or_else(|| Error::invalid("a number of the key is invalid"))
+}
+
+fn public(number: Option<&Number>) -> Result<Vec<u8>> {
+    Ok(secret(number.ok_or_else(no_key)?)?.to_vec())
+}
+
+fn no_key() -> Error {
+    Error::invalid("it has no key")
+}
+
+fn invalid(error: keypair::Error) -> Error {
+    Error::invalid(error.to_string())
+}
+
+impl Entry {
+    pub(super) fn new(kind: KeyType, version: &Version) -> Result<Self> {
+        let hmac_key = if kind == KeyType::Hmac { &version.secret } else { &version.hmac_key };
+        let mut entry = Self {
+            hmac_key: Some(hmac_key.clone()).filter(|key| !key.is_empty()),
+            time: Some(version.created),
+            creation_time: version.created.as_second(),
+            convergent_version: version.convergent_scheme.unwrap_or(0),
+            certificate_chain: Some(version.certificate_chain.clone()).filter(|it| !it.is_empty()),
+            ..Self::default()
+        };
+        if kind.pair().is_none() {
+            entry.key = Some(version.secret.clone());
+            return Ok(entry);
+        }
+        entry.set_public(&version.public()?)?;
+        version.private_key()?.map_or(Ok(()), |key| entry.set_private(key))?;
+        Ok(entry)
+    }
+
+    fn set_public(&mut self, key: &PublicKey) -> Result<()> {
+        match key.components() {
+            Components::Rsa { n, e } => {
+                self.rsa_public_key = Some(RsaPublic { n: number(n)?, e: number(e)? });
+            }
+            Components::Ecdsa { x, y, .. } => {
+                (self.ec_x, self.ec_y) = (Some(number(x)?), Some(number(y)?));
+                self.public_key = key.to_pem();
+            }
+            Components::Ed25519(bytes) => self.public_key = BASE64_STANDARD.encode(bytes),
+        }
+        Ok(())
+    }
+
+    fn set_private(&mut self, key: &PrivateKey) -> Result<()> {
+        match &key.components().map_err(Error::internal)? {
+            PrivateComponents::Rsa { n, e, d, p, q, dp, dq, qinv } => {
+                let (dp, dq, qinv) = (number(dp)?, number(dq)?, number(qinv)?);
+                self.rsa_key = Some(RsaPrivate {
+                    n: number(n)?,
+                    e: number(e)?,
+                    d: number(d)?,
+                    primes: (number(p)?, number(q)?),
+                    precomputed: Some(Precomputed { dp, dq, qinv }),
+                });
+            }
+            PrivateComponents::Ecdsa { d, .. } => self.ec_d = Some(number(d)?),
+            PrivateComponents::Ed25519 { .. } => self.key = Some(ed25519_secret(key)?),
+        }
+        Ok(())
+    }
+
+    /// Converts the entry to a version of `key`. Fails if it does not fit the settings of the key.
+    pub(super) fn into_version(self, key: &Record) -> Result<Version> {
+        let fallback = Timestamp::from_second(self.creation_time).unwrap_or_default();
+        let created = self.time.filter(|time| time.as_second() > 0).unwrap_or(fallback);
+        let mut version = match key.kind.pair() {
+            None => Version::symmetric(key.kind, self.key.as_ref().ok_or_else(no_key)?, created)?,
+            Some(pair) => self.pair_version(pair, created)?,
+        };
+        if key.derived && version.secret.is_empty() {
+            return Err(no_key());
+        }
+        version.convergent_scheme = match self.convergent_version {
+            _ if !key.convergent => None,
+            0 if key.old_convergent_scheme.is_some() => None,
+            scheme @ 1..=3 => Some(scheme),
+            _ => return Err(Error::invalid("its convergent_version is unknown")),
+        };
+        if key.kind != KeyType::Hmac {
+            version.hmac_key = self.hmac_key.unwrap_or_default();
+        }
+        version.certificate_chain = self.certificate_chain.unwrap_or_default();
+        Ok(version)
+    }
+
+    fn pair_version(&self, pair: KeyKind, created: Timestamp) -> Result<Version> {
+        let (version, found) = match self.private_components(pair)? {
+            Some(components) => {
+                let key = PrivateKey::from_components(&components).map_err(invalid)?;
+                (Version::private(&key, created)?, key.kind())
+            }
+            None => {
+                let key = PublicKey::from_components(self.public_components(pair)?);
+                let key = key.map_err(invalid)?;
+                (Version::from_public(&key, created), key.kind())
+            }
+        };
+        match found == pair {
+            true => Ok(version),
+            false => Err(Error::invalid(format!("its key is {found}, not {pair}"))),
+        }
+    }
+
+    fn private_components(&self, pair: KeyKind) -> Result<Option<PrivateComponents>> {
+        Ok(Some(match (pair, &self.rsa_key, &self.ec_d, &self.key) {
+            (KeyKind::Rsa(_), Some(rsa), ..) => PrivateComponents::Rsa {
+                n: public(Some(&rsa.n))?,
+                e: public(Some(&rsa.e))?,
+                d: secret(&rsa.d)?,
+                p: secret(&rsa.primes.0)?,
+                q: secret(&rsa.primes.1)?,
+                dp: Zeroizing::default(),
+                dq: Zeroizing::default(),
+                qinv: Zeroizing::default(),
+            },
+            (KeyKind::Ecdsa(curve), _, Some(d), _) => {
+                let (x, y) = (public(self.ec_x.as_ref())?, public(self.ec_y.as_ref())?);
+                PrivateComponents::Ecdsa { curve, x, y, d: secret(d)? }
+            }
+            (KeyKind::Ed25519, _, _, Some(key)) if !key.is_empty() => {
+                let seed = key.get(..32).filter(|_| key.len() == 64).ok_or_else(no_key)?;
+                PrivateComponents::Ed25519 { seed: seed.to_vec().into() }
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    fn public_components(&self, pair: KeyKind) -> Result<Components> {
+        Ok(match pair {
+            KeyKind::Rsa(_) => {
+                let rsa = self.rsa_public_key.as_ref().ok_or_else(no_key)?;
+                Components::Rsa { n: public(Some(&rsa.n))?, e: public(Some(&rsa.e))? }
+            }
+            KeyKind::Ecdsa(curve) => {
+                let (x, y) = (public(self.ec_x.as_ref())?, public(self.ec_y.as_ref())?);
+                Components::Ecdsa { curve, x, y }
+            }
+            KeyKind::Ed25519 => Components::Ed25519(batch::decode(&self.public_key)?.to_vec()),
+        })
+    }
+}

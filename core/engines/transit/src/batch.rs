@@ -1,0 +1,37 @@
+//! What the operations on data share: base64 as Vault reads it, and the status of a batch.
+
+use base64::{
+    DecodeError, Engine as _, alphabet,
+    engine::{GeneralPurpose, GeneralPurposeConfig},
+};
+use sdk::{Error, Outcome, Reply, Result};
+use serde::Serialize;
+use zeroize::Zeroizing;
+
+/// Maximum number of items in `batch_input`.
+pub(crate) const ITEMS_MAX: usize = 10_000;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &alphabet::STANDARD,
+    GeneralPurposeConfig::new().with_decode_allow_trailing_bits(true),
+);
+
+/// Decodes base64. A byte order mark, line breaks and blanks at both ends are ignored.
+pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {
+    let decoded = BASE64.decode(text).or_else(|_| {
+        let text = text.trim_start_matches('\u{feff}').trim_ascii();
+        BASE64.decode(Zeroizing::new(text.replace(['\r', '\n'], "")).as_bytes())
+    });
+    decoded.map(Zeroizing::new).map_err(|error| {
+        let position = match error {
+            DecodeError::InvalidByte(position, _) => position,
+            _ => text.len() / 4 * 4,
+        };
+        Error::invalid(format!("illegal base64 data at input byte {position}"))
+    })
+}
+
+/// Returns the results of a batch in which items have failed, with this HTTP status.
+pub(crate) fn failed<T: Serialize>(status: u16, results: &T) -> Result<Reply<T>> {
+    Ok(Reply::new(results)?.with_outcome(Outcome::FailedItems(status)))
+}

@@ -1,0 +1,97 @@
+//! `byok-export`: keys that are encrypted for their import into another server.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use keypair::{KeyKind, PublicKey};
+use logical::budget;
+use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
+
+use crate::{Transit, import::wrapping, key::Key};
+
+/// Units of work for the encryption of one version.
+const VERSION_UNITS: usize = 16;
+
+#[derive(Deserialize, JsonSchema)]
+struct Input {
+    /// Name of the RSA key that encrypts. It is usually the imported wrapping key of the receiver.
+    destination: String,
+    /// Name of the key to export. It must be exportable.
+    source: String,
+    /// A version of the source, or "latest". By default, all versions are exported.
+    version: Option<String>,
+    /// Hash function of RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
+    hash: Option<String>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Exported {
+    /// Name of the source.
+    name: String,
+    /// Type of the source.
+    #[serde(rename = "type")]
+    kind: String,
+    /// The parameter "ciphertext" of an import, for each version.
+    keys: BTreeMap<String, String>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes
+        .at("byok-export/:destination/:source", "Exports a key, encrypted with an RSA key.")
+        .also_at("byok-export/:destination/:source/:version")
+        .read(export);
+}
+
+async fn export(_: &Transit, cx: Context<'_>, input: Input) -> Result<Reply<Exported>> {
+    let receiver = receiver(cx, &input.destination).await?;
+    let source = Key::load(cx.view, &input.source).await?;
+    let source = source.ok_or_else(|| Error::invalid("no such source key for export"))?;
+    if !source.exportable {
+        return Err(Error::invalid("key is not exportable"));
+    }
+    let digest = wrapping::hash_function(input.hash.as_deref())?;
+    let mut keys = BTreeMap::new();
+    for number in selected(&source, input.version.as_deref().unwrap_or_default())? {
+        budget::spend(VERSION_UNITS).await;
+        let secret = &source.version(number)?.secret;
+        if secret.is_empty() {
+            let text = format!("version {number} has only a public key; export another version");
+            return Err(Error::invalid(text));
+        }
+        keys.insert(
+            number.to_string(),
+            STANDARD.encode(wrapping::wrap(&receiver, digest, secret)?),
+        );
+    }
+    Reply::new(&Exported { name: input.source, kind: source.kind.to_string(), keys })
+}
+
+async fn receiver(cx: Context<'_>, name: &str) -> Result<PublicKey> {
+    let key = Key::load(cx.view, name).await?;
+    let key = key.ok_or_else(|| Error::invalid("no such destination key to export to"))?;
+    if !matches!(key.kind.pair(), Some(KeyKind::Rsa(_))) {
+        return Err(Error::invalid(format!("the destination is {}; use an RSA key", key.kind)));
+    }
+    key.version(key.latest())?.public()
+}
+
+/// Returns the numbers of the versions that a request names.
+fn selected(key: &Key, version: &str) -> Result<Vec<u32>> {
+    let number = match version {
+        "" => return Ok(key.usable_versions().map(|(number, _)| number).collect()),
+        "latest" => key.latest(),
+        _ => version
+            .strip_prefix('v')
+            .unwrap_or(version)
+            .parse()
+            .map_err(|_| Error::invalid("invalid key version; use a number or \"latest\""))?,
+    };
+    if number < key.min_decryption_version {
+        return Err(Error::invalid("version for export is below minimum decryption version"));
+    }
+    if !key.versions.contains_key(&number) {
+        return Err(Error::invalid("version does not exist or cannot be found"));
+    }
+    Ok(vec![number])
+}

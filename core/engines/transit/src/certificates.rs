@@ -1,0 +1,202 @@
+//! Certificates for signing keys: the request to an authority, and the chain that it returns.
+
+use keypair::{PrivateKey, PublicKey, Scheme, pem};
+use sdk::{Base64, Context, Error, JsonSchema, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
+use x509_cert::{
+    Certificate,
+    der::{Decode, Encode, asn1::BitString},
+    ext::pkix::BasicConstraints,
+    request::{CertReq, CertReqInfo},
+    spki::SubjectPublicKeyInfoOwned,
+};
+
+use crate::{
+    Transit,
+    key::Key,
+    kind::shown,
+    record::{self, Record},
+    signing::method::refused,
+};
+
+/// Maximum length of a request or a chain as PEM.
+const PEM_BYTES_MAX: usize = 64 << 10;
+
+#[derive(Deserialize, JsonSchema)]
+struct RequestInput {
+    /// Name of the key.
+    name: String,
+    /// A certificate request as PEM, whose subject and extensions are copied.
+    #[serde(default)]
+    csr: String,
+    /// Version of the key. The default is the latest.
+    #[serde(default)]
+    version: i64,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Request {
+    /// Name of the key.
+    name: String,
+    /// Type of the key.
+    #[serde(rename = "type")]
+    kind: String,
+    /// The signed certificate request as PEM.
+    csr: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ChainInput {
+    /// Name of the key.
+    name: String,
+    /// The certificate of the key as PEM, followed by those of its authorities.
+    certificate_chain: String,
+    /// Version of the key. The default is the latest.
+    #[serde(default)]
+    version: u32,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Chain {
+    /// Name of the key.
+    name: String,
+    /// Type of the key.
+    #[serde(rename = "type")]
+    kind: String,
+    /// The stored certificates as PEM.
+    #[serde(rename = "certificate-chain")]
+    chain: String,
+    /// The stored certificates as PEM, under the name that OpenBao uses.
+    certificate_chain: String,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes
+        .at("keys/:name/csr", "Returns a certificate request that the key has signed.")
+        .write(request)
+        .writes(Writes::Nothing);
+    routes
+        .at("keys/:name/set-certificate", "Stores the certificate chain of a version of the key.")
+        .write(set_chain);
+}
+
+/// The input of the signature of a request. The public key in `info` identifies the key.
+struct Unsigned {
+    key: PrivateKey,
+    info: CertReqInfo,
+}
+
+impl PartialEq for Unsigned {
+    fn eq(&self, other: &Self) -> bool {
+        self.info == other.info
+    }
+}
+
+async fn request(_: &Transit, cx: Context<'_>, input: RequestInput) -> Result<Reply<Request>> {
+    let stored = Key::load(cx.view, &input.name).await?.ok_or_else(|| not_found(&input.name))?;
+    check_signs(&stored)?;
+    let key = stored.private_key(stored.version_for(input.version, "signing")?, &[])?;
+    let public_key =
+        SubjectPublicKeyInfoOwned::from_der(key.public_key().der()).map_err(Error::internal)?;
+    let (subject, attributes) = match input.csr.trim() {
+        "" => Default::default(),
+        text => template(text).map(|info| (info.subject, info.attributes))?,
+    };
+    let info = CertReqInfo { version: Default::default(), subject, public_key, attributes };
+    let csr = cx.compute(Unsigned { key, info }, sign).await?;
+    Reply::new(&Request { name: input.name, kind: stored.kind.to_string(), csr: csr.to_string() })
+}
+
+fn template(text: &str) -> Result<CertReqInfo> {
+    let blocks = blocks("csr", text, &["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"])?;
+    let request = blocks.first().and_then(|der| CertReq::from_der(der).ok());
+    request.map(|request| request.info).ok_or_else(|| {
+        Error::invalid("csr is damaged; send a certificate request that openssl req can read")
+    })
+}
+
+fn sign(Unsigned { key, info }: &Unsigned) -> Result<String> {
+    let scheme = Scheme::new(key.kind().default_digest());
+    let signature = key.sign(scheme, &info.to_der().map_err(Error::internal)?).map_err(refused)?;
+    let request = CertReq {
+        info: info.clone(),
+        algorithm: keypair::x509::algorithm(key.kind(), scheme).map_err(refused)?,
+        signature: BitString::from_bytes(&signature).map_err(Error::internal)?,
+    };
+    Ok(pem::encode("CERTIFICATE REQUEST", &request.to_der().map_err(Error::internal)?))
+}
+
+async fn set_chain(_: &Transit, cx: Context<'_>, input: ChainInput) -> Result<Reply<Chain>> {
+    let record = record::load(cx.view, &input.name).await?;
+    let mut record = record.ok_or_else(|| not_found(&input.name))?;
+    check_signs(&record)?;
+    let labels = ["CERTIFICATE", "X509 CERTIFICATE"];
+    let chain = blocks("certificate_chain", &input.certificate_chain, &labels)?;
+    let number = if input.version == 0 { record.latest() } else { input.version };
+    let is_allowed = number >= record.min_decryption_version;
+    let version = record.versions.get_mut(&number).filter(|_| is_allowed);
+    let version = version.ok_or_else(|| Error::invalid("no such key version"))?;
+    check_chain(&chain, &version.public()?)?;
+    let text: String = chain.iter().map(|der| pem::encode("CERTIFICATE", der)).collect();
+    version.certificate_chain = chain.into_iter().map(Base64).collect();
+    let kind = record.kind.to_string();
+    record.store(cx.view, &input.name)?;
+    Reply::new(&Chain { name: input.name, kind, chain: text.clone(), certificate_chain: text })
+}
+
+/// Checks that the first certificate is a leaf for the key, and that the others are authorities.
+fn check_chain(chain: &[Vec<u8>], key: &PublicKey) -> Result<()> {
+    for (index, der) in chain.iter().enumerate() {
+        let invalid = |problem: &str| {
+            Error::invalid(format!("certificate {} of certificate_chain {problem}", index + 1))
+        };
+        let damaged = |_| invalid("is damaged; send the file of the authority unchanged");
+        let certificate = Certificate::from_der(der).map_err(damaged)?;
+        let fields = certificate.tbs_certificate();
+        let constraints = fields.get_extension::<BasicConstraints>().map_err(damaged)?;
+        match (index, constraints.is_some_and(|(_, constraints)| constraints.ca)) {
+            (0, true) => return Err(invalid("is an authority; put the leaf certificate first")),
+            (1.., false) => return Err(invalid("is no authority; send only one leaf certificate")),
+            (1.., true) => continue,
+            (0, false) => {}
+        }
+        let own = fields.subject_public_key_info().to_der().map_err(damaged)?;
+        if PublicKey::from_der(&own).ok().as_ref() != Some(key) {
+            return Err(invalid("does not match the key version; check name and version"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the contents of the PEM blocks with one of these labels. The list is never empty.
+fn blocks(field: &str, text: &str, labels: &[&str]) -> Result<Vec<Vec<u8>>> {
+    if text.len() > PEM_BYTES_MAX {
+        let text = format!("{field} is longer than {PEM_BYTES_MAX} bytes; send fewer PEM blocks");
+        return Err(Error::invalid(text));
+    }
+    let all = pem::blocks(text.as_bytes())
+        .map_err(|error| Error::invalid(format!("cannot read {field}: {error}")))?;
+    let wanted = all.iter().filter(|block| labels.contains(&block.label.as_str()));
+    let found: Vec<_> = wanted.map(|block| block.der.to_vec()).collect();
+    if found.is_empty() {
+        let label = labels.first().unwrap_or(&"");
+        return Err(Error::invalid(format!(
+            "{field} must have a PEM block with the label {label}"
+        )));
+    }
+    Ok(found)
+}
+
+fn check_signs(record: &Record) -> Result<()> {
+    if record.kind.pair().is_none() {
+        return Err(Error::invalid(format!("key type '{}' does not support signing", record.kind)));
+    }
+    if record.derived {
+        return Err(Error::invalid("operation not supported on keys with derivation enabled"));
+    }
+    Ok(())
+}
+
+fn not_found(name: &str) -> Error {
+    Error::invalid(format!("key with provided name '{}' not found", shown(name)))
+}

@@ -1,0 +1,209 @@
+//! Encryption and decryption of one value, in Vault's format.
+//!
+//! A ciphertext is `vault:v<version>:` and then base64. For a symmetric cipher, the bytes are the
+//! nonce, the encrypted data and the tag. For RSA they are the encrypted block.
+
+use aws_lc_rs::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use chacha20poly1305::{
+    KeyInit as _, XChaCha20Poly1305, XNonce,
+    aead::{Aead as _, Payload},
+};
+use keypair::{Digest, Encryption};
+use sdk::{Error, Result};
+use zeroize::Zeroizing;
+
+use crate::{
+    batch,
+    key::prefix,
+    kind::{KeyType, shown},
+    record::{Record, Version},
+};
+
+const TAG_BYTES: usize = 16;
+/// Size of the derived key from which scheme 3 of convergent encryption computes nonces.
+const NONCE_KEY_BYTES: usize = 32;
+
+/// The parameters that encryption and decryption must agree on. Each may be empty.
+#[derive(Clone, Copy)]
+pub(crate) struct Options<'a> {
+    pub(crate) context: &'a [u8],
+    pub(crate) associated_data: &'a [u8],
+    /// Only scheme 1 of convergent encryption takes a nonce from the client.
+    pub(crate) nonce: &'a [u8],
+    pub(crate) padding_scheme: &'a str,
+}
+
+/// Encrypts with the version `requested`, or with the latest for 0. Returns the ciphertext and its
+/// version.
+pub(crate) fn encrypt(
+    key: &Record,
+    requested: i64,
+    plaintext: &[u8],
+    options: Options<'_>,
+) -> Result<(String, u32)> {
+    let padding = check(key.kind, "encryption", options)?;
+    let number = key.version_for(requested, "encryption")?;
+    let version = key.version(number)?;
+    if !options.nonce.is_empty() && convergent_scheme(key, version) != Some(1) {
+        return Err(Error::invalid("provided nonce not allowed for this key"));
+    }
+    let bytes = match key.kind.secret_bytes() {
+        Some(size) => encrypt_symmetric(key, version, size, plaintext, options)?,
+        None => version.public()?.encrypt(padding, plaintext).map_err(|error| {
+            Error::invalid(format!("failed to RSA encrypt the plaintext: {error}"))
+        })?,
+    };
+    let mut ciphertext = prefix(number);
+    BASE64_STANDARD.encode_string(bytes, &mut ciphertext);
+    Ok((ciphertext, number))
+}
+
+/// Decrypts a ciphertext with the version that it names.
+pub(crate) fn decrypt(
+    key: &Record,
+    ciphertext: &str,
+    options: Options<'_>,
+) -> Result<Zeroizing<Vec<u8>>> {
+    if ciphertext.is_empty() {
+        return Err(Error::invalid("missing ciphertext to decrypt"));
+    }
+    let padding = check(key.kind, "decryption", options)?;
+    let (number, encoded) = key.split(ciphertext, "ciphertext")?;
+    let bytes = batch::decode(encoded)
+        .map_err(|_| Error::invalid("invalid ciphertext: could not decode base64"))?;
+    let Some(size) = key.kind.secret_bytes() else {
+        // One text for all causes, so that the error tells as little as possible about the padding.
+        let failed = |_| Error::invalid("failed to RSA decrypt the ciphertext: decryption error");
+        return key.private_key(number, &[])?.decrypt(padding, &bytes).map_err(failed);
+    };
+    let version = key.version(number)?;
+    let derived = key.derived.then(|| key.derive(&version.secret, options.context, size));
+    let derived = derived.transpose()?;
+    let secret = derived.as_ref().map_or(&*version.secret, |it| it.as_slice());
+    let (nonce, sealed) = match convergent_scheme(key, version) {
+        Some(1) => (own_nonce(key.kind, options)?, bytes.as_slice()),
+        _ => bytes
+            .split_at_checked(nonce_bytes(key.kind))
+            .ok_or_else(|| Error::invalid("invalid ciphertext length"))?,
+    };
+    open(key.kind, secret, nonce, Payload { msg: sealed, aad: options.associated_data })
+        .ok_or_else(|| Error::invalid("cipher: message authentication failed"))
+}
+
+/// Checks that the options fit the type of the key, and returns the padding for RSA.
+fn check(kind: KeyType, operation: &str, options: Options<'_>) -> Result<Encryption> {
+    let problem = match options.padding_scheme {
+        _ if !kind.can_encrypt() => {
+            format!("message {operation} not supported for key type {kind}")
+        }
+        _ if kind.is_rsa() && !options.associated_data.is_empty() => {
+            format!("associated_data provided for non-AEAD cipher suite {kind}")
+        }
+        "" => return Ok(Encryption::Oaep(Digest::Sha256)),
+        _ if !kind.is_rsa() => format!("unsupported key type {kind} for padding scheme"),
+        "oaep" => return Ok(Encryption::Oaep(Digest::Sha256)),
+        "pkcs1v15" => return Ok(Encryption::Pkcs1),
+        other => format!("unknown padding scheme: {}; use oaep or pkcs1v15", shown(other)),
+    };
+    Err(Error::invalid(problem))
+}
+
+/// Returns how a convergent key gets its nonces: from the client (1), from an HMAC of the plaintext
+/// under the context (2), or from an HMAC under a derived key (3).
+fn convergent_scheme(key: &Record, version: &Version) -> Option<u8> {
+    version.convergent_scheme.or(key.old_convergent_scheme).filter(|_| key.convergent)
+}
+
+fn encrypt_symmetric(
+    key: &Record,
+    version: &Version,
+    size: usize,
+    plaintext: &[u8],
+    options: Options<'_>,
+) -> Result<Vec<u8>> {
+    let scheme = convergent_scheme(key, version);
+    let wanted = size + if scheme == Some(3) { NONCE_KEY_BYTES } else { 0 };
+    let derived = key.derived.then(|| key.derive(&version.secret, options.context, wanted));
+    let derived = derived.transpose()?;
+    let material = derived.as_ref().map_or(&*version.secret, |it| it.as_slice());
+    let broken = || Error::internal("the cipher has refused the stored key");
+    let (secret, nonce_key) = material.split_at_checked(size).ok_or_else(broken)?;
+    let mut generated = [0; 32];
+    match scheme {
+        None => crypto::random::fill(&mut generated),
+        Some(1) => {}
+        Some(2) => generated = crypto::Hmac::new(options.context).sign(plaintext),
+        Some(_) => generated = crypto::Hmac::new(nonce_key).sign(plaintext),
+    }
+    let generated = generated.get(..nonce_bytes(key.kind)).ok_or_else(broken)?;
+    let (nonce, head): (&[u8], &[u8]) = match scheme {
+        Some(1) => (own_nonce(key.kind, options)?, &[]),
+        _ => (generated, generated),
+    };
+    let payload = Payload { msg: plaintext, aad: options.associated_data };
+    seal(key.kind, secret, nonce, head, payload).ok_or_else(broken)
+}
+
+fn own_nonce(kind: KeyType, options: Options<'_>) -> Result<&[u8]> {
+    let size = nonce_bytes(kind);
+    match options.nonce.len() == size {
+        true => Ok(options.nonce),
+        false => Err(Error::invalid(format!("this key needs a nonce of {size} bytes"))),
+    }
+}
+
+const fn nonce_bytes(kind: KeyType) -> usize {
+    if matches!(kind, KeyType::XChaCha20) { 24 } else { aead::NONCE_LEN }
+}
+
+/// Returns `head`, the encrypted message and the tag.
+fn seal(
+    kind: KeyType,
+    secret: &[u8],
+    nonce: &[u8],
+    head: &[u8],
+    payload: Payload<'_, '_>,
+) -> Option<Vec<u8>> {
+    let mut out = Vec::with_capacity(head.len() + payload.msg.len() + TAG_BYTES);
+    out.extend_from_slice(head);
+    if kind == KeyType::XChaCha20 {
+        let cipher = XChaCha20Poly1305::new_from_slice(secret).ok()?;
+        out.extend(cipher.encrypt(&XNonce::try_from(nonce).ok()?, payload).ok()?);
+        return Some(out);
+    }
+    out.extend_from_slice(payload.msg);
+    let (cipher, nonce) = prepare(kind, secret, nonce)?;
+    let message = out.get_mut(head.len()..)?;
+    let tag = cipher.seal_in_place_separate_tag(nonce, Aad::from(payload.aad), message).ok()?;
+    out.extend_from_slice(tag.as_ref());
+    Some(out)
+}
+
+fn open(
+    kind: KeyType,
+    secret: &[u8],
+    nonce: &[u8],
+    payload: Payload<'_, '_>,
+) -> Option<Zeroizing<Vec<u8>>> {
+    if kind == KeyType::XChaCha20 {
+        let cipher = XChaCha20Poly1305::new_from_slice(secret).ok()?;
+        return cipher.decrypt(&XNonce::try_from(nonce).ok()?, payload).ok().map(Zeroizing::new);
+    }
+    let (cipher, nonce) = prepare(kind, secret, nonce)?;
+    let mut out = Zeroizing::new(payload.msg.to_vec());
+    let size = cipher.open_in_place(nonce, Aad::from(payload.aad), &mut out).ok()?.len();
+    out.truncate(size);
+    Some(out)
+}
+
+fn prepare(kind: KeyType, secret: &[u8], nonce: &[u8]) -> Option<(LessSafeKey, Nonce)> {
+    let algorithm = match kind {
+        KeyType::Aes128 => &aead::AES_128_GCM,
+        KeyType::Aes256 => &aead::AES_256_GCM,
+        KeyType::ChaCha20 => &aead::CHACHA20_POLY1305,
+        _ => return None,
+    };
+    let cipher = LessSafeKey::new(UnboundKey::new(algorithm, secret).ok()?);
+    Some((cipher, Nonce::try_assume_unique_for_key(nonce).ok()?))
+}

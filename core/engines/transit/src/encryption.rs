@@ -1,0 +1,218 @@
+//! The endpoints `encrypt`, `decrypt`, `rewrap` and `datakey`.
+
+use std::sync::Arc;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use logical::Operation;
+use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, WriteTarget, Writes};
+use serde::Deserialize;
+
+use self::items::{Action, Item, ItemResult, Items, Results};
+use crate::{
+    Transit, config,
+    key::Key,
+    keys::Name,
+    kind::KeyType,
+    record::{KEYS, Material, Record},
+    rotation,
+};
+
+mod items;
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes
+        .at("encrypt/:name", "Encrypts data. Creates a missing key if a policy allows \"create\".")
+        .write(encrypt)
+        .writes(Writes::Nothing)
+        .exists(exists)
+        .creating_shared();
+    routes.at("decrypt/:name", "Decrypts a ciphertext.").write(decrypt).writes(Writes::Nothing);
+    routes
+        .at("rewrap/:name", "Encrypts a ciphertext again, without returning the plaintext.")
+        .write(rewrap)
+        .writes(Writes::Nothing);
+    routes
+        .at("datakey/:plaintext/:name", "Returns a new random key, encrypted with a named key.")
+        .write(data_key)
+        .writes(Writes::Nothing);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Encrypt {
+    /// Name of the key.
+    name: String,
+    /// Data to encrypt, in base64.
+    plaintext: Option<String>,
+    /// Context from which a derived key is computed, in base64.
+    context: Option<String>,
+    /// Data that is authenticated but not encrypted, in base64. Decryption needs the same data.
+    associated_data: Option<String>,
+    /// Nonce in base64, only for convergent keys from Vault 0.6.1.
+    nonce: Option<String>,
+    /// Version of the key. The default is the latest.
+    key_version: Option<i64>,
+    /// Padding for RSA: "oaep" (default) or "pkcs1v15".
+    padding_scheme: Option<String>,
+    /// Several values to encrypt, each with its own parameters.
+    batch_input: Option<Vec<Item>>,
+    /// HTTP status if only some items of a batch fail. The default is 400.
+    partial_failure_response_code: Option<i64>,
+    /// Type of the key if this request creates it. The default is "aes256-gcm96".
+    #[serde(default, rename = "type")]
+    kind: String,
+    /// Whether a key that this request creates is convergent.
+    #[serde(default)]
+    convergent_encryption: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Decrypt {
+    /// Name of the key.
+    name: String,
+    /// Ciphertext, as "encrypt" has returned it.
+    ciphertext: Option<String>,
+    /// Context from which a derived key is computed, in base64.
+    context: Option<String>,
+    /// Associated data of the encryption, in base64.
+    associated_data: Option<String>,
+    /// Nonce in base64, only for convergent keys from Vault 0.6.1.
+    nonce: Option<String>,
+    /// Padding for RSA: "oaep" (default) or "pkcs1v15".
+    padding_scheme: Option<String>,
+    /// Several ciphertexts, each with its own parameters.
+    batch_input: Option<Vec<Item>>,
+    /// HTTP status if only some items of a batch fail. The default is 400.
+    partial_failure_response_code: Option<i64>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Rewrap {
+    /// Name of the key.
+    name: String,
+    /// Ciphertext, as "encrypt" has returned it.
+    ciphertext: Option<String>,
+    /// Context from which a derived key is computed, in base64.
+    context: Option<String>,
+    /// Associated data of the old and the new ciphertext, in base64.
+    associated_data: Option<String>,
+    /// Nonce in base64, only for convergent keys from Vault 0.6.1.
+    nonce: Option<String>,
+    /// Version of the key for the new ciphertext. The default is the latest.
+    key_version: Option<i64>,
+    /// RSA padding of the old ciphertext: "oaep" (default) or "pkcs1v15".
+    decrypt_padding_scheme: Option<String>,
+    /// RSA padding of the new ciphertext: "oaep" (default) or "pkcs1v15".
+    encrypt_padding_scheme: Option<String>,
+    /// Several ciphertexts, each with its own parameters.
+    batch_input: Option<Vec<Item>>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct DataKey {
+    /// Name of the key that encrypts the data key.
+    name: String,
+    /// "plaintext" also returns the data key itself, "wrapped" only its ciphertext.
+    plaintext: String,
+    /// Size of the data key: 128, 256 (default) or 512.
+    bits: Option<i64>,
+    /// Context from which a derived key is computed, in base64.
+    context: Option<String>,
+    /// Data that is authenticated but not encrypted, in base64. Decryption needs the same data.
+    associated_data: Option<String>,
+    /// Nonce in base64, only for convergent keys from Vault 0.6.1.
+    nonce: Option<String>,
+    /// Version of the key. The default is the latest.
+    key_version: Option<i64>,
+    /// Padding for RSA: "oaep" (default) or "pkcs1v15".
+    padding_scheme: Option<String>,
+}
+
+fn not_found() -> Error {
+    Error::invalid("encryption key not found")
+}
+
+async fn exists(_: &Transit, target: WriteTarget<'_>, input: Name) -> Result<bool> {
+    Ok(KEYS.get_parsed::<Key>(target.view, &input.name).await?.is_some())
+}
+
+async fn encrypt(_: &Transit, cx: Context<'_>, input: Encrypt) -> Result<Reply<Results>> {
+    let Encrypt { name, plaintext, context, associated_data, nonce, key_version, .. } = input;
+    let single =
+        Item { plaintext, context, associated_data, nonce, key_version, ..Item::default() };
+    let single = Item { padding_scheme: input.padding_scheme, ..single };
+    let status = input.partial_failure_response_code;
+    let items = Items::new(Action::Encrypt, single, input.batch_input, status)?;
+    if let Some(key) = Key::load(cx.view, &name).await? {
+        return Ok(items.run(&cx, key).await?.0);
+    }
+    // The policies have allowed a creation only if the key was missing when they were checked.
+    if cx.operation != Operation::Create || !config::allows_upsert(cx.view).await? {
+        return Err(not_found());
+    }
+    let mut record = Record::new(KeyType::parse(&input.kind)?);
+    if !record.kind.can_encrypt() {
+        let text = format!("key type {} not supported for this operation", record.kind);
+        return Err(Error::invalid(text));
+    }
+    (record.derived, record.convergent) = (items.has_context(), input.convergent_encryption);
+    Box::pin(rotation::add_version(&cx, &name, &mut record)).await?;
+    let key = Arc::new(Key(record));
+    let (reply, has_success) = Box::pin(items.run(&cx, Arc::clone(&key))).await?;
+    if has_success {
+        key.store(cx.view, &name)?;
+    }
+    Ok(reply)
+}
+
+async fn decrypt(_: &Transit, cx: Context<'_>, input: Decrypt) -> Result<Reply<Results>> {
+    let Decrypt { ciphertext, context, associated_data, nonce, padding_scheme, .. } = input;
+    let single =
+        Item { ciphertext, context, associated_data, nonce, padding_scheme, ..Item::default() };
+    let status = input.partial_failure_response_code;
+    let items = Items::new(Action::Decrypt, single, input.batch_input, status)?;
+    let key = Key::load(cx.view, &input.name).await?.ok_or_else(not_found)?;
+    Ok(items.run(&cx, key).await?.0)
+}
+
+async fn rewrap(_: &Transit, cx: Context<'_>, input: Rewrap) -> Result<Reply<Results>> {
+    let single = Item {
+        ciphertext: input.ciphertext,
+        context: input.context,
+        associated_data: input.associated_data,
+        nonce: input.nonce,
+        key_version: input.key_version,
+        decrypt_padding_scheme: input.decrypt_padding_scheme,
+        encrypt_padding_scheme: input.encrypt_padding_scheme,
+        ..Item::default()
+    };
+    let items = Items::new(Action::Rewrap, single, input.batch_input, None)?;
+    let key = Key::load(cx.view, &input.name).await?.ok_or_else(not_found)?;
+    Ok(items.run(&cx, key).await?.0)
+}
+
+async fn data_key(_: &Transit, cx: Context<'_>, input: DataKey) -> Result<Reply<ItemResult>> {
+    let shows_plaintext = match input.plaintext.as_str() {
+        "plaintext" => true,
+        "wrapped" => false,
+        _ => return Err(Error::invalid("Invalid path, must be 'plaintext' or 'wrapped'")),
+    };
+    let size = match input.bits.unwrap_or(256) {
+        128 => 16,
+        256 => 32,
+        512 => 64,
+        _ => return Err(Error::invalid("invalid bit length")),
+    };
+    let key = Key::load(cx.view, &input.name).await?.ok_or_else(not_found)?;
+    let item = Item {
+        plaintext: Some(BASE64_STANDARD.encode(&*Material::random(size))),
+        context: input.context,
+        associated_data: input.associated_data,
+        nonce: input.nonce,
+        key_version: input.key_version,
+        padding_scheme: input.padding_scheme,
+        ..Item::default()
+    };
+    let mut result = item.run(Action::Encrypt, &key)?;
+    result.plaintext = item.plaintext.filter(|_| shows_plaintext);
+    Reply::new(&result)
+}

@@ -1,0 +1,250 @@
+//! Runs the items of a request to encrypt, decrypt or rewrap, and builds the response.
+
+use std::sync::Arc;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use sdk::{Code, Context, Error, JsonSchema, Reply, Result};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    batch::{self, ITEMS_MAX},
+    cipher::{self, Options},
+    key::Key,
+};
+
+/// Maximum number of items for an RSA key, which needs milliseconds for each decryption.
+const RSA_ITEMS_MAX: usize = 1000;
+/// Largest request that needs no separate thread, in items and in bytes.
+const QUICK_ITEMS_MAX: usize = 256;
+const QUICK_BYTES_MAX: usize = 256 * 1024;
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum Action {
+    Encrypt,
+    Decrypt,
+    Rewrap,
+}
+
+/// One value of a request.
+#[derive(Default, Deserialize, JsonSchema, PartialEq)]
+pub(super) struct Item {
+    /// Data to encrypt, in base64.
+    pub(super) plaintext: Option<String>,
+    /// Ciphertext to decrypt or rewrap.
+    pub(super) ciphertext: Option<String>,
+    /// Context from which a derived key is computed, in base64.
+    pub(super) context: Option<String>,
+    /// Data that is authenticated but not encrypted, in base64.
+    pub(super) associated_data: Option<String>,
+    /// Nonce in base64, only for convergent keys from Vault 0.6.1.
+    pub(super) nonce: Option<String>,
+    /// Version of the key that encrypts. The default is the latest.
+    pub(super) key_version: Option<i64>,
+    /// Padding for RSA: "oaep" (default) or "pkcs1v15".
+    pub(super) padding_scheme: Option<String>,
+    /// Padding of the old ciphertext of a rewrap.
+    pub(super) decrypt_padding_scheme: Option<String>,
+    /// Padding of the new ciphertext of a rewrap.
+    pub(super) encrypt_padding_scheme: Option<String>,
+    /// Text that the result repeats.
+    pub(super) reference: Option<String>,
+}
+
+/// The result for one value.
+#[derive(Default, JsonSchema, Serialize)]
+pub(super) struct ItemResult {
+    /// Ciphertext, which names the version of the key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) ciphertext: Option<String>,
+    /// Version of the key that has encrypted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) key_version: Option<u32>,
+    /// Decrypted data, in base64.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) plaintext: Option<String>,
+    /// Reason why an item of a batch has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+    /// The reference of an item of a batch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reference: Option<String>,
+}
+
+/// The response for one value, or for a batch.
+#[derive(JsonSchema, Serialize)]
+pub(super) struct Results {
+    #[serde(flatten)]
+    single: Option<ItemResult>,
+    /// Results in the order of batch_input.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    batch_results: Option<Vec<ItemResult>>,
+}
+
+/// The values of a request.
+#[derive(PartialEq)]
+pub(super) struct Items {
+    action: Action,
+    items: Vec<Item>,
+    is_batch: bool,
+    /// Whether a batch has parameters beside it that count only inside its items.
+    has_ignored: bool,
+    /// Status for a batch in which only some items fail.
+    partial_status: Option<i64>,
+}
+
+struct Job {
+    key: Arc<Key>,
+    items: Items,
+}
+
+impl PartialEq for Job {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.key, &other.key) && self.items == other.items
+    }
+}
+
+fn text(field: &Option<String>) -> &str {
+    field.as_deref().unwrap_or_default()
+}
+
+impl Items {
+    /// Takes the batch of a request, or else its single value.
+    pub(super) fn new(
+        action: Action,
+        single: Item,
+        batch: Option<Vec<Item>>,
+        partial_status: Option<i64>,
+    ) -> Result<Self> {
+        let is_batch = batch.is_some();
+        let has_ignored = is_batch
+            && (single.key_version.unwrap_or(0) != 0
+                || single.has_context()
+                || !text(&single.associated_data).is_empty());
+        let items = batch.unwrap_or_else(|| vec![single]);
+        let first =
+            items.first().ok_or_else(|| Error::invalid("missing batch input to process"))?;
+        if items.iter().any(|item| item.has_context() != first.has_context()) {
+            let text = "context should be set either in all the request blocks or in none";
+            return Err(Error::invalid(text));
+        }
+        Ok(Self { action, items, is_batch, has_ignored, partial_status })
+    }
+
+    pub(super) fn has_context(&self) -> bool {
+        self.items.first().is_some_and(Item::has_context)
+    }
+
+    /// Runs all items. Also reports whether any item has succeeded.
+    pub(super) async fn run(
+        self,
+        cx: &Context<'_>,
+        key: Arc<Key>,
+    ) -> Result<(Reply<Results>, bool)> {
+        let (count, is_rsa) = (self.items.len(), key.kind.is_rsa());
+        let limit = if is_rsa { RSA_ITEMS_MAX } else { ITEMS_MAX };
+        if count > limit {
+            return Err(Error::invalid(format!(
+                "batch_input has {count} items, the limit for this key is {limit}; split the batch"
+            )));
+        }
+        let is_slow = is_rsa && (self.is_batch || self.action != Action::Encrypt)
+            || count > QUICK_ITEMS_MAX
+            || self.items.iter().map(Item::bytes).sum::<usize>() > QUICK_BYTES_MAX;
+        let (action, has_ignored, partial) = (self.action, self.has_ignored, self.partial_status);
+        let job = Job { key, items: self };
+        let (reply, has_success) = match is_slow {
+            true => respond(action, &*cx.compute(job, Job::run).await?, partial)?,
+            false => respond(action, &job.run()?, partial)?,
+        };
+        let warning = "context, associated_data and key_version beside batch_input are ignored; \
+                       set them in each item";
+        Ok((if has_ignored { reply.with_warning(warning) } else { reply }, has_success))
+    }
+}
+
+impl Job {
+    fn run(&self) -> Result<Results> {
+        let Items { action, items, is_batch, .. } = &self.items;
+        if let (false, Some(item)) = (is_batch, items.first()) {
+            return Ok(Results {
+                single: Some(item.run(*action, &self.key)?),
+                batch_results: None,
+            });
+        }
+        let result_of = |item: &Item| {
+            let result = match item.run(*action, &self.key) {
+                Err(error) if error.code == Code::InvalidRequest => ItemResult {
+                    error: Some(error.to_string()),
+                    plaintext: (*action == Action::Decrypt).then(String::new),
+                    ..ItemResult::default()
+                },
+                result => result?,
+            };
+            Ok(ItemResult { reference: Some(text(&item.reference).to_owned()), ..result })
+        };
+        let results = items.iter().map(result_of).collect::<Result<_>>()?;
+        Ok(Results { single: None, batch_results: Some(results) })
+    }
+}
+
+fn respond(
+    action: Action,
+    results: &Results,
+    partial_status: Option<i64>,
+) -> Result<(Reply<Results>, bool)> {
+    let items = results.batch_results.as_deref().unwrap_or_default();
+    let failures = items.iter().filter(|item| item.error.is_some()).count();
+    let has_success = failures == 0 || failures < items.len();
+    // Vault answers a rewrap with 200 whatever its items do.
+    if failures == 0 || action == Action::Rewrap {
+        return Ok((Reply::new(results)?, has_success));
+    }
+    let reply = match partial_status.filter(|_| has_success).map(u16::try_from) {
+        None => batch::failed(400, results)?,
+        Some(Ok(status @ 200..=599)) => batch::failed(status, results)?,
+        Some(_) => batch::failed(400, results)?
+            .with_warning("partial_failure_response_code is not from 200 to 599; using 400"),
+    };
+    Ok((reply, has_success))
+}
+
+impl Item {
+    fn has_context(&self) -> bool {
+        !text(&self.context).is_empty()
+    }
+
+    fn bytes(&self) -> usize {
+        let fields = [&self.plaintext, &self.ciphertext, &self.context, &self.associated_data];
+        fields.into_iter().map(|field| text(field).len()).sum()
+    }
+
+    pub(super) fn run(&self, action: Action, key: &Key) -> Result<ItemResult> {
+        let context = batch::decode(text(&self.context))?;
+        let associated_data = batch::decode(text(&self.associated_data))?;
+        let nonce = batch::decode(text(&self.nonce))?;
+        let (old_padding, new_padding) = match action {
+            Action::Rewrap => (&self.decrypt_padding_scheme, &self.encrypt_padding_scheme),
+            Action::Encrypt | Action::Decrypt => (&self.padding_scheme, &self.padding_scheme),
+        };
+        let options = Options {
+            context: &context,
+            associated_data: &associated_data,
+            nonce: &nonce,
+            padding_scheme: text(old_padding),
+        };
+        let plaintext = match (action, &self.plaintext) {
+            (Action::Encrypt, Some(plaintext)) => batch::decode(plaintext)?,
+            (Action::Encrypt, None) => return Err(Error::invalid("missing plaintext to encrypt")),
+            _ => cipher::decrypt(key, text(&self.ciphertext), options)?,
+        };
+        if action == Action::Decrypt {
+            let plaintext = Some(BASE64_STANDARD.encode(&*plaintext));
+            return Ok(ItemResult { plaintext, ..ItemResult::default() });
+        }
+        let options = Options { padding_scheme: text(new_padding), ..options };
+        let (ciphertext, version) =
+            cipher::encrypt(key, self.key_version.unwrap_or(0), &plaintext, options)?;
+        let (ciphertext, key_version) = (Some(ciphertext), Some(version));
+        Ok(ItemResult { ciphertext, key_version, ..ItemResult::default() })
+    }
+}

@@ -1,0 +1,154 @@
+//! The endpoint `export`, which returns keys and certificates in plain text.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Transit,
+    key::{Key, ed25519_secret},
+    kind::{KeyType, shown},
+    record::Version,
+};
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes
+        .at("export/:type/:name", "Returns the versions of a key in plain text.")
+        .also_at("export/:type/:name/:version")
+        .read(export);
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Export {
+    /// "encryption-key", "signing-key", "hmac-key", "public-key" or "certificate-chain".
+    #[serde(rename = "type")]
+    part: String,
+    /// Name of the key.
+    name: String,
+    /// Number of a version, or "latest". The default is all usable versions.
+    #[serde(default)]
+    version: String,
+    /// "der" or "pem" for PKCS#8 and SubjectPublicKeyInfo, or "raw". The default is Vault's form.
+    #[serde(default)]
+    format: String,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct Exported {
+    /// Name of the key.
+    name: String,
+    /// Type of the key.
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// The exported versions by their numbers.
+    keys: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Part {
+    Encryption,
+    Signing,
+    Hmac,
+    Public,
+    Certificates,
+}
+
+async fn export(_: &Transit, cx: Context<'_>, input: Export) -> Result<Reply<Exported>> {
+    let part = match input.part.as_str() {
+        "encryption-key" => Part::Encryption,
+        "signing-key" => Part::Signing,
+        "hmac-key" => Part::Hmac,
+        "public-key" => Part::Public,
+        "certificate-chain" => Part::Certificates,
+        other => return Err(Error::invalid(format!("invalid export type: {}", shown(other)))),
+    };
+    let Some(key) = Key::load(cx.view, &input.name).await? else { return Ok(Reply::none()) };
+    check(&key, part)?;
+    let numbers = match input.version.as_str() {
+        "" => key.usable_versions().map(|(number, _)| number).collect(),
+        "latest" => vec![key.latest()],
+        text => vec![parse_version(&key, text)?],
+    };
+    let exported = |number: u32| Ok((number.to_string(), text(&key, number, part, &input.format)?));
+    let keys = numbers.into_iter().map(exported).collect::<Result<_>>()?;
+    Reply::new(&Exported { name: input.name, kind: key.kind.name(), keys })
+}
+
+fn check(key: &Key, part: Part) -> Result<()> {
+    let is_pair = key.kind.pair().is_some();
+    Err(Error::invalid(match part {
+        Part::Encryption | Part::Signing | Part::Hmac if !key.exportable => {
+            "private key material is not exportable"
+        }
+        Part::Encryption if !key.kind.can_encrypt() => "encryption not supported for the key",
+        Part::Signing if !is_pair => "signing not supported for the key",
+        Part::Public if !is_pair => "a symmetric key has no public key",
+        Part::Certificates if !is_pair => {
+            "certificate chain not supported for keys that do not support signing"
+        }
+        _ => return Ok(()),
+    }))
+}
+
+fn parse_version(key: &Key, text: &str) -> Result<u32> {
+    Err(Error::invalid(match text.strip_prefix('v').unwrap_or(text).parse::<u32>() {
+        Err(_) => "invalid key version",
+        Ok(number) if number < key.min_decryption_version => {
+            "version for export is below minimum decryption version"
+        }
+        Ok(number) if number > key.latest() => "version does not exist or cannot be found",
+        Ok(number) => return Ok(number),
+    }))
+}
+
+fn text(key: &Key, number: u32, part: Part, format: &str) -> Result<String> {
+    let version = key.version(number)?;
+    let secret = match part {
+        Part::Certificates if version.certificate_chain.is_empty() => {
+            return Err(Error::invalid(format!(
+                "version {number} of the key has no certificate chain; export another version"
+            )));
+        }
+        Part::Certificates => return Ok(certificate_chain(version)),
+        Part::Hmac => key.hmac_key(number)?,
+        _ if key.kind.pair().is_some() => return pair_text(key.kind, version, part, format),
+        _ => &*version.secret,
+    };
+    match format {
+        "" | "raw" => Ok(BASE64_STANDARD.encode(secret)),
+        _ => Err(Error::invalid("format must be empty or \"raw\" for a symmetric key")),
+    }
+}
+
+fn pair_text(kind: KeyType, version: &Version, part: Part, format: &str) -> Result<String> {
+    let is_raw = kind == KeyType::Ed25519 && matches!(format, "" | "raw");
+    if !is_raw && !matches!(format, "" | "der" | "pem") {
+        return Err(Error::invalid("format must be empty, \"der\" or \"pem\" for this key"));
+    }
+    let pem = if part == Part::Public {
+        let public = version.public()?;
+        match format {
+            _ if is_raw => return Ok(BASE64_STANDARD.encode(public.key_bytes())),
+            "der" => return Ok(BASE64_STANDARD.encode(public.der())),
+            _ => public.to_pem(),
+        }
+    } else {
+        let Some(private) = version.private_key()? else { return Ok(String::new()) };
+        match format {
+            _ if is_raw => return Ok(BASE64_STANDARD.encode(&*ed25519_secret(private)?)),
+            "der" => return Ok(BASE64_STANDARD.encode(&*version.secret)),
+            "pem" => keypair::pem::encode("PRIVATE KEY", &version.secret),
+            _ => private.to_traditional_pem().map_err(Error::internal)?.to_string(),
+        }
+    };
+    // As in Vault, only the PEM of an RSA key ends with a line break.
+    Ok(if kind.is_rsa() { pem } else { pem.trim_end().to_owned() })
+}
+
+/// Returns the certificates of a version in PEM, without a final line break.
+pub(crate) fn certificate_chain(version: &Version) -> String {
+    let pem = |der: &sdk::Base64| keypair::pem::encode("CERTIFICATE", &der.0);
+    version.certificate_chain.iter().map(pem).collect::<String>().trim_end().to_owned()
+}

@@ -1,0 +1,276 @@
+//! The import of keys that were generated elsewhere, and the key that protects their transport.
+
+use keypair::{Digest, KeyKind, PrivateKey, PublicKey};
+use sdk::{Context, Error, Item, JsonSchema, Reply, Result, Routes, Seconds, Writes};
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+pub(crate) mod wrapping;
+
+use crate::{
+    Transit,
+    kind::KeyType,
+    record::{self, KEYS, Record, Version},
+    signing::{
+        items::decode,
+        method::{first_given, refused},
+    },
+};
+
+const WRAPPING_KEY: Item<Version> = Item::new("wrapping_key");
+/// Clients rely on this size.
+const WRAPPING_KIND: KeyKind = KeyKind::Rsa(4096);
+/// Maximum length of `ciphertext` and `public_key`. A wrapped RSA key has about 4000 bytes.
+const TEXT_BYTES_MAX: usize = 16 << 10;
+
+#[derive(JsonSchema, Serialize)]
+struct WrappingKey {
+    /// The public RSA key as PEM.
+    public_key: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Source {
+    /// An AES-256 key that is encrypted for "wrapping_key" with RSA-OAEP, followed by the key that
+    /// this AES key wraps with AES-KWP, all in base64. An asymmetric key is in PKCS #8.
+    ciphertext: Option<String>,
+    /// Hash function of RSA-OAEP: "SHA1", "SHA256" (the default), "SHA384" or "SHA512".
+    hash_function: Option<String>,
+    /// A public key as PEM, instead of "ciphertext". It can only verify and encrypt.
+    public_key: Option<String>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct ImportInput {
+    /// Name of the new key.
+    name: String,
+    #[serde(flatten)]
+    source: Source,
+    /// Type of the key. The default is "aes256-gcm96".
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    /// Whether the server may add versions that it generates.
+    #[serde(default)]
+    allow_rotation: bool,
+    /// Time after which the key is rotated. It needs "allow_rotation".
+    #[serde(default)]
+    auto_rotate_period: Seconds,
+    /// Whether each request derives its key from a context.
+    #[serde(default)]
+    derived: bool,
+    /// Accepted, but has no effect.
+    #[expect(dead_code, reason = "Vault declares the parameter, and does not use it")]
+    context: Option<String>,
+    /// Whether the key can be exported.
+    #[serde(default)]
+    exportable: bool,
+    /// Whether the key can be backed up in plaintext.
+    #[serde(default)]
+    allow_plaintext_backup: bool,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct VersionInput {
+    /// Name of an imported key.
+    name: String,
+    #[serde(flatten)]
+    source: Source,
+    /// A version with only a public key, which gets its private key. By default, a version is added.
+    version: Option<u32>,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    // Clients expect the key from a read, and a mount that imports nothing should not wait for one.
+    routes
+        .at(
+            "wrapping_key",
+            "Returns the public key with which keys are encrypted for their import.",
+        )
+        .read(wrapping_key)
+        .writes(Writes::Shared);
+    routes.at("keys/:name/import", "Imports a key that was generated elsewhere.").write(import);
+    routes.at("keys/:name/import_version", "Imports a version of a key.").write(import_version);
+}
+
+async fn wrapping_key(_: &Transit, cx: Context<'_>, _: sdk::Nothing) -> Result<Reply<WrappingKey>> {
+    let version = match WRAPPING_KEY.get(cx.view).await? {
+        Some(version) => version,
+        None => {
+            let key = cx.compute((), |_| PrivateKey::generate(WRAPPING_KIND).map_err(refused));
+            let version = Version::private(&*key.await?, cx.now)?;
+            WRAPPING_KEY.put(cx.view, &version)?;
+            version
+        }
+    };
+    Reply::new(&WrappingKey { public_key: version.public()?.to_pem() })
+}
+
+async fn import(_: &Transit, cx: Context<'_>, input: ImportInput) -> Result<Reply> {
+    if cx.request.data.get("convergent_encryption").is_some_and(|it| !it.is_null()) {
+        let text = "import cannot be used on keys with convergent encryption enabled";
+        return Err(Error::invalid(text));
+    }
+    if input.auto_rotate_period != Seconds(0) && !input.allow_rotation {
+        let text = "allow_rotation must be set to true if auto-rotation is enabled";
+        return Err(Error::invalid(text));
+    }
+    let kind = first_given([&input.kind]).unwrap_or("aes256-gcm96");
+    let mut record = Record::new(KeyType::parse(&kind.to_ascii_lowercase())?);
+    if KEYS.contains(cx.view, &input.name).await? {
+        return Err(Error::invalid(
+            "the import path cannot be used with an existing key; use import_version to add a \
+             version to an imported key",
+        ));
+    }
+    record.imported = true;
+    record.allow_imported_rotation = input.allow_rotation;
+    record.auto_rotate_period = input.auto_rotate_period;
+    record.derived = input.derived;
+    record.exportable = input.exportable;
+    record.allow_plaintext_backup = input.allow_plaintext_backup;
+    let version = read_version(cx, &record, &input.source).await?;
+    add(&mut record, version)?;
+    record.store(cx.view, &input.name)?;
+    Ok(Reply::none())
+}
+
+async fn import_version(_: &Transit, cx: Context<'_>, input: VersionInput) -> Result<Reply> {
+    let Some(mut record) = record::load(cx.view, &input.name).await? else {
+        let text = "no key found with this name; to import a new key, use the import endpoint";
+        return Err(Error::invalid(text));
+    };
+    if !record.imported {
+        let text = "the import_version endpoint can only be used with an imported key";
+        return Err(Error::invalid(text));
+    }
+    let version = read_version(cx, &record, &input.source).await?;
+    // Without a number, a private key completes the latest version if it belongs to it.
+    let named = input.version.filter(|number| *number != 0);
+    let number = named.unwrap_or(record.latest());
+    match check_completion(&record, number, &version) {
+        Ok(()) => complete(&mut record, number, version),
+        Err(error) if named.is_some() => return Err(error),
+        Err(_) => add(&mut record, version)?,
+    }
+    record.store(cx.view, &input.name)?;
+    Ok(Reply::none())
+}
+
+fn add(record: &mut Record, version: Version) -> Result<()> {
+    if record.kind == KeyType::Hmac {
+        record.key_size = version.secret.len();
+    }
+    record.push(version).map(drop)
+}
+
+/// Checks that a version has only a public key, and that `new` has the private key for it.
+fn check_completion(record: &Record, number: u32, new: &Version) -> Result<()> {
+    let old = record.versions.get(&number).filter(|_| number >= record.min_decryption_version);
+    Err(Error::invalid(match old {
+        None => "no such key version",
+        Some(old) if !old.secret.is_empty() => {
+            "private key imported, key version cannot be updated; leave out version to add one"
+        }
+        Some(_) if new.secret.is_empty() => {
+            "cannot add a public key to a key version that already has a public key set"
+        }
+        Some(old) if old.public_key != new.public_key => {
+            "cannot import key, key pair does not match; send the private key of this version"
+        }
+        Some(_) => return Ok(()),
+    }))
+}
+
+/// Gives a version its private key. Its HMACs and its certificates stay valid.
+fn complete(record: &mut Record, number: u32, mut new: Version) {
+    if let Some(old) = record.versions.remove(&number) {
+        (new.created, new.hmac_key) = (old.created, old.hmac_key.clone());
+        new.certificate_chain = old.certificate_chain.clone();
+    }
+    record.versions.insert(number, new);
+}
+
+/// Returns the version that a request imports, after checking it against the type of the key.
+async fn read_version(cx: Context<'_>, record: &Record, source: &Source) -> Result<Version> {
+    let texts = (first_given([&source.ciphertext]), first_given([&source.public_key]));
+    if texts.0.or(texts.1).is_some_and(|text| text.len() > TEXT_BYTES_MAX) {
+        let text =
+            format!("ciphertext and public_key may have {TEXT_BYTES_MAX} bytes; send one key");
+        return Err(Error::invalid(text));
+    }
+    match texts {
+        (Some(ciphertext), None) => {
+            let digest = wrapping::hash_function(source.hash_function.as_deref())?;
+            read_secret(cx, record.kind, digest, ciphertext).await
+        }
+        (None, Some(pem)) => Ok(Version::from_public(&read_public(record, pem)?, cx.now)),
+        _ => Err(Error::invalid("set exactly one of ciphertext and public_key")),
+    }
+}
+
+fn read_public(record: &Record, pem: &str) -> Result<PublicKey> {
+    if record.kind.pair().is_none() {
+        let text = "provided type does not support public_key import; set type, or send ciphertext";
+        return Err(Error::invalid(text));
+    }
+    if record.derived {
+        return Err(Error::invalid("a derived key needs its private key; send ciphertext"));
+    }
+    let key = PublicKey::parse(pem.as_bytes())
+        .map_err(|error| Error::invalid(format!("error parsing public_key: {error}")))?;
+    check_type(record.kind, key.kind())?;
+    Ok(key)
+}
+
+/// The input of the decryption of an imported key.
+#[derive(PartialEq)]
+struct Wrapped {
+    /// The wrapping key in PKCS #8.
+    receiver: Zeroizing<Vec<u8>>,
+    digest: Digest,
+    ciphertext: Zeroizing<Vec<u8>>,
+    kind: KeyType,
+}
+
+enum Unwrapped {
+    Symmetric(Zeroizing<Vec<u8>>),
+    Private(PrivateKey),
+}
+
+async fn read_secret(
+    cx: Context<'_>,
+    kind: KeyType,
+    digest: Digest,
+    ciphertext: &str,
+) -> Result<Version> {
+    let ciphertext = decode("unable to decode ciphertext as base64", ciphertext.trim())?;
+    let Some(receiver) = WRAPPING_KEY.get(cx.view).await? else {
+        return Err(Error::invalid(
+            "ciphertext was not made for this mount; read wrapping_key, and encrypt with it",
+        ));
+    };
+    let receiver = Zeroizing::new(receiver.secret.to_vec());
+    match &*cx.compute(Wrapped { receiver, digest, ciphertext, kind }, unwrap).await? {
+        Unwrapped::Symmetric(secret) => Version::symmetric(kind, secret, cx.now),
+        Unwrapped::Private(key) => Version::private(key, cx.now),
+    }
+}
+
+fn unwrap(wrapped: &Wrapped) -> Result<Unwrapped> {
+    let receiver = PrivateKey::from_der(&wrapped.receiver).map_err(Error::internal)?;
+    let material = wrapping::unwrap(&receiver, wrapped.digest, &wrapped.ciphertext)?;
+    if wrapped.kind.pair().is_none() {
+        return Ok(Unwrapped::Symmetric(material));
+    }
+    let key = PrivateKey::parse(&material)
+        .map_err(|error| Error::invalid(format!("error parsing asymmetric key: {error}")))?;
+    check_type(wrapped.kind, key.kind())?;
+    Ok(Unwrapped::Private(key))
+}
+
+fn check_type(expected: KeyType, found: KeyKind) -> Result<()> {
+    if expected.pair() == Some(found) {
+        return Ok(());
+    }
+    Err(Error::invalid(format!("invalid key type: expected {expected}, got {found}; check type")))
+}

@@ -1,0 +1,265 @@
+//! The endpoints that create, describe, list and delete keys.
+
+use std::collections::BTreeMap;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use keypair::KeyKind;
+use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Transit, batch, export,
+    key::Key,
+    kind::KeyType,
+    record::{self, Event, KEYS, Record, Version},
+    rotation,
+};
+
+/// Parameters for managed and post-quantum keys of Vault Enterprise.
+pub(crate) const ENTERPRISE: [&str; 5] = [
+    "managed_key_name",
+    "managed_key_id",
+    "parameter_set",
+    "hybrid_key_type_ec",
+    "hybrid_key_type_pqc",
+];
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes.at("keys", "Lists the names of the keys.").list(list);
+    routes.at("keys/:name", "Manages a key.").read(read).write(create).delete(delete);
+    routes
+        .at("keys/:name/soft-delete", "Blocks all use of a key, until it is restored.")
+        .delete(soft_delete);
+    routes
+        .at("keys/:name/soft-delete-restore", "Allows the use of a soft-deleted key again.")
+        .write(soft_restore);
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(crate) struct Name {
+    /// Name of the key.
+    pub(crate) name: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+struct Read {
+    /// Name of the key.
+    name: String,
+    /// Context in base64 for which the public keys of a derived Ed25519 key are shown.
+    #[serde(default)]
+    context: String,
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Create {
+    /// Name of the key.
+    name: String,
+    /// "aes256-gcm96" (default), "aes128-gcm96", "chacha20-poly1305", "xchacha20-poly1305",
+    /// "ed25519", "ecdsa-p256", "ecdsa-p384", "ecdsa-p521", "rsa-2048", "rsa-3072", "rsa-4096" or
+    /// "hmac".
+    #[serde(rename = "type")]
+    kind: String,
+    /// Size of a key of the type "hmac", from 32 to 512 bytes.
+    key_size: usize,
+    /// Whether each request names a context, from which its key is derived.
+    derived: bool,
+    /// Whether the same plaintext and context always give the same ciphertext. Needs "derived".
+    convergent_encryption: bool,
+    /// Whether the key can be exported. This cannot be turned off later.
+    exportable: bool,
+    /// Whether backups of the key are allowed. This cannot be turned off later.
+    allow_plaintext_backup: bool,
+    /// Age at which the key gets a new version, at least an hour. 0 disables this rotation.
+    auto_rotate_period: Seconds,
+}
+
+/// The description of a key, without secrets.
+#[derive(JsonSchema, Serialize)]
+pub(crate) struct KeyInfo {
+    /// Name of the key.
+    name: String,
+    /// Type of the key.
+    #[serde(rename = "type")]
+    kind: &'static str,
+    /// Size of an HMAC key in bytes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_size: Option<usize>,
+    /// The usable versions: the Unix time of their creation, or their public keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keys: Option<BTreeMap<String, VersionInfo>>,
+    /// Number of the newest version.
+    latest_version: u32,
+    /// Oldest version that is not trimmed, or 0.
+    min_available_version: u32,
+    /// Oldest version that may decrypt, verify or be exported.
+    min_decryption_version: u32,
+    /// Oldest version that may encrypt or sign, or 0 for all.
+    min_encryption_version: u32,
+    auto_rotate_period: Seconds,
+    deletion_allowed: bool,
+    soft_deleted: bool,
+    exportable: bool,
+    allow_plaintext_backup: bool,
+    imported_key: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    imported_key_allow_rotation: Option<bool>,
+    derived: bool,
+    /// Function that derives keys.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kdf: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    convergent_encryption: Option<bool>,
+    /// Scheme of convergent encryption, or -1 if each version has its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    convergent_encryption_version: Option<i8>,
+    supports_encryption: bool,
+    supports_decryption: bool,
+    supports_signing: bool,
+    supports_derivation: bool,
+    /// The backup from which the key was restored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup_info: Option<Event>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    restore_info: Option<Event>,
+}
+
+#[derive(JsonSchema, Serialize)]
+#[serde(untagged)]
+enum VersionInfo {
+    Created(i64),
+    Pair {
+        name: &'static str,
+        public_key: String,
+        certificate_chain: String,
+        creation_time: String,
+    },
+}
+
+/// Returns the description of a key. A derived key shows public keys only for a `context`.
+pub(crate) fn describe(name: &str, key: &Record, context: &[u8]) -> Result<Reply<KeyInfo>> {
+    let (kind, is_hmac) = (key.kind, key.kind == KeyType::Hmac);
+    let info = |(number, version): (u32, &Version)| {
+        Ok((number.to_string(), describe_version(key, number, version, context)?))
+    };
+    let kdf = if key.counter_kdf { "hmac-sha256-counter" } else { "hkdf_sha256" };
+    Reply::new(&KeyInfo {
+        name: name.to_owned(),
+        kind: kind.name(),
+        key_size: is_hmac.then_some(key.key_size),
+        keys: (!is_hmac)
+            .then(|| key.usable_versions().map(info).collect::<Result<_>>())
+            .transpose()?,
+        latest_version: key.latest(),
+        min_available_version: key.min_available_version,
+        min_decryption_version: key.min_decryption_version,
+        min_encryption_version: key.min_encryption_version,
+        auto_rotate_period: key.auto_rotate_period,
+        deletion_allowed: key.deletion_allowed,
+        soft_deleted: key.soft_deleted,
+        exportable: key.exportable,
+        allow_plaintext_backup: key.allow_plaintext_backup,
+        imported_key: key.imported,
+        imported_key_allow_rotation: key.imported.then_some(key.allow_imported_rotation),
+        derived: key.derived,
+        kdf: key.derived.then_some(kdf),
+        convergent_encryption: key.derived.then_some(key.convergent),
+        convergent_encryption_version: key.convergent.then(|| key.convergent_version()),
+        supports_encryption: kind.can_encrypt(),
+        supports_decryption: kind.can_encrypt(),
+        supports_signing: kind.pair().is_some(),
+        supports_derivation: kind.can_derive(),
+        backup_info: key.backup_info,
+        restore_info: key.restore_info,
+    })
+}
+
+fn describe_version(
+    key: &Record,
+    number: u32,
+    version: &Version,
+    context: &[u8],
+) -> Result<VersionInfo> {
+    let Some(pair) = key.kind.pair() else {
+        return Ok(VersionInfo::Created(version.created.as_second()));
+    };
+    let public_key = match pair {
+        _ if key.derived && (context.is_empty() || key.soft_deleted) => String::new(),
+        KeyKind::Ed25519 => BASE64_STANDARD.encode(key.public_key(number, context)?.key_bytes()),
+        _ => keypair::pem::encode("PUBLIC KEY", &version.public_key.0),
+    };
+    Ok(VersionInfo::Pair {
+        name: if let KeyKind::Ecdsa(curve) = pair { curve.name() } else { key.kind.name() },
+        public_key,
+        certificate_chain: export::certificate_chain(version),
+        creation_time: version.created.to_string(),
+    })
+}
+
+async fn list(_: &Transit, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
+    Ok(Reply::keys(KEYS.page(cx.view, &paging.after, paging.limit()).await?.keys))
+}
+
+async fn read(_: &Transit, cx: Context<'_>, input: Read) -> Result<Reply<KeyInfo>> {
+    match KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
+        Some(key) => describe(&input.name, &key, &batch::decode(&input.context)?),
+        None => Ok(Reply::none()),
+    }
+}
+
+async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<KeyInfo>> {
+    sdk::refuse_parameters(&cx.request.data, &ENTERPRISE)?;
+    let mut key = Record::new(KeyType::parse(&input.kind)?);
+    // Scripts create their keys on each start, so an existing key is no error.
+    if let Some(existing) = KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
+        return describe(&input.name, &existing, &[]);
+    }
+    key.key_size = input.key_size;
+    key.derived = input.derived;
+    key.convergent = input.convergent_encryption;
+    key.exportable = input.exportable;
+    key.allow_plaintext_backup = input.allow_plaintext_backup;
+    key.auto_rotate_period = input.auto_rotate_period;
+    rotation::add_version(&cx, &input.name, &mut key).await?;
+    key.store(cx.view, &input.name)?;
+    describe(&input.name, &key, &[])
+}
+
+async fn delete(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Reply> {
+    let why = match record::load_any(cx.view, &name).await? {
+        Some(key) if key.deletion_allowed => {
+            return key.delete(cx.view, &name).map(|()| Reply::none());
+        }
+        Some(_) => "deletion is not allowed for this key",
+        None => "could not delete key; not found",
+    };
+    Err(Error::invalid(format!("error deleting policy {name}: {why}")))
+}
+
+async fn soft_delete(_: &Transit, cx: Context<'_>, input: Name) -> Result<Reply<KeyInfo>> {
+    mark(&cx, &input.name, true, "key was already marked as soft deleted").await
+}
+
+async fn soft_restore(_: &Transit, cx: Context<'_>, input: Name) -> Result<Reply<KeyInfo>> {
+    mark(&cx, &input.name, false, "key was already restored").await
+}
+
+/// Sets whether a key is soft-deleted. The client gets `warning` if that changes nothing.
+async fn mark(
+    cx: &Context<'_>,
+    name: &str,
+    deleted: bool,
+    warning: &str,
+) -> Result<Reply<KeyInfo>> {
+    let mut key = record::load_any(cx.view, name).await?.ok_or_else(|| missing(name))?;
+    if key.soft_deleted == deleted {
+        return Ok(describe(name, &key, &[])?.with_warning(warning));
+    }
+    key.soft_deleted = deleted;
+    key.store(cx.view, name)?;
+    describe(name, &key, &[])
+}
+
+pub(crate) fn missing(name: &str) -> Error {
+    Error::invalid(format!("no existing key named {name} could be found"))
+}

@@ -1,0 +1,62 @@
+//! The secrets engine `transit`, which encrypts and signs data that it does not store.
+//!
+//! Start reading at `record`, the stored form of a key. `key` has the rules for its versions, and
+//! `cipher` the format of ciphertexts. Each other module serves a group of endpoints.
+
+mod backup;
+mod batch;
+mod byok;
+mod certificates;
+mod cipher;
+mod config;
+mod encryption;
+mod export;
+mod hmac;
+mod import;
+mod key;
+mod keys;
+mod kind;
+mod record;
+mod rotation;
+mod signing;
+mod tools;
+
+use std::sync::Arc;
+
+use sdk::{Backend, BackgroundCall, Engine, Result, Routes};
+
+/// Returns the backend for one mount.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(Transit)
+}
+
+/// The engine `transit`. All its data is shared between clusters.
+pub(crate) struct Transit;
+
+impl Engine for Transit {
+    const HELP: &'static str = "Encrypts, decrypts, signs and verifies data with named keys. The \
+                                engine stores the keys, but not the data.";
+
+    fn routes(routes: &mut Routes<Self>) {
+        // The first matching pattern wins, so the most frequent requests come first.
+        encryption::routes(routes);
+        signing::routes(routes);
+        hmac::routes(routes);
+        keys::routes(routes);
+        config::routes(routes);
+        rotation::routes(routes);
+        export::routes(routes);
+        backup::routes(routes);
+        import::routes(routes);
+        byok::routes(routes);
+        certificates::routes(routes);
+        tools::routes(routes);
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        match call.is_primary {
+            true => rotation::start_due(call).await,
+            false => Ok(()),
+        }
+    }
+}

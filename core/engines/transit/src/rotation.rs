@@ -1,0 +1,105 @@
+//! New versions of keys: on request, and when `auto_rotate_period` has passed.
+
+use jiff::Timestamp;
+use sdk::{BackgroundCall, Code, Context, Error, Reply, Result, Routes};
+use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
+
+use crate::{
+    Transit,
+    keys::{self, KeyInfo, Name},
+    kind::KeyType,
+    record::{self, Record, SCHEDULE, Version, unix},
+};
+
+/// Number of rotations that one commit starts. Each changes two storage keys.
+const STARTS_MAX: usize = 8;
+
+/// The tasks of all mounts generate one key at a time, so that requests keep the other processors.
+static GENERATOR: Semaphore = Semaphore::const_new(1);
+
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Task {
+    /// Starts the rotations that did not fit into the previous commit.
+    StartMore,
+    /// Rotates the key with this name, if it is still due.
+    Rotate(String),
+}
+
+pub(crate) fn routes(routes: &mut Routes<Transit>) {
+    routes.at("keys/:name/rotate", "Adds a new version to a key.").write(rotate);
+    routes.internal_task(run_task);
+}
+
+/// Checks a key's settings, and then adds a random version. The caller stores the key.
+pub(crate) async fn add_version(cx: &Context<'_>, name: &str, key: &mut Record) -> Result<()> {
+    key.check(name)?;
+    let generate = |kind: &KeyType| Version::generate(*kind, 0, Timestamp::UNIX_EPOCH);
+    let mut version = match key.kind.pair() {
+        Some(_) => Version::clone(&*cx.compute(key.kind, generate).await?),
+        None => Version::generate(key.kind, key.key_size, cx.now)?,
+    };
+    version.created = cx.now;
+    key.imported = false;
+    key.push(version).map(drop)
+}
+
+async fn rotate(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Reply<KeyInfo>> {
+    sdk::refuse_parameters(&cx.request.data, &keys::ENTERPRISE)?;
+    let key = record::load(cx.view, &name).await?;
+    let mut key = key.ok_or_else(|| Error::invalid("key not found"))?;
+    if !key.may_rotate() {
+        let text = format!("imported key {name} does not allow rotation; import a new version");
+        return Err(Error::invalid(text));
+    }
+    add_version(&cx, &name, &mut key).await?;
+    key.store(cx.view, &name)?;
+    keys::describe(&name, &key, &[])
+}
+
+/// Turns the due entries of the schedule into tasks, so that a key that fails delays no other key.
+pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
+    let is_due = |entry: &&String| {
+        let time = entry.split_once('-').and_then(|(time, _)| time.parse::<u64>().ok());
+        time.is_some_and(|time| time <= unix(call.now))
+    };
+    let page = SCHEDULE.page(call.view, "", STARTS_MAX).await?;
+    let due: Vec<&String> = page.keys.iter().take_while(is_due).collect();
+    for entry in &due {
+        if let Some(name) = SCHEDULE.get(call.view, entry).await? {
+            SCHEDULE.delete(call.view, entry)?;
+            sdk::add_task(call.view, entry, &Task::Rotate(name))?;
+        }
+    }
+    match due.len() == STARTS_MAX {
+        true => sdk::add_task(call.view, "start-more", &Task::StartMore),
+        false => Ok(()),
+    }
+}
+
+async fn run_task(_: &Transit, call: BackgroundCall<'_>, task: Task) -> Result<()> {
+    let Task::Rotate(name) = task else { return start_due(call).await };
+    let is_due = |key: &Record| key.next_rotation().is_some_and(|time| time <= unix(call.now));
+    let Some(mut key) = record::load_any(call.view, &name).await? else { return Ok(()) };
+    if !is_due(&key) {
+        // The key has changed, or the clock went back. Storing the key schedules it again.
+        return key.store(call.view, &name);
+    }
+    let (kind, size, now) = (key.kind, key.key_size, call.now);
+    let permit = GENERATOR.acquire().await.map_err(Error::internal)?;
+    let generating = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        Version::generate(kind, size, now)
+    });
+    let version = generating.await.map_err(Error::internal)??;
+    key.imported = false;
+    match key.push(version).and_then(|_| key.store(call.view, &name)) {
+        // Another attempt would fail too. The next change of the key schedules it again.
+        Err(error) if error.code == Code::InvalidRequest => {
+            tracing::warn!("cannot rotate the key {}keys/{name}: {error}", call.mount.path);
+            Ok(())
+        }
+        result => result,
+    }
+}

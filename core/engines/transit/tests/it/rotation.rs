@@ -1,0 +1,78 @@
+//! Tests of the rotation by time.
+
+use std::time::Duration;
+
+use logical::Operation;
+use sdk::testing::Kit;
+use serde_json::{Value, json};
+
+use crate::support::{kit, open, pack, refused, unpack};
+
+async fn after(kit: &mut Kit, minutes: u64, name: &str) -> Value {
+    kit.now += Duration::from_secs(60 * minutes);
+    kit.work().await.unwrap();
+    kit.read(&format!("keys/{name}")).await.unwrap()["latest_version"].clone()
+}
+
+#[tokio::test]
+async fn a_key_rotates_one_period_after_its_latest_version() {
+    let mut kit = kit();
+    kit.write("keys/a", json!({"type": "ed25519", "auto_rotate_period": "1h"})).await.unwrap();
+    assert_eq!(after(&mut kit, 59, "a").await, 1);
+    assert_eq!(after(&mut kit, 1, "a").await, 2);
+    assert_eq!(after(&mut kit, 30, "a").await, 2);
+    kit.write("keys/a/rotate", json!({})).await.unwrap();
+    assert_eq!(after(&mut kit, 59, "a").await, 3);
+    assert_eq!(after(&mut kit, 600, "a").await, 4);
+    kit.send(Operation::Delete, "keys/a/soft-delete", Value::Null).await.unwrap();
+    assert_eq!(after(&mut kit, 600, "a").await, 4);
+    kit.write("keys/a/soft-delete-restore", json!({})).await.unwrap();
+    assert_eq!(after(&mut kit, 0, "a").await, 5);
+    kit.write("keys/a/config", json!({"auto_rotate_period": 0})).await.unwrap();
+    assert_eq!(after(&mut kit, 600, "a").await, 5);
+}
+
+#[tokio::test]
+async fn more_keys_rotate_than_one_commit_can_change() {
+    let mut kit = kit();
+    for number in 0..100 {
+        kit.write(&format!("keys/k{number}"), json!({"auto_rotate_period": "1h"})).await.unwrap();
+    }
+    after(&mut kit, 60, "k0").await;
+    for number in 0..100 {
+        assert_eq!(kit.read(&format!("keys/k{number}")).await.unwrap()["latest_version"], 2);
+    }
+}
+
+#[tokio::test]
+async fn an_imported_key_rotates_only_if_that_is_allowed() {
+    let mut kit = kit();
+    kit.write("keys/a", open(json!({"auto_rotate_period": "1h"}))).await.unwrap();
+    let mut document = unpack(&kit.read("backup/a").await.unwrap());
+    document["policy"]["Imported"] = true.into();
+    kit.write("restore/fixed", pack(&document)).await.unwrap();
+    document["policy"]["AllowImportedKeyRotation"] = true.into();
+    kit.write("restore/free", pack(&document)).await.unwrap();
+    assert_eq!(after(&mut kit, 60, "fixed").await, 1);
+    assert_eq!(after(&mut kit, 0, "free").await, 2);
+    assert!(refused(&mut kit, "keys/fixed/rotate", json!({})).await.contains("does not allow"));
+}
+
+#[tokio::test]
+async fn a_full_key_stops_rotating_until_it_is_trimmed() {
+    let mut kit = kit();
+    kit.write("keys/a", open(json!({"auto_rotate_period": "1h"}))).await.unwrap();
+    let mut document = unpack(&kit.read("backup/a").await.unwrap());
+    // Version 1 fills the record, so that version 2 fits but version 3 does not.
+    let room = 1000 * 1024 - kit.storage.entries()["keys/a"].len() - 300;
+    document["policy"]["keys"]["1"]["certificate_chain"] = json!(["AAAA".repeat(room / 4)]);
+    kit.write("restore/full", pack(&document)).await.unwrap();
+    assert_eq!(after(&mut kit, 60, "full").await, 2);
+    assert_eq!(after(&mut kit, 60, "full").await, 2);
+    assert_eq!(after(&mut kit, 0, "a").await, 3);
+    assert!(refused(&mut kit, "keys/full/rotate", json!({})).await.contains("trim"));
+    let config = json!({"min_decryption_version": 2, "min_encryption_version": 2});
+    kit.write("keys/full/config", config).await.unwrap();
+    kit.write("keys/full/trim", json!({"min_available_version": 2})).await.unwrap();
+    assert_eq!(after(&mut kit, 0, "full").await, 3);
+}
