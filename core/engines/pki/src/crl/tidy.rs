@@ -103,7 +103,10 @@ async fn start(_: &Pki, cx: Context<'_>, mut settings: Settings) -> Result<Reply
             format!("Manual tidy requested but no tidy operations were set. Set {OPERATIONS}.")
         }
     };
-    Run::new(settings, last, cx.now).save(cx.view)?;
+    let mut run = Run::new(settings, last, cx.now);
+    let (mount, view, now) = (cx.mount, cx.view, cx.now);
+    run.begin(BackgroundCall { mount, view, now, is_primary: false }).await?;
+    run.save(view)?;
     Ok(Reply::warning(warning).with_outcome(Outcome::Accepted))
 }
 

@@ -145,6 +145,33 @@ impl Run {
         }
     }
 
+    /// Does the first step in the request, so that a small mount is tidy when the response arrives.
+    pub(super) async fn begin(&mut self, call: BackgroundCall<'_>) -> Result<()> {
+        let is_quick = self.phase == Phase::Certificates && self.settings.pause()?.is_zero();
+        match self.state == State::Running && is_quick {
+            true => self.advance(call).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Does the local work of one step.
+    async fn advance(&mut self, call: BackgroundCall<'_>) -> Result<()> {
+        let next = match self.phase {
+            Phase::Certificates => self.certificates(call).await?,
+            Phase::Revocations => self.revocations(call).await?,
+            Phase::Issuers => None,
+            Phase::Acme => {
+                let buffer = self.settings.acme_account_safety_buffer.into();
+                acme::tidy(call, buffer, &self.after, &mut self.acme).await?
+            }
+        };
+        match next {
+            Some(name) => self.after = name,
+            None => self.next_phase(call.now),
+        }
+        Ok(())
+    }
+
     /// Returns the number of records for one step, and the pause before that step.
     fn pace(&self) -> Result<(usize, Duration)> {
         let (most, pause) = (self.settings.page_size.min(STEP_RECORDS_MAX), self.settings.pause()?);
@@ -267,25 +294,14 @@ pub(in crate::crl) async fn step(call: BackgroundCall<'_>) -> Result<()> {
     if !pause.is_zero() {
         tokio::time::sleep(pause).await;
     }
-    let next = match run.phase {
-        Phase::Certificates => run.certificates(call).await?,
-        Phase::Revocations => run.revocations(call).await?,
-        Phase::Issuers => {
-            // Issuers are shared, so this commit leaves the local progress and the task as they
-            // were. The next step finds no expired issuer and continues.
-            if call.is_primary && remove_issuers(call, run.settings.issuer_safety_buffer).await? {
-                return add_task(call.view);
-            }
-            None
-        }
-        Phase::Acme => {
-            let buffer = run.settings.acme_account_safety_buffer.into();
-            acme::tidy(call, buffer, &run.after, &mut run.acme).await?
-        }
-    };
-    match next {
-        Some(name) => run.after = name,
-        None => run.next_phase(call.now),
+    // Issuers are shared, so this commit leaves the local progress and the task as they were. The
+    // next step finds no expired issuer and continues.
+    if run.phase == Phase::Issuers
+        && call.is_primary
+        && remove_issuers(call, run.settings.issuer_safety_buffer).await?
+    {
+        return add_task(call.view);
     }
+    run.advance(call).await?;
     run.save(call.view)
 }

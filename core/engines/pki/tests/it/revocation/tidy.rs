@@ -95,7 +95,7 @@ async fn one_tidy_runs_at_a_time_and_can_be_cancelled() {
     let status = kit.read("tidy-status").await.unwrap();
     assert_eq!([&status["state"], &status["safety_buffer"]], [&json!("Inactive"), &Value::Null]);
     assert_eq!(kit.write("tidy-cancel", Value::Null).await.unwrap(), Value::Null);
-    kit.write("tidy", json!({ "tidy_cert_store": true })).await.unwrap();
+    kit.write("tidy", json!({ "tidy_cert_store": true, "pause_duration": "1s" })).await.unwrap();
     let second = kit.send(Operation::Update, "tidy", json!({ "tidy_acme": true })).await.unwrap();
     assert_eq!(second.warnings, ["Tidy operation already in progress."]);
     assert_eq!(kit.read("tidy-status").await.unwrap()["state"], "Running");
