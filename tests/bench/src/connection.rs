@@ -54,7 +54,12 @@ impl HttpConnection {
     /// Sends an HTTP request and returns the response.
     pub async fn call(&mut self, request: &[u8]) -> Result<HttpReply> {
         let (status, head, all) = self.exchange(request).await?;
-        let body = self.buffer.get(head..all).unwrap_or_default().to_vec();
+        let (head, body) = (self.buffer.get(..head), self.buffer.get(head..all));
+        let (head, body) = (head.unwrap_or_default(), body.unwrap_or_default());
+        let body = match is_chunked(head) {
+            true => chunks(body).unwrap_or_default().0.concat(),
+            false => body.to_vec(),
+        };
         Ok(HttpReply { status, body })
     }
 
@@ -95,5 +100,31 @@ fn head(bytes: &[u8]) -> Option<(u16, usize, usize)> {
         let (name, value) = line.split_once(':')?;
         name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse().ok())?
     });
-    Some((status, end + 4, length.unwrap_or(0)))
+    let length = match length {
+        None if is_chunked(text.as_bytes()) => chunks(bytes.get(end + 4..)?)?.1,
+        length => length.unwrap_or(0),
+    };
+    Some((status, end + 4, length))
+}
+
+/// Reports whether the body comes in chunks. Vault sends a response of more than 2 KiB in this way.
+fn is_chunked(head: &[u8]) -> bool {
+    const HEADER: &[u8] = b"transfer-encoding: chunked";
+    head.windows(HEADER.len()).any(|line| line.eq_ignore_ascii_case(HEADER))
+}
+
+/// Returns the chunks of a body and its length, or `None` if the body is incomplete.
+fn chunks(body: &[u8]) -> Option<(Vec<&[u8]>, usize)> {
+    let (mut chunks, mut rest) = (Vec::new(), body);
+    loop {
+        let digits = rest.windows(2).position(|two| two == b"\r\n")?;
+        let size =
+            usize::from_str_radix(std::str::from_utf8(rest.get(..digits)?).ok()?, 16).ok()?;
+        let (chunk, tail) = rest.get(digits + 2..)?.split_at_checked(size)?;
+        rest = tail.get(2..)?;
+        if size == 0 {
+            return Some((chunks, body.len() - rest.len()));
+        }
+        chunks.push(chunk);
+    }
 }

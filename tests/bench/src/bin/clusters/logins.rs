@@ -97,7 +97,7 @@ async fn post(cluster: &Cluster, path: &str, body: &Value) -> Result<Value> {
     cluster.active()?.json("POST", &format!("/v1/{path}"), &cluster.token, &body.to_string()).await
 }
 
-fn text(reply: &Value, pointer: &str) -> Result<String> {
+pub(crate) fn text(reply: &Value, pointer: &str) -> Result<String> {
     let text = reply.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
     text.ok_or_else(|| Error::Unexpected(format!("a response has no text at {pointer}")))
 }

@@ -14,7 +14,8 @@
 //!
 //! `clusters --binary target/packaged/strongroom --peer PATH [--nodes 1,3] [--seconds 5]
 //! [--rounds 3]` only compares two programs, see `comparison.rs`. With `--parts logins`, it compares
-//! their logins, see `logins.rs`.
+//! their logins, see `logins.rs`. With `--parts engines [--entries 100000]`, it compares transit and
+//! PKI, see `engines.rs`.
 //!
 //! `clusters --binary target/packaged/strongroom --parts population [--tokens 1000000] [--runs 10]`
 //! only measures a cluster with many tokens, entities and namespaces, see `population.rs`.
@@ -29,6 +30,7 @@ mod bare_disk;
 mod bare_store;
 mod cluster;
 mod comparison;
+mod engines;
 mod failover;
 mod logins;
 mod one_node;
@@ -81,7 +83,7 @@ fn duration(args: &Args) -> Result<Duration> {
 
 fn main() -> Result<()> {
     let args = if std::env::args().any(|word| word == "--peer") {
-        Args::parse(&["binary", "peer", "parts", "nodes", "seconds", "rounds"])?
+        Args::parse(&["binary", "peer", "parts", "nodes", "seconds", "rounds", "entries"])?
     } else {
         Args::parse(&[
             "binary", "storages", "parts", "seconds", "runs", "rounds", "entries", "before",
@@ -104,7 +106,8 @@ async fn run(args: &Args) -> Result<()> {
         return match args.text("parts") {
             None => comparison::run(args).await,
             Some("logins") => logins::run(args).await,
-            Some(_) => Err(Error::Usage("with --peer, --parts can only be logins".to_owned())),
+            Some("engines") => engines::run(args).await,
+            Some(_) => Err(Error::Usage("with --peer, --parts is logins or engines".to_owned())),
         };
     }
     let plan = Plan {
