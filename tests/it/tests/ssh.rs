@@ -1,0 +1,143 @@
+//! Tests of the engine `ssh` with the real `sshd`, `ssh` and `vault ssh`.
+
+use std::{
+    env, fs,
+    path::PathBuf,
+    process::{Command, Output, Stdio},
+};
+
+use client::Client;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use crate::{
+    page::Page,
+    support::{TestServer, create_token},
+};
+
+const PAGE: &str = "docs/ssh.md";
+
+/// A server, and in its folder a host that `ssh` reaches under every name.
+struct Host {
+    server: TestServer,
+    root: Client,
+    programs: PathBuf,
+}
+
+impl Host {
+    async fn start() -> Self {
+        let (server, root) = TestServer::dev().await;
+        let programs = testkit::sshd::install(server.folder());
+        Self { server, root, programs }
+    }
+
+    /// Returns the shell commands that enter the folder of the host.
+    fn setup(&self) -> String {
+        let (folder, programs) = (self.server.folder().display(), self.programs.display());
+        format!("cd {folder}; export HOME={folder} PATH={programs}:$PATH; ")
+    }
+
+    fn run(&self, line: &str) -> Output {
+        let mut shell = Command::new("bash");
+        shell.args(["-e", "-c", &(self.setup() + line)]).stdin(Stdio::null());
+        shell.env_clear().env("PATH", env::var_os("PATH").unwrap());
+        shell.env("VAULT_ADDR", self.server.url()).env("VAULT_TOKEN", "root").output().unwrap()
+    }
+
+    #[track_caller]
+    fn prints(&self, line: &str, expected: &str) {
+        let output = self.run(line);
+        let printed = String::from_utf8_lossy(&output.stdout);
+        assert!(output.status.success() && printed.contains(expected), "{line}: {output:?}");
+    }
+
+    #[track_caller]
+    fn refuses(&self, line: &str, reason: &str) {
+        let output = self.run(line);
+        let logged = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && logged.contains(reason), "{line}: {output:?}");
+    }
+
+    async fn write(&self, path: &str, body: Value) -> Value {
+        self.root.write(path, &body).await.unwrap().data().cloned().unwrap_or_default()
+    }
+
+    fn save(&self, name: &str, text: &Value) {
+        fs::write(self.server.folder().join(name), text.as_str().unwrap()).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn the_manual_leads_to_a_login() {
+    let host = Host::start().await;
+    let (first, trust) = ("strongroom secrets enable ssh", "echo \"@cert-authority");
+    let page = Page::read(PAGE).replace(first, &(host.setup() + first));
+    // From this step on, only its certificate makes the host known.
+    let page = page.replace(trust, &format!("rm pinned_hosts; {trust}"));
+    page.follow("Walk-through", &host.server);
+    host.refuses("ssh -i id_ed25519 admin@web.example.com true", "not a listed principal");
+    host.refuses("ssh -i id_ed25519 deploy@db.example.com true", "Host key verification failed");
+    page.follow("One-time passwords", &host.server);
+}
+
+#[tokio::test]
+async fn sshd_accepts_each_type_of_key_and_obeys_the_role() {
+    let host = Host::start().await;
+    host.write("sys/mounts/ssh", json!({"type": "ssh"})).await;
+    let role = json!({
+        "key_type": "ca", "allow_user_certificates": true, "allowed_users": "deploy",
+        "default_user": "deploy", "default_critical_options": {"force-command": "echo forced"},
+    });
+    host.write("ssh/roles/r", role).await;
+    let login = "chmod 600 key; ssh -i key deploy@host.test echo free";
+    for (key_type, key_bits) in [("rsa", 2048), ("ec", 384), ("ed25519", 0)] {
+        let key = json!({"key_type": key_type, "key_bits": key_bits, "set_default": true});
+        let issuer = host.write("ssh/issuers/import", key).await;
+        let key = json!({"key_type": key_type, "key_bits": key_bits});
+        let issued = host.write("ssh/issue/r", key).await;
+        host.save("key", &issued["private_key"]);
+        host.save("key-cert.pub", &issued["signed_key"]);
+        host.refuses(login, "Permission denied");
+        host.save("ca.pub", &issuer["public_key"]);
+        host.prints(login, "forced");
+    }
+
+    // The manual recommends this policy, because the options of a request replace the defaults.
+    let policy = r#"path "ssh/issue/r" {
+        capabilities = ["update"]
+        denied_parameters = { critical_options = [] }
+    }"#;
+    host.write("sys/policies/acl/forced", json!({"policy": policy})).await;
+    let token = create_token(&host.root, json!({"policies": ["forced"]})).await;
+    let (user, mut body) = (host.server.client(Some(&token)), json!({"key_type": "ed25519"}));
+    user.write("ssh/issue/r", &body).await.unwrap();
+    body["critical_options"] = json!({"verify-required": ""});
+    let refused = user.write("ssh/issue/r", &body).await;
+    assert!(refused.is_err_and(|error| error.status().is_some_and(|status| status == 403)));
+}
+
+#[tokio::test]
+async fn the_command_line_of_vault_logs_in_and_gets_passwords() {
+    let host = Host::start().await;
+    host.write("sys/mounts/ssh", json!({"type": "ssh"})).await;
+    let issuer = host.write("ssh/config/ca", json!({"key_type": "ec"})).await;
+    host.save("ca.pub", &issuer["public_key"]);
+    let role = json!({
+        "key_type": "ca", "allow_user_certificates": true, "allowed_users": "deploy",
+        "allowed_extensions": "*",
+    });
+    host.write("ssh/roles/ca", role).await;
+    let line = "ssh-keygen -q -t ed25519 -N '' -f key; vault ssh -mode=ca -role=ca \
+                -public-key-path=key.pub -private-key-path=key deploy@127.0.0.1 'echo I am $USER'";
+    host.prints(line, "I am deploy");
+
+    let role = json!({"key_type": "otp", "default_user": "deploy", "cidr_list": "127.0.0.0/8"});
+    host.write("ssh/roles/otp", role).await;
+    let created = host.run("vault ssh -mode=otp -role=otp -no-exec -field=key deploy@127.0.0.1");
+    let body = json!({"otp": String::from_utf8_lossy(&created.stdout).trim()});
+    let helper = host.server.client(None);
+    let replies = join_all((0..8).map(|_| helper.write("ssh/verify", &body))).await;
+    let accepted: Vec<_> = replies.iter().flatten().filter_map(|reply| reply.data()).collect();
+    let login = json!({"username": "deploy", "ip": "127.0.0.1", "role_name": "otp"});
+    assert_eq!(accepted, [&login], "{created:?}");
+}
