@@ -11,6 +11,7 @@ pub mod authority;
 pub mod build;
 pub mod cloud_kms;
 pub mod consul;
+pub mod dns;
 pub mod emulation;
 pub mod flaky;
 pub mod golden;
@@ -22,10 +23,12 @@ pub mod log;
 pub mod manual;
 pub mod mysql;
 pub mod native;
+pub mod network;
 pub mod objects;
 pub mod oidc;
 pub mod postgresql;
 pub mod slapd;
+pub mod sshd;
 pub mod vault;
 
 use std::{

@@ -19,6 +19,8 @@ mod x509;
 use sdk::{BackgroundCall, Engine, Result, Routes};
 use serde::{Deserialize, Serialize};
 
+pub use crate::acme::AddressRules;
+
 /// The engine of one mount.
 #[derive(Default)]
 pub struct Pki {

@@ -11,6 +11,17 @@ use crate::tests::{
     topology::everywhere,
 };
 
+#[cfg(feature = "engine-pki")]
+mod acme;
+#[cfg(feature = "engine-database")]
+mod database;
+mod pki;
+mod transit;
+#[cfg(feature = "engine-ssh")]
+mod ssh;
+#[cfg(feature = "engine-totp")]
+mod totp;
+
 /// Creates the secret `kv/a`, and the policy `reader`, which allows to read it.
 async fn add_secret(server: &Server) {
     server.write("sys/mounts/kv", json!({"type": "kv"})).await;
@@ -137,7 +148,7 @@ async fn identity() {
 async fn database() {
     everywhere(async |server| {
         let database = Database::mount(server).await;
-        assert_eq!(server.read("sys/mounts/db").await["type"], "database");
+        assert_eq!(server.read("sys/mounts/db").await["type"], "simulated-database");
         let token = server.token(json!({})).await;
         let first = server.send(create_user()).await.unwrap();
         server.send(TestRequest { token: &token, ..create_user() }).await.unwrap();

@@ -1,0 +1,53 @@
+//! An ACME server (RFC 8555). See `docs/acme.md`.
+//!
+//! The configuration is shared data. Accounts, orders and keys for external account binding are
+//! local data. A challenge is verified during the request that starts it, so nothing is queued.
+
+mod accounts;
+mod addresses;
+mod challenges;
+mod config;
+mod directory;
+mod eab;
+mod finalize;
+mod identifier;
+mod jws;
+mod management;
+mod nonces;
+mod orders;
+mod problem;
+mod protocol;
+mod revoke;
+mod tidy;
+mod validation;
+
+use sdk::Routes;
+use tokio::sync::Semaphore;
+
+pub use self::addresses::AddressRules;
+pub(crate) use self::tidy::tidy;
+use crate::Pki;
+
+/// Maximum number of challenges that a mount verifies at the same time. It is half of the mount's
+/// queue for slow work, so that servers which hang cannot stop the generation of keys.
+const VALIDATIONS_MAX: usize = 64;
+
+/// The state of a mount's ACME server that is not stored.
+pub(crate) struct State {
+    nonces: nonces::Nonces,
+    validations: Semaphore,
+}
+
+impl Default for State {
+    fn default() -> Self {
+        Self { nonces: nonces::Nonces::new(), validations: Semaphore::new(VALIDATIONS_MAX) }
+    }
+}
+
+/// Adds the endpoints for ACME clients and for operators.
+pub(crate) fn routes(routes: &mut Routes<Pki>) {
+    config::routes(routes);
+    eab::routes(routes);
+    management::routes(routes);
+    protocol::routes(routes);
+}
