@@ -131,7 +131,7 @@ enum Content {
 #[tokio::test]
 async fn a_snapshot_restores_local_data() {
     let server = SingleNode::start().await;
-    server.write("sys/mounts/db", json!({"type": "database"})).await;
+    server.write("sys/mounts/db", json!({"type": "simulated-database"})).await;
     let lease_id =
         server.send(READ, "db/session", Content::Data(json!({}))).await.unwrap().lease_id;
     let has_local_data = async || {

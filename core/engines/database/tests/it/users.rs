@@ -7,7 +7,7 @@ use sdk::Code;
 use serde_json::json;
 use testkit::postgresql::Server;
 
-use crate::mount::{CREATE_ROLE, Mount, User, failure};
+use crate::mount::{CREATE_ROLE, Mount, POSTGRESQL, User, failure};
 
 #[tokio::test]
 async fn dynamic_users_of_postgresql() {
@@ -20,6 +20,23 @@ async fn dynamic_users_of_postgresql() {
     an_existing_user_is_not_taken_over(&server).await;
     an_open_creation_ends_with_its_lease(&server).await;
     a_user_that_cannot_be_dropped_keeps_its_lease(&server).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_call_without_an_answer_is_given_up() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("postgresql://u@{}?connect_timeout=900", silent.local_addr().unwrap());
+    let config = json!({
+        "plugin_name": POSTGRESQL, "connection_url": url, "verify_connection": false,
+        "allowed_roles": "*",
+    });
+    let mut mount = Mount::new();
+    mount.set("config/db", config).await;
+    mount.role(CREATE_ROLE, "").await;
+    let error = mount.read("creds/app").await.unwrap_err();
+    assert!(error.code == Code::Upstream && error.public.contains("within 25 s"), "{error}");
+    assert_eq!(mount.storage.keys(), ["config/db", "role/app"]);
 }
 
 fn exists(server: &Server, user: &User) -> bool {

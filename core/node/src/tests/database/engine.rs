@@ -52,7 +52,7 @@ pub(in crate::tests) struct Database {
 }
 
 pub(crate) fn kind() -> BackendType {
-    BackendType::new("database", MountClass::Secret, "v1", Box::new(open))
+    BackendType::new("simulated-database", MountClass::Secret, "v1", Box::new(open))
 }
 
 fn open(record: &MountRecord) -> Result<Arc<dyn Backend>> {
@@ -76,7 +76,7 @@ impl Database {
         namespace: &str,
         path: &str,
     ) -> Arc<Self> {
-        server.write(&format!("{namespace}sys/mounts/{path}"), json!({"type": "database"})).await;
+        server.write(&format!("{namespace}sys/mounts/{path}"), json!({"type": "simulated-database"})).await;
         let named = logical::Namespace::named(namespace);
         let (namespace, _) = server.active().locate(&named, "sys/").await.unwrap();
         let uuid = namespace.mounts.at(path).unwrap().record.uuid.clone();
@@ -85,7 +85,7 @@ impl Database {
 
     pub(in crate::tests) async fn mount_local(server: &Server, path: &str) -> Arc<Self> {
         server
-            .write(&format!("sys/mounts/{path}"), json!({"type": "database", "local": true}))
+            .write(&format!("sys/mounts/{path}"), json!({"type": "simulated-database", "local": true}))
             .await;
         DATABASES.lock()[&server.namespace().mounts.at(path).unwrap().record.uuid].clone()
     }
