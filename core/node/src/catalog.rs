@@ -32,6 +32,20 @@ const AUTH_METHODS: &[(&str, Open)] = &[
     ("userpass", auth_userpass::open),
 ];
 
+/// The types of secrets engines that have no options.
+const ENGINES: &[(&str, Open)] = &[
+    #[cfg(feature = "engine-database")]
+    ("database", engine_database::open),
+    #[cfg(feature = "engine-pki")]
+    ("pki", engine_pki::open),
+    #[cfg(feature = "engine-ssh")]
+    ("ssh", engine_ssh::open),
+    #[cfg(feature = "engine-totp")]
+    ("totp", engine_totp::open),
+    #[cfg(feature = "engine-transit")]
+    ("transit", engine_transit::open),
+];
+
 /// Returns the catalog of engines. The arguments are the backends of `sys/`, `auth/token` and
 /// `identity/`.
 pub(crate) fn catalog(
@@ -76,10 +90,19 @@ pub(crate) fn catalog(
         #[cfg(test)]
         crate::tests::probe::kind(),
     ];
-    let methods = AUTH_METHODS.iter().map(|&(name, open)| {
-        BackendType::new(name, MountClass::Auth, VERSION, Box::new(move |_| Ok(open())))
-    });
-    Arc::new(BackendCatalog::new(types.into_iter().chain(methods).collect()))
+    let plain =
+        of_class(MountClass::Secret, ENGINES).chain(of_class(MountClass::Auth, AUTH_METHODS));
+    Arc::new(BackendCatalog::new(types.into_iter().chain(plain).collect()))
+}
+
+fn of_class(
+    class: MountClass,
+    types: &'static [(&str, Open)],
+) -> impl Iterator<Item = BackendType> {
+    let entry = move |&(name, open): &(_, Open)| {
+        BackendType::new(name, class, VERSION, Box::new(move |_| Ok(open())))
+    };
+    types.iter().map(entry)
 }
 
 /// Returns the catalog entry of a backend that belongs to the server and can access the whole

@@ -66,3 +66,24 @@ async fn a_plan_with_all_logins_is_applied_once_and_destroyed() {
     plan.tofu(&["destroy", "-auto-approve"]);
     assert_eq!(methods().await, ["token"]);
 }
+
+#[tokio::test]
+async fn a_plan_with_all_engines_is_applied_once_and_destroyed() {
+    let (server, root) = TestServer::dev().await;
+    let engines = async || {
+        let reply = root.send(&ApiRequest::get("sys/mounts")).await.unwrap();
+        let mounts = reply.member("data").unwrap().as_object().unwrap().values();
+        mounts.map(|it| it["type"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+    };
+    let (before, database) = (engines().await, testkit::postgresql::Server::start().unwrap());
+    let url = format!("-var=postgresql_url={}", database.url());
+    let plan = Plan::copy("engines", &server);
+    plan.tofu(&["apply", "-auto-approve", &url]);
+    let enabled = engines().await;
+    for engine in ["database", "pki", "ssh", "totp", "transit"] {
+        assert!(enabled.iter().any(|it| it == engine), "{engine}: {enabled:?}");
+    }
+    assert!(plan.tofu(&["plan", "-detailed-exitcode", &url]).contains("No changes."));
+    plan.tofu(&["destroy", "-auto-approve", &url]);
+    assert_eq!(engines().await, before);
+}

@@ -1,0 +1,14 @@
+# The test `terraform::` applies this folder. The provider reads VAULT_ADDR and VAULT_TOKEN.
+
+terraform {
+  required_providers {
+    vault = { source = "hashicorp/vault" }
+  }
+}
+
+provider "vault" {}
+
+variable "postgresql_url" {
+  description = "URL of a superuser on a PostgreSQL server."
+  type        = string
+}
