@@ -149,16 +149,16 @@ async fn a_web_server_that_hangs_delays_only_its_own_challenge() {
         return;
     }
     let (site, silent) = (Site::start().await, TcpListener::bind("127.0.0.1:80").await.unwrap());
+    site.root
+        .write("pki/roles/a", &json!({"allow_any_name": true, "key_type": "ec"}))
+        .await
+        .unwrap();
     let mut lego = site.command(&format!("{LEGO} --http --http.webroot . -d web.test run"));
     let mut lego = tokio::task::spawn_blocking(move || lego.output().unwrap());
     let connection = tokio::select! {
         accepted = silent.accept() => accepted.unwrap(),
         output = &mut lego => panic!("lego has ended: {output:?}"),
     };
-    site.root
-        .write("pki/roles/a", &json!({"allow_any_name": true, "key_type": "ec"}))
-        .await
-        .unwrap();
     site.root.write("pki/issue/a", &json!({"common_name": "a.test", "ttl": "1h"})).await.unwrap();
     drop(connection);
     let printed = String::from_utf8(lego.await.unwrap().stdout).unwrap();

@@ -25,10 +25,14 @@ struct Host {
 }
 
 impl Host {
-    async fn start() -> Self {
+    async fn start() -> Option<Self> {
+        if !testkit::sshd::can_run() {
+            println!("skipped: needs the permission to create a user namespace");
+            return None;
+        }
         let (server, root) = TestServer::dev().await;
         let programs = testkit::sshd::install(server.folder());
-        Self { server, root, programs }
+        Some(Self { server, root, programs })
     }
 
     /// Returns the shell commands that enter the folder of the host.
@@ -69,7 +73,7 @@ impl Host {
 
 #[tokio::test]
 async fn the_manual_leads_to_a_login() {
-    let host = Host::start().await;
+    let Some(host) = Host::start().await else { return };
     let (first, trust) = ("strongroom secrets enable ssh", "echo \"@cert-authority");
     let page = Page::read(PAGE).replace(first, &(host.setup() + first));
     // From this step on, only its certificate makes the host known.
@@ -82,7 +86,7 @@ async fn the_manual_leads_to_a_login() {
 
 #[tokio::test]
 async fn sshd_accepts_each_type_of_key_and_obeys_the_role() {
-    let host = Host::start().await;
+    let Some(host) = Host::start().await else { return };
     host.write("sys/mounts/ssh", json!({"type": "ssh"})).await;
     let role = json!({
         "key_type": "ca", "allow_user_certificates": true, "allowed_users": "deploy",
@@ -118,7 +122,7 @@ async fn sshd_accepts_each_type_of_key_and_obeys_the_role() {
 
 #[tokio::test]
 async fn the_command_line_of_vault_logs_in_and_gets_passwords() {
-    let host = Host::start().await;
+    let Some(host) = Host::start().await else { return };
     host.write("sys/mounts/ssh", json!({"type": "ssh"})).await;
     let issuer = host.write("ssh/config/ca", json!({"key_type": "ec"})).await;
     host.save("ca.pub", &issuer["public_key"]);

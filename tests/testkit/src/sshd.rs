@@ -58,6 +58,13 @@ pub fn install(folder: &Path) -> PathBuf {
     programs
 }
 
+/// Reports whether this process may create the user namespace in which `sshd` runs.
+pub fn can_run() -> bool {
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--map-user=1000", "--map-group=1000", "true"]);
+    unshare.status().is_ok_and(|status| status.success())
+}
+
 fn find(program: &str) -> PathBuf {
     let path = env::var_os("PATH").unwrap();
     let found = env::split_paths(&path).map(|folder| folder.join(program)).find(|it| it.exists());
