@@ -85,6 +85,12 @@ impl Address {
         !self.user.is_empty() && !self.user.contains(USERNAME) && self.user != username
     }
 
+    /// Reports whether two connection strings have a host and its port in common.
+    pub(crate) fn shares_host_with(&self, other: &Self) -> bool {
+        let is_same = |a: &Host, b: &Host| a.port == b.port && a.name.eq_ignore_ascii_case(&b.name);
+        self.hosts.iter().any(|a| other.hosts.iter().any(|b| is_same(a, b)))
+    }
+
     /// Returns the maximum time for the login at one host.
     pub(crate) fn connect_time(&self) -> Duration {
         let default = if self.hosts.len() > 1 { CONNECT_TIME_PER_HOST } else { CONNECT_TIME };

@@ -128,7 +128,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
     // A password of the request is verified alone, without those of earlier rotations.
     let alone = has_password.then(|| connection.clone());
     if let Some(before) = before {
-        keep_rotation(&mut connection, before, has_password);
+        keep_rotation(&mut connection, before, has_password)?;
     }
     if connection.settings.verify_connection {
         let verified = alone.as_ref().unwrap_or(&connection);
@@ -149,10 +149,14 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
 }
 
 /// Keeps the passwords of rotations, unless the connection now uses another account.
-fn keep_rotation(connection: &mut Connection, before: Connection, has_password: bool) {
-    let has_moved = connection.details.connection_url != before.details.connection_url;
+fn keep_rotation(
+    connection: &mut Connection,
+    before: Connection,
+    has_password: bool,
+) -> Result<()> {
+    let has_moved = !connection.address()?.shares_host_with(&before.address()?);
     if connection.details.username != before.details.username || (has_password && has_moved) {
-        return;
+        return Ok(());
     }
     connection.sent_passwords = before.sent_passwords;
     match before.next_password {
@@ -160,6 +164,7 @@ fn keep_rotation(connection: &mut Connection, before: Connection, has_password: 
         Some(next) if has_password => crate::root::remember(connection, next),
         next => connection.next_password = next,
     }
+    Ok(())
 }
 
 async fn delete(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {

@@ -48,7 +48,9 @@ impl Session {
         // The hash keeps the name within the limit of 64 characters.
         let lock =
             format!("'strongroom-{}'", hex::encode(crypto::hash::sha1(change.user.as_bytes())));
-        self.lock(&lock).await?;
+        if !self.lock(&lock).await? {
+            change.check_without_lock()?;
+        }
         self.change(change).await?;
         self.execute_accepting(&format!("DO RELEASE_LOCK({lock})"), &NO_LOCKS).await?;
         self.execute("SET SESSION wait_timeout = DEFAULT").await
@@ -69,31 +71,32 @@ impl Session {
         let filler = change.filler(self.dialect().await?);
         let commands = filler.fill(&change.statements.or(default)).map_err(Failure::unavailable)?;
         self.execute("START TRANSACTION").await?;
-        let mut refusal = None;
+        // Other statements of the operator may keep the user on purpose.
+        let mut must_be_gone = change.is_drop() && change.statements.is_empty();
         for command in commands {
             match self.0.query_drop(command.as_str()).await {
-                Err(error) if has_code(&error, &accepted) => refusal = Some(error),
+                Err(error) if has_code(&error, &accepted) => {
+                    must_be_gone |= has_code(&error, &[NO_SUCH_USER]);
+                }
                 other => other.map_err(failure)?,
             }
         }
         self.execute("COMMIT").await?;
-        // The statement has named another host than that of the user.
-        if let Some(error) = refusal.filter(|error| has_code(error, &[NO_SUCH_USER]))
-            && self.has_user(change.user).await? == Some(true)
-        {
-            return Err(failure(error));
+        if must_be_gone && self.has_user(change.user).await? == Some(true) {
+            let text = "it exists for another host; drop each host in revocation_statements";
+            return Err(Failure { kind: FailureKind::Statement, text: text.to_owned() });
         }
         Ok(())
     }
 
     /// Waits for the changes of a user by all nodes. So a revocation cannot overtake a creation
     /// that the database has begun. The timeout ends the session of a node that has stopped.
-    async fn lock(&mut self, name: &str) -> Answer<()> {
+    /// Returns `false` if another session keeps the lock.
+    async fn lock(&mut self, name: &str) -> Answer<bool> {
         self.execute("SET SESSION wait_timeout = 20").await?;
-        match self.value(&format!("SELECT GET_LOCK({name}, 20)")).await {
-            Ok(granted) if granted.as_deref() == Some("1") => Ok(()),
-            Ok(_) => Err(Failure::unavailable("an earlier change of the user has not ended")),
-            Err(error) if has_code(&error, &NO_LOCKS) => Ok(()),
+        match self.value(&format!("SELECT GET_LOCK({name}, 5)")).await {
+            Ok(granted) => Ok(granted.as_deref() == Some("1")),
+            Err(error) if has_code(&error, &NO_LOCKS) => Ok(true),
             Err(error) => Err(failure(error)),
         }
     }

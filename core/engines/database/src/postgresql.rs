@@ -5,7 +5,7 @@ mod options;
 use postgres_protocol::escape::{escape_identifier, escape_literal};
 use sdk::Error;
 use tokio::task::AbortHandle;
-use tokio_postgres::{Client, SimpleQueryMessage};
+use tokio_postgres::{Client, SimpleQueryMessage, error::SqlState};
 use zeroize::Zeroizing;
 
 pub(crate) use self::options::Options;
@@ -21,7 +21,11 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
     SET LOCAL idle_in_transaction_session_timeout = '20s'";
 /// Waits for the other changes of all nodes. So a revocation cannot overtake a creation that the
 /// database has begun. Concurrent grants on one table would also fail.
-const LOCK: &str = "SELECT pg_catalog.pg_advisory_xact_lock(1937011311, 1)";
+const LOCK: &str = "SAVEPOINT locking;
+    SET LOCAL lock_timeout = '5s';
+    SELECT pg_catalog.pg_advisory_xact_lock(1937011311, 1);
+    SET LOCAL lock_timeout = DEFAULT;
+    RELEASE locking";
 const RENEW: &str = r#"ALTER ROLE "{{name}}" VALID UNTIL '{{expiration}}'"#;
 const SET_PASSWORD: &str = r#"ALTER ROLE "{{name}}" WITH PASSWORD '{{password}}'"#;
 /// Lists the objects of this database on which a role has privileges. The identities are quoted.
@@ -67,12 +71,26 @@ impl Session {
         };
         filler.password = hash.as_deref().or(filler.password);
         self.execute(BEGIN).await?;
-        // A database may forbid advisory locks.
-        self.attempt(LOCK).await?;
+        if !self.lock().await? {
+            change.check_without_lock()?;
+        }
         let changed = self.change(change, &filler).await;
         let refusal = changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
         self.execute("COMMIT").await?;
         refusal.map_or(Ok(()), Err)
+    }
+
+    /// Waits for the lock of the engine. Returns `false` if another session keeps it.
+    async fn lock(&self) -> Answer<bool> {
+        let Err(error) = self.client.batch_execute(LOCK).await else { return Ok(true) };
+        let (is_kept, refusal) =
+            (error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE), failure(&error));
+        // A database may forbid advisory locks, which counts as success.
+        if !is_kept && refusal.kind != FailureKind::Statement {
+            return Err(refusal);
+        }
+        self.execute("ROLLBACK TO locking; RELEASE locking").await?;
+        Ok(!is_kept)
     }
 
     /// Runs the statements of a change. Returns a failure that is reported after the commit.

@@ -8,13 +8,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use logical::PeekView;
 use sdk::{
-    BackgroundCall, Code, Collection, JsonSchema, Result, Seconds, Sensitive, View, add_task,
+    BackgroundCall, Code, Collection, Error, JsonSchema, Result, Seconds, Sensitive, View, add_task,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     DatabaseEngine, Task, after,
-    connection::Connection,
+    connection::{Connection, given},
     password,
     roles::Credential,
     schedule::Schedule,
@@ -73,6 +73,24 @@ pub(crate) struct Timing {
     pub(crate) rotation_window: Seconds,
 }
 
+// === impl Settings ===
+
+impl Settings {
+    /// Fails if the connection logs in as the user of the role. A write of either can cause that.
+    pub(crate) fn check_user(&self, connection: &Connection) -> Result<()> {
+        let user = self.username.as_str();
+        if connection.user()? == user || given(&connection.details.username) == Some(user) {
+            return Err(Error::invalid(
+                "username is the user of the connection, which would lose its password; use \
+                 rotate-root for that user",
+            ));
+        }
+        Ok(())
+    }
+}
+
+// === impl StaticRole ===
+
 impl StaticRole {
     /// Plans the first rotation after `start`. The caller stores the role.
     pub(crate) fn plan(&mut self, view: &dyn View, name: &str, start: Timestamp) -> Result<()> {
@@ -111,6 +129,7 @@ pub(crate) async fn start(
     mut role: StaticRole,
     connection: &Connection,
 ) -> Result<String> {
+    role.settings.check_user(connection)?;
     let policy = role.settings.credential.policy(connection);
     role.next_password = Some(password::generate(view, policy).await?);
     role.set_due(view, name, None)?;
@@ -133,6 +152,7 @@ pub(crate) async fn finish(
     };
     let Settings { db_name, username, rotation_statements: statements, .. } = &role.settings;
     let connection = Connection::named(&PeekView(call.view), db_name).await?;
+    role.settings.check_user(&connection)?;
     let change = Change { action: Action::SetPassword(password), user: username, statements };
     engine.pools.apply(db_name, &connection, &change).await?;
     if let Some(next) = role.next_password.take() {

@@ -144,6 +144,17 @@ impl<'a> Change<'a> {
         }
     }
 
+    pub(crate) fn is_drop(&self) -> bool {
+        matches!(self.action, Action::Drop | Action::DropIfExists)
+    }
+
+    /// Fails unless this change may run while another session keeps the engine's lock. Each user
+    /// of the database can take that lock, and must not be able to prevent its own revocation.
+    pub(crate) fn check_without_lock(&self) -> Answer<()> {
+        let text = "another session keeps the lock for changes of users; try again, or end it";
+        if self.is_drop() { Ok(()) } else { Err(Failure::unavailable(text)) }
+    }
+
     /// Returns the start of a sentence about a failure of this change.
     pub(crate) fn failed(&self) -> String {
         let verb = match self.action {

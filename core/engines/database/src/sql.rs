@@ -72,6 +72,10 @@ impl Filler<'_> {
                 if !value.chars().all(|it| it.is_ascii_alphanumeric() || it == '_') {
                     return Err(format!("the value of {name} is not a word; put {name} in quotes"));
                 }
+                // PostgreSQL would use the name in lowercase, and a revocation would miss the user.
+                if self.dialect == Dialect::Postgresql && value.contains(char::is_uppercase) {
+                    return Err(format!("the value of {name} has capitals; put {name} in quotes"));
+                }
                 out.push_str(value);
                 text = rest;
             } else if let Some((quote, start)) = self.dialect.quote(text) {

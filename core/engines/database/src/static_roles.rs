@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     DatabaseEngine, Named,
-    connection::{Connection, given},
+    connection::Connection,
     connections::refuse_flags,
     roles::{self, NAME_IN_USE, ROLES},
     rotation::{self, STATIC_ROLES, Settings, StaticRole, Timing},
@@ -92,13 +92,7 @@ async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result
     let mut role = STATIC_ROLES.get(cx.view, &name).await?.unwrap_or_default();
     let settings = changed(&role.settings, changes)?;
     let connection = Connection::for_role(cx.view, &settings.db_name, &name).await?;
-    let own_names = [connection.user()?, given(&connection.details.username).unwrap_or("").into()];
-    if own_names.contains(&settings.username) {
-        return Err(Error::invalid(
-            "username is the user of the connection, which would lose its password; use \
-             rotate-root for that user",
-        ));
-    }
+    settings.check_user(&connection)?;
     let has_new_timing = settings.timing != role.settings.timing;
     let has_moved = settings.db_name != role.settings.db_name;
     role.settings = settings;

@@ -133,12 +133,13 @@ impl Encryption {
         let file = parameter("sslrootcert").map(String::as_str);
         let has_authorities = authorities.is_some() || file.is_some();
         let mode = match parameter("sslmode").map_or("prefer", String::as_str) {
-            "disable" if authorities.is_some() || identity.is_some() => {
+            "disable" if has_authorities || identity.is_some() => {
                 let text = "sslmode=disable would ignore the certificates; set sslmode=verify-full";
                 return Err(Error::invalid(text));
             }
             // Anybody can get a certificate from a public authority, so only the name protects.
             "allow" | "prefer" | "require" | "verify-ca" if file == Some("system") => "verify-full",
+            "verify-ca" if !has_authorities => "verify-full",
             "allow" | "prefer" | "require" if has_authorities => "verify-ca",
             mode @ ("disable" | "allow" | "prefer" | "require" | "verify-ca" | "verify-full") => {
                 mode

@@ -1,5 +1,7 @@
 //! Tests of TLS between the engine and a database.
 
+use std::{env, process::Command};
+
 use serde_json::{Value, json};
 use testkit::{
     authority::{AUTHORITY, Authority},
@@ -11,6 +13,9 @@ use crate::{
     mount::{Mount, POSTGRESQL, url_of, with},
     mysql::MYSQL,
 };
+
+/// Variable with the connection that a child process of a test writes.
+const CHILD_CONFIG: &str = "STRONGROOM_TEST_CONNECTION";
 
 /// Returns an authority with a server certificate for `db.test`, and a client certificate.
 fn authority() -> Authority {
@@ -34,8 +39,20 @@ async fn check(base: &Value, cases: impl IntoIterator<Item = (Value, &str)>) {
     }
 }
 
+/// Runs the test of PostgreSQL in a child process whose system trusts the authority.
+fn check_with_system_trust(ca: &Authority, config: &Value) {
+    let mut child = Command::new(env::current_exe().unwrap());
+    child.args(["--exact", "encryption::postgresql_is_verified_as_sslmode_says"]);
+    child.env("SSL_CERT_FILE", ca.path("root.pem")).env(CHILD_CONFIG, config.to_string());
+    let report = String::from_utf8(child.output().unwrap().stdout).unwrap();
+    assert!(report.contains("ok. 1 passed"), "{report}");
+}
+
 #[tokio::test]
 async fn postgresql_is_verified_as_sslmode_says() {
+    if let Ok(config) = env::var(CHILD_CONFIG) {
+        return Mount::new().refuses("config/db", config.parse().unwrap(), "db.test").await;
+    }
     let ca = authority();
     let [root, other, certificate, key] =
         ["root.pem", "other.pem", "server.pem", "server.key"].map(|file| ca.read(file));
@@ -77,6 +94,7 @@ async fn postgresql_is_verified_as_sslmode_says() {
         (identity, ""),
     ];
     check(&with(&login, url("")), cases).await;
+    check_with_system_trust(&ca, &with(&login, url("sslmode=verify-ca")));
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use std::{
     ops::{Deref, DerefMut},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use logical::{Operation, PASSWORD_POLICIES};
@@ -130,6 +130,17 @@ impl DerefMut for Mount {
 
 pub(crate) fn url_of(server: &postgresql::Server) -> String {
     ["postgresql://{{username}}:{{password}}@", &server.address(), "/postgres"].concat()
+}
+
+/// Keeps a session open while a condition holds. The kit makes each call twice, and the second
+/// call need not wait for the locks of that session. Panics after two minutes.
+pub(crate) async fn keep_while<T>(_session: T, holds: impl Fn() -> bool) -> Result<()> {
+    let start = Instant::now();
+    while holds() {
+        assert!(start.elapsed() < Duration::from_secs(120), "the condition still holds");
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+    Ok(())
 }
 
 /// Returns the text of the error that a call must have.

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use mysql_async::{Conn, OptsBuilder};
+use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use serde_json::json;
 use testkit::mysql::{Flavor, PASSWORD, Server, USER};
 
-use crate::mount::{Mount, failure};
+use crate::mount::{Mount, failure, keep_while};
 
 pub(crate) const MYSQL: &str = "mysql-database-plugin";
 const CREATE: &str = "CREATE USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'; # it's a user
@@ -29,6 +29,8 @@ async fn all_cases(server: &Server) {
     a_user_lives_as_long_as_its_lease(server).await;
     names_and_passwords_stay_text(server).await;
     a_partly_created_user_is_dropped(server).await;
+    a_user_with_two_hosts_keeps_its_lease(server).await;
+    a_kept_lock_prevents_no_revocation(server).await;
     passwords_are_rotated(server).await;
     an_account_that_cannot_list_users_works(server).await;
 }
@@ -37,10 +39,14 @@ pub(crate) fn url_of(server: &Server, parameters: &str) -> String {
     ["{{username}}:{{password}}@tcp(", &server.address(), ")/", parameters].concat()
 }
 
-async fn accepts(server: &Server, user: &str, password: &str) -> bool {
+async fn log_in(server: &Server, user: &str, password: &str) -> mysql_async::Result<Conn> {
     let port = server.address().rsplit_once(':').unwrap().1.parse().unwrap();
     let host = OptsBuilder::default().ip_or_hostname("127.0.0.1").tcp_port(port);
-    Conn::new(host.prefer_socket(false).user(Some(user)).pass(Some(password))).await.is_ok()
+    Conn::new(host.prefer_socket(false).user(Some(user)).pass(Some(password))).await
+}
+
+async fn accepts(server: &Server, user: &str, password: &str) -> bool {
+    log_in(server, user, password).await.is_ok()
 }
 
 fn exists(server: &Server, user: &str) -> bool {
@@ -88,10 +94,29 @@ async fn a_partly_created_user_is_dropped(server: &Server) {
     let error = failure(mount.work().await);
     assert!(error.ends_with("wrong '[password]") && exists(server, &user.name), "{error}");
     // The default statement drops only the user of the host "%", so the lease stays.
-    assert!(failure(mount.revoke(&user.lease).await).contains("error 1396"));
+    assert!(failure(mount.revoke(&user.lease).await).contains("another host"));
     mount.role(CREATE, "DROP USER '{{name}}'@'10.%'").await;
     mount.end(&user).await;
     assert!(!exists(server, &user.name));
+}
+
+async fn a_user_with_two_hosts_keeps_its_lease(server: &Server) {
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    mount.role("CREATE USER '{{name}}'@'%', '{{name}}'@'10.%'", "").await;
+    let user = mount.user().await;
+    assert!(failure(mount.revoke(&user.lease).await).contains("another host"));
+}
+
+async fn a_kept_lock_prevents_no_revocation(server: &Server) {
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    mount.role(CREATE, "").await;
+    let user = mount.user().await;
+    let mut holder = log_in(server, &user.name, &user.password).await.unwrap();
+    let hash = hex::encode(crypto::hash::sha1(user.name.as_bytes()));
+    let lock = format!("SELECT GET_LOCK('strongroom-{hash}', 60)");
+    assert_eq!(holder.query_first::<u8, _>(lock).await.unwrap(), Some(1));
+    let keep = keep_while(holder, || exists(server, &user.name));
+    tokio::try_join!(mount.revoke(&user.lease), keep).unwrap();
 }
 
 async fn passwords_are_rotated(server: &Server) {

@@ -16,6 +16,7 @@ async fn rotations_of_postgresql() {
     a_period_rotates_the_password(&server).await;
     schedules_give_the_times(&server).await;
     a_wrong_role_blocks_no_other(&server).await;
+    a_role_never_rotates_the_user_of_its_connection(&server).await;
     the_root_password_is_replaced(&server).await;
     failed_rotations_lose_no_root_password(&server).await;
     late_commands_are_undone(&server).await;
@@ -101,6 +102,22 @@ async fn a_wrong_role_blocks_no_other(server: &Server) {
     assert!(a.len() == 40 && server.accepts("other", &a));
 }
 
+async fn a_role_never_rotates_the_user_of_its_connection(server: &Server) {
+    let mut mount = with_own_user(server, "former").await;
+    mount.set("static-roles/app", role("app")).await;
+    let password = mount.password("app").await;
+    let as_app = json!({"username": "app", "password": password});
+    mount.set("config/db", as_app.clone()).await;
+    mount.refuses("rotate-role/app", json!({}), "use rotate-root").await;
+    mount.wait(100).await;
+    // The connection changes during a rotation.
+    mount.set("config/db", json!({"username": "former", "password": "first"})).await;
+    mount.write("rotate-role/app", json!({})).await.unwrap();
+    mount.write("config/db", as_app).await.unwrap();
+    assert!(failure(mount.work().await).contains("use rotate-root"));
+    assert!(server.accepts("app", &password));
+}
+
 async fn the_root_password_is_replaced(server: &Server) {
     let mut mount = with_own_user(server, "admin").await;
     mount.use_charset("@/:?#%'\\ a").await;
@@ -144,8 +161,15 @@ async fn failed_rotations_lose_no_root_password(server: &Server) {
     mount.set("config/db", json!({"root_rotation_statements": SET_PASSWORD})).await;
     assert!(server.accepts("keeper", &root_password(&mount)));
     // A script writes its outdated password again.
-    mount.set("config/db", json!({"password": "first", "verify_connection": false})).await;
-    mount.set("reset/db", json!({})).await;
+    let outdated = json!({"password": "first", "verify_connection": false});
+    for url in [url_of(server), url_of(server) + "?sslmode=disable"] {
+        mount.set("config/db", with(&outdated, json!({"connection_url": url}))).await;
+        mount.set("reset/db", json!({})).await;
+    }
+    // Another server does not get the passwords of this one.
+    let moved = json!({"connection_url": "host=127.0.0.1 port=0"});
+    mount.set("config/db", with(&outdated, moved)).await;
+    assert_eq!(mount.stored("config/db")["sent_passwords"], json!([]));
 }
 
 /// Checks the second run of a task after a failover.

@@ -51,6 +51,7 @@ async fn wrong_connections_are_refused() {
         (json!({"connection_url": "password='canary"}), "malformed"),
         (url("/{{password}}"), "malformed"),
         (url("?sslmode=maybe"), "sslmode must be"),
+        (url("?sslmode=disable&sslrootcert=/ca"), "would ignore"),
         (url("?sslkey=/key"), "cannot have sslkey"),
         (url("?require_auth=gss"), "cannot have require_auth"),
         (json!({"username": ""}), "set username"),

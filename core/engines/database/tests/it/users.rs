@@ -7,7 +7,7 @@ use sdk::Code;
 use serde_json::json;
 use testkit::postgresql::Server;
 
-use crate::mount::{CREATE_ROLE, Mount, POSTGRESQL, User, failure};
+use crate::mount::{CREATE_ROLE, Mount, POSTGRESQL, User, failure, keep_while};
 
 #[tokio::test]
 async fn dynamic_users_of_postgresql() {
@@ -20,6 +20,8 @@ async fn dynamic_users_of_postgresql() {
     an_existing_user_is_not_taken_over(&server).await;
     an_open_creation_ends_with_its_lease(&server).await;
     a_user_that_cannot_be_dropped_keeps_its_lease(&server).await;
+    a_name_without_quotes_has_no_capitals(&server).await;
+    a_kept_lock_prevents_no_revocation(&server).await;
 }
 
 #[tokio::test]
@@ -201,4 +203,33 @@ async fn a_user_that_cannot_be_dropped_keeps_its_lease(server: &Server) {
     mount.role(CREATE_ROLE, r#"DROP OWNED BY "{{name}}"; DROP ROLE "{{name}}""#).await;
     mount.end(&user).await;
     assert!(!exists(server, &user));
+}
+
+async fn a_name_without_quotes_has_no_capitals(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.role("CREATE ROLE {{name}}", "").await;
+    mount.set("config/db", json!({"username_template": "bare"})).await;
+    assert!(exists(server, &mount.user().await));
+    mount.set("config/db", json!({"username_template": "Folded"})).await;
+    mount.request_user().await.unwrap();
+    assert!(failure(mount.work().await).contains("has capitals"));
+}
+
+async fn a_kept_lock_prevents_no_revocation(server: &Server) {
+    let (mut mount, mut other) = (Mount::on(server).await, Mount::on(server).await);
+    mount.role(CREATE_ROLE, "").await;
+    other.role(CREATE_ROLE, "").await;
+    let (user, waiting) = (mount.user().await, other.request_user().await.unwrap());
+    let url = format!("postgresql://{}/postgres", server.address());
+    let mut login: tokio_postgres::Config = url.parse().unwrap();
+    login.user(&user.name).password(&user.password);
+    let (holder, socket) = login.connect(tokio_postgres::NoTls).await.unwrap();
+    tokio::spawn(socket);
+    holder.batch_execute("SELECT pg_advisory_lock(1937011311, 1)").await.unwrap();
+    let keep = async {
+        assert!(failure(other.work().await).contains("keeps the lock"));
+        keep_while(holder, || exists(server, &user)).await
+    };
+    tokio::try_join!(mount.revoke(&user.lease), keep).unwrap();
+    assert!(!exists(server, &waiting));
 }
