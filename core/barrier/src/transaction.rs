@@ -15,6 +15,7 @@ use crate::{
     Barrier, Claim, ReadSet, Result, RotationChange, Stream,
     commit::Batch,
     detached::detached,
+    entry::OVERHEAD,
     found::{Found, Value},
     keyring::UPGRADES,
     listing::{self, PageRequest},
@@ -26,6 +27,8 @@ use crate::{
 const UPGRADES_MAX: usize = 64;
 /// Number of writes below which large work makes no progress. The revocation of a token needs five.
 const WRITES_MIN: usize = 6;
+/// Bytes of a commit that remain beside its largest value, for the storage keys and small records.
+const SMALL_WRITES_BYTES: usize = 8 << 10;
 
 /// Callback that runs after a successful commit.
 pub type Callback = Box<dyn FnOnce() + Send>;
@@ -166,6 +169,14 @@ impl Transaction {
     /// of the storage's limit remains for the claim and the other records of the request.
     pub fn writes_max(&self) -> usize {
         (self.barrier.inner.store.limits.max_batch_ops / 4 * 3).max(WRITES_MIN)
+    }
+
+    /// Returns the size in bytes of the largest plaintext that fits into a commit whose other writes
+    /// are small.
+    pub fn value_bytes_max(&self) -> usize {
+        let limits = &self.barrier.inner.store.limits;
+        let in_batch = limits.max_batch_bytes.saturating_sub(SMALL_WRITES_BYTES);
+        limits.max_value_bytes.min(in_batch).saturating_sub(OVERHEAD)
     }
 
     /// Buffers the write of an unencrypted entry, such as a record of the seal. The commit fails if

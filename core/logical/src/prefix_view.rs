@@ -119,6 +119,10 @@ impl View for PrefixView<'_> {
         self.inner.writes_max()
     }
 
+    fn value_bytes_max(&self) -> usize {
+        self.inner.value_bytes_max()
+    }
+
     fn on_commit(&self, effect: Box<dyn FnOnce() + Send>) {
         self.inner.on_commit(effect);
     }

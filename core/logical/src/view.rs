@@ -58,6 +58,12 @@ pub trait View: Send + Sync {
         WRITES_MAX
     }
 
+    /// Returns the size in bytes of the largest value that the storage takes in a commit whose other
+    /// writes are small. [`put`](Self::put) does not check this size; the commit does.
+    fn value_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+
     /// Creates an intent: work that the node passes to [`Backend::resume`](crate::Backend::resume)
     /// after this transaction is committed, even if the server restarts. Use intents for changes
     /// outside the storage, and for writes that do not fit into one transaction.

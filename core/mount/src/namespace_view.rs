@@ -60,6 +60,10 @@ impl View for NamespaceView<'_> {
         self.barrier.writes_max()
     }
 
+    fn value_bytes_max(&self) -> usize {
+        self.barrier.value_bytes_max()
+    }
+
     fn local(&self) -> PrefixView<'_> {
         PrefixView::local_of(self)
     }

@@ -83,6 +83,10 @@ impl View for TransactionView<'_> {
         self.0.writes_max().min(logical::WRITES_MAX)
     }
 
+    fn value_bytes_max(&self) -> usize {
+        self.0.value_bytes_max()
+    }
+
     fn local(&self) -> PrefixView<'_> {
         PrefixView::local_of(self)
     }

@@ -26,9 +26,9 @@ impl<'a, C> Context<'a, C> {
         Self { call, memo, queue }
     }
 
-    /// Runs work that needs the processor for long, such as a password hash or the generation of a
-    /// key, on a separate thread. Fails with the code `Unavailable` if too many requests of the
-    /// mount wait for such work.
+    /// Runs work that needs the processor for long, such as a password hash or an RSA signature, on
+    /// a separate thread. Fails with the code `Unavailable` if too many requests of the mount wait
+    /// for such work.
     ///
     /// A repeated handler gets the first result if its `input` is equal. So `input` must contain
     /// everything that the result depends on.
@@ -45,6 +45,23 @@ impl<'a, C> Context<'a, C> {
         let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
         let input = Arc::clone(&key.1);
         slow::remember(self.memo, key, queue.compute(move || work(&input)))
+    }
+
+    /// Runs the generation of an RSA key like [`compute`](Self::compute), but with its own queue and
+    /// threads. It can take seconds, and other slow work must not wait for it.
+    #[track_caller]
+    pub fn generate_rsa<I, T>(
+        &self,
+        input: I,
+        work: fn(&I) -> Result<T>,
+    ) -> impl Future<Output = Result<Arc<T>>> + Send + use<'a, C, I, T>
+    where
+        I: PartialEq + Send + Sync + 'static,
+        T: Send + Sync + 'static,
+    {
+        let (key, queue) = ((Location::caller(), Arc::new(input)), self.queue);
+        let input = Arc::clone(&key.1);
+        slow::remember(self.memo, key, queue.generate_rsa(move || work(&input)))
     }
 
     /// Awaits a call that reads from another system, such as the check of a password by a

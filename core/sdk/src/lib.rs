@@ -53,5 +53,6 @@ pub use crate::{
     reply::{Encoded, Keys, Output, Reply},
     resource::Resource,
     routes::{Endpoint, Handler, Routes},
+    slow::generate_rsa,
     template::fill_template,
 };

@@ -2,6 +2,9 @@
 //!
 //! Logins need no token, so anybody can ask for slow work. Each mount has a bounded queue, and all
 //! mounts together use at most half of the processors. So other requests are still served.
+//!
+//! The generation of an RSA key can take seconds. It has its own queues and threads, so that no
+//! other slow work waits for it.
 
 use std::{
     borrow::Cow,
@@ -20,20 +23,27 @@ const WAITING_MAX: usize = 128;
 const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The threads that may compute at the same time. Waiting requests get them in order.
-static THREADS: LazyLock<Semaphore> = LazyLock::new(|| {
+static THREADS: LazyLock<Semaphore> = LazyLock::new(half_of_processors);
+
+/// The threads that may generate RSA keys at the same time, in addition to [`THREADS`].
+static RSA_THREADS: LazyLock<Semaphore> = LazyLock::new(half_of_processors);
+
+fn half_of_processors() -> Semaphore {
     let processors = std::thread::available_parallelism().map_or(1, NonZero::get);
     Semaphore::new(processors.div_ceil(2))
-});
+}
 
 /// The queue of one mount for slow work.
 pub(crate) struct Queue {
     places: Semaphore,
+    rsa_places: Semaphore,
     call_time_max: Duration,
 }
 
 impl Queue {
     pub(crate) fn new() -> Self {
-        Self { places: Semaphore::new(WAITING_MAX), call_time_max: CALL_TIME_MAX }
+        let (places, rsa_places) = (Semaphore::new(WAITING_MAX), Semaphore::new(WAITING_MAX));
+        Self { places, rsa_places, call_time_max: CALL_TIME_MAX }
     }
 
     /// Runs `work` on a separate thread as soon as one is free.
@@ -41,19 +51,22 @@ impl Queue {
         &self,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
-        let _place = self.enter()?;
-        let thread = THREADS.acquire().await.map_err(Error::internal)?;
-        // The thread keeps the permit, because it goes on if this future is dropped.
-        let running = tokio::task::spawn_blocking(move || {
-            let _thread = thread;
-            work()
-        });
-        running.await.map_err(Error::internal)?
+        let _place = enter(&self.places, "slow work")?;
+        run(&THREADS, work).await
+    }
+
+    /// Runs `work` on a thread for the generation of RSA keys as soon as one is free.
+    pub(crate) async fn generate_rsa<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let _place = enter(&self.rsa_places, "new RSA keys")?;
+        generate_rsa(work).await
     }
 
     /// Awaits the call of another system, for at most [`CALL_TIME_MAX`].
     pub(crate) async fn call<T>(&self, call: impl Future<Output = Result<T>>) -> Result<T> {
-        let _place = self.enter()?;
+        let _place = enter(&self.places, "slow work")?;
         tokio::time::timeout(self.call_time_max, call).await.unwrap_or_else(|_| {
             let text = format!(
                 "the service that this mount calls did not answer within {} s; check the service \
@@ -63,16 +76,38 @@ impl Queue {
             Err(Error::new(Code::Upstream, text))
         })
     }
+}
 
-    fn enter(&self) -> Result<SemaphorePermit<'_>> {
-        self.places.try_acquire().map_err(|_| {
-            let text = format!(
-                "{WAITING_MAX} requests to this mount wait for slow work already; retry the \
-                 request later"
-            );
-            Error::new(Code::Unavailable, text)
-        })
-    }
+/// Takes a place in a queue. `awaited` tells a refused client what the other requests wait for.
+fn enter<'a>(places: &'a Semaphore, awaited: &str) -> Result<SemaphorePermit<'a>> {
+    places.try_acquire().map_err(|_| {
+        let text = format!(
+            "{WAITING_MAX} requests to this mount wait for {awaited} already; retry the request \
+             later"
+        );
+        Error::new(Code::Unavailable, text)
+    })
+}
+
+/// Runs the generation of an RSA key for a task or for periodic work, as soon as a thread for such
+/// keys is free. A handler calls [`Context::generate_rsa`](crate::Context::generate_rsa) instead.
+pub async fn generate_rsa<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    run(&RSA_THREADS, work).await
+}
+
+async fn run<T: Send + 'static>(
+    threads: &'static Semaphore,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let thread = threads.acquire().await.map_err(Error::internal)?;
+    // The thread keeps the permit, because it goes on if this future is dropped.
+    let running = tokio::task::spawn_blocking(move || {
+        let _thread = thread;
+        work()
+    });
+    running.await.map_err(Error::internal)?
 }
 
 /// A result that each attempt of a request gets. Only the first attempt gets the cause of an error.

@@ -256,7 +256,7 @@ impl NewKey {
             ((false, false), None | Some(true)) => {
                 let key_type = if self.key_type.is_empty() { "rsa" } else { &self.key_type };
                 let kind = private_key::kind(key_type, self.key_bits)?;
-                return cx.compute(kind, private_key::generate).await;
+                return private_key::generate(cx, kind).await;
             }
             _ => {
                 return Err(Error::invalid(

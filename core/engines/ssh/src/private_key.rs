@@ -1,7 +1,9 @@
 //! Private keys: their kinds in requests, and their formats.
 
+use std::sync::Arc;
+
 use keypair::{Curve, KeyKind, PrivateComponents, PrivateKey};
-use sdk::{Error, Result, Sensitive};
+use sdk::{Context, Error, Result, Sensitive};
 use ssh_key::{
     LineEnding, Mpint,
     private::{Ed25519Keypair, KeypairData},
@@ -32,8 +34,12 @@ pub(crate) fn kind(key_type: &str, key_bits: u32) -> Result<KeyKind> {
 }
 
 /// Generates a key. This takes up to seconds for RSA.
-pub(crate) fn generate(kind: &KeyKind) -> Result<PrivateKey> {
-    PrivateKey::generate(*kind).map_err(Error::internal)
+pub(crate) async fn generate(cx: Context<'_>, kind: KeyKind) -> Result<Arc<PrivateKey>> {
+    let generate = |kind: &KeyKind| PrivateKey::generate(*kind).map_err(Error::internal);
+    match kind {
+        KeyKind::Rsa(_) => cx.generate_rsa(kind, generate).await,
+        KeyKind::Ecdsa(_) | KeyKind::Ed25519 => cx.compute(kind, generate).await,
+    }
 }
 
 /// Reads a key in PEM: in the format of OpenSSH, or as PKCS #1, PKCS #8 or SEC 1.

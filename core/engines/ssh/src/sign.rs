@@ -109,7 +109,7 @@ async fn issue(_: &Ssh, cx: Context<'_>, input: Issue) -> Result<Reply<Issued>> 
     let private_key_type = input.key_type.unwrap_or_else(|| "rsa".to_owned());
     let kind = private_key::kind(&private_key_type, input.key_bits)?;
     let approved = approve(cx, input.role, input.wanted, KeyShape::of_kind(kind)).await?;
-    let key = cx.compute(kind, private_key::generate).await?;
+    let key = private_key::generate(cx, kind).await?;
     let private_key = private_key::file(&key)?.as_str().to_owned();
     let issued = |signed| Issued { private_key, private_key_type, signed };
     approved.reply(cx, public_key::of_pair(&key)?, issued).await
@@ -197,9 +197,11 @@ impl Approved {
         };
         let hash = hex::encode(crypto::sha256(&key.encode_vec().map_err(Error::internal)?));
         // The display name comes last, so that braces in it stay text.
-        Ok(format
+        let key_id = format
             .replace("{{public_key_hash}}", &hash)
             .replace("{{role_name}}", &self.role_name)
-            .replace("{{token_display_name}}", &name.replace(char::is_control, "?")))
+            .replace("{{token_display_name}}", &name.replace(char::is_control, "?"));
+        permissions::check_text("the key ID that key_id_format of the role gives", &key_id)?;
+        Ok(key_id)
     }
 }

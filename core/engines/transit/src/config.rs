@@ -79,7 +79,7 @@ async fn configure(_: &Transit, cx: Context<'_>, input: Configure) -> Result<Rep
     key.exportable |= input.exportable == Some(true);
     key.allow_plaintext_backup |= input.allow_plaintext_backup == Some(true);
     key.store(cx.view, name)?;
-    let mut reply = keys::describe(name, &key, &[])?;
+    let mut reply = keys::describe(name, &key, &[]).await?;
     if input.min_decryption_version == Some(0) {
         reply = reply.with_warning("key versions start at 1, so min_decryption_version is 1");
     }
@@ -129,7 +129,7 @@ async fn trim(_: &Transit, cx: Context<'_>, input: Trim) -> Result<Reply<KeyInfo
         key.min_available_version = oldest;
         key.versions = key.versions.split_off(&oldest);
         key.store(cx.view, name)?;
-        return keys::describe(name, &key, &[]);
+        return keys::describe(name, &key, &[]).await;
     };
     Err(Error::invalid(format!("minimum available version {problem}")))
 }

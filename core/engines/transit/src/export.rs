@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use logical::budget;
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Transit,
-    key::{Key, ed25519_secret},
+    key::{Key, PRIVATE_KEY_UNITS, ed25519_secret},
     kind::{KeyType, shown},
     record::Version,
 };
@@ -66,13 +67,16 @@ async fn export(_: &Transit, cx: Context<'_>, input: Export) -> Result<Reply<Exp
     };
     let Some(key) = Key::load(cx.view, &input.name).await? else { return Ok(Reply::none()) };
     check(&key, part)?;
-    let numbers = match input.version.as_str() {
+    let numbers: Vec<u32> = match input.version.as_str() {
         "" => key.usable_versions().map(|(number, _)| number).collect(),
         "latest" => vec![key.latest()],
         text => vec![parse_version(&key, text)?],
     };
-    let exported = |number: u32| Ok((number.to_string(), text(&key, number, part, &input.format)?));
-    let keys = numbers.into_iter().map(exported).collect::<Result<_>>()?;
+    let mut keys = BTreeMap::new();
+    for number in numbers {
+        budget::spend(if key.kind.pair().is_some() { PRIVATE_KEY_UNITS } else { 1 }).await;
+        keys.insert(number.to_string(), text(&key, number, part, &input.format)?);
+    }
     Reply::new(&Exported { name: input.name, kind: key.kind.name(), keys })
 }
 

@@ -96,7 +96,7 @@ async fn wrapping_key(_: &Transit, cx: Context<'_>, _: sdk::Nothing) -> Result<R
     let version = match WRAPPING_KEY.get(cx.view).await? {
         Some(version) => version,
         None => {
-            let key = cx.compute((), |_| PrivateKey::generate(WRAPPING_KIND).map_err(refused));
+            let key = cx.generate_rsa((), |_| PrivateKey::generate(WRAPPING_KIND).map_err(refused));
             let version = Version::private(&*key.await?, cx.now)?;
             WRAPPING_KEY.put(cx.view, &version)?;
             version

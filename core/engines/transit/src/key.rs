@@ -12,6 +12,9 @@ use crate::{
     record::{KEYS, Material, Record, Version},
 };
 
+/// Units of work for parsing or deriving the private key of one version.
+pub(crate) const PRIVATE_KEY_UNITS: usize = 16;
+
 const PREFIX: &str = "vault:v";
 const MISSING_CONTEXT: &str = "missing 'context' for key derivation; the key was created using a \
                                derived key, which means additional, per-request information must \

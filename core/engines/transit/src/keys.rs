@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use keypair::KeyKind;
+use logical::budget;
 use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Transit, batch, export,
-    key::Key,
+    key::{Key, PRIVATE_KEY_UNITS},
     kind::KeyType,
     record::{self, Event, KEYS, Record, Version},
     rotation,
@@ -137,19 +138,19 @@ enum VersionInfo {
 }
 
 /// Returns the description of a key. A derived key shows public keys only for a `context`.
-pub(crate) fn describe(name: &str, key: &Record, context: &[u8]) -> Result<Reply<KeyInfo>> {
+pub(crate) async fn describe(name: &str, key: &Record, context: &[u8]) -> Result<Reply<KeyInfo>> {
     let (kind, is_hmac) = (key.kind, key.kind == KeyType::Hmac);
-    let info = |(number, version): (u32, &Version)| {
-        Ok((number.to_string(), describe_version(key, number, version, context)?))
-    };
+    let mut versions = BTreeMap::new();
+    for (number, version) in key.usable_versions() {
+        budget::spend(if context.is_empty() { 1 } else { PRIVATE_KEY_UNITS }).await;
+        versions.insert(number.to_string(), describe_version(key, number, version, context)?);
+    }
     let kdf = if key.counter_kdf { "hmac-sha256-counter" } else { "hkdf_sha256" };
     Reply::new(&KeyInfo {
         name: name.to_owned(),
         kind: kind.name(),
         key_size: is_hmac.then_some(key.key_size),
-        keys: (!is_hmac)
-            .then(|| key.usable_versions().map(info).collect::<Result<_>>())
-            .transpose()?,
+        keys: (!is_hmac).then_some(versions),
         latest_version: key.latest(),
         min_available_version: key.min_available_version,
         min_decryption_version: key.min_decryption_version,
@@ -202,7 +203,7 @@ async fn list(_: &Transit, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys
 
 async fn read(_: &Transit, cx: Context<'_>, input: Read) -> Result<Reply<KeyInfo>> {
     match KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
-        Some(key) => describe(&input.name, &key, &batch::decode(&input.context)?),
+        Some(key) => describe(&input.name, &key, &batch::decode(&input.context)?).await,
         None => Ok(Reply::none()),
     }
 }
@@ -212,7 +213,7 @@ async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<Key
     let mut key = Record::new(KeyType::parse(&input.kind)?);
     // Scripts create their keys on each start, so an existing key is no error.
     if let Some(existing) = KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
-        return describe(&input.name, &existing, &[]);
+        return describe(&input.name, &existing, &[]).await;
     }
     key.key_size = input.key_size;
     key.derived = input.derived;
@@ -222,7 +223,7 @@ async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<Key
     key.auto_rotate_period = input.auto_rotate_period;
     rotation::add_version(&cx, &input.name, &mut key).await?;
     key.store(cx.view, &input.name)?;
-    describe(&input.name, &key, &[])
+    describe(&input.name, &key, &[]).await
 }
 
 async fn delete(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Reply> {
@@ -253,11 +254,11 @@ async fn mark(
 ) -> Result<Reply<KeyInfo>> {
     let mut key = record::load_any(cx.view, name).await?.ok_or_else(|| missing(name))?;
     if key.soft_deleted == deleted {
-        return Ok(describe(name, &key, &[])?.with_warning(warning));
+        return Ok(describe(name, &key, &[]).await?.with_warning(warning));
     }
     key.soft_deleted = deleted;
     key.store(cx.view, name)?;
-    describe(name, &key, &[])
+    describe(name, &key, &[]).await
 }
 
 pub(crate) fn missing(name: &str) -> Error {

@@ -17,8 +17,11 @@ pub(crate) const KEYS: Collection<Record> = Collection::new("keys/");
 /// rotation, so the first entry is the next one. An entry may outlive its key.
 pub(crate) const SCHEDULE: Collection<String> = Collection::new("rotations/");
 
-/// Maximum size of a stored key with all its versions. Most storages take values of 1 MiB.
-const RECORD_BYTES_MAX: usize = 1000 * 1024;
+/// Maximum size of all versions of a stored key. Most storages take values of 1 MiB.
+const VERSIONS_BYTES_MAX: usize = 1000 * 1024;
+/// Space for the rest of a stored key. It is reserved, so that a full key can still be configured,
+/// which `trim` needs.
+const SETTINGS_BYTES_MAX: usize = 1024;
 const ROTATION_PERIOD_MIN: Seconds = Seconds(3600);
 /// Longest period that Vault's backups can hold: 2^63 nanoseconds.
 const ROTATION_PERIOD_MAX: Seconds = Seconds(9_223_372_036);
@@ -190,10 +193,12 @@ impl Record {
     /// Checks and stores the key, and schedules its next rotation.
     pub(crate) fn store(&self, view: &dyn View, name: &str) -> Result<()> {
         self.check(name)?;
-        let value = sdk::encode(name, self)?;
-        if value.len() > RECORD_BYTES_MAX {
+        // A value that only the commit refuses would make the task of a rotation fail forever.
+        let room =
+            view.value_bytes_max().saturating_sub(SETTINGS_BYTES_MAX).min(VERSIONS_BYTES_MAX);
+        if sdk::encode(name, &self.versions)?.len() > room {
             return Err(Error::invalid(format!(
-                "the versions of the key need more than {RECORD_BYTES_MAX} bytes; trim old versions"
+                "the versions of the key need more than {room} bytes; trim old versions"
             )));
         }
         KEYS.put(view, name, self)?;

@@ -1,9 +1,9 @@
 //! New versions of keys: on request, and when `auto_rotate_period` has passed.
 
 use jiff::Timestamp;
+use keypair::KeyKind;
 use sdk::{BackgroundCall, Code, Context, Error, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Semaphore;
 
 use crate::{
     Transit,
@@ -14,9 +14,6 @@ use crate::{
 
 /// Number of rotations that one commit starts. Each changes two storage keys.
 const STARTS_MAX: usize = 8;
-
-/// The tasks of all mounts generate one key at a time, so that requests keep the other processors.
-static GENERATOR: Semaphore = Semaphore::const_new(1);
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -37,6 +34,7 @@ pub(crate) async fn add_version(cx: &Context<'_>, name: &str, key: &mut Record) 
     key.check(name)?;
     let generate = |kind: &KeyType| Version::generate(*kind, 0, Timestamp::UNIX_EPOCH);
     let mut version = match key.kind.pair() {
+        Some(KeyKind::Rsa(_)) => Version::clone(&*cx.generate_rsa(key.kind, generate).await?),
         Some(_) => Version::clone(&*cx.compute(key.kind, generate).await?),
         None => Version::generate(key.kind, key.key_size, cx.now)?,
     };
@@ -55,7 +53,7 @@ async fn rotate(_: &Transit, cx: Context<'_>, Name { name }: Name) -> Result<Rep
     }
     add_version(&cx, &name, &mut key).await?;
     key.store(cx.view, &name)?;
-    keys::describe(&name, &key, &[])
+    keys::describe(&name, &key, &[]).await
 }
 
 /// Turns the due entries of the schedule into tasks, so that a key that fails delays no other key.
@@ -87,12 +85,8 @@ async fn run_task(_: &Transit, call: BackgroundCall<'_>, task: Task) -> Result<(
         return key.store(call.view, &name);
     }
     let (kind, size, now) = (key.kind, key.key_size, call.now);
-    let permit = GENERATOR.acquire().await.map_err(Error::internal)?;
-    let generating = tokio::task::spawn_blocking(move || {
-        let _permit = permit;
-        Version::generate(kind, size, now)
-    });
-    let version = generating.await.map_err(Error::internal)??;
+    let generate = move || Version::generate(kind, size, now);
+    let version = if kind.is_rsa() { sdk::generate_rsa(generate).await? } else { generate()? };
     key.imported = false;
     match key.push(version).and_then(|_| key.store(call.view, &name)) {
         // Another attempt would fail too. The next change of the key schedules it again.

@@ -109,7 +109,11 @@ impl Settings {
 impl KeyRing {
     pub(super) async fn generate(cx: Context<'_>, settings: Settings) -> Result<Self> {
         let generate = |it: &Algorithm| Ok([Pair::generate(it)?, Pair::generate(it)?]);
-        let [current, next] = cx.compute(settings.algorithm()?, generate).await?.as_ref().clone();
+        let pairs = match settings.algorithm()? {
+            algorithm if is_rsa(algorithm) => cx.generate_rsa(algorithm, generate).await?,
+            algorithm => cx.compute(algorithm, generate).await?,
+        };
+        let [current, next] = pairs.as_ref().clone();
         let next_rotation = after(cx.now, settings.rotation_period);
         let (roles, retired) = Default::default();
         Ok(Self { settings, roles, next_rotation, current, next, retired })
@@ -164,6 +168,11 @@ impl Pair {
         let pkcs8 = Base64(key.to_pkcs8().map_err(Error::internal)?.expose().clone());
         Ok(Self { public: Jwk::new(&key.public_key(), &crypto::random::uuid(), *algorithm), pkcs8 })
     }
+}
+
+/// Reports whether one of the [`ALGORITHMS`] needs an RSA key.
+pub(super) fn is_rsa(algorithm: Algorithm) -> bool {
+    matches!(algorithm, Algorithm::Rs256 | Algorithm::Rs384 | Algorithm::Rs512)
 }
 
 // === impl Signer ===

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    key_ring::{DEFAULT_KEY, KEYS, KeyRing, Pair, Settings},
+    key_ring::{DEFAULT_KEY, KEYS, KeyRing, Pair, Settings, is_rsa},
     plain_json,
 };
 use crate::IdentityBackend;
@@ -152,7 +152,10 @@ pub(super) async fn rotate(_: &IdentityBackend, cx: Context<'_>, input: Rotate) 
     if ttl.0 > 0 {
         ring.check_room(cx.now)?;
     }
-    let fresh = cx.compute(ring.settings.algorithm()?, Pair::generate).await?;
+    let fresh = match ring.settings.algorithm()? {
+        algorithm if is_rsa(algorithm) => cx.generate_rsa(algorithm, Pair::generate).await?,
+        algorithm => cx.compute(algorithm, Pair::generate).await?,
+    };
     ring.rotate(Pair::clone(&fresh), ttl, cx.now);
     KEYS.put(cx.view, &input.name, &ring)?;
     Ok(Reply::none())
@@ -170,9 +173,12 @@ pub(super) async fn rotate_due(call: BackgroundCall<'_>) -> Result<()> {
     for (_, name) in due.into_iter().take(ROTATIONS_MAX) {
         let Some(mut ring) = KEYS.get(call.view, &name).await?.filter(is_due) else { continue };
         let algorithm = ring.settings.algorithm()?;
-        let fresh = tokio::task::spawn_blocking(move || Pair::generate(&algorithm));
+        let fresh = match is_rsa(algorithm) {
+            true => sdk::generate_rsa(move || Pair::generate(&algorithm)).await?,
+            false => Pair::generate(&algorithm)?,
+        };
         let ttl = ring.settings.verification_ttl;
-        ring.rotate(fresh.await.map_err(Error::internal)??, ttl, call.now);
+        ring.rotate(fresh, ttl, call.now);
         KEYS.put(call.view, &name, &ring)?;
     }
     Ok(())

@@ -16,6 +16,8 @@ mod acme;
 #[cfg(feature = "engine-database")]
 mod database;
 mod pki;
+#[cfg(all(feature = "engine-pki", feature = "engine-ssh", feature = "engine-transit"))]
+mod rsa;
 mod transit;
 #[cfg(feature = "engine-ssh")]
 mod ssh;

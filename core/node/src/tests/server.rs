@@ -291,6 +291,10 @@ impl Server {
 }
 
 impl FlakyStorage {
+    pub(super) fn with_max_value_bytes(bytes: usize) -> Self {
+        Self { inner: Inmem::with_max_value_bytes(bytes), ..Self::default() }
+    }
+
     /// Makes the test storage apply the next batch, but return a timeout.
     pub(super) fn time_out_next(&self) {
         self.times_out.store(true, Ordering::SeqCst);

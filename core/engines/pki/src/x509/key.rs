@@ -153,6 +153,7 @@ impl Key {
     /// Generates a key. Keys of P-256 and Ed25519 take less time than a change of threads.
     pub(crate) async fn generate(cx: &Context<'_>, spec: KeySpec) -> Result<Arc<Self>> {
         match spec.is_slow() {
+            true if spec.kind == KeyType::Rsa => cx.generate_rsa(spec, KeySpec::generate).await,
             true => cx.compute(spec, KeySpec::generate).await,
             false => spec.generate().map(Arc::new),
         }

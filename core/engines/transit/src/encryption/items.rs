@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use sdk::{Code, Context, Error, JsonSchema, Reply, Result};
+use sdk::{Code, Context, Encoded, Error, JsonSchema, Reply, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -197,7 +197,7 @@ fn respond(
     let has_success = failures == 0 || failures < items.len();
     // Vault answers a rewrap with 200 whatever its items do.
     if failures == 0 || action == Action::Rewrap {
-        return Ok((Reply::new(results)?, has_success));
+        return Ok((Reply::encoded(&Encoded::new(results)?), has_success));
     }
     let reply = match partial_status.filter(|_| has_success).map(u16::try_from) {
         None => batch::failed(400, results)?,

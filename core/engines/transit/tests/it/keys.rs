@@ -1,5 +1,7 @@
 //! Tests of the settings of keys, of trimming, export and deletion.
 
+use std::{future::poll_fn, pin::pin, task::Poll};
+
 use logical::Operation;
 use serde_json::{Value, json};
 
@@ -109,4 +111,24 @@ async fn bad_settings_are_refused() {
         ("cache-config", json!({"size": 9}), "greater or equal to 10"),
     ];
     all_refused(&mut kit, &cases).await;
+}
+
+#[tokio::test]
+async fn work_for_many_versions_lets_other_requests_run() {
+    let mut kit = kit();
+    kit.write("keys/a", open(json!({"type": "ed25519", "derived": true}))).await.unwrap();
+    for _ in 0..9 {
+        kit.write("keys/a/rotate", json!({})).await.unwrap();
+    }
+    for (path, parameters, yields) in [
+        ("keys/a", json!({}), false),
+        ("keys/a", json!({"context": "eA=="}), true),
+        ("export/signing-key/a/latest", json!({}), false),
+        ("export/signing-key/a", json!({}), true),
+    ] {
+        tokio::task::yield_now().await;
+        let mut read = pin!(kit.send(Operation::Read, path, parameters));
+        let first = poll_fn(|context| Poll::Ready(read.as_mut().poll(context))).await;
+        assert_eq!(first.map(Result::unwrap).is_pending(), yields, "{path}");
+    }
 }

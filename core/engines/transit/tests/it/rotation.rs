@@ -8,6 +8,13 @@ use serde_json::{Value, json};
 
 use crate::support::{kit, open, pack, refused, unpack};
 
+const VERSIONS_BYTES_MAX: usize = 1000 * 1024;
+
+fn versions_bytes(kit: &Kit, name: &str) -> usize {
+    let stored = &kit.storage.entries()[&format!("keys/{name}")];
+    serde_json::from_slice::<Value>(stored).unwrap()["versions"].to_string().len()
+}
+
 async fn after(kit: &mut Kit, minutes: u64, name: &str) -> Value {
     kit.now += Duration::from_secs(60 * minutes);
     kit.work().await.unwrap();
@@ -64,7 +71,7 @@ async fn a_full_key_stops_rotating_until_it_is_trimmed() {
     kit.write("keys/a", open(json!({"auto_rotate_period": "1h"}))).await.unwrap();
     let mut document = unpack(&kit.read("backup/a").await.unwrap());
     // Version 1 fills the record, so that version 2 fits but version 3 does not.
-    let room = 1000 * 1024 - kit.storage.entries()["keys/a"].len() - 300;
+    let room = VERSIONS_BYTES_MAX - versions_bytes(&kit, "a") - 250;
     document["policy"]["keys"]["1"]["certificate_chain"] = json!(["AAAA".repeat(room / 4)]);
     kit.write("restore/full", pack(&document)).await.unwrap();
     assert_eq!(after(&mut kit, 60, "full").await, 2);
@@ -75,4 +82,17 @@ async fn a_full_key_stops_rotating_until_it_is_trimmed() {
     kit.write("keys/full/config", config).await.unwrap();
     kit.write("keys/full/trim", json!({"min_available_version": 2})).await.unwrap();
     assert_eq!(after(&mut kit, 0, "full").await, 3);
+}
+
+#[tokio::test]
+async fn a_key_without_room_for_another_byte_accepts_longer_settings() {
+    let mut kit = kit();
+    kit.write("keys/a", open(json!({}))).await.unwrap();
+    let mut document = unpack(&kit.read("backup/a").await.unwrap());
+    let room =
+        VERSIONS_BYTES_MAX - versions_bytes(&kit, "a") - r#","certificate_chain":[""]"#.len();
+    document["policy"]["keys"]["1"]["certificate_chain"] = json!(["AAAA".repeat(room / 4)]);
+    kit.write("restore/full", pack(&document)).await.unwrap();
+    assert!(VERSIONS_BYTES_MAX - versions_bytes(&kit, "full") < 4);
+    kit.write("keys/full/config", json!({"auto_rotate_period": "8760h"})).await.unwrap();
 }

@@ -1,9 +1,15 @@
 //! Tests of the engine `transit` through an active node, a standby and a performance secondary.
 
+use std::sync::Arc;
+
 use logical::Code;
 use serde_json::json;
 
-use crate::tests::{WRITE, server::Server, topology::everywhere};
+use crate::tests::{
+    WRITE,
+    server::{FlakyStorage, Server},
+    topology::everywhere,
+};
 
 #[tokio::test]
 async fn keys_encrypt_rotate_and_move() {
@@ -48,6 +54,26 @@ async fn sign(server: &Server) {
         let verified = server.create("t/verify/s", json!({"input": "eA==", field: made[field]}));
         assert_eq!(verified.await["valid"], true);
     }
+}
+
+/// The engine must refuse the version itself. If only the commit did, an automatic rotation would be
+/// retried forever.
+#[tokio::test]
+async fn a_key_is_full_before_a_small_storage_refuses_it() {
+    let storage = Arc::new(FlakyStorage::with_max_value_bytes(8 << 10));
+    let server = Server::initialize(Arc::clone(&storage), Server::node(storage).await).await;
+    server.write("sys/mounts/t", json!({"type": "transit"})).await;
+    server.write("t/keys/a", json!({"type": "hmac", "key_size": 512})).await;
+    let refused = loop {
+        if let Err(error) = server.ask("", WRITE, "t/keys/a/rotate", json!({})).await {
+            break error;
+        }
+    };
+    assert!(refused.code == Code::InvalidRequest && refused.public.contains("trim"), "{refused}");
+    let config = json!({"min_decryption_version": 2, "min_encryption_version": 2});
+    server.write("t/keys/a/config", config).await;
+    server.write("t/keys/a/trim", json!({"min_available_version": 2})).await;
+    server.write("t/keys/a/rotate", json!({})).await;
 }
 
 /// The first read of `wrapping_key` generates the key, so it must reach the primary's active node.
