@@ -18,7 +18,8 @@ use sdk::{BackgroundCall, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
-    journal::revocation,
+    journal::{issuer_revocation_time, revocation},
+    ocsp::OcspPlaces,
     publish::Cache,
     revoke::{revoke, revoke_leased},
     tidy::{AcmeCounts, CountGauges},

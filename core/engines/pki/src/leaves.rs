@@ -102,10 +102,8 @@ pub(crate) async fn sign_verified(
     let identity = Identity { common_name: names.common_name, alt_names, ..Identity::default() };
     identity.check(role, Requester::default())?;
     let validity = Validity::requested(cx, role, Seconds(0), "", &mut Vec::new())?;
-    // ACME clients cannot ask for a shorter time, so an issuer that expires soon shortens it.
-    let issuer = &signer.issuer;
-    let end = validity.not_after.min(not_after_max);
-    let not_after = issuer.limit_not_after(end, false).unwrap_or(issuer.certificate.not_after);
+    // ACME clients cannot ask for a shorter time, so `err` shortens the certificate, as it does a CA.
+    let not_after = signer.issuer.limit_not_after(validity.not_after.min(not_after_max), true)?;
     let validity = Validity { not_after, ..validity }.checked(cx, role, signer)?;
     let template = template(role, identity, validity, key)?;
     let template = Template { public_key: csr.public_key.clone(), ..template };

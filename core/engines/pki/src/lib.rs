@@ -26,8 +26,8 @@ pub use crate::acme::AddressRules;
 pub struct Pki {
     acme: acme::State,
     crls: crl::Cache,
+    ocsp_places: crl::OcspPlaces,
     counts: crl::CountGauges,
-
     expiry: issuers::ExpiryGauges,
 }
 

@@ -199,7 +199,7 @@ async fn list_detailed(_: &Pki, cx: Context<'_>, paging: Paging) -> Result<Reply
 
 async fn read(_: &Pki, cx: Context<'_>, input: BySerial) -> Result<Reply<Found>> {
     let Some(certificate) = find(cx.view, &input.serial).await? else { return Ok(Reply::none()) };
-    let revocation = crl::revocation(cx.view, &certificate.serial).await?;
+    let revocation = crl::revocation(cx.view, &certificate).await?;
     let time = revocation.as_ref().map(|revocation| revocation.time);
     Reply::new(&Found {
         certificate: certificate.pem(),

@@ -109,6 +109,11 @@ pub(crate) fn is_signed_by(signed: &[u8], public_key: &[u8]) -> bool {
     verify().unwrap_or(false)
 }
 
+/// Returns the part of a certificate that its signature covers.
+fn signed_content(signed: &[u8]) -> Option<&[u8]> {
+    SliceReader::new(AnyRef::from_der(signed).ok()?.value()).ok()?.tlv_bytes().ok()
+}
+
 fn hex_with(separator: char, bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 3);
     for byte in bytes {

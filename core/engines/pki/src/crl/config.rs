@@ -13,7 +13,7 @@ const CONFIG: Item<Config> = Item::new("config/crl");
 /// Longest validity of a CRL or an OCSP response: 100 years.
 const SECONDS_MAX: i64 = 100 * 365 * 24 * 3600;
 
-#[derive(Deserialize, JsonSchema, Serialize)]
+#[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Config {
     /// Time for which a CRL is valid.

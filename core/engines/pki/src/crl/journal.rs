@@ -2,7 +2,7 @@
 //!
 //! | key | content |
 //! |---|---|
-//! | `revoked/<serial>` | a [`Revocation`], with the certificate |
+//! | `revoked/<serial>` | a [`Revocation`], with the certificate, and those of others with this serial number |
 //! | `crl/entries/<name>` | nothing; the name is an [`Entry`], so a CRL needs only a listing |
 //! | `crl/journal` | the [`Journal`], which counts the changes |
 //!
@@ -22,6 +22,9 @@ const JOURNAL: Item<Journal> = Item::new("crl/journal");
 /// Number of names in one listing of the storage.
 pub(super) const PAGE_NAMES: usize = 4096;
 
+/// Maximum number of certificates with one serial number in the local or the shared revocations.
+pub(super) const SAME_SERIAL_MAX: usize = 8;
+
 /// The revocation of one certificate.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Revocation {
@@ -33,9 +36,18 @@ pub(crate) struct Revocation {
     pub(super) not_after: i64,
     /// Name of the [`Entry`]. A root has none, because it is not on its own CRL.
     entry: Option<String>,
+    /// Earlier revocations of other certificates with this serial number, which is unique only within
+    /// one CA. Their own lists are empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    earlier: Vec<Self>,
 }
 
 impl Revocation {
+    /// Returns this revocation and the earlier ones with its serial number.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(&self.earlier)
+    }
+
     /// Reports whether the revoked certificate belongs to an authority.
     pub(super) fn belongs_to(&self, authority: Authority) -> Result<bool> {
         match &self.entry {
@@ -48,13 +60,35 @@ impl Revocation {
     }
 }
 
+/// Returns the revocations with a serial number in the local or the shared data.
+async fn stored(data: &dyn View, serial: &Serial) -> Result<Vec<Revocation>> {
+    let Some(mut last) = REVOKED.get(data, &serial.key()).await? else { return Ok(Vec::new()) };
+    let mut all = std::mem::take(&mut last.earlier);
+    all.push(last);
+    Ok(all)
+}
+
+/// Returns the revocations of all certificates and issuers with a serial number. `view` is the view
+/// of the mount.
+pub(super) async fn revocations(view: &dyn View, serial: &Serial) -> Result<Vec<Revocation>> {
+    let mut all = stored(&view.local(), serial).await?;
+    all.extend(stored(view, serial).await?);
+    Ok(all)
+}
+
 /// Returns the revocation of a certificate or an issuer. `view` is the view of the mount.
-pub(crate) async fn revocation(view: &dyn View, serial: &Serial) -> Result<Option<Revocation>> {
-    let name = serial.key();
-    match REVOKED.get(&view.local(), &name).await? {
-        Some(revocation) => Ok(Some(revocation)),
-        None => REVOKED.get(view, &name).await,
-    }
+pub(crate) async fn revocation(view: &dyn View, of: &Certificate) -> Result<Option<Revocation>> {
+    let all = revocations(view, &of.serial).await?;
+    Ok(all.into_iter().find(|it| of.is_same(&it.certificate.0)))
+}
+
+/// Returns the time at which a certificate was revoked as an issuer. That issuer may be deleted.
+pub(crate) async fn issuer_revocation_time(
+    view: &dyn View,
+    of: &Certificate,
+) -> Result<Option<Timestamp>> {
+    let all = stored(view, &of.serial).await?;
+    Ok(all.iter().find(|it| of.is_same(&it.certificate.0)).map(|it| it.time))
 }
 
 /// Short hashes of the name and the key of a CA. Issuers with equal hashes have the same CRL, also
@@ -144,6 +178,11 @@ impl Journal {
         Ok(JOURNAL.get(view).await?.unwrap_or_default())
     }
 
+    /// Reports whether `other` is this state or a later one.
+    pub(super) fn leads_to(&self, other: &Self) -> bool {
+        self.version <= other.version && self.changed <= other.changed
+    }
+
     /// Stores the next version, which gives all CRLs a new number.
     pub(super) fn save(mut self, view: &dyn View, now: Timestamp) -> Result<()> {
         self.version += 1;
@@ -153,13 +192,20 @@ impl Journal {
 
     /// Stores a revocation. `issuer` has the ID and the certificate of its issuer. The caller then
     /// saves the journal.
-    pub(super) fn add(
+    pub(super) async fn add(
         &mut self,
         view: &dyn View,
         certificate: &Certificate,
         issuer: Option<(&str, &Certificate)>,
         now: Timestamp,
     ) -> Result<Revocation> {
+        let earlier = stored(view, &certificate.serial).await?;
+        if earlier.len() >= SAME_SERIAL_MAX {
+            return Err(Error::invalid(format!(
+                "the mount has revoked {SAME_SERIAL_MAX} other certificates with this serial \
+                 number; use another mount for this CA"
+            )));
+        }
         let authority = match issuer {
             Some((_, issuer)) => Some(Authority::of(issuer)?),
             None if certificate.is_signed_by(certificate) => None,
@@ -179,14 +225,16 @@ impl Journal {
             certificate: Base64(certificate.der.clone()),
             not_after: certificate.not_after,
             entry,
+            earlier,
         };
         REVOKED.put(view, &certificate.serial.key(), &revocation)?;
         Ok(revocation)
     }
 
-    /// Deletes a revocation with two writes. The caller then saves the journal.
+    /// Deletes a record with one write, and one for each of its revocations. The caller then saves the
+    /// journal.
     pub(super) fn remove(&mut self, view: &dyn View, name: &str, it: &Revocation) -> Result<()> {
-        if let Some(entry) = &it.entry {
+        for entry in it.all().filter_map(|it| it.entry.as_ref()) {
             ENTRIES.delete(view, entry)?;
             self.entries = self.entries.saturating_sub(1);
         }

@@ -12,6 +12,7 @@ use der::{
 use keypair::Digest;
 use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 use serde::Deserialize;
+use tokio::sync::Semaphore;
 
 use self::messages::{
     Answer, BASIC_RESPONSE, CertId, CertStatus, NONCE, Request, RequestContent, Response,
@@ -19,7 +20,7 @@ use self::messages::{
 };
 use super::{
     config::Config,
-    journal::{Authority, revocation},
+    journal::{Authority, revocations},
 };
 use crate::{
     Pki,
@@ -35,6 +36,9 @@ const QUERIES_MAX: usize = 8;
 const NONCE_BYTES_MAX: usize = 131;
 /// Maximum size of a serial number, with a byte for its sign.
 const SERIAL_BYTES_MAX: usize = 21;
+/// Maximum number of requests of a mount that wait for a slow signature. They need no token, so they
+/// must leave most of the mount's queue for slow work to other requests.
+const WAITING_MAX: usize = 32;
 
 /// The hash functions with which a request can name an issuer.
 const DIGESTS: [(Oid, Digest); 4] = [
@@ -43,6 +47,15 @@ const DIGESTS: [(Oid, Digest); 4] = [
     (Oid::new_unwrap("2.16.840.1.101.3.4.2.2"), Digest::Sha384),
     (Oid::new_unwrap("2.16.840.1.101.3.4.2.3"), Digest::Sha512),
 ];
+
+/// The places for OCSP requests that wait for a slow signature.
+pub(crate) struct OcspPlaces(Semaphore);
+
+impl Default for OcspPlaces {
+    fn default() -> Self {
+        Self(Semaphore::new(WAITING_MAX))
+    }
+}
 
 #[derive(Deserialize, JsonSchema)]
 struct InPath {
@@ -60,15 +73,15 @@ pub(super) fn routes(routes: &mut Routes<Pki>) {
     routes.at("ocsp/:req*", "Answers the OCSP request in the path.").auth(PathAuth::None).read(get);
 }
 
-async fn post(_: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    respond(&cx, cx.request.body.as_deref().unwrap_or_default()).await
+async fn post(engine: &Pki, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    respond(engine, &cx, cx.request.body.as_deref().unwrap_or_default()).await
 }
 
-async fn get(_: &Pki, cx: Context<'_>, input: InPath) -> Result<Reply> {
-    respond(&cx, &BASE64_STANDARD.decode(input.req).unwrap_or_default()).await
+async fn get(engine: &Pki, cx: Context<'_>, input: InPath) -> Result<Reply> {
+    respond(engine, &cx, &BASE64_STANDARD.decode(input.req).unwrap_or_default()).await
 }
 
-async fn respond(cx: &Context<'_>, request: &[u8]) -> Result<Reply> {
+async fn respond(engine: &Pki, cx: &Context<'_>, request: &[u8]) -> Result<Reply> {
     let config = Config::load(cx.view).await?;
     if config.ocsp_disable {
         return reply(ResponseStatus::Unauthorized, None);
@@ -96,7 +109,10 @@ async fn respond(cx: &Context<'_>, request: &[u8]) -> Result<Reply> {
     })?;
     let signer = Signer::load(cx.view, &issuers, &issuer.record.id, Usage::OcspSigning).await?;
     let signed = match signer.is_slow() {
-        true => cx.compute((signer, data), sign).await?.to_vec(),
+        true => match engine.ocsp_places.0.try_acquire() {
+            Ok(_place) => cx.compute((signer, data), sign).await?.to_vec(),
+            Err(_) => return reply(ResponseStatus::TryLater, None),
+        },
         false => sign(&(signer, data))?,
     };
     let signed = OctetString::new(signed).map_err(Error::internal)?;
@@ -148,13 +164,13 @@ async fn status(view: &dyn View, id: &CertId, issuer: &Issuer) -> Result<CertSta
     if !names(id, issuer) || id.serial.as_bytes().len() > SERIAL_BYTES_MAX {
         return Ok(CertStatus::Unknown(Null));
     }
-    Ok(match revocation(view, &Serial::from_bytes(id.serial.as_bytes())).await? {
-        None => CertStatus::Good(Null),
-        Some(found) if found.belongs_to(Authority::of(&issuer.certificate)?)? => {
-            CertStatus::Revoked(RevokedInfo { time: time(found.time.as_second())? })
+    let all = revocations(view, &Serial::from_bytes(id.serial.as_bytes())).await?;
+    for found in &all {
+        if found.belongs_to(Authority::of(&issuer.certificate)?)? {
+            return Ok(CertStatus::Revoked(RevokedInfo { time: time(found.time.as_second())? }));
         }
-        Some(_) => CertStatus::Unknown(Null),
-    })
+    }
+    Ok(if all.is_empty() { CertStatus::Good(Null) } else { CertStatus::Unknown(Null) })
 }
 
 /// Signs a response. Go's OCSP client cannot verify RSA-PSS, so RSA always uses PKCS #1 v1.5.
@@ -172,6 +188,7 @@ fn reply(status: ResponseStatus, body: Option<ResponseBody>) -> Result<Reply> {
         ResponseStatus::Successful => 200,
         ResponseStatus::MalformedRequest => 400,
         ResponseStatus::Unauthorized => 401,
+        ResponseStatus::TryLater => 503,
     };
     let der = x509::encode(&Response { status, body })?;
     Ok(Reply::raw(http_status, "application/ocsp-response", der))

@@ -9,6 +9,7 @@ use std::{
 };
 
 use jiff::Timestamp;
+use logical::PeekView;
 use sdk::{BackgroundCall, Context, Error, Result, View};
 use tokio::sync::Mutex;
 use x509_cert::{
@@ -44,12 +45,24 @@ pub(super) enum Scope {
 pub(crate) struct Cache(Mutex<HashMap<(String, Scope), Signed>>);
 
 struct Signed {
-    inputs: (Edition, AlgorithmIdentifier, Vec<String>),
+    inputs: Inputs,
+    local: Journal,
     der: Arc<Vec<u8>>,
 }
 
+/// Everything that decides the content of a CRL, except the local journal.
+#[derive(PartialEq)]
+struct Inputs {
+    shared: Journal,
+    renewed: i64,
+    /// A request can read the settings before a change, and the shared journal after that change.
+    config: Config,
+    algorithm: AlgorithmIdentifier,
+    delta_urls: Vec<String>,
+}
+
 /// The state of all CRLs of the mount at one time.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 struct Edition {
     local: Journal,
     shared: Journal,
@@ -98,7 +111,8 @@ impl Crl {
             false => equivalent.find(|it| it.allows(Usage::CrlSigning)).unwrap_or(named),
         };
         let signer = Signer::load(cx.view, &issuers, &signing.record.id, Usage::CrlSigning).await?;
-        let edition = Edition::load(cx.view, &config, cx.now).await?;
+        // After a `get`, the transaction would return the same journal to `signed` again.
+        let edition = Edition::load(&PeekView(cx.view), &config, cx.now).await?;
         Ok(Self { config, issuers, signer, edition, scope })
     }
 
@@ -109,18 +123,29 @@ impl Crl {
         self.edition.renewed.max(self.edition.local.changed.as_second()).max(start)
     }
 
-    /// Returns the signed CRL in DER.
-    pub(super) async fn signed(&self, cx: &Context<'_>, cache: &Cache) -> Result<Arc<Vec<u8>>> {
-        let issuer = &self.signer.issuer;
-        let algorithm = self.signer.algorithm(issuer.revocation_scheme())?;
-        let delta_urls = self.signer.urls.delta_crl_distribution_points.clone();
-        let (key, inputs) =
-            ((issuer.record.id.clone(), self.scope), (self.edition, algorithm, delta_urls));
+    /// Returns the signed CRL in DER. It may also have revocations that were made after `load`.
+    pub(super) async fn signed(mut self, cx: &Context<'_>, cache: &Cache) -> Result<Arc<Vec<u8>>> {
+        let key = (self.signer.issuer.record.id.clone(), self.scope);
+        let inputs = Inputs {
+            shared: self.edition.shared,
+            renewed: self.edition.renewed,
+            config: self.config.clone(),
+            algorithm: self.signer.algorithm(self.signer.issuer.revocation_scheme())?,
+            delta_urls: self.signer.urls.delta_crl_distribution_points.clone(),
+        };
         // Anybody can read a CRL. With the lock, a mount builds only one at a time.
         let mut cache = cache.0.lock().await;
-        if let Some(signed) = cache.get(&key).filter(|signed| signed.inputs == inputs) {
+        let cached = cache.get(&key).filter(|signed| signed.inputs == inputs);
+        if let Some(signed) = cached.filter(|signed| signed.local == self.edition.local) {
             return Ok(Arc::clone(&signed.der));
         }
+        // A build uses the newest journal, so that its CRL serves all requests that wait for the lock.
+        let newest = Journal::load(&PeekView(cx.view).local()).await?;
+        let is_current = |it: &Journal| self.edition.local.leads_to(it) && it.leads_to(&newest);
+        if let Some(signed) = cached.filter(|signed| is_current(&signed.local)) {
+            return Ok(Arc::clone(&signed.der));
+        }
+        self.edition.local = newest;
         let entries = self.entries(cx.view).await?;
         // A listing is no snapshot: tidy may have deleted entries since the journal was read.
         let is_exact = self.scope == Scope::Delta
@@ -129,7 +154,7 @@ impl Crl {
         let der = cx.compute(self.draft(entries, cx.now)?, Draft::sign).await?;
         cache.retain(|(id, _), _| self.issuers.find(id).is_some());
         if is_exact {
-            cache.insert(key, Signed { inputs, der: Arc::clone(&der) });
+            cache.insert(key, Signed { inputs, local: newest, der: Arc::clone(&der) });
         }
         Ok(der)
     }

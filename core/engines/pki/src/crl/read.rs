@@ -19,6 +19,10 @@ use crate::{Pki, issuers::Issuers, x509};
 const DER_TYPE: &str = "application/pkix-crl";
 const PEM_TYPE: &str = "application/x-pem-file";
 
+/// Seconds by which `If-Modified-Since` must be later than the last change. A change has the time at
+/// which its request began, but readers see it only after its commit and its replication.
+const VISIBILITY_MARGIN: i64 = 5 * 60;
+
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct IssuerPath {
     /// Name or ID of the issuer, or "default".
@@ -136,9 +140,8 @@ async fn respond<T>(
         // Another issuer may have become the default, or have got this name, since that time.
         let issuers = Issuers::load(cx.view).await?;
         let changed = crl.this_update(cx.now).max(issuers.modified.unwrap_or_default().as_second());
-        // The header has whole seconds, so a change within the same second may be newer.
         let since = DateTimeParser::new().parse_timestamp(text);
-        if since.is_ok_and(|since| changed < since.as_second()) {
+        if since.is_ok_and(|since| changed + VISIBILITY_MARGIN < since.as_second()) {
             let changed = Timestamp::from_second(changed).map_err(Error::internal)?;
             let changed = DateTimePrinter::new().timestamp_to_rfc9110_string(&changed);
             let reply = Reply::raw(304, DER_TYPE, Vec::new());

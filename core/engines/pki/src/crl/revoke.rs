@@ -1,6 +1,7 @@
 //! The revocation of certificates and issuers.
 
 use jiff::Timestamp;
+use logical::PeekView;
 use sdk::{
     Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Sensitive, View, Writes,
 };
@@ -9,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     config::Config,
     encode,
-    journal::{Journal, REVOKED, Revocation, revocation},
+    journal::{Journal, REVOKED, Revocation, issuer_revocation_time, revocation},
     read::IssuerPath,
 };
 use crate::{
@@ -70,17 +71,14 @@ pub(crate) async fn revoke(
     certificate: &Certificate,
 ) -> Result<Option<Revocation>> {
     let issuers = Issuers::load(view).await?;
-    if let Some(issuer) = issuers.by_serial(&certificate.serial) {
+    if let Some(issuer) = issuers.by_certificate(certificate) {
         let id = &issuer.record.id;
         return Err(Error::invalid(format!(
             "adding issuer (id: {id}) to its own CRL is not allowed; use issuer/{id}/revoke"
         )));
     }
-    if let Some(known) = revocation(view, &certificate.serial).await? {
-        return match known.certificate.0 == certificate.der {
-            true => Ok(Some(known)),
-            false => Err(serial_in_use()),
-        };
+    if let Some(known) = revocation(view, certificate).await? {
+        return Ok(Some(known));
     }
     let is_expired = certificate.not_after < now.as_second() + EXPIRY_MARGIN;
     if is_expired && !Config::load(view).await?.allow_expired_cert_revocation {
@@ -91,12 +89,13 @@ pub(crate) async fn revoke(
 
 /// Revokes the certificate of a lease. It may have expired, or have become an issuer.
 pub(crate) async fn revoke_leased(view: &dyn View, now: Timestamp, serial: &Serial) -> Result<()> {
-    match store::get(view, serial).await? {
-        Some(stored) if Issuers::load(view).await?.by_serial(serial).is_none() => {
-            revoke(view, now, &stored.parse()?).await.map(drop)
-        }
-        _ => Ok(()),
+    // One commit revokes several leases, and Consul checks only 32 keys. A certificate never changes.
+    let Some(stored) = store::get(&PeekView(view), serial).await? else { return Ok(()) };
+    let certificate = stored.parse()?;
+    if Issuers::load(view).await?.by_certificate(&certificate).is_none() {
+        revoke(view, now, &certificate).await?;
     }
+    Ok(())
 }
 
 /// Stores a revocation in the local or the shared data.
@@ -110,7 +109,7 @@ async fn record(
     encode::serial_number(&certificate.serial)?;
     let issuer = issuer.map(|issuer| (issuer.record.id.as_str(), &issuer.certificate));
     let mut journal = Journal::load(data).await?;
-    let revocation = journal.add(data, certificate, issuer, now)?;
+    let revocation = journal.add(data, certificate, issuer, now).await?;
     journal.save(data, now)?;
     Ok(revocation)
 }
@@ -145,7 +144,10 @@ async fn respond(cx: &Context<'_>, certificate: &Certificate) -> Result<Reply<Re
             certificate.serial
         )));
     };
-    if store::get(cx.view, &certificate.serial).await?.is_none() {
+    // The serial number must keep its meaning, if it names another certificate or an issuer.
+    if store::get(cx.view, &certificate.serial).await?.is_none()
+        && Issuers::load(cx.view).await?.by_serial(&certificate.serial).is_none()
+    {
         store::put(cx.view, certificate, &revocation.issuer_id)?;
     }
     let reply = Reply::new(&Revoked {
@@ -199,19 +201,14 @@ async fn check_presented(view: &dyn View, certificate: Certificate) -> Result<Ce
     let issuers = Issuers::load(view).await?;
     match store::get(view, &certificate.serial).await? {
         Some(stored) if stored.certificate.0 == certificate.der => Ok(certificate),
-        Some(_) => Err(serial_in_use()),
-        None if issuers.all.iter().any(|it| certificate.is_signed_by(&it.certificate)) => {
+        _ if issuers.all.iter().any(|it| certificate.is_signed_by(&it.certificate)) => {
             Ok(certificate)
         }
-        None => Err(Error::invalid(
+        _ => Err(Error::invalid(
             "unable to verify signature on presented cert from any present issuer in this mount; \
              import its issuer first",
         )),
     }
-}
-
-fn serial_in_use() -> Error {
-    Error::invalid("the mount has another certificate with this serial number; nothing was revoked")
 }
 
 async fn revoke_issuer(_: &Pki, cx: Context<'_>, path: IssuerPath) -> Result<Reply<IssuerDetails>> {
@@ -222,10 +219,9 @@ async fn revoke_issuer(_: &Pki, cx: Context<'_>, path: IssuerPath) -> Result<Rep
         return Reply::new(&IssuerDetails::of(issuer));
     }
     let parent = issuer_of(&issuers, certificate);
-    // The issuer may have been revoked, deleted and imported again.
-    let time = match REVOKED.get(cx.view, &certificate.serial.key()).await? {
-        Some(known) if known.certificate.0 == certificate.der => known.time,
-        Some(_) => return Err(serial_in_use()),
+    // Another issuer may have this certificate with another signature.
+    let time = match issuer_revocation_time(cx.view, certificate).await? {
+        Some(time) => time,
         None => record(cx.view, certificate, parent, cx.now).await?.time,
     };
     let mut records = Records::load(cx.view).await?;

@@ -61,6 +61,10 @@ impl Issuers {
         self.all.iter().find(|it| it.certificate.serial == *serial)
     }
 
+    pub(crate) fn by_certificate(&self, certificate: &Certificate) -> Option<&Arc<Issuer>> {
+        self.all.iter().find(|it| certificate.is_same(&it.certificate.der))
+    }
+
     /// Returns the roots that this mount has generated. The store of certificates lacks them,
     /// because a handler cannot write both shared and local data.
     pub(crate) fn generated(&self) -> impl Iterator<Item = &Arc<Issuer>> {

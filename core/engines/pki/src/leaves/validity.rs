@@ -69,7 +69,7 @@ impl Validity {
     /// Applies the limits of the issuer and of the role to the end.
     pub(super) fn checked(self, cx: &Context<'_>, role: &Role, signer: &Signer) -> Result<Self> {
         let not_after = signer.issuer.limit_not_after(self.not_after, false)?;
-        if not_after < self.not_after && not_after <= cx.now.as_second() {
+        if signer.issuer.certificate.not_after <= cx.now.as_second() {
             return Err(Error::invalid("the issuer has expired; use another one"));
         }
         if not_after < self.not_before {

@@ -34,8 +34,13 @@ pub(super) struct Verbatim {
 
 pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Reply<Issued>> {
     let order = &input.sign.order;
+    // Policies control the path, so a parameter cannot choose a role and its issuer.
+    let has_role = cx.path.split('/').count().is_multiple_of(2);
     let named = match order.role.as_str() {
         "" => Role::default().into(),
+        _ if !has_role => {
+            return Err(Error::invalid("role must be in the path; write to sign-verbatim/ROLE"));
+        }
         name => roles::get(cx.view, name).await?,
     };
     let csr = input.sign.parse_csr()?;

@@ -10,7 +10,7 @@ use x509_cert::{
 use super::{
     AltNames, Constraints, DER_BYTES_MAX, Extension, KeyUsage, Name, NameConstraints, Oid, Serial,
     Subject, check_size, check_unique, encode, find_extension, invalid, is_signed_by, oid, pem,
-    pem_blocks, times::seconds,
+    pem_blocks, signed_content, times::seconds,
 };
 
 /// A certificate in DER, with its fields.
@@ -118,6 +118,12 @@ impl Certificate {
     /// Reports whether this certificate names `parent` as its issuer, and has its signature.
     pub(crate) fn is_signed_by(&self, parent: &Self) -> bool {
         self.issuer == parent.subject && is_signed_by(&self.der, &parent.public_key)
+    }
+
+    /// Reports whether `der` is this certificate. The signatures may differ, because anybody can turn
+    /// an ECDSA signature into a second valid one.
+    pub(crate) fn is_same(&self, der: &[u8]) -> bool {
+        signed_content(&self.der).is_some_and(|own| Some(own) == signed_content(der))
     }
 
     fn decode<'a, T: Decode<'a>>(&'a self, oid: Oid) -> Option<T> {

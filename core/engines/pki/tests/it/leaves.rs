@@ -152,6 +152,31 @@ async fn only_the_role_or_the_path_chooses_the_issuer() {
     }
     put_role(&mut kit, json!({"allow_any_name": true, "issuer_ref": "second"})).await;
     assert_eq!(issue(&mut kit, json!({})).await.unwrap()["issuing_ca"], second);
+    let with_role = merged(request, json!({"role": "r"}));
+    for path in ["sign-verbatim", "issuer/root/sign-verbatim"] {
+        assert_refused(&mut kit, path, with_role.clone(), "role must be in the path").await;
+    }
+}
+
+#[tokio::test]
+async fn the_max_ttl_of_a_role_replaces_that_of_the_mount() {
+    for (max_ttl, seconds) in [("0", 3600), ("2h", 7200)] {
+        let (mut kit, _) = with_role(json!({"max_ttl": max_ttl})).await;
+        kit.mount.max_ttl = std::time::Duration::from_secs(3600);
+        let issued = issue(&mut kit, json!({"ttl": "3h"})).await.unwrap();
+        assert_eq!(issued["expiration"], kit.now.as_second() + seconds);
+    }
+}
+
+#[tokio::test]
+async fn an_expired_issuer_signs_no_leaf() {
+    let (mut kit, _) = with_role(json!({})).await;
+    kit.now += SignedDuration::from_hours(33 * 24);
+    for behavior in ["truncate", "permit"] {
+        let setting = json!({"leaf_not_after_behavior": behavior});
+        kit.send(Operation::Patch, "issuer/root", setting).await.unwrap();
+        assert_not_issued(&mut kit, json!({}), "the issuer has expired").await;
+    }
 }
 
 #[tokio::test]

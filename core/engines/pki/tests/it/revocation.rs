@@ -53,6 +53,19 @@ async fn add_root(kit: &mut Kit, name: &str, settings: Value) -> Value {
     crate::support::generate_root(kit, crate::support::merged(names, settings)).await
 }
 
+/// Returns the parameter `certificate` with a cross-signed root, which keeps its serial number.
+async fn cross_sign(kit: &mut Kit, issuer: &str, root: &Value) -> Value {
+    let path = format!("issuer/{issuer}/sign-self-issued");
+    let signed = kit.write(&path, json!({ "certificate": root["certificate"] })).await.unwrap();
+    json!({ "certificate": signed["certificate"] })
+}
+
+/// Imports an issuer, and returns its ID.
+async fn import(kit: &mut Kit, pem: &Value) -> String {
+    let imported = kit.write("issuers/import/cert", json!({ "pem_bundle": pem })).await.unwrap();
+    crate::support::text(&imported["imported_issuers"][0])
+}
+
 /// Returns the status and the body of a response that is not JSON.
 async fn raw(kit: &mut Kit, path: &str) -> (u16, Vec<u8>) {
     let raw = kit.send(Operation::Read, path, Value::Null).await.unwrap().raw.unwrap();
@@ -228,6 +241,40 @@ async fn a_revoked_issuer_stays_on_the_crl_of_its_parent() {
     assert_eq!(root.warnings.len(), 2, "{:?}", root.warnings);
     assert_eq!(listed(&mut kit, "root").await, serials_of([&signed]));
     assert_eq!(keys(&mut kit, "certs/revoked", Value::Null).await.len(), 3);
+}
+
+#[tokio::test]
+async fn a_revoked_issuer_is_still_revoked_after_another_import() {
+    let (mut kit, root) = prepared().await;
+    let revoked = kit.write("issuer/root/revoke", Value::Null).await.unwrap();
+    kit.send(Operation::Delete, "issuer/root", Value::Null).await.unwrap();
+    pass(&mut kit, 1);
+    let id = import(&mut kit, &json!(root)).await;
+    let issuer = kit.read(&format!("issuer/{id}")).await.unwrap();
+    assert_eq!(issuer["revocation_time"], revoked["revocation_time"]);
+    let name = json!({ "common_name": "web.example.com" });
+    assert_refused(kit.write(&format!("issuer/{id}/issue/any"), name).await, "revoked");
+}
+
+#[tokio::test]
+async fn a_cross_signed_root_is_revoked_apart_from_the_root_with_its_serial_number() {
+    for as_issuer in [false, true] {
+        let (mut kit, _) = prepared().await;
+        let other = add_root(&mut kit, "other", json!({})).await;
+        let crossed = cross_sign(&mut kit, "root", &other).await;
+        if as_issuer {
+            let id = import(&mut kit, &crossed["certificate"]).await;
+            kit.write("issuer/other/revoke", Value::Null).await.unwrap();
+            kit.write(&format!("issuer/{id}/revoke"), Value::Null).await.unwrap();
+        } else {
+            kit.write("revoke", crossed).await.unwrap();
+            issue(&mut kit, "other").await;
+        }
+        assert_eq!(listed(&mut kit, "root").await, serials_of([&other]));
+        let shown = kit.read(&format!("cert/{}", text(&other, "serial_number"))).await.unwrap();
+        assert_eq!(shown["certificate"], other["certificate"]);
+        assert_eq!(shown["revocation_time"] != 0, as_issuer);
+    }
 }
 
 #[tokio::test]

@@ -57,6 +57,7 @@ pub(super) struct Response {
 pub(super) enum ResponseStatus {
     Successful = 0,
     MalformedRequest = 1,
+    TryLater = 3,
     Unauthorized = 6,
 }
 

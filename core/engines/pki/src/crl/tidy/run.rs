@@ -12,7 +12,7 @@ use crate::{
     acme,
     crl::{
         self,
-        journal::{Journal, REVOKED},
+        journal::{Journal, REVOKED, SAME_SERIAL_MAX},
         revoke::issuer_of,
     },
     issuers::{Issuers, Records},
@@ -218,12 +218,14 @@ impl Run {
         let issuers = Issuers::load(call.view).await?;
         let page = REVOKED.page(&local, &self.after, self.pace()?.0).await?;
         let mut next = page.keys.last().filter(|_| page.more).cloned();
-        // A deletion has three writes.
-        let mut changes_left = call.view.writes_max().saturating_sub(OWN_WRITES) / 3;
+        // A deletion has at most three writes for each revocation. The last record may have several.
+        let mut changes_left =
+            call.view.writes_max().saturating_sub(OWN_WRITES + SAME_SERIAL_MAX) / 3;
         let mut expired = Vec::new();
         for name in &page.keys {
             let Some(mut it) = REVOKED.get(&PeekView(&local), name).await? else { continue };
-            let is_expired = is_past(it.not_after, settings.revoked_safety_buffer(), call.now);
+            let (buffer, count) = (settings.revoked_safety_buffer(), it.all().count());
+            let is_expired = it.all().all(|it| is_past(it.not_after, buffer, call.now));
             let is_orphan = issuers.all.iter().all(|issuer| issuer.record.id != it.issuer_id);
             if settings.tidy_revoked_certs && is_expired {
                 expired.push((name, it));
@@ -235,7 +237,7 @@ impl Run {
             } else {
                 continue;
             }
-            changes_left = changes_left.saturating_sub(1);
+            changes_left = changes_left.saturating_sub(count);
             if changes_left == 0 {
                 next = Some(name.clone());
                 break;

@@ -159,6 +159,22 @@ async fn a_disabled_crl_is_empty_but_forgets_nothing() {
 }
 
 #[tokio::test]
+async fn a_read_during_a_change_of_the_settings_leaves_no_outdated_crl() {
+    use logical::View as _;
+    let (mut kit, _) = prepared().await;
+    let issued = issue_revoked(&mut kit, "root").await;
+    kit.write("config/crl", json!({ "disable": true })).await.unwrap();
+    let old = kit.storage.entries()["config/crl"].clone();
+    kit.write("config/crl", json!({ "disable": false })).await.unwrap();
+    let committed = kit.storage.fork();
+    // This read sees the old settings with the new journal.
+    kit.storage.put("config/crl", old).unwrap();
+    assert!(listed(&mut kit, "root").await.is_empty());
+    kit.storage = committed;
+    assert_eq!(listed(&mut kit, "root").await, serials_of([&issued]));
+}
+
+#[tokio::test]
 async fn bad_settings_of_crls_are_refused() {
     let (mut kit, _) = prepared().await;
     let before = kit.read("config/crl").await.unwrap();
@@ -188,7 +204,11 @@ async fn a_client_gets_304_only_for_the_crl_that_it_has() {
         kit.handle(&read).await.unwrap().raw.unwrap().status
     };
     for change in 0..2 {
-        kit.now += SignedDuration::from_secs(5);
+        // A client may have read the old CRL after the start of a change, but before its commit.
+        kit.now += SignedDuration::from_mins(5);
+        let since = kit.now;
+        assert_eq!(status(&mut kit, since).await, 200);
+        kit.now += SignedDuration::from_secs(1);
         let since = kit.now;
         assert_eq!(status(&mut kit, since).await, 304);
         match change {

@@ -1,12 +1,15 @@
 //! Tests of the OCSP responder. OpenSSL makes the requests and verifies the responses.
 
+use std::task::{Context, Poll, Waker};
+
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use sdk::testing::request;
 
 use super::*;
 
-/// The encodings of the two errors of RFC 6960.
+/// The encodings of the errors of RFC 6960.
 const MALFORMED: &[u8] = &[0x30, 3, 0x0a, 1, 1];
+const TRY_LATER: &[u8] = &[0x30, 3, 0x0a, 1, 3];
 const UNAUTHORIZED: &[u8] = &[0x30, 3, 0x0a, 1, 6];
 
 async fn post(kit: &mut Kit, body: &[u8]) -> (u16, Vec<u8>) {
@@ -106,4 +109,58 @@ async fn a_damaged_ocsp_request_never_causes_an_error_of_the_server() {
         changed[position] ^= 0x81;
         assert!(matches!(post(&mut kit, &changed).await.0, 200 | 400), "byte {position}");
     }
+}
+
+#[tokio::test]
+async fn each_issuer_reports_its_own_certificate_with_a_common_serial_number() {
+    let (mut kit, _) = prepared().await;
+    let foreign = add_root(&mut crate::support::mount(), "foreign", json!({ "ttl": "2h" })).await;
+    let mut roots = Vec::new();
+    for number in 0..9 {
+        let name = format!("ca{number}");
+        let root = add_root(&mut kit, &name, json!({})).await;
+        let crossed = cross_sign(&mut kit, &name, &foreign).await;
+        match kit.write("revoke", crossed).await {
+            refused if number == 8 => assert_refused(refused, "8 other certificates"),
+            revoked => assert_eq!(revoked.unwrap()["state"], "revoked"),
+        }
+        roots.push((name, text(&root, "certificate")));
+    }
+    for (name, pem) in [&roots[0], &roots[7]] {
+        let openssl = question(pem, &by_serial(&foreign));
+        let response = post(&mut kit, &openssl.get("request.der")).await;
+        assert_eq!(statuses(&verified(&kit, &openssl, pem, response)), ["revoked"]);
+        assert_eq!(listed(&mut kit, name).await, serials_of([&foreign]));
+    }
+    pass(&mut kit, 100);
+    kit.write("tidy", json!({ "tidy_revoked_certs": true })).await.unwrap();
+    kit.work().await.unwrap();
+    assert!(kit.storage.keys().iter().all(|key| !key.contains("crl/entries/")));
+}
+
+#[test]
+fn only_32_ocsp_requests_wait_for_a_slow_signature() {
+    let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build();
+    runtime.unwrap().block_on(async {
+        let mut kit = crate::support::mount();
+        let root = add_root(&mut kit, "p384", json!({ "key_bits": 384 })).await;
+        let der = question(&text(&root, "certificate"), "-serial 1").get("request.der");
+        // No signature ends while this task has the only thread for slow work.
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let blocker = tokio::task::spawn_blocking(move || released.recv());
+        let ask = async || {
+            let mut client = Kit::new(std::sync::Arc::clone(&kit.backend));
+            client.storage = kit.storage.fork();
+            post(&mut client, &der).await
+        };
+        let mut context = Context::from_waker(Waker::noop());
+        let mut requests: Vec<_> = (0..33).map(|_| Box::pin(ask())).collect();
+        let mut results: Vec<_> =
+            requests.iter_mut().map(|it| it.as_mut().poll(&mut context)).collect();
+        drop((requests, release));
+        assert_eq!(results.pop(), Some(Poll::Ready((503, TRY_LATER.to_vec()))));
+        assert!(results.iter().all(Poll::is_pending));
+        blocker.await.unwrap().unwrap_err();
+        assert_eq!(ask().await.0, 200);
+    });
 }
