@@ -28,9 +28,8 @@ const BATCH_MAX: usize = 256;
 /// Maximum number of records of expired leases that are read at the same time.
 const READS_MAX: usize = 32;
 
-/// Time after which a backend's renewal or revocation of a lease fails. Unit tests use a shorter
-/// time.
-const LEASE_CALL_TIME_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 30 });
+/// Time after which a backend's renewal or revocation of a lease fails.
+const LEASE_CALL_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Pause before the next attempt to revoke a lease whose record cannot be changed.
 const DAMAGED_PAUSE: Duration = Duration::from_secs(600);
@@ -73,14 +72,17 @@ pub(crate) async fn call_in_time<T>(
     mount: &Mount,
     call: impl Future<Output = Result<T>>,
 ) -> Result<T> {
+    // Unit tests make this engine hang, and wait for the timeout.
+    let is_simulated = cfg!(test) && mount.record.kind == "simulated-database";
+    let time_max = if is_simulated { Duration::from_secs(3) } else { LEASE_CALL_TIME_MAX };
     tokio::select! {
         biased;
         () = mount.closed() => {
             let why = "the server has closed the mount of the lease; retry the request";
             Err(Error::unavailable(why, "the activation has ended"))
         }
-        done = timeout(LEASE_CALL_TIME_MAX, call) => done.unwrap_or_else(|_| {
-            let (path, limit) = (mount.path(), LEASE_CALL_TIME_MAX.as_secs());
+        done = timeout(time_max, call) => done.unwrap_or_else(|_| {
+            let (path, limit) = (mount.path(), time_max.as_secs());
             let text = format!(
                 "the mount {path} did not answer within {limit} s; check the service that it calls"
             );

@@ -25,7 +25,7 @@ const CREATE: &str = r#"CREATE ROLE "{{name}}" LOGIN PASSWORD '{{password}}'"#;
 /// A PostgreSQL server whose client does not block the nodes, which run on the test's thread.
 struct Database(Arc<postgresql::Server>);
 
-/// The users of one mount in a database that several mounts share. Their names start alike.
+/// The users of one mount in a server that several mounts share. Their names start alike.
 struct Tenant<'d> {
     database: &'d Database,
     prefix: String,
@@ -54,8 +54,10 @@ impl<'d> Tenant<'d> {
         let prefix = format!("t{}_", COUNT.fetch_add(1, SeqCst));
         let admin = format!("CREATE ROLE {prefix}admin SUPERUSER LOGIN PASSWORD 'first'");
         database.sql(&format!("{admin}; CREATE ROLE {prefix}static LOGIN")).await;
+        // The lock of the engine is valid in one database. So no mount waits for another one.
+        database.sql(&format!("CREATE DATABASE {prefix}db TEMPLATE template0")).await;
         server.write("sys/mounts/db", json!({"type": "database"})).await;
-        let mut config = connection(&database.0.address());
+        let mut config = connection(&format!("{}/{prefix}db", database.0.address()));
         config["username"] = format!("{prefix}admin").into();
         config["username_template"] = format!("{prefix}v{{{{random 12}}}}").into();
         server.write("db/config/main", config).await;
@@ -85,7 +87,7 @@ impl<'d> Tenant<'d> {
 fn connection(address: &str) -> Value {
     json!({
         "plugin_name": "postgresql-database-plugin", "allowed_roles": "*",
-        "connection_url": format!("postgresql://{address}/postgres"),
+        "connection_url": format!("postgresql://{address}"),
         "username": "admin", "password": "first", "verify_connection": false,
     })
 }

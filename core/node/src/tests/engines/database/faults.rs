@@ -45,7 +45,18 @@ async fn no_fault_loses_a_user_or_a_password() {
     let crashes = [Crash::BeforeFirstCommit, Crash::AfterFirstCommit, Crash::AfterCommand];
     join_all(changes.flat_map(|change| crashes.map(|crash| kill(database, change, crash)))).await;
     let deposed = [CreateUser, RotateRole, RotateRoot].into_iter();
-    join_all(deposed.map(|change| depose(database, change))).await;
+    let deposed = join_all(deposed.map(|change| depose(database, change)));
+    tokio::join!(deposed, a_slow_revocation_succeeds(database));
+}
+
+/// Checks that a real database has more time than the 3 s of a simulated one.
+async fn a_slow_revocation_succeeds(database: &Database) {
+    let server = Server::start().await;
+    let tenant = Tenant::mount(&server, database).await;
+    let slow = r#"SELECT pg_sleep(3.1); DROP ROLE "{{name}}""#;
+    server.write("db/roles/app", json!({"revocation_statements": slow})).await;
+    server.send(prepare(&server, &tenant, Change::DropUser).await).await.unwrap();
+    assert!(tenant.users().await.is_empty());
 }
 
 /// Prepares a change, and returns its request.
@@ -98,9 +109,8 @@ async fn depose(database: &Database, change: Change) {
     let second = first.second_node(lock()).await;
     let tenant = Tenant::mount(&first, database).await;
     let request = prepare(&first, &tenant, change).await;
-    let gate = format!("{}gate", tenant.prefix);
-    // The waiting command holds the lock of the engine, which is valid in one database.
-    database.sql(&format!("CREATE DATABASE {gate}")).await;
+    // The command waits for a role with the name of the tenant's database.
+    let gate = format!("{}db", tenant.prefix);
     let late = |statement: &str| {
         format!(
             "DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '{gate}') LOOP \
@@ -108,10 +118,7 @@ async fn depose(database: &Database, change: Change) {
         )
     };
     let set = late(r#"ALTER ROLE "{{name}}" PASSWORD '{{password}}'"#);
-    let url = format!("postgresql://{}/{gate}", database.0.address());
-    first
-        .write("db/config/main", json!({"connection_url": url, "root_rotation_statements": set}))
-        .await;
+    first.write("db/config/main", json!({"root_rotation_statements": set})).await;
     first.write("db/roles/app", json!({"creation_statements": late(CREATE)})).await;
     if change == Change::RotateRole {
         first.write("db/static-roles/s", json!({"rotation_statements": set})).await;
