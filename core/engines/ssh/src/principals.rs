@@ -13,8 +13,8 @@ use crate::{
 
 /// Maximum number of principals. OpenSSH refuses a certificate with more.
 const PRINCIPALS_MAX: usize = 256;
-const TEMPLATE_RULE: &str =
-    "the token's entity needs a value for it, without \"*\", \"?\" and \",\"";
+const TEMPLATE_RULE: &str = "the token's entity needs a value for it, without \"*\", \"?\" and \
+                             \",\", and without blanks at its ends";
 
 /// Returns the sorted principals of a certificate, and fails unless the role allows all of them.
 pub(crate) fn resolve(
@@ -88,10 +88,12 @@ fn is_subdomain(name: &str, domain: &str) -> bool {
 }
 
 /// Fills in the templates of a text. Users may control their metadata, so a value must not contain
-/// the wildcards of OpenSSH (CVE-2026-126311), nor add names to a list (CVE-2026-71543).
+/// the wildcards of OpenSSH (CVE-2026-126311), nor add names to a list (CVE-2026-71543). Lists
+/// are trimmed, so a value with blanks at its ends would become the name of another user.
 fn fill(role: &Role, caller: Option<&Caller>, text: &str, has_templates: bool) -> Option<String> {
     let is_allowed = |value: &str| {
         !value.contains(['*', '?'])
+            && value.trim() == value
             && (role.ca.allow_commas_in_identity_templates || !value.contains(','))
     };
     if has_templates { sdk::fill_template(caller, text, is_allowed) } else { Some(text.to_owned()) }

@@ -112,6 +112,7 @@ impl Role {
                 return Err(Error::invalid("missing default user; set default_user"));
             }
             "otp" => {
+                permissions::check_text("default_user", &self.default_user)?;
                 self.otp.port = if self.otp.port == 0 { 22 } else { self.otp.port };
                 self.ca = CaSettings::default();
             }

@@ -108,6 +108,8 @@ async fn the_role_decides_the_key_id_and_the_type() {
     let mut kit = with_role(json!({"key_id_format": "{{role_name}}/{{token_display_name}}"})).await;
     kit.caller.as_mut().unwrap().display_name = "{{role_name}}\n".to_owned();
     assert_eq!(sign(&mut kit, json!({})).await.unwrap().key_id(), "r/{{role_name}}?");
+    kit.caller.as_mut().unwrap().display_name = "a".repeat(1023);
+    refuses(&mut kit, "sign/r", request(json!({})), "key_id_format").await;
     for (fields, text) in [
         (json!({"key_id": "mine"}), "setting key_id is not allowed"),
         (json!({"cert_type": "host"}), "cert_type 'host' is not allowed"),

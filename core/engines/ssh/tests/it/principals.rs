@@ -81,8 +81,27 @@ async fn templates_give_users_their_own_names() {
     set_role(&mut kit, merged(role, lists)).await;
     set_name(&mut kit, "web,admin");
     assert_eq!(signed_for(&mut kit, "user", "admin").await.unwrap(), "admin");
-    set_name(&mut kit, " , ");
+    set_name(&mut kit, ", ,");
     assert_eq!(signed_for(&mut kit, "user", "").await, None);
+}
+
+#[tokio::test]
+async fn a_template_value_with_blanks_does_not_become_another_name() {
+    let mut kit = with_role(json!({
+        "allowed_users": TEMPLATE, "allowed_users_template": true,
+        "default_user": TEMPLATE, "default_user_template": true,
+        "allowed_domains": TEMPLATE, "allowed_domains_template": true,
+        "allow_host_certificates": true, "allow_bare_domains": true,
+    }))
+    .await;
+    for value in ["root", "root ", "\troot", "root\u{a0}"] {
+        set_name(&mut kit, value);
+        for (cert_type, names) in [("user", ""), ("user", "root"), ("host", "root")] {
+            let signed = signed_for(&mut kit, cert_type, names).await;
+            assert_eq!(signed.is_some(), value == "root", "{value:?} {cert_type} {names}");
+        }
+    }
+    refuses(&mut kit, "sign/r", request(json!({})), "without blanks at its ends").await;
 }
 
 #[test]

@@ -42,6 +42,8 @@ async fn bad_roles_are_refused() {
         (json!({"key_type": ""}), "missing key type"),
         (json!({"key_type": "dynamic"}), "invalid key type"),
         (json!({"key_type": "otp"}), "missing default user"),
+        (json!({"key_type": "otp", "default_user": "a\nb"}), "default_user must have"),
+        (json!({"key_type": "otp", "default_user": "a".repeat(1025)}), "default_user must have"),
         (json!({"allow_user_certificates": false}), "must be set to 'true'"),
         (json!({"ttl": 2, "max_ttl": 1}), "less than"),
         (json!({"algorithm_signer": "ssh-rsa"}), "SHA-1"),
