@@ -1,26 +1,18 @@
 //! The endpoint that generates and verifies codes.
 
-use sdk::{Collection, Context, Error, JsonSchema, Reply, Result, Routes, Sensitive};
+use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Sensitive};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Totp,
     key::{KEYS, Key},
     keys::Named,
+    used::{USED, UsedCode},
 };
-
-pub(crate) const USED: Collection<Vec<UsedCode>> = Collection::new("used/");
 
 /// Number of periods, from the start of its own, for which a used code is remembered. The code is
 /// valid for two of them at most. The third covers a new active node whose clock is behind.
 const REMEMBERED_PERIODS: u64 = 3;
-
-#[derive(Deserialize, Serialize)]
-pub(crate) struct UsedCode {
-    code: String,
-    /// Unix time at which the code can be forgotten.
-    until: u64,
-}
 
 #[derive(JsonSchema, Serialize)]
 struct Generated {
@@ -74,24 +66,21 @@ async fn verify(_: &Totp, cx: Context<'_>, input: Verify) -> Result<Reply<Verifi
     if code.is_empty() {
         return Err(Error::invalid("the code value is required"));
     }
-    let is_given = |other: &str| crypto::ct_eq(code.as_bytes(), other.as_bytes());
-    let mut used = USED.get(cx.view, &input.name).await?.unwrap_or_default();
-    used.retain(|it| it.until > now);
-    if used.iter().any(|it| is_given(&it.code)) {
-        return Err(Error::invalid("code already used; wait until the next time period"));
-    }
     let (current, mut matched) = (key.step_at(now), None);
     for step in current.saturating_sub(key.skew)..=current + key.skew {
-        if is_given(&key.code(step)?) {
+        if crypto::ct_eq(code.as_bytes(), key.code(step)?.as_bytes()) {
             matched = Some(step);
         }
     }
-    if let Some(step) = matched {
-        let until = key.start_of(step + REMEMBERED_PERIODS);
-        used.push(UsedCode { code: code.to_owned(), until });
-        USED.put(cx.view, &input.name, &used)?;
+    let Some(step) = matched else { return Reply::new(&Verified { valid: false }) };
+    let mut used = USED.get(cx.view, &input.name).await?.unwrap_or_default();
+    used.retain(|it| it.until > now);
+    if used.iter().any(|it| it.matches(code)) {
+        return Err(Error::invalid("code already used; wait until the next time period"));
     }
-    Reply::new(&Verified { valid: matched.is_some() })
+    used.push(UsedCode { code: code.to_owned(), until: key.start_of(step + REMEMBERED_PERIODS) });
+    USED.put(cx.view, &input.name, &used)?;
+    Reply::new(&Verified { valid: true })
 }
 
 async fn load(cx: Context<'_>, name: &str) -> Result<Key> {

@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Totp, barcode,
-    codes::USED,
     key::{KEYS, Key, SECRET_BYTES_MAX, Settings, decode_secret, encode_secret},
-    otpauth,
+    otpauth, used,
 };
 
 /// Maximum width of a QR code, in pixels.
@@ -73,7 +72,7 @@ async fn read(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply<Settings>
 
 async fn delete(_: &Totp, cx: Context<'_>, input: Named) -> Result<Reply> {
     KEYS.delete(cx.view, &input.name)?;
-    USED.delete(cx.view, &input.name)?;
+    used::retire(cx, &input.name).await?;
     Ok(Reply::none())
 }
 
@@ -86,6 +85,7 @@ async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Expo
     let key = if input.generate { generate(&mut input)? } else { import(&mut input)? };
     let key = Key { key, skew, settings: input.settings };
     KEYS.put(cx.view, &input.name, &key)?;
+    used::restore(cx.view, &input.name).await?;
     if !input.generate || input.exported == Some(false) {
         return Ok(Reply::none());
     }

@@ -4,8 +4,9 @@
 //! |---|---|
 //! | `key/<name>` | a key with its settings |
 //! | `used/<name>` | the accepted codes of a key that would still be valid |
+//! | `retired/<name>` | the accepted codes of a deleted key, until they have expired |
 //!
-//! Both are shared data, so that all clusters together accept a code once. The second record does
+//! All are shared data, so that all clusters together accept a code once. The records of codes do
 //! not grow with usage, because only a few codes are valid at a time.
 
 mod barcode;
@@ -13,10 +14,11 @@ mod codes;
 mod key;
 mod keys;
 mod otpauth;
+mod used;
 
 use std::sync::Arc;
 
-use sdk::{Backend, Engine, Routes};
+use sdk::{Backend, BackgroundCall, Engine, Result, Routes};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
@@ -33,5 +35,9 @@ impl Engine for Totp {
     fn routes(routes: &mut Routes<Self>) {
         keys::routes(routes);
         codes::routes(routes);
+    }
+
+    async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
+        if call.is_primary { used::tidy(call).await } else { Ok(()) }
     }
 }

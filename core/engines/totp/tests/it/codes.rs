@@ -1,8 +1,9 @@
 //! Tests of the generation and the verification of codes.
 
 use jiff::Timestamp;
+use logical::Operation;
 use sdk::testing::Kit;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{SECRET, generate, mount, oathtool, refuses};
 
@@ -81,6 +82,38 @@ async fn a_code_works_once_in_its_whole_life() {
     }
     set_time(&mut kit, START + 90);
     assert!(!is_valid(&mut kit, &code).await);
+}
+
+#[tokio::test]
+async fn a_used_code_outlives_its_key_until_it_expires() {
+    let (mut kit, code) = (mount(), oathtool(SECRET, START, &["--totp"]));
+    kit.write("keys/k", json!({"key": SECRET})).await.unwrap();
+    set_time(&mut kit, START);
+    assert!(is_valid(&mut kit, &code).await);
+    for second in [START, START + 59] {
+        kit.send(Operation::Delete, "keys/k", Value::Null).await.unwrap();
+        set_time(&mut kit, second);
+        kit.work().await.unwrap();
+        kit.write("keys/k", json!({"key": SECRET})).await.unwrap();
+        refuses(&mut kit, "code/k", json!({"code": code}), "code already used").await;
+    }
+    kit.send(Operation::Delete, "keys/k", Value::Null).await.unwrap();
+    set_time(&mut kit, START + 90);
+    kit.work().await.unwrap();
+    assert!(kit.storage.keys().is_empty());
+}
+
+#[tokio::test]
+async fn a_used_code_does_not_work_with_another_length() {
+    let code = |digits: u32| oathtool(SECRET, START, &["--totp", &format!("--digits={digits}")]);
+    for (first, second) in [(8, 6), (6, 8)] {
+        let mut kit = mount();
+        set_time(&mut kit, START);
+        kit.write("keys/k", json!({"key": SECRET, "digits": first})).await.unwrap();
+        assert!(is_valid(&mut kit, &code(first)).await);
+        kit.write("keys/k", json!({"key": SECRET, "digits": second})).await.unwrap();
+        refuses(&mut kit, "code/k", json!({"code": code(second)}), "code already used").await;
+    }
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ async fn a_key_is_listed_shown_without_its_secret_and_deleted() {
     let code = kit.read("code/k").await.unwrap()["code"].clone();
     kit.write("code/k", json!({"code": code})).await.unwrap();
     kit.send(Operation::Delete, "keys/k", Value::Null).await.unwrap();
-    assert_eq!(kit.storage.keys(), ["key/a@b.c"]);
+    assert_eq!(kit.storage.keys(), ["key/a@b.c", "retired/k"]);
     kit.assert_all_handlers_ran();
 }
 
