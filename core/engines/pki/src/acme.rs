@@ -18,29 +18,25 @@ mod orders;
 mod problem;
 mod protocol;
 mod revoke;
+mod running;
 mod tidy;
 mod validation;
 
 use sdk::Routes;
-use tokio::sync::Semaphore;
 
 pub use self::addresses::AddressRules;
 pub(crate) use self::tidy::tidy;
 use crate::Pki;
 
-/// Maximum number of challenges that a mount verifies at the same time. It is half of the mount's
-/// queue for slow work, so that servers which hang cannot stop the generation of keys.
-const VALIDATIONS_MAX: usize = 64;
-
 /// The state of a mount's ACME server that is not stored.
 pub(crate) struct State {
     nonces: nonces::Nonces,
-    validations: Semaphore,
+    validations: running::Running,
 }
 
 impl Default for State {
     fn default() -> Self {
-        Self { nonces: nonces::Nonces::new(), validations: Semaphore::new(VALIDATIONS_MAX) }
+        Self { nonces: nonces::Nonces::new(), validations: running::Running::default() }
     }
 }
 

@@ -154,12 +154,14 @@ async fn verify(
         addresses: config.address_rules()?,
     };
     let running = async {
-        let Ok(_permit) = request.state.validations.try_acquire() else { return Ok(None) };
-        Ok(Some(validation.run(method).await.err()))
+        match request.state.validations.admit(token, request.cx.request.peer.address.ip()) {
+            Ok(_permit) => Ok(Ok(validation.run(method).await.err())),
+            Err(reason) => Ok(Err(reason)),
+        }
     };
     match &*request.cx.once(validation.key_authorization.clone(), running).await? {
-        Some(problem) => Ok(problem.clone()),
-        None => Cause::RateLimited.fail("too many challenges are being verified; try again later"),
+        Ok(problem) => Ok(problem.clone()),
+        Err(reason) => Cause::RateLimited.fail(format!("{reason}; try again later")),
     }
 }
 

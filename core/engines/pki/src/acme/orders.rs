@@ -23,8 +23,10 @@ pub(super) const ORDERS: Collection<Order> = Collection::new("acme/orders/");
 
 /// Maximum number of identifiers in an order.
 const IDENTIFIERS_MAX: usize = 100;
-/// Maximum number of orders in a reply.
+/// Maximum number of orders in a reply to an operator.
 pub(super) const LISTED_MAX: usize = 1000;
+/// Maximum number of orders that one request of a client reads. Clients need no token.
+const PAGE_MAX: usize = 50;
 /// Time in which a client must complete an order, in seconds.
 const LIFETIME: i64 = 24 * 3600;
 
@@ -122,11 +124,25 @@ impl Order {
 
 /// Reads at most `limit` orders of an account. The commit does not check them.
 pub(super) async fn of_account(view: &dyn View, id: &str, limit: usize) -> sdk::Result<Vec<Order>> {
-    let (local, prefix, mut orders) = (view.local(), format!("{id}."), Vec::new());
-    let mut names = ORDERS.page(&local, &prefix, limit).await?.keys;
-    names.retain(|name| name.starts_with(&prefix));
-    for name in names {
-        orders.extend(ORDERS.get(&PeekView(&local), &name).await?);
+    read_all(view, id, &ids_after(view, id, "", limit).await?).await
+}
+
+/// Returns at most `limit` IDs of an account's orders after the ID `after`, in byte order.
+async fn ids_after(
+    view: &dyn View,
+    account_id: &str,
+    after: &str,
+    limit: usize,
+) -> sdk::Result<Vec<String>> {
+    let prefix = format!("{account_id}.");
+    let names = ORDERS.page(&view.local(), &format!("{prefix}{after}"), limit).await?.keys;
+    Ok(names.iter().filter_map(|name| name.strip_prefix(&prefix)).map(str::to_owned).collect())
+}
+
+async fn read_all(view: &dyn View, account_id: &str, ids: &[String]) -> sdk::Result<Vec<Order>> {
+    let (local, mut orders) = (view.local(), Vec::new());
+    for id in ids {
+        orders.extend(ORDERS.get(&PeekView(&local), &format!("{account_id}.{id}")).await?);
     }
     Ok(orders)
 }
@@ -158,10 +174,20 @@ pub(super) async fn read(request: &Signed<'_>, id: &str) -> Result<Reply> {
     Ok(Order::load(request, id).await?.reply(request, 200))
 }
 
-/// Handles `orders`, which leaves out the invalid ones.
-pub(super) async fn list(request: &Signed<'_>) -> Result<Reply> {
-    let orders = of_account(request.cx.view, &request.account()?.id, LISTED_MAX).await?;
+/// Handles `orders` and its further pages (RFC 8555, section 7.1.2.1), without the invalid orders.
+pub(super) async fn list(request: &Signed<'_>, after: &str) -> Result<Reply> {
+    let (view, account_id) = (request.cx.view, &request.account()?.id);
+    if !after.is_empty() && !is_id(after) {
+        return Cause::Malformed.fail("the page does not exist; follow the links from orders");
+    }
+    let mut ids = ids_after(view, account_id, after, PAGE_MAX + 1).await?;
+    let has_more = ids.len() > PAGE_MAX;
+    ids.truncate(PAGE_MAX);
+    let orders = read_all(view, account_id, &ids).await?;
     let usable = orders.iter().filter(|order| order.status(request.now()) != Status::Invalid);
     let urls: Value = usable.map(|order| order.url(request.directory)).collect();
-    Ok(document(200, &json!({ "orders": urls })))
+    let reply = document(200, &json!({ "orders": urls }));
+    let Some(last) = ids.last().filter(|_| has_more) else { return Ok(reply) };
+    let next = request.directory.url(&format!("orders/{last}"));
+    Ok(reply.with_header("Link", format!("<{next}>;rel=\"next\"")))
 }

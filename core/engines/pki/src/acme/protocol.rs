@@ -20,12 +20,13 @@ use super::{
 use crate::Pki;
 
 /// The endpoints that take signed requests, with their help texts.
-const SIGNED: [([&str; 4], &str); 11] = [
+const SIGNED: [([&str; 4], &str); 12] = [
     (patterns!("new-account"), "Creates an ACME account, or finds the account of a key."),
     (patterns!("account/:kid"), "Reads, changes or deactivates an ACME account."),
     (patterns!("key-change"), "Replaces the key of an ACME account."),
     (patterns!("new-order"), "Orders a certificate by ACME."),
     (patterns!("orders"), "Lists the orders of an ACME account."),
+    (patterns!("orders/:order_id"), "Lists the orders of an ACME account after one order."),
     (patterns!("order/:order_id"), "Reads an ACME order."),
     (patterns!("order/:order_id/finalize"), "Signs the certificate of an ACME order."),
     (patterns!("order/:order_id/cert"), "Returns the certificate of an ACME order with its chain."),
@@ -150,7 +151,8 @@ async fn dispatch(request: &Signed<'_>) -> Result<Reply> {
         ["account", id] => accounts::update(request, id),
         ["key-change"] => accounts::change_key(request).await,
         ["new-order"] => orders::create(request),
-        ["orders"] => orders::list(request).await,
+        ["orders"] => orders::list(request, "").await,
+        ["orders", after] => orders::list(request, after).await,
         ["order", id] => orders::read(request, id).await,
         ["order", id, "finalize"] => finalize::sign(request, id).await,
         ["order", id, "cert"] => finalize::download(request, id).await,

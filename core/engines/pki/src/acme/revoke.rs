@@ -45,7 +45,7 @@ pub(super) async fn revoke(request: &Signed<'_>) -> Result<Reply> {
             "sign the request with the certificate's key, or the account that has ordered it",
         );
     }
-    if crl::revocation(view, serial).await?.is_some() {
+    if crl::revocation(view, &certificate).await?.is_some() {
         return Cause::AlreadyRevoked.fail("the certificate is revoked already");
     }
     match crl::revoke(view, request.cx.now, &certificate).await.map_err(blame)? {

@@ -152,6 +152,25 @@ async fn an_order_belongs_to_its_account_and_can_end_without_a_certificate() {
 }
 
 #[tokio::test]
+async fn the_orders_of_an_account_come_in_pages() {
+    let mut site = Site::new().await;
+    let (client, other) = (site.account("acme/").await, site.account("acme/").await);
+    site.order(&other, &["a.test"]).await;
+    let mut urls = Vec::new();
+    for _ in 0..52 {
+        urls.push(text(&site.order(&client, &["a.test"]).await["url"]));
+    }
+    urls.sort();
+    let first = site.post(&client, "orders", Value::Null).await;
+    assert_eq!(first.body["orders"], json!(urls[..50]));
+    let (next, _) = first.headers["Link"].split_once(">;rel=\"next\"").unwrap();
+    let last = site.post(&client, next.trim_start_matches('<'), Value::Null).await;
+    assert_eq!(last.body["orders"], json!(urls[50..]));
+    assert!(!last.headers["Link"].contains("\"next\""), "{last:?}");
+    site.post(&client, "orders/x", Value::Null).await.assert_problem("malformed", "page");
+}
+
+#[tokio::test]
 async fn a_bad_signing_request_leaves_the_order_ready() {
     let (mut site, names) = (Site::new().await, ["a.test"]);
     let client = site.account("acme/").await;

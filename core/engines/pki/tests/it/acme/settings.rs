@@ -137,3 +137,31 @@ async fn the_settings_limit_the_lifetime_and_the_usages() {
         assert_eq!(fields.contains("Client Authentication"), has_usages);
     }
 }
+
+#[tokio::test]
+async fn the_issuer_decides_whether_a_certificate_may_outlive_it() {
+    let (mut site, names) = (Site::new().await, ["www.a.test"]);
+    add_role(&mut site, "web", json!({"ttl": "9000h"})).await;
+    site.configure(json!({"max_ttl": "9000h"})).await;
+    let client = site.account("roles/web/acme/").await;
+    let set_behavior = async |site: &mut Site, behavior: &str| {
+        let fields = json!({"issuer_name": "root", "leaf_not_after_behavior": behavior});
+        site.kit.write("issuer/root", fields).await.unwrap();
+    };
+    for (behavior, hours) in [("permit", 9000), ("err", 8760)] {
+        set_behavior(&mut site, behavior).await;
+        let fields = Openssl::default().describe(&site.obtain(&client, &names).await);
+        let end = site.kit.now + jiff::SignedDuration::from_hours(hours);
+        let end = end.strftime("Not After : %b %-d %H:%M:%S %Y").to_string();
+        assert!(fields.contains(&end), "{behavior}: {end}: {fields}");
+    }
+    for (behavior, hours_later, part) in [
+        ("always_enforce_err", 0, "beyond the expiration"),
+        ("err", 8761, "the issuer has expired"),
+    ] {
+        set_behavior(&mut site, behavior).await;
+        site.kit.now += jiff::SignedDuration::from_hours(hours_later);
+        let order = site.ready_order(&client, &names).await;
+        site.finalize(&client, &order, &csr(&names)).await.assert_problem("badCSR", part);
+    }
+}

@@ -1,6 +1,9 @@
 //! The challenge `http-01`. Each test has a network namespace, in which it serves port 80 itself.
 
-use std::sync::{Arc, Mutex};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
 
 use logical::Operation;
 use rustls::{ServerConfig, crypto::aws_lc_rs};
@@ -144,6 +147,66 @@ async fn a_redirect_may_lead_to_https_with_an_untrusted_certificate() {
     assert_eq!(result["status"], "valid", "{result}");
 }
 
+/// Returns the URLs of challenges for `a.test`, each in its own order.
+async fn challenge_urls(site: &mut Site, client: &Client, count: usize) -> Vec<String> {
+    let mut urls = Vec::new();
+    for _ in 0..count {
+        let order = site.order(client, &["a.test"]).await;
+        let challenge = site.challenge(client, &order["authorizations"][0], "http-01").await;
+        urls.push(text(&challenge["url"]));
+    }
+    urls
+}
+
+/// Prepares a request that starts a challenge, and that seems to come from the address `peer`.
+async fn request_from(
+    site: &mut Site,
+    client: &Client,
+    url: &str,
+    peer: &str,
+) -> impl Future<Output = Answer> + use<> {
+    let body = client.sign(json!({"url": url, "nonce": site.nonce(client).await}), &json!({}));
+    // A kit handles one request at a time, so each gets its own on the same mount.
+    let (mut kit, path) = (Kit::new(Arc::clone(&site.kit.backend)), url.replace(BASE, ""));
+    (kit.storage, kit.now) = (site.kit.storage.fork(), site.kit.now);
+    kit.peer.address = SocketAddr::new(peer.parse().unwrap(), 1);
+    async move { Answer::of(kit.send(Operation::Update, &path, body).await.unwrap()) }
+}
+
+#[tokio::test]
+async fn a_client_verifies_each_challenge_once_at_a_time_and_has_a_share() {
+    if !is_isolated() {
+        return;
+    }
+    let (mut site, client, web) = start().await;
+    web.serve("", String::new());
+    let urls = challenge_urls(&mut site, &client, 17).await;
+    let (tasks, mut hanging) = (LocalSet::new(), JoinSet::new());
+    for url in &urls[..16] {
+        hanging.spawn_local_on(request_from(&mut site, &client, url, "fd00::1").await, &tasks);
+    }
+    let all_connected = async {
+        while web.connections() < 16 {
+            assert!(hanging.try_join_next().is_none(), "a challenge has ended early");
+            tokio::task::yield_now().await;
+        }
+    };
+    tasks.run_until(all_connected).await;
+    // Nothing polls these requests any more, so they keep their permits for any length of time.
+    // Later challenges go to a server that answers.
+    Web::start("127.0.0.2").await;
+    site.dns.set("a.test", "A 127.0.0.2");
+    let repeated = request_from(&mut site, &client, &urls[0], "fd01::1").await.await;
+    repeated.assert_problem("rateLimited", "already being verified");
+    let neighbor = request_from(&mut site, &client, &urls[16], "fd00::2").await.await;
+    neighbor.assert_problem("rateLimited", "your address");
+    let other = request_from(&mut site, &client, &urls[16], "fd01::1").await.await;
+    assert_problem(&other.ok()["error"], "incorrectResponse", "status 404");
+    tasks.run_until(hanging.shutdown()).await;
+    let after_cancel = request_from(&mut site, &client, &urls[0], "fd00::1").await.await;
+    assert_problem(&after_cancel.ok()["error"], "incorrectResponse", "status 404");
+}
+
 #[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
 async fn challenges_without_an_answer_are_limited_in_number_and_time() {
@@ -152,20 +215,13 @@ async fn challenges_without_an_answer_are_limited_in_number_and_time() {
     }
     let (mut site, client, web) = start().await;
     web.serve("", String::new());
-    let order = site.order(&client, &["a.test"]).await;
-    let challenge = site.challenge(&client, &order["authorizations"][0], "http-01").await;
-    let (url, tasks) = (text(&challenge["url"]), LocalSet::new());
-    let mut requests = JoinSet::new();
-    for _ in 0..65 {
-        let body = client.sign(json!({"url": url, "nonce": site.nonce(&client).await}), &json!({}));
-        // A kit handles one request at a time, so each gets its own on the same mount.
-        let (mut kit, path) = (Kit::new(Arc::clone(&site.kit.backend)), url.replace(BASE, ""));
-        (kit.storage, kit.now) = (site.kit.storage.fork(), site.kit.now);
-        let sending = async move { kit.send(Operation::Update, &path, body).await.unwrap() };
-        requests.spawn_local_on(sending, &tasks);
+    let (tasks, mut requests) = (LocalSet::new(), JoinSet::new());
+    for (index, url) in challenge_urls(&mut site, &client, 65).await.iter().enumerate() {
+        let peer = format!("127.0.1.{index}");
+        requests.spawn_local_on(request_from(&mut site, &client, url, &peer).await, &tasks);
     }
-    let mut answers = tasks.run_until(requests.join_all()).await.into_iter().map(Answer::of);
-    answers.next().unwrap().assert_problem("rateLimited", "try again");
+    let mut answers = tasks.run_until(requests.join_all()).await.into_iter();
+    answers.next().unwrap().assert_problem("rateLimited", "too many challenges are");
     answers.for_each(|it| assert_problem(&it.ok()["error"], "connection", "within 12"));
 }
 
