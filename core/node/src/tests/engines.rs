@@ -18,11 +18,11 @@ mod database;
 mod pki;
 #[cfg(all(feature = "engine-pki", feature = "engine-ssh", feature = "engine-transit"))]
 mod rsa;
-mod transit;
 #[cfg(feature = "engine-ssh")]
 mod ssh;
 #[cfg(feature = "engine-totp")]
 mod totp;
+mod transit;
 
 /// Creates the secret `kv/a`, and the policy `reader`, which allows to read it.
 async fn add_secret(server: &Server) {

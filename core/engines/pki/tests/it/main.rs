@@ -15,8 +15,8 @@ mod names;
 #[cfg(test)]
 mod requests;
 #[cfg(test)]
-mod roles;
-#[cfg(test)]
 mod revocation;
+#[cfg(test)]
+mod roles;
 #[cfg(test)]
 mod support;

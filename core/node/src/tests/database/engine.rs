@@ -76,7 +76,9 @@ impl Database {
         namespace: &str,
         path: &str,
     ) -> Arc<Self> {
-        server.write(&format!("{namespace}sys/mounts/{path}"), json!({"type": "simulated-database"})).await;
+        server
+            .write(&format!("{namespace}sys/mounts/{path}"), json!({"type": "simulated-database"}))
+            .await;
         let named = logical::Namespace::named(namespace);
         let (namespace, _) = server.active().locate(&named, "sys/").await.unwrap();
         let uuid = namespace.mounts.at(path).unwrap().record.uuid.clone();
@@ -85,7 +87,10 @@ impl Database {
 
     pub(in crate::tests) async fn mount_local(server: &Server, path: &str) -> Arc<Self> {
         server
-            .write(&format!("sys/mounts/{path}"), json!({"type": "simulated-database", "local": true}))
+            .write(
+                &format!("sys/mounts/{path}"),
+                json!({"type": "simulated-database", "local": true}),
+            )
             .await;
         DATABASES.lock()[&server.namespace().mounts.at(path).unwrap().record.uuid].clone()
     }
