@@ -21,7 +21,10 @@ const TTL: Duration = Duration::from_secs(10);
 const FAULTS: usize = 12;
 /// Number of attempts to elect a second leader.
 const ELECTIONS: usize = 3;
-/// Maximum number of faults or attempts until a deliberate bug is found.
+/// Maximum number of node isolations until a deliberate bug is found. About ten are usually enough,
+/// but each finds it only by chance.
+const FAULTS_MAX: usize = 300;
+/// Maximum number of attempts until a deliberate bug is found.
 const TRIES_MAX: usize = 40;
 
 /// A period during which a node was the only holder of the HA lock.
@@ -159,9 +162,9 @@ async fn a_restarted_node_does_not_elect_a_second_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_tests_find_deliberate_bugs() {
-    let found = isolate_nodes(TRIES_MAX, |it| it.bug = Some(Bug::LeaseWithoutMajority)).await;
+    let found = isolate_nodes(FAULTS_MAX, |it| it.bug = Some(Bug::LeaseWithoutMajority)).await;
     println!("{}", found.unwrap_err());
-    let found = isolate_nodes(TRIES_MAX, |it| it.bug = Some(Bug::LockDuringTransfer)).await;
+    let found = isolate_nodes(FAULTS_MAX, |it| it.bug = Some(Bug::LockDuringTransfer)).await;
     println!("{}", found.unwrap_err());
     let found = elect_second_leader(TRIES_MAX, |settings| {
         settings.timing = Timing::with_multiplier(3);

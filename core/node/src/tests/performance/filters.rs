@@ -284,7 +284,9 @@ async fn a_forced_promotion_deletes_the_filtered_data_on_the_former_primary() {
     assert_refused(refused, Code::InvalidRequest, "a path filter keeps data from this secondary");
     south.write(promote, json!({"force": true})).await;
     south.write("kv/a", json!({"k": "second"})).await;
-    let token = south.activation_token(Performance, "former").await;
+    let revoke = "sys/replication/performance/primary/revoke-secondary";
+    south.write(revoke, json!({"id": "west"})).await;
+    let token = south.activation_token(Performance, "west").await;
     let update = "sys/replication/performance/secondary/update-primary";
     west.write(update, json!({"token": token})).await;
     west.catch_up(Performance, &south).await;
