@@ -354,6 +354,36 @@ def secondaries() -> None:
     west.record("kv1/late"), west.stop()
 
 
+def engines() -> None:
+    """Saves a store with keys, roles and certificates of the engines. No role contacts the database."""
+    server = Server('storage "file" { path = "out/data" }', [static_seal("static", "1")])
+    for engine in ["database", "pki", "ssh", "totp", "transit"]:
+        server.write(f"sys/mounts/{engine}", {"type": engine})
+    root = {"common_name": "Golden Root", "key_type": "ec", "ttl": "800000h", "issuer_name": "golden"}
+    server.write("pki/root/generate/internal", root)
+    settings = {
+        "database/config/shop": {"plugin_name": "postgresql-database-plugin", "verify_connection": False,
+                                 "connection_url": "host=/nonexistent user={{username}} password={{password}}",
+                                 "username": "admin", "password": "golden", "allowed_roles": ["reader"]},
+        "database/roles/reader": {"db_name": "shop", "creation_statements": 'CREATE ROLE "{{name}}"'},
+        "pki/roles/web": {"allowed_domains": "example.com", "allow_subdomains": True, "key_type": "ec", "ttl": "1h"},
+        "ssh/config/ca": {"key_type": "ed25519"},
+        "ssh/roles/user": {"key_type": "ca", "allow_user_certificates": True, "allowed_users": "ada"},
+        "totp/keys/ada": {"generate": True, "issuer": "golden", "account_name": "ada"},
+        "transit/keys/data": {},
+        "transit/keys/releases": {"type": "ecdsa-p256"},
+    }
+    for path, body in settings.items():
+        server.write(path, body)
+    text = "Z29sZGVu"
+    server.facts["tokens"]["ciphertext"] = server.write("transit/encrypt/data", {"plaintext": text})["data"]["ciphertext"]
+    server.write("transit/keys/data/rotate")
+    leaf = server.write("pki/issue/web", {"common_name": "a.example.com", "ttl": "700000h"})["data"]
+    server.write("pki/revoke", {"serial_number": leaf["serial_number"]})
+    paths = [*settings, "pki/issuer/golden", "pki/cert/" + leaf["serial_number"].replace(":", "-")]
+    server.fill(), server.record(*paths), server.stop()
+
+
 def vault():
     """Saves a file storage and a Raft snapshot of Vault."""
     os.mkdir("raft")
@@ -369,7 +399,7 @@ def vault():
 
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
-STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, secondaries, vault]}
+STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, secondaries, engines, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

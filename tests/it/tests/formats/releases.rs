@@ -169,3 +169,36 @@ async fn the_logins_and_the_primary_of_8fbbb5bf_open() {
     }
     assert_usable(&fixture, &server).await;
 }
+
+#[tokio::test]
+async fn the_engines_of_d0c6b7de_open() {
+    let fixture = Fixture::new("d0c6b7de/engines.tar.gz");
+    let config = format!("{SETTINGS}{}{}", fixture.file_stanza(), fixture.texts("seals").concat());
+    let server = TestServer::with_listener(&config, &cluster_listener()).await;
+    fixture.unseal(&server).await;
+    assert_same_responses(&fixture, &server).await;
+    let root = server.client(Some(fixture.token("root")));
+    let code = root.read("totp/code/ada").await.unwrap().unwrap().data().unwrap()["code"].clone();
+    // Each of these requests needs a stored key.
+    for (path, body, field, start) in [
+        ("totp/code/ada", json!({"code": code}), "valid", "true"),
+        (
+            "transit/decrypt/data",
+            json!({"ciphertext": fixture.token("ciphertext")}),
+            "plaintext",
+            "Z29sZGVu",
+        ),
+        ("transit/sign/releases", json!({"input": "YQ=="}), "signature", "vault:v1:"),
+        ("pki/issue/web", json!({"common_name": "b.example.com"}), "certificate", "-----BEGIN"),
+        (
+            "ssh/issue/user",
+            json!({"key_type": "ed25519", "valid_principals": "ada"}),
+            "signed_key",
+            "ssh-",
+        ),
+    ] {
+        let value = root.write(path, &body).await.unwrap().data().unwrap()[field].to_string();
+        assert!(value.trim_matches('"').starts_with(start), "{path}: {value}");
+    }
+    assert_usable(&fixture, &server).await;
+}
