@@ -16,7 +16,7 @@ const DELETE: u8 = 0;
 const PUT: u8 = 1;
 const MALFORMED: Corruption = Corruption::Content("not a journal record");
 
-pub(super) fn head(parts: usize, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn head(parts: usize, payload: &[u8]) -> Vec<u8> {
     // The number of parts is far smaller, because the size of a record is limited.
     let parts = u32::try_from(parts).unwrap_or(u32::MAX);
     [&parts.to_be_bytes(), payload].concat()
