@@ -179,14 +179,9 @@ fn the_suite_keeps_compiled_code_unless_the_cache_is_disabled() {
 }
 
 #[tokio::test]
-async fn a_seal_in_python() {
-    check("seal", Lang::Python).await;
-}
-
-#[tokio::test]
 #[ignore = "slow: tests/run full runs it"]
-async fn other_components_in_python() {
-    for kind in ["storage", "ha-lock"] {
+async fn components_in_python() {
+    for kind in ["storage", "ha-lock", "seal"] {
         check(kind, Lang::Python).await;
     }
 }

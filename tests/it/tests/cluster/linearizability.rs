@@ -28,6 +28,7 @@ async fn clients_on_postgresql_see_one_state_during_faults() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_postgresql_see_one_state_with_the_lock_in_etcd() {
     let kinds = [StoreKind::Postgresql, StoreKind::Etcd];
     let mut stores = Vec::new();
@@ -69,6 +70,7 @@ async fn clients_on_raft_see_one_state_with_slow_disks_and_mixed_settings() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_with_delayed_links() {
     let link_delay = Some(Duration::from_millis(50));
     let settings = RaftSettings { link_delay, ..RaftSettings::new(NODES) };
