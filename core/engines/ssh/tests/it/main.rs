@@ -1,6 +1,6 @@
 //! Tests of the endpoints of `ssh`, on a storage in memory. `ssh-keygen` judges keys and certificates.
 
-#![allow(
+#![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     reason = "helper functions of tests may fail the test"

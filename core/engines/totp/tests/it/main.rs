@@ -1,6 +1,6 @@
 //! Tests of the endpoints of `totp`, on a storage in memory. `oathtool` judges the codes.
 
-#![allow(
+#![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     reason = "helper functions of tests may fail the test"
