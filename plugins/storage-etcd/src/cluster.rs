@@ -1,17 +1,21 @@
 //! Connections to the members of an etcd cluster.
 //!
 //! All requests go to one member, until it fails. Then another member is used. A write is sent
-//! again only if etcd certainly did not carry it out.
+//! again only if etcd certainly did not carry it out. During an election all members refuse
+//! requests, so a request waits for the new leader.
 
-use std::sync::{
-    Arc, OnceLock,
-    atomic::{AtomicBool, AtomicUsize, Ordering},
+use std::{
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
 };
 
 use etcd_client::{Channel, Client, ConnectOptions, Error as ClientError, KvClient};
 use parking_lot::{Mutex, RwLock};
-use plugin_api::{Error, ErrorKind, Op, Result};
-use tokio::time::timeout;
+use plugin_api::{ErrorKind, Op, Result};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
     channel,
@@ -24,6 +28,11 @@ use crate::{
 
 /// Maximum size of an etcd response, which contains a page of keys or a value.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+/// Pause before the etcd members are asked again during an election.
+const ELECTION_PAUSE: Duration = Duration::from_millis(100);
+/// Minimum time until the deadline for asking the members again. With less time, a write would
+/// probably time out with an unknown outcome.
+const ROUND_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// Connections to the members of an etcd cluster.
 pub(crate) struct Cluster {
@@ -118,7 +127,7 @@ impl Cluster {
         self.members.read().iter().for_each(|member| *member.client.lock() = None);
     }
 
-    /// Sends a request to the preferred etcd member, and to other members if that fails.
+    /// Sends a request to etcd. Waits up to `request_timeout` for the end of an election.
     pub(crate) async fn call<T, F>(
         &self,
         op: Op,
@@ -128,16 +137,44 @@ impl Cluster {
     where
         F: Future<Output = Result<T, ClientError>> + Send,
     {
+        let mut election_start = None;
+        loop {
+            let Failure { error, retry } = match self.round(op, repeat, &request).await {
+                Ok(response) => return Ok(response),
+                Err(failure) => failure,
+            };
+            if retry != Retry::AfterElection || error.maybe_applied {
+                return Err(error);
+            }
+            let waited = election_start.get_or_insert_with(Instant::now).elapsed();
+            if waited >= self.shared.config.request_timeout || op.remaining() < ROUND_TIME_MIN {
+                return Err(error);
+            }
+            sleep(ELECTION_PAUSE).await;
+        }
+    }
+
+    /// Sends a request to the preferred etcd member, and to each other member if that fails.
+    async fn round<T, F>(
+        &self,
+        op: Op,
+        repeat: Repeat,
+        request: &(impl Fn(Arc<Client>) -> F + Sync),
+    ) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, ClientError>> + Send,
+    {
         let members = self.members.read().clone();
         let first = self.preferred.load(Ordering::Relaxed);
-        let mut last = None;
+        let message = "no etcd member is usable";
+        let mut reported = Failure::not_applied(ErrorKind::Unavailable, message, Retry::Never);
         // A single member gets two attempts, because it may have closed an idle connection.
         for attempt in 0..members.len().max(2) {
             let index = (first + attempt) % members.len().max(1);
             let Some(member) = members.get(index) else { break };
             let others = members.len().saturating_sub(attempt + 1);
             let Failure { mut error, retry } =
-                match self.attempt(op, repeat, member, others, &request).await {
+                match self.attempt(op, repeat, member, others, request).await {
                     Ok(response) => {
                         self.preferred.store(index, Ordering::Relaxed);
                         return Ok(response);
@@ -152,11 +189,14 @@ impl Cluster {
                 self.preferred.store(index + 1, Ordering::Relaxed);
             }
             if retry == Retry::Never || error.maybe_applied || op.remaining().is_zero() {
-                return Err(error);
+                return Err(Failure { error, retry });
             }
-            last = Some(error);
+            // The error of a dead member must not hide that the others elect a leader.
+            if reported.retry != Retry::AfterElection {
+                reported = Failure { error, retry };
+            }
         }
-        Err(last.unwrap_or_else(|| Error::new(ErrorKind::Unavailable, "no etcd member is usable")))
+        Err(reported)
     }
 
     /// Sends a request to one etcd member. Leaves time to try `others` further members.

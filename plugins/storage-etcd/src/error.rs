@@ -23,6 +23,8 @@ pub(crate) enum Retry {
     OtherMember,
     /// The request is retried on another etcd member, or on the same member over a new connection.
     NewConnection,
+    /// The request is retried on all etcd members for a while, because they elect a leader.
+    AfterElection,
 }
 
 impl Failure {
@@ -124,9 +126,7 @@ fn from_status(status: &Status) -> Failure {
     match status.code() {
         Code::ResourceExhausted | Code::OutOfRange => too_large(status.message()),
         // The message of etcd's Raft library if there is no leader.
-        Code::Unknown if status.message() == "raft proposal dropped" => {
-            Failure::not_applied(ErrorKind::Unavailable, "etcd has no leader", Retry::OtherMember)
-        }
+        Code::Unknown if status.message() == "raft proposal dropped" => no_leader(),
         _ => {
             let message = format!("the connection to etcd was lost: {reason}");
             Failure::outcome_unknown(message, Retry::NewConnection)
@@ -162,9 +162,12 @@ fn from_etcd(message: &str) -> Failure {
             "the authentication token of etcd has expired",
             Retry::NewConnection,
         ),
-        "no leader" | "not capable" | "rpc not supported for learner" => {
-            try_other_member(ErrorKind::Unavailable)
-        }
+        "no leader" => no_leader(),
+        "leader changed" => Failure::outcome_unknown(
+            format!("a request to etcd failed: {message}"),
+            Retry::AfterElection,
+        ),
+        "not capable" | "rpc not supported for learner" => try_other_member(ErrorKind::Unavailable),
         // The listing is repeated at a newer revision.
         "mvcc: required revision has been compacted" => {
             refused(ErrorKind::Unavailable, "etcd was compacted during a listing")
@@ -177,7 +180,7 @@ fn from_etcd(message: &str) -> Failure {
             failure
         }
         _ if message.starts_with("request timed out")
-            || ["leader changed", "server stopped", "unhealthy cluster"].contains(&message) =>
+            || ["server stopped", "unhealthy cluster"].contains(&message) =>
         {
             Failure::outcome_unknown(
                 format!("a request to etcd failed: {message}"),
@@ -186,6 +189,11 @@ fn from_etcd(message: &str) -> Failure {
         }
         _ => refused(ErrorKind::Internal, &format!("etcd refused a request: {message}")),
     }
+}
+
+fn no_leader() -> Failure {
+    let message = "etcd has no leader; check that most of its members run and reach each other";
+    Failure::not_applied(ErrorKind::Unavailable, message, Retry::AfterElection)
 }
 
 fn too_large(message: &str) -> Failure {
@@ -249,8 +257,9 @@ mod tests {
         check(Code::PermissionDenied, message, never_retried(ErrorKind::PermissionDenied));
         let message = "etcdserver: authentication failed, invalid user ID or password";
         check(Code::InvalidArgument, message, never_retried(ErrorKind::Unauthenticated));
-        let want = (ErrorKind::Unavailable, false, Retry::OtherMember);
+        let want = (ErrorKind::Unavailable, false, Retry::AfterElection);
         check(Code::Unavailable, "etcdserver: no leader", want);
+        check(Code::Unknown, "raft proposal dropped", want);
     }
 
     #[test]
@@ -258,6 +267,8 @@ mod tests {
         let want = (ErrorKind::Unavailable, true, Retry::OtherMember);
         check(Code::Unavailable, "etcdserver: request timed out", want);
         check(Code::Unavailable, "etcdserver: server stopped", want);
+        let want = (ErrorKind::Unavailable, true, Retry::AfterElection);
+        check(Code::Unavailable, "etcdserver: leader changed", want);
         let want = (ErrorKind::Unavailable, true, Retry::NewConnection);
         check(Code::Unknown, "transport error", want);
         check(Code::Cancelled, "operation was canceled", want);

@@ -58,6 +58,31 @@ async fn the_loss_of_a_member_is_survived() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn requests_wait_for_an_election() {
+    let cluster = Cluster::start(3, &[]).await;
+    let addresses = cluster.addresses();
+    let settings = [("address", addresses.as_str()), ("request_timeout", "60s")];
+    let storage = open(&settings).await.unwrap().storage.unwrap();
+    write(&storage, "k", "before").await;
+    // The first member can elect no leader alone. The dead members are asked after it.
+    cluster.kill(1);
+    cluster.kill(2);
+    let start = Instant::now();
+    loop {
+        let error = storage.get(Op::within(Duration::from_secs(1)), "k").await.unwrap_err();
+        if error.message.contains("etcd has no leader") {
+            break;
+        }
+        assert!(start.elapsed() < FAILOVER * 2, "{error:?}");
+        sleep(Duration::from_millis(20)).await;
+    }
+    let op = Op::within(Duration::from_secs(90));
+    let restart = async { cluster.run(1) };
+    let (found, ()) = tokio::join!(storage.get(op, "k"), restart);
+    assert_eq!(found.unwrap().unwrap().value, "before");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_leader_is_replaced() {
     let cluster = Cluster::start(3, &[]).await;
     let leader = cluster.ready(ConnectOptions::new()).await;
