@@ -1,0 +1,78 @@
+// Decides what the user sees: the first steps, the login, or a page.
+
+import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
+import { Frame } from "./frame/frame";
+import { browserKeepsDigits } from "./lib/json";
+import { useRoute } from "./lib/router";
+import { session } from "./lib/session";
+import { nodeStatus } from "./lib/status";
+import { useStore } from "./lib/store";
+import { Dialog } from "./parts/dialog";
+import { Loading } from "./parts/notice";
+import { Panel } from "./parts/page";
+import { UnwrapPage } from "./secrets";
+import { Callback, Login, Setup, setupIsHeld } from "./start";
+
+export function App(): VNode {
+  const { section } = useRoute();
+  const { seal, isReachable } = useStore(nodeStatus);
+  const user = useStore(session);
+  const isHeld = useStore(setupIsHeld);
+  const hadPage = useRef(false);
+  const needsSetup = !seal?.initialized || seal.sealed || isHeld;
+  // A page stays below the dialogs for a seal and a login, so that no typed text is lost.
+  hadPage.current = user !== undefined && (hadPage.current || !needsSetup);
+
+  if (!browserKeepsDigits)
+    return (
+      <main>
+        <OldBrowser />
+      </main>
+    );
+  if (/\/oidc\/callback\/?$/.test(location.pathname))
+    return (
+      <main>
+        <Callback />
+      </main>
+    );
+  if (!seal) return <main>{isReachable ? <Loading /> : <NoAnswer />}</main>;
+  if (section === "unwrap")
+    return (
+      <main>
+        <UnwrapPage />
+      </main>
+    );
+  if (!user || !hadPage.current) return <main>{needsSetup ? <Setup /> : <Login />}</main>;
+  return (
+    <>
+      <Frame user={user} />
+      {needsSetup && (
+        <Dialog title="Unseal">
+          <Setup />
+        </Dialog>
+      )}
+      {!needsSetup && user.isExpired && (
+        <Dialog title="Log in again">
+          <Login />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function OldBrowser(): VNode {
+  return (
+    <Panel title="This browser is too old">
+      <p>It would round long numbers in your secrets. Update it, or use the command line.</p>
+    </Panel>
+  );
+}
+
+function NoAnswer(): VNode {
+  return (
+    <Panel title="The server does not answer" command="strongroom status">
+      <p>Check that it runs, and that a proxy passes both /ui/ and /v1/ to it. This page continues by itself.</p>
+    </Panel>
+  );
+}

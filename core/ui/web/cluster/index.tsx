@@ -1,0 +1,2 @@
+import { Page } from "../parts/page";
+export const ClusterPage = () => <Page title="ClusterPage" />;

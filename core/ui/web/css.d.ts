@@ -1,0 +1,3 @@
+// Lets modules import their style sheets, which the bundler collects in app.css.
+
+declare module "*.css";

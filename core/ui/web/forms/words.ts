@@ -1,0 +1,68 @@
+// Titles for the names of the API, and what the conventional names of fields say about them.
+// The OpenAPI document has no order of importance and marks few secrets, so names fill that gap.
+
+import { isParameter, type Property } from "./openapi";
+
+const ACRONYMS =
+  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+
+/** Fields that most requests need. Forms show them first, in this order. */
+const COMMON = `type key_type plugin_name role_type db_name common_name alt_names issuer_name key_name
+  plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
+  connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
+  tenant_id resource client_id client_secret access_key secret_key binddn bindpass userdn groupdn
+  username password generate issuer account_name user_claim bound_audiences allowed_redirect_uris
+  bound_service_account_names bound_service_account_namespaces bound_iam_principal_arn allowed_roles
+  creation_statements rotation_period allowed_domains allow_subdomains allow_user_certificates
+  allowed_users default_user valid_principals backup bytes enabled description listing_visibility
+  policies allowed_policies token_policies token_ttl token_max_ttl ttl default_ttl max_ttl
+  default_lease_ttl max_lease_ttl`.split(/\s+/);
+
+const SECRET = /(^|_)(password|private_key|secret|secret_id|token|plaintext|backup|otp|jwt)$/;
+/** Names that are harmless in settings, but hold generated secrets in the result of a request. */
+const SECRET_RESULT = /^(key|keys|code|url|barcode|random_bytes|id)$/;
+const CREDENTIAL_IN_TEXT = /PRIVATE KEY|:\/\/[^/\s]*:[^@{]+@|^[^/\s:]+:[^@{/]+@|password=[^{]/i;
+
+/** Returns the title for a name such as `token_max_ttl`, or for a template without its parameters. */
+export function titleOf(name: string): string {
+  const segments = name.split("/").filter((segment) => !isParameter(segment));
+  const words = segments.join(" ").replace(/[-_]/g, " ");
+  const text = words.replace(ACRONYMS, (_, word: string, end: string) => word.toUpperCase() + end);
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Returns a title for use within a sentence. */
+export function lowered(title: string): string {
+  return /^.[A-Z]/.test(title) ? title : title.charAt(0).toLowerCase() + title.slice(1);
+}
+
+/** Returns the position of a field among the common ones, or -1. */
+export function commonRank(name: string): number {
+  return COMMON.indexOf(name);
+}
+
+/** Reports whether a field exists only for old clients, or repeats another field. */
+export function isObsolete({ name, schema }: Property): boolean {
+  const text = schema.description ?? "";
+  return (
+    schema.deprecated === true ||
+    name.startsWith("managed_key_") ||
+    /has no effect|^Older name|as part of the path/i.test(text)
+  );
+}
+
+/** Reports whether a field is masked, and kept out of commands. */
+export function isSecret(name: string, value?: unknown): boolean {
+  if (typeof value === "boolean") return false;
+  return SECRET.test(name) || (typeof value === "string" && CREDENTIAL_IN_TEXT.test(value));
+}
+
+/** Reports whether a member of the result of an action is masked. */
+export function isSecretResult(name: string, value: unknown): boolean {
+  return isSecret(name, value) || SECRET_RESULT.test(name);
+}
+
+/** Reports whether a write to a path destroys or replaces something. */
+export function isDestructive(template: string): boolean {
+  return /\b(revoke|destroy|delete|trim|tidy|rotate|replace|restore|role-id)\b/.test(template);
+}

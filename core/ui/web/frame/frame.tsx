@@ -1,0 +1,74 @@
+// The navigation and the current page, for a user who has logged in.
+
+import type { ComponentChildren, VNode } from "preact";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { messageOf } from "../lib/http";
+import { link, route, useRoute } from "../lib/router";
+import type { Session } from "../lib/session";
+import { nodeStatus } from "../lib/status";
+import { useStore } from "../lib/store";
+import { Button } from "../parts/button";
+import { Empty, Notice } from "../parts/notice";
+import { Page } from "../parts/page";
+import { Namespaces } from "../start";
+import { Navigation } from "./navigation";
+import { SECTIONS } from "./sections";
+import "./frame.css";
+
+export function Frame({ user }: { user: Session }): VNode {
+  const { section, path, namespace } = useRoute();
+  const { isReachable } = useStore(nodeStatus);
+  const current = section || "secrets";
+  const Content = current === "namespaces" ? Namespaces : (SECTIONS.find(({ id }) => id === current)?.page ?? NotFound);
+  const main = useRef<HTMLElement>(null);
+  // A new page starts at its top.
+  useEffect(() => {
+    scrollTo(0, 0);
+    // The focus was on something that the new page has removed.
+    if (document.activeElement === document.body) main.current?.focus({ preventScroll: true });
+  }, [current, path]);
+  return (
+    <div class="frame">
+      <span class="skip">
+        <Button onClick={() => main.current?.focus()}>Skip to the page</Button>
+      </span>
+      <Navigation user={user} current={current} />
+      <main ref={main} tabIndex={-1}>
+        {!isReachable && (
+          <Notice tone="warning" title="This node does not answer">
+            What you see may be old. Your text stays here, and the page continues when the node is back.
+          </Notice>
+        )}
+        <Boundary key={`${namespace} ${current}`}>
+          <Content />
+        </Boundary>
+      </main>
+    </div>
+  );
+}
+
+/** Shows a fault of a page, so that the navigation keeps working. */
+function Boundary({ children }: { children: ComponentChildren }): VNode {
+  const [error, reset] = useErrorBoundary((fault) => console.error(fault));
+  useEffect(() => (error ? route.watch(reset) : undefined), [error, reset]);
+  if (!error) return <>{children}</>;
+  return (
+    <Page title="This page has failed">
+      <Notice tone="bad">{messageOf(error)}. Please report this. The command line can do the same.</Notice>
+    </Page>
+  );
+}
+
+function NotFound(): VNode {
+  return (
+    <Page title="Not found">
+      <Empty
+        icon="search"
+        title="This page does not exist"
+        actions={<Button href={link("secrets")}>Open secrets</Button>}
+      >
+        Check the address.
+      </Empty>
+    </Page>
+  );
+}

@@ -1,0 +1,70 @@
+// Requests with the user's token in the namespace of the page. They notice an expired token and a seal.
+
+import { hasStatus, jsonOf, type RequestOptions, send } from "./http";
+import type { JsonObject } from "./json";
+import { route } from "./router";
+import { expire, type Session, session } from "./session";
+import { refreshStatus } from "./status";
+
+/** The usual envelope of an answer. */
+export interface Answer<T = JsonObject> {
+  data: T;
+  warnings?: string[] | null;
+  auth?: JsonObject | null;
+  wrap_info?: { token: string; ttl: number; creation_time: string } | null;
+  lease_id?: string;
+  lease_duration?: number;
+}
+
+/** Finds out whether a 403 means an invalid token. This endpoint needs no policy, but refuses such a token. */
+async function checkToken({ token, namespace }: Session): Promise<void> {
+  await send("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error: unknown) => {
+    if (hasStatus(error, 403)) expire(token);
+  });
+}
+
+async function raw(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
+  const current = session.value;
+  try {
+    return await send(method, path, { token: current?.token, namespace: route.value.namespace, ...options });
+  } catch (error) {
+    if (hasStatus(error, 403) && current && options.token === undefined) await checkToken(current);
+    if (hasStatus(error, 0, 502, 503) && !options.signal?.aborted) void refreshStatus();
+    throw error;
+  }
+}
+
+async function call<T = Answer>(method: string, path: string, options?: RequestOptions): Promise<T> {
+  return jsonOf<T>(await raw(method, path, options));
+}
+
+/** Returns the `data` of an answer. */
+async function read<T = JsonObject>(path: string, options?: RequestOptions): Promise<T> {
+  return (await call<Answer<T>>("GET", path, options)).data;
+}
+
+/** Returns the keys and their details. An empty folder, for which the server answers 404, has no keys. */
+async function list<Info = JsonObject>(
+  path: string,
+  options: RequestOptions = {},
+): Promise<{ keys: string[]; key_info?: Record<string, Info> }> {
+  try {
+    const data = await read<{ keys?: string[] }>(path, { ...options, query: { list: "true", ...options.query } });
+    return { ...data, keys: data.keys ?? [] };
+  } catch (error) {
+    // A 404 with a message means that the mount or the endpoint does not exist.
+    if (hasStatus(error, 404) && JSON.stringify(error.body) === '{"errors":[]}') return { keys: [] };
+    throw error;
+  }
+}
+
+function write<T = JsonObject>(path: string, body: unknown = {}, options?: RequestOptions): Promise<Answer<T>> {
+  return call<Answer<T>>("POST", path, { ...options, body });
+}
+
+async function remove(path: string, options?: RequestOptions): Promise<void> {
+  await raw("DELETE", path, options);
+}
+
+/** Paths are plain text without `/v1/`; they are encoded here. `call` returns the whole JSON, `raw` the response. */
+export const api = { raw, call, read, list, write, remove };

@@ -1,0 +1,95 @@
+// One request to the server, and its errors. Pages use `api.ts`, which adds the token and the namespace.
+
+import { isObject, type Json, parseJson } from "./json";
+import { encodePath, encodeQuery, type Query } from "./router";
+
+/** The URL of `/ui/`, which can be below the path prefix of a proxy. */
+export const uiUrl = new URL(".", import.meta.url);
+/** The address of the server as this browser knows it, without a slash at its end. */
+export const serverAddress: string = new URL("..", uiUrl).href.replace(/\/$/, "");
+
+const TIMEOUT_MS = 60_000;
+
+export interface RequestOptions {
+  query?: Query;
+  /** A value that is sent as JSON. */
+  body?: unknown;
+  token?: string;
+  /** The empty string is the root namespace, which endpoints such as `sys/ha-status` need. */
+  namespace?: string;
+  headers?: Record<string, string>;
+  /** Cancels the request. It replaces the timeout of a minute. */
+  signal?: AbortSignal;
+}
+
+export class ApiError extends Error {
+  constructor(
+    /** The HTTP status, or 0 if no answer arrived. Then a write may have happened. */
+    readonly status: number,
+    message: string,
+    readonly body: Json = null,
+  ) {
+    super(message);
+  }
+}
+
+export function hasStatus(error: unknown, ...statuses: number[]): error is ApiError {
+  return error instanceof ApiError && statuses.includes(error.status);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+function noAnswer(): ApiError {
+  return new ApiError(0, "The server does not answer. Check the connection, and try again.");
+}
+
+/** Returns the UTF-8 bytes of a text as characters, which is what `fetch` expects in a header. */
+function headerValue(text: string): string {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+}
+
+/** Sends a request to `/v1/PATH`. Throws an `ApiError` unless the status is a success. */
+export async function send(method: string, path: string, options: RequestOptions = {}): Promise<Response> {
+  // The browser would resolve such parts, and send the request to another endpoint.
+  if (path.split("/").some((part) => part === "." || part === "..")) {
+    throw new ApiError(400, 'A path cannot have "." or ".." as one of its parts. Choose another name.');
+  }
+  const headers: Record<string, string> = { "X-Vault-Request": "true" };
+  if (options.token) headers["X-Vault-Token"] = headerValue(options.token);
+  if (options.namespace) headers["X-Vault-Namespace"] = headerValue(options.namespace);
+  const body = options.body === undefined ? undefined : JSON.stringify(options.body);
+  if (body) headers["Content-Type"] = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+  const response = await fetch(`${serverAddress}/v1/${encodePath(path)}${encodeQuery(options.query ?? {})}`, {
+    method,
+    headers: { ...headers, ...options.headers },
+    body,
+    cache: "no-store",
+    signal: options.signal ?? AbortSignal.timeout(TIMEOUT_MS),
+  }).catch(() => Promise.reject(noAnswer()));
+  if (!response.ok) throw await errorOf(response);
+  return response;
+}
+
+/** Sends a request and returns its JSON. An empty answer gives `{}`. */
+export async function sendJson<T>(method: string, path: string, options: RequestOptions = {}): Promise<T> {
+  return jsonOf<T>(await send(method, path, options));
+}
+
+export async function jsonOf<T>(response: Response): Promise<T> {
+  const text = await response.text().catch(() => Promise.reject(noAnswer()));
+  try {
+    return (text ? parseJson(text) : {}) as T;
+  } catch {
+    throw new ApiError(502, "The answer is not JSON. Check that the proxy passes /v1/ to the server.");
+  }
+}
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const body = await jsonOf<Json>(response).catch(() => null);
+  const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
+  const fallback = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
+  const text = errors.map((error) => error.replace(/^\d+ errors? occurred:\s*\* /, "").trim()).join("\n");
+  return new ApiError(response.status, text || fallback, body);
+}

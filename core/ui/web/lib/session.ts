@@ -1,0 +1,46 @@
+// The token of the user. It stays in memory, and in `sessionStorage` only if the user asks for that.
+
+import { Store } from "./store";
+
+export interface Session {
+  token: string;
+  /** The namespace in which the user has logged in. */
+  namespace: string;
+  /** The name that the frame shows. */
+  name: string;
+  /** Whether the UI has created the token by a login. A logout revokes only such a token. */
+  isOwn: boolean;
+  /** Whether the login survives a reload of this tab. */
+  isKept: boolean;
+  /** Whether the server no longer accepts the token. The page then stays below a login dialog. */
+  isExpired?: boolean;
+}
+
+const KEY = "strongroom.session";
+
+function restore(): Session | undefined {
+  try {
+    const kept = JSON.parse(sessionStorage.getItem(KEY) ?? "null") as Session | null;
+    return typeof kept?.token === "string" ? kept : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export const session = new Store<Session | undefined>(restore());
+
+session.watch(() => {
+  const current = session.value;
+  try {
+    if (current?.isKept && !current.isExpired) sessionStorage.setItem(KEY, JSON.stringify(current));
+    else sessionStorage.removeItem(KEY);
+  } catch {
+    // A browser that forbids storage keeps the login until the next reload.
+  }
+});
+
+/** Marks the session as expired, unless the user has logged in with another token meanwhile. */
+export function expire(token: string): void {
+  const current = session.value;
+  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+}

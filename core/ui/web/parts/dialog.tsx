@@ -1,0 +1,105 @@
+// Modal dialogs. The browser keeps the focus inside them, and returns it afterwards.
+
+import type { ComponentChildren, VNode } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useAction } from "../lib/load";
+import { Button } from "./button";
+import { Form } from "./form";
+import type { IconName } from "./icon";
+import { Name, visible } from "./text";
+
+interface DialogProps {
+  title: string;
+  /** Without it, the dialog has no heading, and the user cannot close it. */
+  onClose?: () => void;
+  wide?: boolean;
+  children: ComponentChildren;
+}
+
+/** A dialog that is open while it is rendered. */
+export function Dialog({ title, onClose, wide, children }: DialogProps): VNode {
+  const element = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = element.current;
+    const opener = document.activeElement;
+    dialog?.showModal();
+    dialog?.querySelector<HTMLElement>("[autofocus], input, textarea, select")?.focus();
+    return () => {
+      dialog?.close();
+      if (opener instanceof HTMLElement) opener.focus();
+    };
+  }, []);
+  const cancel = (event: Event): void => {
+    // A file input sends the same event when its picker is dismissed.
+    if (event.target !== element.current) return;
+    event.preventDefault();
+    onClose?.();
+  };
+  // A second Escape closes a dialog although the first was cancelled.
+  const reopen = (): void => {
+    if (element.current?.isConnected && !element.current.open) element.current.showModal();
+  };
+  return (
+    <dialog
+      ref={element}
+      class={wide ? "wide" : undefined}
+      aria-label={visible(title)}
+      onCancel={cancel}
+      onClose={reopen}
+    >
+      {onClose && (
+        <header class="dialog-head">
+          <h2>
+            <Name>{title}</Name>
+          </h2>
+          <Button kind="quiet" icon="close" label="Close" onClick={onClose} />
+        </header>
+      )}
+      <div class="stack">{children}</div>
+    </dialog>
+  );
+}
+
+interface ConfirmProps {
+  /** The text of both buttons, such as "Delete". */
+  verb: string;
+  /** The question, such as "Delete the policy reader?". */
+  title: string;
+  /** The name of the first button for screen readers, where a page has several with the same verb. */
+  label?: string;
+  icon?: IconName;
+  kind?: "quiet";
+  /** Set it if the action destroys nothing. */
+  harmless?: boolean;
+  onConfirm(): Promise<unknown>;
+  /** The consequences. */
+  children: ComponentChildren;
+}
+
+/** A button that asks before it acts. An error stays in the dialog. */
+export function ConfirmButton({ verb, label, icon, kind, ...question }: ConfirmProps): VNode {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button icon={icon} kind={kind} label={label} onClick={() => setOpen(true)}>
+        {verb}
+      </Button>
+      {isOpen && <ConfirmDialog {...question} verb={verb} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
+
+export function ConfirmDialog(props: Omit<ConfirmProps, "icon" | "kind" | "label"> & { onClose(): void }): VNode {
+  const action = useAction(async () => {
+    await props.onConfirm();
+    props.onClose();
+  });
+  const cancel = <Button onClick={props.onClose}>Cancel</Button>;
+  return (
+    <Dialog title={props.title} onClose={props.onClose}>
+      <Form action={action} submit={props.verb} danger={!props.harmless} actions={cancel}>
+        <div>{props.children}</div>
+      </Form>
+    </Dialog>
+  );
+}
