@@ -1,0 +1,192 @@
+// The settings and the custom metadata of a secret in KV version 2: their view and their form.
+
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { openSecret, secretLink } from "../kv/link";
+import { apiPath } from "../kv/mount";
+import { api } from "../lib/api";
+import { command } from "../lib/command";
+import type { JsonObject } from "../lib/json";
+import { useAction, useLoad } from "../lib/load";
+import { useUnsaved } from "../lib/router";
+import { Button } from "../parts/button";
+import { Diff } from "../parts/diff";
+import { CheckField, Form, TextField } from "../parts/form";
+import { Await, Notice, toast } from "../parts/notice";
+import { Card, Facts } from "../parts/page";
+import { Time, Value } from "../parts/text";
+import type { Context } from "./actions";
+import { combine, isSame } from "./compare";
+import { rowsOf } from "./draft";
+import { useDraft } from "./editor";
+import { fullPath, Layout } from "./layout";
+import { type Metadata, readMetadata, type Secret } from "./read";
+import { Rows } from "./rows";
+import { isCasMismatch } from "./save";
+
+const AS_MOUNT = "As the mount says";
+
+type Settings = {
+  max_versions: string;
+  delete_version_after: string;
+  cas_required: boolean;
+  metadata_cas_required: boolean;
+};
+
+/** Returns the settings as the form shows them. An empty text means the setting of the mount. */
+function settingsOf(metadata: Metadata): Settings {
+  const { max_versions, delete_version_after, cas_required, metadata_cas_required } = metadata;
+  return {
+    max_versions: max_versions === 0 ? "" : String(max_versions),
+    delete_version_after: delete_version_after === "0s" ? "" : delete_version_after,
+    cas_required,
+    metadata_cas_required,
+  };
+}
+
+const customOf = (metadata: Metadata): Record<string, string> => metadata.custom_metadata ?? {};
+
+export function MetadataView({ context, metadata }: { context: Context; metadata: Metadata }): VNode {
+  const { mount, path } = context.secret;
+  const settings = settingsOf(metadata);
+  const custom = Object.entries(customOf(metadata));
+  const edit = context.rights.may("update", "metadata") && (
+    <Button href={secretLink(mount, path, { tab: "metadata", edit: 1 })}>Edit metadata</Button>
+  );
+  return (
+    <>
+      <Card title="Custom metadata" actions={edit}>
+        {custom.length === 0 ? (
+          <p class="muted">None. Custom metadata holds notes that are not secret, such as the owner.</p>
+        ) : (
+          <Facts facts={custom.map(([key, value]) => [key, <Value key={key}>{value}</Value>])} />
+        )}
+      </Card>
+      <Card title="Settings">
+        <Facts
+          facts={[
+            ["Versions to keep", settings.max_versions || AS_MOUNT],
+            ["Delete versions after", settings.delete_version_after || AS_MOUNT],
+            ["Check-and-set for values", settings.cas_required ? "Required" : AS_MOUNT],
+            ["Check-and-set for metadata", settings.metadata_cas_required ? "Required" : AS_MOUNT],
+            ["Created", <Time key="created" at={metadata.created_time} />],
+            ["Updated", <Time key="updated" at={metadata.updated_time} />],
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+export function MetadataEditPage({ secret }: { secret: Secret }): VNode {
+  const loaded = useLoad(() => readMetadata(secret), [fullPath(secret)]);
+  const line = command("kv metadata put", "-custom-metadata=KEY=VALUE", fullPath(secret));
+  return (
+    <Layout secret={secret} intro="Edit the metadata. It applies to all versions." command={line}>
+      <Await loaded={loaded}>{(first) => <MetadataForm secret={secret} first={first} />}</Await>
+    </Layout>
+  );
+}
+
+/** Writes the metadata. If another writer was faster, it returns the current metadata instead. */
+async function write(
+  secret: Secret,
+  base: Metadata,
+  form: Settings,
+  custom: JsonObject,
+): Promise<Metadata | undefined> {
+  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a whole number from 0 on.");
+  try {
+    await api.write(apiPath(secret.mount, "metadata", secret.path), {
+      ...form,
+      max_versions: Number(form.max_versions),
+      delete_version_after: form.delete_version_after.trim() || "0s",
+      custom_metadata: custom,
+      metadata_cas: base.current_metadata_version,
+    });
+    return undefined;
+  } catch (error) {
+    if (isCasMismatch(error)) return readMetadata(secret);
+    throw error;
+  }
+}
+
+function MetadataForm({ secret, first }: { secret: Secret; first: Metadata }): VNode {
+  const [{ base, replaced }, setBase] = useState<{ base: Metadata; replaced?: Metadata }>({ base: first });
+  const [settings, setSettings] = useState(settingsOf(first));
+  const state = useDraft(() => ({ rows: rowsOf(customOf(first), false) }));
+  useUnsaved(!isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base)));
+  const action = useAction(async () => {
+    const custom = state.validate();
+    if (!custom) return;
+    const theirs = await write(secret, base, settings, custom);
+    if (!theirs) {
+      toast("Saved the metadata");
+      return openSecret(secret.mount, secret.path, { tab: "metadata" });
+    }
+    setSettings(combine(settingsOf(base), settingsOf(theirs), settings) as Settings);
+    state.set({ rows: rowsOf(combine(customOf(base), customOf(theirs), custom), false) });
+    setBase({ base: theirs, replaced: base });
+  });
+  const cancel = <Button href={secretLink(secret.mount, secret.path, { tab: "metadata" })}>Cancel</Button>;
+  return (
+    <Form action={action} submit="Save metadata" actions={cancel}>
+      <Card title="Custom metadata">
+        <p class="muted">These values are not secret. Everyone who may read the secret or its metadata sees them.</p>
+        <div ref={state.element}>
+          <Rows
+            isPlain
+            rows={"rows" in state.draft ? state.draft.rows : []}
+            problems={state.showsProblems ? state.checked.problems : undefined}
+            onChange={(rows) => state.set({ rows })}
+          />
+        </div>
+      </Card>
+      <SettingsFields settings={settings} onChange={(change) => setSettings({ ...settings, ...change })} />
+      {replaced && <MetadataConflict before={replaced} after={base} />}
+    </Form>
+  );
+}
+
+function MetadataConflict({ before, after }: { before: Metadata; after: Metadata }): VNode {
+  const text = (metadata: Metadata): string =>
+    [...Object.entries(customOf(metadata)), ...Object.entries(settingsOf(metadata))]
+      .map(([key, value]) => `${key}: ${value === "" ? AS_MOUNT : value}`)
+      .join("\n");
+  return (
+    <>
+      <Notice tone="bad" title="The metadata has changed meanwhile">
+        The form now has the changes below, together with yours. Where both differ, it has yours. Check it, and save
+        again.
+      </Notice>
+      <Diff before={text(before)} after={text(after)} />
+    </>
+  );
+}
+
+function SettingsFields(props: { settings: Settings; onChange(change: Partial<Settings>): void }): VNode {
+  const bind = <Key extends keyof Settings>(key: Key) => ({
+    value: props.settings[key],
+    onChange: (value: Settings[Key]) => props.onChange({ [key]: value }),
+  });
+  return (
+    <Card title="Settings">
+      <div class="columns">
+        <TextField
+          {...bind("max_versions")}
+          label="Versions to keep"
+          placeholder={AS_MOUNT}
+          help="The next write removes older versions permanently."
+        />
+        <TextField
+          {...bind("delete_version_after")}
+          label="Delete versions after"
+          placeholder={AS_MOUNT}
+          help="A duration such as 720h. It applies to new versions."
+        />
+      </div>
+      <CheckField {...bind("cas_required")} label="Require check-and-set for values" />
+      <CheckField {...bind("metadata_cas_required")} label="Require check-and-set for metadata" />
+    </Card>
+  );
+}
