@@ -29,6 +29,11 @@ export function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
 }
 
+/** Returns the last part of a path, such as `b` for `a/b` and for `a/b/`. */
+export function nameOf(path: string): string {
+  return path.slice(folderOf(path).length).replace(/\/$/, "");
+}
+
 /** Returns a sentence that says why a text cannot be the path of a secret, if it cannot. */
 export function pathProblem(path: string): string | undefined {
   if (path === "") return "Enter a name.";

@@ -1,3 +1,54 @@
+// Chooses the page for an address below `#/secrets`.
+
+import type { VNode } from "preact";
+import { isFolder } from "../kv/mount";
+import { command } from "../lib/command";
+import { useLoad } from "../lib/load";
+import { link, useRoute } from "../lib/router";
+import { Button } from "../parts/button";
+import { Await, Empty } from "../parts/notice";
 import { Page } from "../parts/page";
-export const SecretsPage = () => <Page title="SecretsPage" />;
-export const UnwrapPage = () => <Page title="UnwrapPage" />;
+import { NewSecretPage, SecretPage } from "../secret";
+import { FolderPage } from "./folder";
+import { HomePage } from "./home";
+import { ImportPage } from "./import";
+import { loadReach } from "./reach";
+import "./secrets.css";
+
+export { UnwrapPage } from "./unwrap";
+
+export function SecretsPage(): VNode {
+  const { path: address, query } = useRoute();
+  const loaded = useLoad(loadReach, []);
+  if (!loaded.data) {
+    return (
+      <Page title="Secrets">
+        <Await loaded={loaded}>{() => null}</Await>
+      </Page>
+    );
+  }
+  if (address === "") return <HomePage reaches={loaded.data} />;
+  const reach = loaded.data.find(({ mount }) => `${address}/`.startsWith(mount.path));
+  if (!reach) return <NoMount address={address} />;
+  const { mount } = reach;
+  const path = address.slice(mount.path.length);
+  if (query.has("import")) return <ImportPage key={address} mount={mount} path={path} />;
+  if (!isFolder(path)) return <SecretPage key={address} mount={mount} path={path} />;
+  if (query.has("new")) return <NewSecretPage key={address} mount={mount} folder={path} />;
+  return <FolderPage key={address} place={{ reach, path }} />;
+}
+
+function NoMount({ address }: { address: string }): VNode {
+  const home = link("secrets");
+  return (
+    <Page
+      title={address}
+      trail={[{ label: "Secrets", href: home }]}
+      command={command("read", "sys/internal/ui/mounts")}
+    >
+      <Empty icon="search" title="No secrets at this path" actions={<Button href={home}>Show all secrets</Button>}>
+        It is in no key-value engine that your policies allow. Check the path and the namespace.
+      </Empty>
+    </Page>
+  );
+}

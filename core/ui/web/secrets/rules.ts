@@ -50,7 +50,7 @@ export function below<P extends Pattern>(patterns: P[], folder: string): P[] {
 /** Returns the rules that can apply to a list or scan of a folder. */
 function rulesOfListing({ mount, rules = [] }: Reach, folder: string): Rule[] {
   const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
-  return below(rules, path).filter(({ parts }) => parts.join("/") === "");
+  return below(rules, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
 }
 
 /** Reports whether a list or scan of a folder is worth a request. */
@@ -103,4 +103,12 @@ export function startingPoints(reach: Reach, folder = ""): string[] {
   const { names, patterns } = hintsIn(reach, folder);
   if (mayTry(reach, "list", folder) || patterns.length > 0 || names.length === 0) return [folder];
   return names.flatMap((name) => (isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]));
+}
+
+/** Reports whether a rule allows the creation of only certain names in a folder, such as `app-*`. */
+export function mayCreateSome({ mount, rules = [] }: Reach, folder: string): boolean {
+  return below(rules, (mount.version === 2 ? "data/" : "") + folder).some(
+    ({ parts, capabilities }) =>
+      parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create"),
+  );
 }

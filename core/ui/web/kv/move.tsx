@@ -1,0 +1,191 @@
+// The dialog that moves or copies a secret or a folder, after a preview.
+
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { type Answer, api } from "../lib/api";
+import { useCan } from "../lib/capabilities";
+import { command } from "../lib/command";
+import { count } from "../lib/format";
+import { useAction } from "../lib/load";
+import { go, link } from "../lib/router";
+import { Button } from "../parts/button";
+import { Dialog } from "../parts/dialog";
+import { CheckField, Form, SelectField, TextField } from "../parts/form";
+import { Badge, Notice, toast } from "../parts/notice";
+import { Card, Command } from "../parts/page";
+import { Table } from "../parts/table";
+import { Name } from "../parts/text";
+import { apiPath, isFolder, type KvMount } from "./mount";
+
+interface Transfer {
+  verb: "move" | "copy";
+  source: string;
+  destination: string;
+  overwrite: boolean;
+  onlyNewest: boolean;
+  inSteps: boolean;
+}
+
+/** The answer of `sys/kv/move` and `sys/kv/copy`. */
+interface Outcome {
+  secrets: { source: string; destination: string; replaced: boolean }[];
+  atomic: boolean;
+  next?: string;
+}
+
+const WORDS = { move: ["Move", "Moved"], copy: ["Copy", "Copied"] } as const;
+
+function send(transfer: Transfer, rest: { dry_run?: boolean; after?: string }): Promise<Answer<Outcome>> {
+  const { verb, source, destination, overwrite, onlyNewest, inSteps } = transfer;
+  const body = { source, destination, overwrite, newest: onlyNewest ? 1 : 0, in_steps: inSteps, ...rest };
+  return api.write<Outcome>(`sys/kv/${verb}`, body);
+}
+
+function commandOf({ verb, source, destination, overwrite, onlyNewest, inSteps }: Transfer): string {
+  const flags = [overwrite && "-overwrite", onlyNewest && "-newest=1", inSteps && "-in-steps"];
+  return command(`kv ${verb}`, ...flags, source, destination);
+}
+
+export function MoveDialog({ mount, path, onClose }: { mount: KvMount; path: string; onClose(): void }): VNode {
+  const source = mount.path + path;
+  const flags = { overwrite: false, onlyNewest: false, inSteps: false };
+  const [wanted, setWanted] = useState<Transfer>({ verb: "move", source, destination: source, ...flags });
+  const [plan, setPlan] = useState<Outcome>();
+  const deleted = apiPath(mount, "metadata", isFolder(path) ? `${path}*` : path);
+  const can = useCan([deleted]);
+  const mayMove = !can.isKnown || can(deleted, "delete");
+  const transfer: Transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
+  const preview = useAction(async () => setPlan((await send(transfer, { dry_run: true })).data));
+  const set = (change: Partial<Transfer>): void => setWanted({ ...wanted, ...change });
+  if (plan) {
+    const planned = { ...transfer, inSteps: transfer.inSteps || !plan.atomic };
+    return <PlanDialog transfer={planned} plan={plan} onBack={() => setPlan(undefined)} onClose={onClose} />;
+  }
+  const cancel = <Button onClick={onClose}>Cancel</Button>;
+  return (
+    <Dialog title={`${mayMove ? "Move or copy" : "Copy"} ${source}`} onClose={onClose}>
+      <Form action={preview} submit="Preview" disabled={transfer.destination === source} actions={cancel}>
+        <TextField
+          label="Destination"
+          help={`The new path with its mount.${isFolder(path) ? "" : " With a slash at the end, the secret keeps its name."}`}
+          value={transfer.destination}
+          onChange={(destination) => set({ destination })}
+          required
+        />
+        {mayMove && (
+          <SelectField
+            label="Action"
+            value={transfer.verb}
+            onChange={(verb) => set({ verb })}
+            options={[
+              ["move", "Move"],
+              ["copy", "Copy"],
+            ]}
+          />
+        )}
+        <Options mount={mount} transfer={transfer} set={set} />
+      </Form>
+    </Dialog>
+  );
+}
+
+function Options(props: { mount: KvMount; transfer: Transfer; set(change: Partial<Transfer>): void }): VNode {
+  const { mount, transfer, set } = props;
+  return (
+    <>
+      <CheckField
+        label="Replace existing secrets"
+        value={transfer.overwrite}
+        onChange={(overwrite) => set({ overwrite })}
+      />
+      {mount.version === 2 && (
+        <CheckField
+          label="Only the newest version"
+          help="A mount of KV version 1 cannot take a history."
+          value={transfer.onlyNewest}
+          onChange={(onlyNewest) => set({ onlyNewest })}
+        />
+      )}
+      {isFolder(transfer.source) && (
+        <CheckField
+          label="Use several commits"
+          help="For secrets that are too large for one commit."
+          value={transfer.inSteps}
+          onChange={(inSteps) => set({ inSteps })}
+        />
+      )}
+    </>
+  );
+}
+
+/** Returns the link to the secret or folder that a transfer creates. */
+function linkToResult({ source, destination }: Transfer, plan: Outcome): string {
+  const folder = `${destination.replace(/^\/+|\/$/g, "")}/`;
+  return link(`secrets/${isFolder(source) ? folder : plan.secrets[0]?.destination}`);
+}
+
+function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; onClose(): void }): VNode {
+  const { transfer, plan, onBack, onClose } = props;
+  // After a failed step, the next attempt continues from here.
+  const [progress, setProgress] = useState({ done: 0, after: "" });
+  const [verb, past] = WORDS[transfer.verb];
+  const all = count(plan.secrets.length, "secret");
+  const action = useAction(async () => {
+    let { done, after } = progress;
+    const warnings = new Set<string>();
+    do {
+      const answer = await send(transfer, { after });
+      for (const warning of answer.warnings ?? []) warnings.add(warning);
+      done += answer.data.secrets.length;
+      after = answer.data.next ?? "";
+      setProgress({ done, after });
+    } while (after !== "");
+    toast([`${past} ${count(done, "secret")}.`, ...warnings].join(" "));
+    onClose();
+    go(linkToResult(transfer, plan));
+  });
+  const replaced = plan.secrets.filter((secret) => secret.replaced).length;
+  const losesVersions = transfer.onlyNewest && transfer.verb === "move";
+  const hasBegun = progress.done > 0;
+  const back = !hasBegun && !action.isBusy && <Button onClick={onBack}>Back</Button>;
+  return (
+    <Dialog wide title={`${verb} ${all}?`} onClose={() => action.isBusy || onClose()}>
+      <Form action={action} submit={hasBegun ? "Continue" : verb} danger={replaced > 0 || losesVersions} actions={back}>
+        <PlanTable plan={plan} />
+        {replaced > 0 && <Notice tone="warning">This replaces {count(replaced, "secret")}, with all versions.</Notice>}
+        {losesVersions && <Notice tone="warning">This destroys all versions but the newest.</Notice>}
+        {transfer.inSteps && (
+          <Notice>
+            This takes several commits, so clients can see a part of the folder meanwhile. Keep this page open.
+          </Notice>
+        )}
+        <Command text={commandOf(transfer)} />
+        {hasBegun && <p role="status">{`${past} ${progress.done} of ${all}.`}</p>}
+      </Form>
+    </Dialog>
+  );
+}
+
+function PlanTable({ plan }: { plan: Outcome }): VNode {
+  return (
+    <Card flush>
+      <Table
+        label="Planned changes"
+        rows={plan.secrets}
+        rowKey={({ source }) => source}
+        pageSize={6}
+        columns={[
+          { title: "From", cell: ({ source }) => <Name>{source}</Name> },
+          {
+            title: "To",
+            cell: ({ destination, replaced }) => (
+              <>
+                <Name>{destination}</Name> {replaced && <Badge tone="warning">Replaced</Badge>}
+              </>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}

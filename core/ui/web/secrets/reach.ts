@@ -1,0 +1,71 @@
+// Loads the key-value mounts that the token may use, each with the rules that apply to it.
+
+import type { KvMount } from "../kv/mount";
+import { api } from "../lib/api";
+import { hasStatus } from "../lib/http";
+import { route } from "../lib/router";
+import { session } from "../lib/session";
+import { below, parsePattern, type Reach, type Rule } from "./rules";
+
+interface MountInfo {
+  type: string;
+  description?: string;
+  options?: { version?: string } | null;
+}
+
+type Permissions = Record<string, { capabilities: string[]; pagination_limit?: number }>;
+
+/** The answer of `sys/internal/ui/resultant-acl`. The server has filled in the templates. */
+interface Acl {
+  root: boolean;
+  exact_paths?: Permissions;
+  glob_paths?: Permissions;
+  wildcard_paths?: Permissions;
+}
+
+function unlessDenied(error: unknown): undefined {
+  if (!hasStatus(error, 403)) throw error;
+  return undefined;
+}
+
+/** Returns the path from the namespace of the token to that of the page, with which its rules begin. */
+async function namespacePrefix(): Promise<string> {
+  const { namespace } = route.value;
+  if (namespace === "") return "";
+  const token = await api.read<{ namespace_path?: string }>("auth/token/lookup-self").catch(unlessDenied);
+  const own = token ? (token.namespace_path ?? "") : (session.value?.namespace ?? "");
+  return `${namespace}/`.slice(own.replace(/\/$/, "").length).replace(/^\//, "");
+}
+
+/** Returns the rules that allow something. */
+function rulesOf(acl: Acl): Rule[] {
+  const read = (paths: Permissions = {}, end = ""): Rule[] =>
+    Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
+      ...parsePattern(path + end),
+      capabilities,
+      pageLimit: pagination_limit,
+    }));
+  const all = [...read(acl.exact_paths), ...read(acl.glob_paths, "*"), ...read(acl.wildcard_paths)];
+  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
+}
+
+function kvMounts(mounts: Record<string, MountInfo>): KvMount[] {
+  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
+    const isCubbyhole = type.endsWith("cubbyhole");
+    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
+    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
+  });
+}
+
+/** Returns the mounts in the order of their paths, with the cubbyhole last. */
+export async function loadReach(): Promise<Reach[]> {
+  const [{ secret }, acl, prefix] = await Promise.all([
+    api.read<{ secret: Record<string, MountInfo> }>("sys/internal/ui/mounts"),
+    api.read<Acl>("sys/internal/ui/resultant-acl").catch(unlessDenied),
+    namespacePrefix(),
+  ]);
+  const rules = acl && !acl.root ? rulesOf(acl) : undefined;
+  return kvMounts(secret)
+    .sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole))
+    .map((mount) => ({ mount, rules: rules && below(rules, prefix + mount.path), isRoot: acl?.root === true }));
+}
