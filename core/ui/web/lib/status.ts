@@ -17,6 +17,8 @@ export interface SealStatus {
   version: string;
   cluster_name?: string;
   storage_type: string;
+  removed_from_cluster?: boolean;
+  witness?: boolean;
 }
 
 export interface NodeStatus {

@@ -1,8 +1,10 @@
-import { session } from "../lib/session";
-import { Store } from "../lib/store";
-export const setupIsHeld = new Store(false);
-export const logOut = async (): Promise<void> => session.set(undefined);
-export const Setup = () => null;
-export const Login = () => null;
-export const Callback = () => null;
-export const Namespaces = () => null;
+// The first steps: initialize, join, unseal, log in, and choose a namespace.
+
+import "./start.css";
+
+export { Callback } from "./callback";
+export { setupIsHeld } from "./keys";
+export { Login } from "./login";
+export { Namespaces } from "./namespaces";
+export { Setup } from "./setup";
+export { logOut } from "./token";

@@ -1,0 +1,81 @@
+// The form that lets a new node join a Raft cluster.
+
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { rootCommand } from "../lib/command";
+import { sendJson } from "../lib/http";
+import { useAction } from "../lib/load";
+import { refreshStatus } from "../lib/status";
+import { CheckField, Form, TextField } from "../parts/form";
+import { Notice } from "../parts/notice";
+import { Panel } from "../parts/page";
+import { useFocus } from "./focus";
+
+/** The optional texts in PEM: the field of the request, the label, and the flag of the command. */
+const PEM_FIELDS = [
+  ["leader_ca_cert", "Certificate authority", "-leader-ca-cert=@ca.pem"],
+  ["leader_client_cert", "Client certificate", "-leader-client-cert=@cert.pem"],
+  ["leader_client_key", "Private key of the client certificate", "-leader-client-key=@key.pem"],
+] as const;
+
+export function Join({ children }: { children: ComponentChildren }): VNode {
+  const [address, setAddress] = useState("");
+  const [tls, setTls] = useState<Record<string, string>>({});
+  const [isNonVoter, setNonVoter] = useState(false);
+  const [retries, setRetries] = useState(false);
+  const [result, setResult] = useState<{ warnings?: string[] }>();
+  // People copy the address from the browser, with the path of the UI.
+  const leader = address.trim().replace(/\/ui(\/.*)?$|\/$/, "");
+  const action = useAction(async () => {
+    setResult(undefined);
+    const given = Object.fromEntries(Object.entries(tls).filter(([, text]) => text.trim()));
+    const body = { ...given, leader_api_addr: leader, non_voter: isNonVoter, retry: retries };
+    setResult(await sendJson("POST", "sys/storage/raft/join", { body }));
+    await refreshStatus();
+  });
+  const flags = [
+    ...PEM_FIELDS.map(([name, , flag]) => tls[name] && flag),
+    isNonVoter && "-non-voter",
+    retries && "-retry",
+  ];
+  const bind = (name: string): { value: string; onChange(value: string): void } => ({
+    value: tls[name] ?? "",
+    onChange: (value) => setTls((last) => ({ ...last, [name]: value })),
+  });
+  return (
+    <Panel
+      title="Set up this server"
+      intro="This server gets the data of a cluster, and uses the keys of that cluster."
+      command={rootCommand("operator raft join", ...flags, leader || "ADDRESS")}
+    >
+      {children}
+      <Form action={action} submit="Join">
+        <div ref={useFocus()}>
+          <TextField
+            label="Address of a node of the cluster"
+            placeholder="https://node-1.example.com:8200"
+            required
+            value={address}
+            onChange={setAddress}
+          />
+        </div>
+        <details>
+          <summary>TLS and more options</summary>
+          <div class="stack">
+            {PEM_FIELDS.map(([name, label]) => (
+              <TextField key={name} label={label} rows={2} placeholder="PEM" {...bind(name)} />
+            ))}
+            <TextField label="Name in the certificate of that node" {...bind("leader_tls_servername")} />
+            <CheckField label="Never vote in elections" value={isNonVoter} onChange={setNonVoter} />
+            <CheckField label="Keep trying until the cluster answers" value={retries} onChange={setRetries} />
+          </div>
+        </details>
+        {result && (
+          <Notice tone={result.warnings ? "warning" : "info"}>
+            <span class="message">{result.warnings?.join("\n") ?? "The cluster has accepted this node."}</span>
+          </Notice>
+        )}
+      </Form>
+    </Panel>
+  );
+}

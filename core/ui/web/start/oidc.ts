@@ -1,0 +1,75 @@
+// The login at an OpenID provider. It runs in a second window, so that this page and its typed text stay.
+
+import { sendJson, uiUrl } from "../lib/http";
+import { encodePath, encodeQuery } from "../lib/router";
+
+/** What the callback page reports. The server's page for `form_post` sends the same message. */
+export interface ProviderAnswer {
+  source: "oidc-callback";
+  state: string;
+  code?: string;
+  error?: string;
+}
+
+/** A provider's security headers can cut the link between the windows, but not this channel. */
+export const CHANNEL = "strongroom.oidc";
+
+export interface BrowserLogin {
+  mount: string;
+  role: string;
+  namespace: string;
+  signal: AbortSignal;
+}
+
+/** Returns a state without the namespace that the server appends. */
+const bare = (state: string): string => state.replace(/,ns=.*/s, "");
+
+async function providerUrl({ mount, role, namespace, signal }: BrowserLogin, nonce: string): Promise<URL> {
+  const callback = new URL(`vault/auth/${encodePath(mount)}/oidc/callback`, uiUrl).href;
+  const body = { role, redirect_uri: callback + encodeQuery({ namespace }), client_nonce: nonce };
+  const { data, warnings } = await sendJson<{ data: { auth_url: string }; warnings?: string[] }>(
+    "POST",
+    `auth/${mount}/oidc/auth_url`,
+    { body, namespace, signal },
+  );
+  if (/^https?:\/\//.test(data.auth_url)) return new URL(data.auth_url);
+  const reason = warnings?.join(" ") ?? "The server has returned no address of the provider.";
+  throw new Error(data.auth_url ? reason : `${reason}\n${callback}`);
+}
+
+function answerFor(state: string, signal: AbortSignal): Promise<ProviderAnswer> {
+  const channel = new BroadcastChannel(CHANNEL);
+  const done = new AbortController();
+  return new Promise<ProviderAnswer>((resolve, reject) => {
+    const receive = ({ origin, data }: MessageEvent<Partial<ProviderAnswer> | null>): void => {
+      if (origin !== location.origin || data?.source !== "oidc-callback" || bare(String(data.state)) !== state) return;
+      channel.postMessage({ received: data.state });
+      resolve(data as ProviderAnswer);
+    };
+    channel.addEventListener("message", receive);
+    addEventListener("message", receive, { signal: done.signal });
+    signal.addEventListener("abort", () => reject(signal.reason), { signal: done.signal });
+  }).finally(() => {
+    done.abort();
+    channel.close();
+  });
+}
+
+/** Returns the server's answer to the login. Call it directly from a click, or the browser blocks the window. */
+export async function logInWithBrowser<T>(login: BrowserLogin): Promise<T> {
+  const popup = open("", "_blank", "popup,width=520,height=680");
+  if (!popup) throw new Error("The browser has blocked the login window. Allow pop-ups for this site, and try again.");
+  try {
+    // Only this tab knows the nonce, so a stolen callback URL is useless.
+    const nonce = crypto.getRandomValues(new Uint32Array(6)).join("-");
+    const url = await providerUrl(login, nonce);
+    const state = bare(url.searchParams.get("state") ?? "");
+    popup.location.href = url.href;
+    const { code, error } = await answerFor(state, login.signal);
+    if (error) throw new Error(`The provider has refused the login: ${error}`);
+    const query = { state, code, client_nonce: nonce };
+    return await sendJson<T>("GET", `auth/${login.mount}/oidc/callback`, { query, namespace: login.namespace });
+  } finally {
+    popup.close();
+  }
+}
