@@ -150,12 +150,14 @@ fn rerun_with_few_arenas(test: &str) -> bool {
     }
     let own = std::env::current_exe().unwrap();
     let mut again = std::process::Command::new(own);
-    let status = again.args(["--exact", test, "--nocapture"]).env(ARENAS, "2").status();
+    again.args(["--exact", test, "--include-ignored", "--nocapture"]);
+    let status = again.env(ARENAS, "2").status();
     assert!(status.unwrap().success(), "{test} failed");
     true
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn storage_file() {
     let _running = RUNNING.lock().await;
     if rerun_with_few_arenas("storage_file") {

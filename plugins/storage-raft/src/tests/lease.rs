@@ -161,6 +161,7 @@ async fn a_restarted_node_does_not_elect_a_second_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_tests_find_deliberate_bugs() {
     let found = isolate_nodes(FAULTS_MAX, |it| it.bug = Some(Bug::LeaseWithoutMajority)).await;
     println!("{}", found.unwrap_err());

@@ -15,6 +15,7 @@ const ALLOWED: &str = "path \"kv/data/a\" { capabilities = [\"read\"] }";
 const DENIED: &str = "path \"kv/data/a\" { capabilities = [\"deny\"] }";
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn changes_on_etcd_hold_on_every_node() {
     check(Cluster::start(StoreKind::Etcd).await).await;
 }

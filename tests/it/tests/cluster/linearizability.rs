@@ -40,12 +40,14 @@ async fn clients_on_postgresql_see_one_state_with_the_lock_in_etcd() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_mysql_see_one_state_during_faults() {
     // Each node has another time to live of the lock.
     check(Cluster::start_with_ttls(StoreKind::Mysql, [4, 5, 6].map(Some)).await, &FAULTS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_consul_see_one_state_during_faults() {
     let ttls = [Some(4), Some(5), Some(6)];
     check(Cluster::start_with_ttls(StoreKind::Consul, ttls).await, &FAULTS).await;

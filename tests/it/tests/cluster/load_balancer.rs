@@ -71,6 +71,7 @@ impl LoadBalancer {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_behind_a_load_balancer_see_no_error_while_nodes_on_postgresql_are_killed() {
     check(Cluster::start_with_ttls(StoreKind::Postgresql, SHORT_LOCK_TTLS).await).await;
 }

@@ -1,10 +1,15 @@
 //! Tests of the work that the active node of a Raft cluster does by itself: it removes dead nodes,
 //! and saves snapshots in a folder.
 
-use std::{fs, path::Path, time::Instant};
+use std::{
+    fs,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use serde_json::json;
 use tempfile::TempDir;
+use tokio::time::sleep;
 
 use super::{
     nodes::{Cluster, NODES},
@@ -25,13 +30,15 @@ async fn a_dead_node_is_removed() {
     cluster[active].root.write(path, &autopilot).await.unwrap();
     let dead = (active + 1) % cluster.nodes().len();
     cluster.kill(dead);
-    let start = Instant::now();
+    // The timeout begins after the threshold, because a new leader waits for the threshold again.
+    let start = Instant::now() + Duration::from_secs(60);
     loop {
         let members = cluster.members().await;
         if members.len() == NODES && !members.contains_key(&node_id(dead)) {
             break;
         }
         cluster.pause(start, &format!("the dead node is not removed: {members:?}")).await;
+        sleep(Duration::from_millis(500)).await;
     }
     cluster[dead].server.start_again().await;
     cluster[dead].server.logged("this node was removed from the cluster").await;
