@@ -1,6 +1,8 @@
-import { Page } from "../parts/page";
-export const EntitiesPage = () => <Page title="EntitiesPage" />;
-export const GroupsPage = () => <Page title="GroupsPage" />;
-export const LeasesPage = () => <Page title="LeasesPage" />;
-export const PoliciesPage = () => <Page title="PoliciesPage" />;
-export const TokensPage = () => <Page title="TokensPage" />;
+// The pages about access: policies, entities, groups, tokens and leases.
+
+import "./access.css";
+
+export { EntitiesPage, GroupsPage } from "./identities";
+export { LeasesPage } from "./leases";
+export { PoliciesPage } from "./policies";
+export { TokensPage } from "./tokens";

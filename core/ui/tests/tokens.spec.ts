@@ -1,0 +1,107 @@
+// Tokens and leases.
+
+import { expect, inspect, open, test } from "./support";
+import { addPolicy, button, confirm, fact, field, link, ODD_NAME, shoot, visit } from "./support/access";
+
+test("a token is shown once, and is looked up, renewed and revoked", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const lookUp = async (token) => (await server.write("auth/token/lookup", { token })).data;
+  await open(page, server, "tokens");
+  await expect(fact(page, "Expires")).toHaveText("Never");
+  await link(page, "New token").click();
+  await field(page, "Name").fill("deploy");
+  await addPolicy(page, "app");
+  await field(page, "Lifetime").fill("1h");
+  await page.getByText("More settings").click();
+  await field(page, "Without a parent").check();
+  await field(page, "Number of uses").fill("50");
+  await field(page, "Key 1").fill("note");
+  await field(page, "Value 1").fill(ODD_NAME);
+  await shoot(page, "access-token-new");
+  await button(page, "Create token").click();
+  await expect(page.getByText('Policy "app" does not exist')).toBeVisible();
+  await shoot(page, "access-token-created");
+  const masked = await page.content();
+  await button(page, "Show token").click();
+  const token = await fact(page, "Token").locator("bdi").textContent();
+  expect(masked).not.toContain(token);
+  const created = await lookUp(token);
+  expect(created).toMatchObject({ policies: ["app", "default"], creation_ttl: 3600, orphan: true, num_uses: 50 });
+
+  await link(page, "Done").click();
+  await link(page, "Look up").click();
+  await field(page, "Accessor").fill(token);
+  await button(page, "Look up").click();
+  await expect(page.getByRole("alert")).toContainText("invalid accessor");
+  await field(page, "Find by").selectOption("Token");
+  await button(page, "Look up").click();
+  await expect(fact(page, "note")).toHaveText(ODD_NAME);
+  expect(page.url()).not.toContain(token);
+  await shoot(page, "access-token-lookup");
+  await link(page, "All tokens").click();
+  await expect(page.getByRole("row", { name: created.accessor })).toContainText("token-deploy");
+  await shoot(page, "access-tokens");
+  await link(page, created.accessor).click();
+  await confirm(page, "Renew", { fields: { "Lifetime from now": "240h" } });
+  await expect(fact(page, "Expires")).toHaveText("in 10 days");
+  await inspect(page, "access-token");
+  await confirm(page, "Revoke");
+  await expect(page.getByText("Yours", { exact: true })).toBeVisible();
+  await expect(lookUp(token)).rejects.toThrow("bad token");
+
+  const own = await server.tokenWith('path "secret/*" { capabilities = ["read"] }', { ttl: "1h" });
+  await open(page, server, "tokens", own);
+  await confirm(page, "Renew", { fields: { "Lifetime from now": "120h" } });
+  await expect(fact(page, "Expires")).toHaveText("in 5 days");
+  await expect(page.getByRole("link", { name: /^(New token|All tokens|Look up)$/ })).toHaveCount(0);
+  await shoot(page, "access-token-own");
+  await confirm(page, "Revoke");
+  await expect(page.getByRole("navigation", { name: "Main" })).toHaveCount(0);
+  await expect(lookUp(own)).rejects.toThrow("bad token");
+});
+
+test("leases are browsed, looked up and revoked, alone and by prefix", async ({ page, servers }) => {
+  const server = await servers.dev();
+  const lookUp = (lease_id) => server.write("sys/leases/lookup", { lease_id });
+  await open(page, server, "leases");
+  await expect(page.getByRole("heading", { name: "No leases" })).toBeVisible();
+  await shoot(page, "access-leases-empty");
+  await link(page, "Failed revocations").click();
+  await expect(page.getByText("No failed revocations")).toBeVisible();
+  await shoot(page, "access-leases-failed-empty");
+  await server.write("sys/mounts/otp", { type: "ssh" });
+  const issue = async (role) => {
+    await server.write(`otp/roles/${role}`, { key_type: "otp", default_user: "deploy", cidr_list: "127.0.0.0/8" });
+    return (await server.write(`otp/creds/${role}`, { ip: "127.0.0.1" })).lease_id;
+  };
+  const [first, second, neighbour] = [await issue("web"), await issue("web"), await issue("web2")];
+  for (const name of ["Browse", "otp/", "creds/", "web/"]) await link(page, name).click();
+  await expect(page.getByRole("cell", { name: "in 32 days" })).toHaveCount(2);
+  await inspect(page, "access-leases");
+  await link(page, first.split("/").at(-1)).click();
+  await expect(fact(page, "Renewable")).toHaveText("No");
+  await shoot(page, "access-lease");
+  await confirm(page, "Revoke");
+  await expect(page.getByRole("cell", { name: "in 32 days" })).toHaveCount(1);
+  await expect(lookUp(first)).rejects.toThrow("invalid lease");
+  await button(page, "Revoke all").click();
+  await shoot(page, "access-leases-revoke");
+  await button(page.getByRole("dialog"), "Revoke all").click();
+  await expect(link(page, "web2/")).toBeVisible();
+  await expect(lookUp(second)).rejects.toThrow("invalid lease");
+
+  await open(page, server, "leases", await server.tokenWith('path "otp/*" { capabilities = ["read"] }'));
+  await field(page, "Lease ID").fill(ODD_NAME);
+  await button(page, "Look up").click();
+  await expect(page.getByRole("alert")).toContainText("invalid lease");
+  // Only the leases of a database can be renewed. So this lease pretends to be renewable, and the server refuses.
+  const { data } = await lookUp(neighbour);
+  await page.route("**/v1/sys/leases/lookup", (route) =>
+    route.fulfill({ json: { data: { ...data, renewable: true } } }),
+  );
+  await visit(page, `leases/${neighbour}`);
+  await expect(button(page, "Renew")).toBeVisible();
+  await expect(button(page, "Revoke")).toHaveCount(0);
+  await confirm(page, "Renew");
+  await expect(page.getByRole("dialog")).toContainText("not renewable");
+});

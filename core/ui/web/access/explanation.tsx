@@ -1,0 +1,110 @@
+// The server's answer to "why is this allowed": the decision, the rules, and hints.
+
+import type { VNode } from "preact";
+import { link } from "../lib/router";
+import { Badge, Notice, type Tone } from "../parts/notice";
+import { Card } from "../parts/page";
+import { type Column, Table } from "../parts/table";
+import { Name } from "../parts/text";
+import { commas } from "./list";
+
+export interface Rule {
+  policy: string;
+  line: number;
+  pattern: string;
+  capabilities: string[];
+  effect: string;
+  origins?: { type: string; name?: string }[];
+}
+
+export interface Notes {
+  hints: string[];
+  incomplete: boolean;
+}
+
+export interface Decision extends Notes {
+  allowed: boolean;
+  operation: string;
+  path: string;
+  message: string;
+  rules: Rule[];
+}
+
+const EFFECTS: Record<string, [string, Tone?]> = {
+  grants: ["Grants", "good"],
+  denies: ["Denies", "bad"],
+  lacks_capability: ["Lacks the capability", "warning"],
+  overruled: ["Overruled by deny"],
+  outranked: ["Another path has priority"],
+  expired: ["Expired"],
+  unfilled_template: ["Template has no value"],
+};
+
+export function RuleLink({ rule }: { rule: Rule }): VNode {
+  return (
+    <a href={link(`policies/acl/${rule.policy}`, { line: rule.line })}>
+      <Name>{rule.policy}</Name>, line {rule.line}
+    </a>
+  );
+}
+
+function describe(rule: Rule): VNode {
+  return (
+    <>
+      <RuleLink rule={rule} />
+      <div class="mono">
+        <Name>{rule.pattern}</Name>
+      </div>
+    </>
+  );
+}
+
+function origins({ origins = [] }: Rule) {
+  const texts = origins.map(({ type, name }) => (name ? `${type} ${name}` : type));
+  return texts.length > 0 && commas(texts.map((text) => <Name key={text}>{text}</Name>));
+}
+
+function effect(rule: Rule): VNode {
+  const [text, tone] = EFFECTS[rule.effect] ?? [rule.effect];
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+export function Explanation({ decision }: { decision: Decision }): VNode {
+  const { allowed, operation, path, message, rules } = decision;
+  const title = (
+    <>
+      {allowed ? "Allowed" : "Denied"}: {operation} on <Name>{path}</Name>
+    </>
+  );
+  const columns: (Column<Rule> | false)[] = [
+    { title: "Rule", cell: describe },
+    { title: "Capabilities", kind: "optional", cell: (rule) => rule.capabilities.join(", ") },
+    rules.some((rule) => rule.origins?.length) && { title: "From", kind: "optional", cell: origins },
+    { title: "Effect", cell: effect },
+  ];
+  return (
+    <div class="stack" aria-live="polite">
+      <Notice tone={allowed ? "good" : "bad"} title={title}>
+        <span class="message">{message}.</span>
+      </Notice>
+      {rules.length > 0 && (
+        <Card flush>
+          <Table label="Rules" rows={rules} rowKey={(rule) => String(rules.indexOf(rule))} columns={columns} />
+        </Card>
+      )}
+      <Hints notes={decision} />
+      <p class="muted">This answer covers policies only. Bound networks, quotas and the engine can still refuse.</p>
+    </div>
+  );
+}
+
+export function Hints({ notes }: { notes: Notes }): VNode {
+  const hidden = "Policies, entities and groups that you may not read are left out.";
+  return (
+    <>
+      {[...notes.hints, ...(notes.incomplete ? [hidden] : [])].map((hint) => (
+        <Notice key={hint}>{hint}</Notice>
+      ))}
+    </>
+  );
+}

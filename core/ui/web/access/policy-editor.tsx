@@ -1,0 +1,149 @@
+// Creates and edits a policy. An edit shows its differences first, and never overwrites a version unseen.
+
+import type { VNode } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import { command } from "../lib/command";
+import { hasStatus } from "../lib/http";
+import { useAction, useLoad } from "../lib/load";
+import { go, link, useUnsaved } from "../lib/router";
+import { Button } from "../parts/button";
+import { Dialog } from "../parts/dialog";
+import { Diff } from "../parts/diff";
+import { Form, TextField } from "../parts/form";
+import { Await, Notice, toast } from "../parts/notice";
+import { Page } from "../parts/page";
+import { MissingPolicy, policiesTrail } from "./policy";
+import { isConflict, locateFault, operand, type Policy, readPolicy, writePolicy } from "./policy-api";
+import { PolicyInput } from "./policy-text";
+
+const EXAMPLE = `# Read the secrets below app/ in the KV mount secret/.
+path "secret/data/app/*" {
+  capabilities = ["read"]
+}
+
+path "secret/metadata/app/*" {
+  capabilities = ["list"]
+}
+`;
+
+const writeCommand = (name: string): string => command("policy write", ...operand(name), "policy.hcl");
+
+/** Holds a policy's text and the error that the server has found in it. The mark ends with the next edit. */
+function useDraft(initial: string) {
+  const [text, setText] = useState(initial);
+  const [refusal, setRefusal] = useState<{ error: unknown; text: string }>();
+  const isRefused = refusal?.text === text;
+  const fault = useMemo(() => (isRefused ? locateFault(refusal.error, refusal.text) : undefined), [refusal, isRefused]);
+  return {
+    text,
+    input: <PolicyInput value={text} onChange={setText} fault={fault} />,
+    /** The error for the end of the form, if it is not shown at its line. */
+    error: fault ? undefined : refusal?.error,
+    refuse: (error: unknown): void => setRefusal({ error, text }),
+  };
+}
+
+export function NewPolicy(): VNode {
+  const [typed, setTyped] = useState("");
+  const draft = useDraft(EXAMPLE);
+  const name = typed.trim().toLowerCase();
+  useUnsaved(typed !== "" || draft.text !== EXAMPLE);
+  const create = useAction(async () => {
+    try {
+      await writePolicy(name, draft.text, null);
+    } catch (error) {
+      return draft.refuse(
+        isConflict(error) ? new Error("A policy with this name exists. Choose another name.") : error,
+      );
+    }
+    toast(`Created the policy ${name}`);
+    go(link(`policies/acl/${name}`));
+  });
+  const cancel = <Button href={link("policies")}>Cancel</Button>;
+  return (
+    <Page title="New policy" trail={policiesTrail()} command={writeCommand(name || "NAME")}>
+      <Form action={{ ...create, error: draft.error }} submit="Create policy" actions={cancel}>
+        <div class="access-filter">
+          <TextField label="Name" required value={typed} onChange={setTyped} help="It is stored in lower case." />
+        </div>
+        {draft.input}
+      </Form>
+    </Page>
+  );
+}
+
+export function EditPolicy({ name }: { name: string }): VNode {
+  const loaded = useLoad(() => readPolicy(name), [name]);
+  // The editor keeps the first version, also if a later load finds that the policy has changed or is gone.
+  const [first, setFirst] = useState<Policy>();
+  if (loaded.data && !first) setFirst(loaded.data);
+  const trail = [...policiesTrail(), { label: name, href: link(`policies/acl/${name}`) }];
+  return (
+    <Page title="Edit policy" trail={trail} command={writeCommand(name)}>
+      {first ? <Editor first={first} /> : <Await loaded={loaded}>{(policy) => !policy && <MissingPolicy />}</Await>}
+    </Page>
+  );
+}
+
+function Editor({ first }: { first: Policy }): VNode {
+  const { name } = first;
+  const [base, setBase] = useState<Policy | null>(first);
+  const [isReviewed, setReviewed] = useState(false);
+  // A text area has only line feeds.
+  const initial = first.policy.replace(/\r\n?/g, "\n");
+  const draft = useDraft(initial);
+  useUnsaved(draft.text !== initial);
+  const save = async (): Promise<void> => {
+    try {
+      await writePolicy(name, draft.text, base);
+    } catch (error) {
+      if (isConflict(error)) return setBase(await readPolicy(name));
+      if (!hasStatus(error, 400)) throw error;
+      setReviewed(false);
+      return draft.refuse(error);
+    }
+    toast(`Saved the policy ${name}`);
+    go(link(`policies/acl/${name}`));
+  };
+  const before = base?.policy.replaceAll("\r\n", "\n") ?? "";
+  const review = { run: async () => setReviewed(true), isBusy: false, error: draft.error };
+  const cancel = <Button href={link(`policies/acl/${name}`)}>Cancel</Button>;
+  const conflict = base !== first && <Conflict current={base} />;
+  return (
+    <>
+      <Form action={review} submit="Review changes" disabled={draft.text === before} actions={cancel}>
+        {draft.input}
+      </Form>
+      {isReviewed && (
+        <Review save={save} onClose={() => setReviewed(false)}>
+          {conflict}
+          <Diff before={before} after={draft.text} />
+        </Review>
+      )}
+    </>
+  );
+}
+
+function Conflict({ current }: { current: Policy | null }): VNode {
+  return (
+    <div role="alert">
+      <Notice tone="warning" title={`Not saved: the policy was ${current ? "changed" : "deleted"} meanwhile`}>
+        {current
+          ? `The differences now compare your text with version ${current.version}. Save again to replace that version.`
+          : "Save again to create it with your text."}
+      </Notice>
+    </div>
+  );
+}
+
+function Review(props: { save(): Promise<void>; onClose(): void; children: (VNode | false)[] }): VNode {
+  const action = useAction(props.save);
+  return (
+    <Dialog wide title="Review changes" onClose={props.onClose}>
+      <Form action={action} submit="Save policy" actions={<Button onClick={props.onClose}>Keep editing</Button>}>
+        {props.children}
+        <p class="muted">The policy applies at once, also to existing tokens.</p>
+      </Form>
+    </Dialog>
+  );
+}

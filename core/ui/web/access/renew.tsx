@@ -1,0 +1,49 @@
+// The button that renews a token or a lease.
+
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { api } from "../lib/api";
+import { duration } from "../lib/format";
+import { toNumber } from "../lib/json";
+import { Button } from "../parts/button";
+import { ConfirmDialog } from "../parts/dialog";
+import { TextField } from "../parts/form";
+import { toast } from "../parts/notice";
+
+interface RenewProps {
+  what: "token" | "lease";
+  path: string;
+  /** The parameters that name the token or the lease. */
+  body: object;
+  onRenewed(): void;
+}
+
+export function RenewButton({ what, path, body, onRenewed }: RenewProps): VNode {
+  const [isOpen, setOpen] = useState(false);
+  const [increment, setIncrement] = useState("");
+  const renew = async (): Promise<void> => {
+    const answer = await api.write(path, { ...body, increment: increment.trim() || undefined });
+    const seconds = toNumber(answer.auth?.lease_duration ?? answer.lease_duration);
+    toast([`Renewed for ${duration(seconds)}.`, ...(answer.warnings ?? [])].join(" "));
+    onRenewed();
+  };
+  const help = "Such as 30m or 24h. If it is empty, the usual lifetime applies. The server may grant less.";
+  return (
+    <>
+      <Button icon="clock" onClick={() => setOpen(true)}>
+        Renew
+      </Button>
+      {isOpen && (
+        <ConfirmDialog
+          harmless
+          verb="Renew"
+          title={`Renew the ${what}`}
+          onConfirm={renew}
+          onClose={() => setOpen(false)}
+        >
+          <TextField label="Lifetime from now" value={increment} onChange={setIncrement} help={help} />
+        </ConfirmDialog>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,43 @@
+// Looks up tokens, and chooses the endpoints for a token.
+
+import { api } from "../lib/api";
+import { session } from "../lib/session";
+
+export interface Token {
+  accessor: string;
+  display_name: string;
+  type: string;
+  policies: string[] | null;
+  identity_policies?: string[] | null;
+  entity_id: string;
+  path: string;
+  role?: string;
+  meta: Record<string, string> | null;
+  creation_time: number;
+  expire_time: string | null;
+  explicit_max_ttl: number;
+  period?: number;
+  num_uses: number;
+  orphan: boolean;
+  renewable: boolean;
+  bound_cidrs?: string[] | null;
+}
+
+/** The parameters that name a token. Without any, they mean the user's own token. */
+export interface TokenName {
+  accessor?: string;
+  token?: string;
+}
+
+export function endpoint(verb: "lookup" | "renew" | "revoke", { accessor, token }: TokenName): string {
+  return `auth/token/${verb}${accessor !== undefined ? "-accessor" : token !== undefined ? "" : "-self"}`;
+}
+
+export function readOwnToken(): Promise<Token> {
+  return api.read<Token>("auth/token/lookup-self", { namespace: session.value?.namespace ?? "" });
+}
+
+export async function readToken(name: TokenName): Promise<Token> {
+  const path = endpoint("lookup", name);
+  return path.endsWith("-self") ? readOwnToken() : (await api.write<Token>(path, name)).data;
+}

@@ -1,0 +1,125 @@
+// The policies that reach a path, with the entities and groups that have them.
+
+import type { VNode } from "preact";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { api } from "../lib/api";
+import { command } from "../lib/command";
+import { useAction, useLoad } from "../lib/load";
+import { go, link, useRoute } from "../lib/router";
+import { Form, TextField } from "../parts/form";
+import { Await, Badge, Empty } from "../parts/notice";
+import { Card, Page } from "../parts/page";
+import { Table } from "../parts/table";
+import { PATH_HELP } from "./explain";
+import { Hints, type Notes, type Rule, RuleLink } from "./explanation";
+import { Item } from "./list";
+import { operand } from "./policy-api";
+
+const HOLDERS_SHOWN = 8;
+
+interface Reach {
+  name: string;
+  allows: string[];
+  may_allow: string[];
+  denies: boolean;
+  rules: Rule[];
+  entities: { id: string; name: string }[];
+  groups: { id: string; name: string }[];
+  truncated: boolean;
+}
+
+type Found = Notes & { policies: Reach[] };
+
+export function WhoCan({ tabs }: { tabs: VNode }): VNode {
+  const path = useRoute().query.get("path") ?? "";
+  const [typed, setTyped] = useState(path);
+  useLayoutEffect(() => setTyped(path), [path]);
+  const loaded = useLoad(
+    async () => (path ? (await api.write<Found>("sys/policies/who-can", { path })).data : null),
+    [path],
+  );
+  const submit = useAction(async () =>
+    typed.trim() === path ? loaded.reload() : go(link("policies/who", { path: typed.trim() })),
+  );
+  return (
+    <Page title="Policies" command={command("policy explain", "-who", ...operand(path || "PATH"))}>
+      {tabs}
+      <Card>
+        <Form action={submit} submit="Show access">
+          <TextField
+            label="Path"
+            required
+            placeholder="secret/data/app"
+            help={PATH_HELP}
+            value={typed}
+            onChange={setTyped}
+          />
+        </Form>
+      </Card>
+      <Await loaded={loaded}>{(found) => found && <Result found={found} />}</Await>
+    </Page>
+  );
+}
+
+function Result({ found }: { found: Found }): VNode {
+  const columns = [
+    { title: "Rules", cell: rules },
+    { title: "Access", cell: access },
+    { title: "Held by", cell: holders },
+  ];
+  return (
+    <>
+      <Card flush>
+        {found.policies.length > 0 ? (
+          <Table label="Access" rows={found.policies} rowKey={({ name }) => name} columns={columns} />
+        ) : (
+          <Empty icon="policy" title="No policy has a rule for this path">
+            Root tokens can always reach it. Add a rule to a policy to give others access.
+          </Empty>
+        )}
+      </Card>
+      <Hints notes={found} />
+      <p class="muted">
+        Each policy is judged alone. Members of a group have its policies. Tokens, roles of auth methods and policies of
+        other namespaces are not listed.
+      </p>
+    </>
+  );
+}
+
+function rules(reach: Reach): VNode[] {
+  return reach.rules.map((rule) => (
+    <div key={`${rule.line} ${rule.pattern}`}>
+      <RuleLink rule={rule} />
+    </div>
+  ));
+}
+
+function access({ allows, may_allow, denies }: Reach): VNode {
+  return (
+    <>
+      {[...allows, ...may_allow.map((operation) => `${operation} (with conditions)`)].join(", ")}{" "}
+      {denies && <Badge tone="bad">Denies</Badge>}
+    </>
+  );
+}
+
+function holders({ groups, entities, truncated }: Reach): VNode {
+  const all = [
+    ...groups.map(({ id, name }) => <Item key={id} icon="group" name={name} href={link(`groups/id/${id}`)} />),
+    ...entities.map(({ id, name }) => <Item key={id} icon="user" name={name} href={link(`entities/id/${id}`)} />),
+  ];
+  if (all.length === 0) return <span class="muted">No entity or group</span>;
+  return (
+    <>
+      {all.slice(0, HOLDERS_SHOWN)}
+      {all.length > HOLDERS_SHOWN && (
+        <details>
+          <summary>{all.length - HOLDERS_SHOWN} more</summary>
+          {all.slice(HOLDERS_SHOWN)}
+          {truncated && <span class="muted">The server lists no more.</span>}
+        </details>
+      )}
+    </>
+  );
+}
