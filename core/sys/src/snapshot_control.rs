@@ -14,6 +14,10 @@ pub trait Snapshots: Send + Sync {
     /// Returns a file with an archive of all storage entries.
     async fn create(&self) -> Result<Arc<File>>;
 
+    /// Returns when `create` has last succeeded since this node became active. The time is not
+    /// stored, so that a backup never depends on a write.
+    fn last_download(&self) -> Option<Timestamp>;
+
     /// Checks a snapshot archive completely. Unless `force` is set, it must come from a cluster
     /// with the same seal.
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;

@@ -1,7 +1,7 @@
 //! `sys/storage/raft/snapshot-auto`: schedules for snapshots, which the active node saves in a
-//! folder or in a bucket.
+//! folder or in a bucket. `sys/storage/raft/snapshot-status` sums up all snapshots.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use sdk::{Context, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 use serde::{Deserialize, Serialize};
@@ -40,6 +40,22 @@ struct Status {
     next_snapshot_start: Option<Time>,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct Overview {
+    /// Time of the last snapshot that a client has requested since this node became active.
+    last_download: Option<Time>,
+    /// Status of each schedule, by its name.
+    schedules: BTreeMap<String, ScheduleOverview>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct ScheduleOverview {
+    /// Seconds between two snapshots.
+    interval: u64,
+    #[serde(flatten)]
+    status: Status,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/snapshot-auto/config", "Lists the schedules for automatic snapshots.")
@@ -56,6 +72,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     let help = "Returns the last and next snapshot of a schedule on the active node.";
     routes.at("storage/raft/snapshot-auto/status/:name", help).auth(PathAuth::Sudo).read(status);
+    let help = "Returns the times of the last snapshots: downloaded ones and automatic ones.";
+    routes.at("storage/raft/snapshot-status", help).auth(PathAuth::Sudo).read(overview);
 }
 
 async fn list(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {
@@ -100,9 +118,24 @@ fn notify_node(sys: &Services, view: &dyn View) {
 async fn status(sys: &Services, cx: Context<'_>, input: Named) -> Result<Reply<Status>> {
     let found = SnapshotSchedule::read(cx.view, &input.name).await?;
     let Some(schedule) = found else { return Ok(Reply::none()) };
-    let status = sys.control.snapshots().schedule_status(&input.name, schedule).await?;
+    Reply::new(&status_of(sys, &input.name, schedule).await?)
+}
+
+async fn overview(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Overview>> {
+    let mut schedules = BTreeMap::new();
+    for (name, schedule) in SnapshotSchedule::read_all(cx.view).await? {
+        let interval = schedule.interval;
+        let status = status_of(sys, &name, schedule).await?;
+        schedules.insert(name, ScheduleOverview { interval, status });
+    }
+    let last_download = sys.control.snapshots().last_download().map(Time);
+    Reply::new(&Overview { last_download, schedules })
+}
+
+async fn status_of(sys: &Services, name: &str, schedule: SnapshotSchedule) -> Result<Status> {
+    let status = sys.control.snapshots().schedule_status(name, schedule).await?;
     let (url, start) = status.last.map(|last| (last.url, last.time)).unzip();
-    Reply::new(&Status {
+    Ok(Status {
         consecutive_errors: status.errors,
         last_snapshot_error: status.last_error,
         last_snapshot_start: start.map(Time),

@@ -3,6 +3,7 @@
 use std::{fs::File, sync::Arc};
 
 use async_trait::async_trait;
+use jiff::Timestamp;
 use logical::{Error, Result};
 use sys::{ScheduleStatus, SnapshotSchedule, Snapshots};
 
@@ -14,7 +15,15 @@ impl Snapshots for NodeControl {
     async fn create(&self) -> Result<Arc<File>> {
         let (node, active) = self.active()?;
         let file = snapshot::temporary_file().map_err(Error::internal)?;
-        node.create_snapshot(&active, file).await.map(Arc::new)
+        let start = active.clock.now();
+        let archive = node.create_snapshot(&active, file).await?;
+        *active.schedules.last_download.lock() = Some(start);
+        Ok(Arc::new(archive))
+    }
+
+    fn last_download(&self) -> Option<Timestamp> {
+        let (_node, active) = self.active().ok()?;
+        *active.schedules.last_download.lock()
     }
 
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()> {

@@ -39,6 +39,8 @@ pub(crate) struct Schedules {
     states: Mutex<BTreeMap<String, ScheduleState>>,
     /// Signal that a schedule was written or deleted.
     pub(super) changed: Notify,
+    /// Start of the last snapshot that was created for a client.
+    pub(super) last_download: Mutex<Option<Timestamp>>,
 }
 
 #[derive(Clone)]

@@ -159,6 +159,25 @@ async fn a_snapshot_restores_the_data() {
 }
 
 #[tokio::test]
+async fn the_status_has_the_last_download_and_each_schedule() {
+    let server = SingleNode::start().await;
+    let status = async || {
+        let path = "sys/storage/raft/snapshot-status";
+        let response = server.send(READ, path, Content::Data(json!({}))).await.unwrap();
+        Value::Object(response.data.unwrap())
+    };
+    assert_eq!(status().await, json!({"last_download": null, "schedules": {}}));
+    server.snapshot().await;
+    let folder = tempfile::tempdir().unwrap();
+    let schedule = json!({"interval": "1h", "path_prefix": folder.path()});
+    server.write("sys/storage/raft/snapshot-auto/config/hourly", schedule).await;
+    let status = status().await;
+    assert!(status["last_download"].is_string(), "{status}");
+    assert_eq!(status["schedules"]["hourly"]["interval"], 3600);
+    assert_eq!(status["schedules"]["hourly"]["consecutive_errors"], 0);
+}
+
+#[tokio::test]
 async fn an_invalid_snapshot_changes_nothing() {
     let server = SingleNode::start().await;
     let mut archive = snapshot::temporary_file().unwrap();

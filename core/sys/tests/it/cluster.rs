@@ -59,6 +59,10 @@ impl Snapshots for TestNode {
         Err(Error::unsupported_operation())
     }
 
+    fn last_download(&self) -> Option<jiff::Timestamp> {
+        None
+    }
+
     async fn check(&self, _: Arc<File>, _: bool) -> Result<()> {
         Err(Error::unsupported_operation())
     }
