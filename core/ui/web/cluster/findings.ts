@@ -1,0 +1,174 @@
+// Turns the readings into problems with their remedies, and into one verdict.
+
+import { count, duration } from "../lib/format";
+import { hasStatus, messageOf } from "../lib/http";
+import type { Tone } from "../parts/notice";
+import { linksOf, type ReplicationLink, rolesOf } from "./links";
+import { capitalized, isSilent, nameOf, type ReplicationRole, type Schedule } from "./model";
+import type { Cluster } from "./readings";
+
+export interface Finding {
+  /** `info` is a note, which does not change the verdict. */
+  tone: Tone;
+  subject?: string;
+  /** What is wrong, a semicolon, and the remedy. The server writes its sentences in this form. */
+  text: string;
+}
+
+export interface Verdict {
+  tone: Tone;
+  title: string;
+  text: string;
+}
+
+/** The thresholds of the alerts `StrongroomSnapshotOverdue` and `StrongroomReplicationLag`. */
+const OVERDUE_INTERVALS = 1.5;
+const LAG_SECONDS_MAX = 60;
+
+function ofNodes({ report, leader }: Cluster): Finding[] {
+  // The report calls it a problem that a server has no HA lock. For a single server that is intended.
+  if (!report.data || !leader.data?.ha_enabled) return [];
+  const { nodes, problems, notes } = report.data;
+  return [
+    ...problems.map((text): Finding => ({ tone: "bad", text })),
+    ...nodes.flatMap((node) =>
+      node.problems.map(
+        (text): Finding => ({ tone: isSilent(node) ? "bad" : "warning", subject: nameOf(node, nodes), text }),
+      ),
+    ),
+    ...notes.map((text): Finding => ({ tone: "info", text })),
+  ];
+}
+
+function ofSeals({ sealHealth, seal }: Cluster): Finding[] {
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => !healthy || !configured);
+  const found = failing.map(({ name, healthy }): Finding => {
+    const text = healthy
+      ? "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node"
+      : "the seal does not work, so it cannot unseal this node after a restart; the node's log names the cause. " +
+        "Repair the access to the key before you restart a node";
+    return { tone: "warning", subject: `Seal ${name}`, text };
+  });
+  const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
+  if (seal?.migration) found.push({ tone: "warning", text: migration });
+  return [...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })), ...found];
+}
+
+function ofPlugins({ plugins, seal }: Cluster): Finding[] {
+  const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
+  const found = failed.map(({ name, reload_error }): Finding => {
+    const text = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
+    return { tone: "warning", subject: `Plugin ${name}`, text };
+  });
+  const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
+  return seal?.storage_type === "inmem" ? [...found, { tone: "info", text: inMemory }] : found;
+}
+
+/** Returns what is wrong with a schedule, and the remedy. */
+export function problemOf({
+  consecutive_errors,
+  last_snapshot_error,
+  last_snapshot_start,
+  interval,
+}: Schedule): string {
+  const remedy = "Check the destination, its free space and its credentials";
+  if (consecutive_errors > 0) {
+    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}. ${remedy}`;
+  }
+  const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1000;
+  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
+}
+
+function ofSnapshots({ snapshots }: Cluster): Finding[] {
+  // An old reading would make every schedule look overdue.
+  return Object.entries(snapshots.isOld ? {} : (snapshots.data?.schedules ?? {}))
+    .map(([name, schedule]): Finding => ({ tone: "warning", subject: `Schedule ${name}`, text: problemOf(schedule) }))
+    .filter(({ text }) => text);
+}
+
+function linkProblem({ state, lagSeconds }: ReplicationLink): string {
+  if (state === "has not joined") {
+    return 'the activation token is unused; run "strongroom operator replication join" on the secondary';
+  }
+  if (state === "disconnected") {
+    return "the link is down; check that both clusters are unsealed, and that the secondary reaches the primary's cluster port";
+  }
+  if (state === "copying" || lagSeconds <= LAG_SECONDS_MAX) return "";
+  return `the secondary is ${duration(lagSeconds)} behind; check the network between the clusters, and the secondary's storage`;
+}
+
+function ofReplication(kind: string, status: ReplicationRole): Finding[] {
+  // A broken link is reported twice: for the transfer, and then for the connection.
+  const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
+  const reported = [...problems.values()].map(
+    ({ code, secondary_id, message }): Finding => ({
+      tone: code === "link" ? "warning" : "bad",
+      subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
+      text: message ?? "there is a problem; log in with a token of the root namespace to see it",
+    }),
+  );
+  const isReported = (link: ReplicationLink): boolean =>
+    (status.problems ?? []).some(({ secondary_id }) => secondary_id === link.secondaryId);
+  const others = linksOf(kind, status)
+    .filter((link) => !isReported(link))
+    .map(
+      (link): Finding => ({
+        tone: "warning",
+        subject: capitalized(`${link.role} ${link.name}`),
+        text: linkProblem(link),
+      }),
+    );
+  return [...reported, ...others.filter(({ text }) => text)];
+}
+
+/** Returns the problems, the worst first, and then the notes. */
+export function findingsOf(cluster: Cluster): Finding[] {
+  const roles = cluster.replication.data ? rolesOf(cluster.replication.data) : [];
+  const all = [
+    ...[ofNodes, ofSeals, ofPlugins, ofSnapshots].flatMap((find) => find(cluster)),
+    ...roles.flatMap(([kind, status]) => ofReplication(kind, status)),
+  ];
+  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
+}
+
+/** Returns the verdict while there is no current report of an active node. */
+function withoutReport({ isReachable, isFailingOver, leader, report }: Cluster): Verdict | undefined {
+  const unknown = (text: string): Verdict => ({ tone: "warning", title: "State unknown", text });
+  if (!isReachable || hasStatus(leader.error, 0)) {
+    return unknown("The node that serves this page does not answer. Open the page on another node, or start this one.");
+  }
+  if (report.data?.isLocal && !report.isOld) {
+    const seesActive = report.data.nodes.some(({ role }) => role === "active");
+    const title = seesActive ? "This node cannot use the active node" : "No node is active";
+    return { tone: "bad", title, text: "Requests to this node fail. The picture shows what it finds by itself." };
+  }
+  if (leader.data?.ha_enabled && !leader.data.leader_address) {
+    return {
+      tone: "warning",
+      title: "Waiting for an active node",
+      text: "This node knows no active node. Requests wait.",
+    };
+  }
+  if (isFailingOver) {
+    return { tone: "warning", title: "Failover", text: "Another node is active now. Its first report is on the way." };
+  }
+  if (report.error !== undefined && !report.isDenied) return unknown(capitalized(messageOf(report.error)));
+  return undefined;
+}
+
+/** Says only what the readings show: a part that the token may not read is not called healthy. */
+export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
+  const { leader, report, sealHealth, plugins, snapshots, replication } = cluster;
+  const outage = withoutReport(cluster);
+  if (outage) return outage;
+  const problems = findings.filter(({ tone }) => tone !== "info");
+  const isSingle = leader.data?.ha_enabled === false;
+  const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
+  const single = "This is a single server without an HA lock, so no other node can take over.";
+  const text = isSingle ? single : report.data?.survives || (leader.data ? role : "");
+  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
+  if (report.isDenied) return { tone: "info", title: "Unsealed", text };
+  if (!report.data || !leader.data || report.isOld) return { tone: "info", title: "Testing the nodes…", text };
+  const isComplete = [sealHealth, plugins, snapshots, replication].every(({ data, isOld }) => data && !isOld);
+  return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
+}
