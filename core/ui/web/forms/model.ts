@@ -83,8 +83,7 @@ function collectionsOf(endpoints: Endpoint[]): Collection[] {
 /** Returns the endpoint of the items of a list: `keys/{name}` or `key/{name}` for `keys`. */
 function itemOf(list: Endpoint, endpoints: Endpoint[]): Endpoint | undefined {
   if (list.parameters.length > 0) return undefined;
-  const find = (base: string) =>
-    endpoints.find((it) => it.template === `${base}/{${it.parameters[0]?.name}}`);
+  const find = (base: string) => endpoints.find((it) => it.template === `${base}/{${it.parameters[0]?.name}}`);
   return find(list.template) ?? find(list.template.replace(/s$/, ""));
 }
 

@@ -4,10 +4,10 @@
 import { isParameter, type Property } from "./openapi";
 
 const ACRONYMS =
-  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+  /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
 
 /** Fields that most requests need. Forms show them first, in this order. */
-const COMMON = `type key_type plugin_name role_type db_name common_name alt_names issuer_name key_name
+const COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
   plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
   connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
   tenant_id resource client_id client_secret access_key secret_key binddn bindpass userdn groupdn
@@ -41,6 +41,11 @@ export function commonRank(name: string): number {
   return COMMON.indexOf(name);
 }
 
+/** Reports whether most requests need a field. Its description can limit it to a special case. */
+export function isCommon(name: string, description = ""): boolean {
+  return COMMON.includes(name) && !/if this request|counts only|(is|This is) not the/.test(description);
+}
+
 /** Reports whether a field exists only for old clients, or repeats another field. */
 export function isObsolete({ name, schema }: Property): boolean {
   const text = schema.description ?? "";
@@ -65,4 +70,18 @@ export function isSecretResult(name: string, value: unknown): boolean {
 /** Reports whether a write to a path destroys or replaces something. */
 export function isDestructive(template: string): boolean {
   return /\b(revoke|destroy|delete|trim|tidy|rotate|replace|restore|role-id)\b/.test(template);
+}
+
+/** Actions that users need daily. Pages offer them first, in this order. */
+const DAILY = "encrypt decrypt issue creds static-creds code sign verify role-id secret-id password".split(" ");
+
+/** Returns the position of an action among the daily ones, or -1. */
+export function dailyRank(template: string): number {
+  return DAILY.indexOf(template.split("/").findLast((segment) => !isParameter(segment)) ?? "");
+}
+
+/** Returns the items that have a rank, in its order, and then the other items. */
+export function byRank<T>(items: T[], rank: (item: T) => number): T[] {
+  const position = (item: T): number => (rank(item) < 0 ? Number.MAX_SAFE_INTEGER : rank(item));
+  return items.toSorted((a, b) => position(a) - position(b));
 }

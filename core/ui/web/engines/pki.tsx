@@ -1,0 +1,201 @@
+// The certificates of a PKI mount, by name and expiry.
+
+import type { VNode } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import type { OwnPages } from "../forms";
+import { actionLink, mayRun } from "../forms/actions";
+import { type Place, pageLink } from "../forms/place";
+import { api } from "../lib/api";
+import { useCan } from "../lib/capabilities";
+import { command } from "../lib/command";
+import { download } from "../lib/download";
+import { count } from "../lib/format";
+import { useLoad } from "../lib/load";
+import { go, useRoute } from "../lib/router";
+import { Button } from "../parts/button";
+import { ConfirmButton } from "../parts/dialog";
+import { SearchField } from "../parts/form";
+import { Await, Badge, Empty, Notice, type Tone, toast } from "../parts/notice";
+import { Card, Facts, type Link, Page } from "../parts/page";
+import { Table } from "../parts/table";
+import { Copyable, Name, Time } from "../parts/text";
+import {
+  type Certificate,
+  loadCertificates,
+  loadDetails,
+  matching,
+  nameOf,
+  type State,
+  sorted,
+  stateOf,
+} from "./certificates";
+
+export const CERTIFICATE_PAGES: OwnPages = {
+  template: "certs",
+  title: "Certificates",
+  command: (place) => command("list", "-detailed", `${place.path}certs/detailed`),
+  List: CertificateList,
+  Item: CertificatePage,
+};
+
+const STATES: Record<State, [string, Tone?]> = {
+  valid: ["Valid", "good"],
+  expiring: ["Expires soon", "warning"],
+  expired: ["Expired"],
+  revoked: ["Revoked", "bad"],
+  unchecked: ["Not expired"],
+};
+const FILTERS = { "": "All states", valid: "Valid", expiring: "Expires soon", expired: "Expired", revoked: "Revoked" };
+const ORDERS = { "": "Next to expire", name: "By name", newest: "Newest first" };
+
+function StateBadge({ certificate }: { certificate: Certificate }): VNode {
+  const [text, tone] = STATES[stateOf(certificate)];
+  return <Badge tone={tone}>{text}</Badge>;
+}
+
+function CertificateList({ place }: { place: Place }): VNode {
+  const [partial, setPartial] = useState<Certificate[]>();
+  const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
+  const button = (template: string, text: string) => {
+    const action = place.model.actions.find((it) => it.endpoint.template === template && mayRun(place, it));
+    return (
+      action && (
+        <Button kind="primary" icon="plus" href={actionLink(place.path, action)}>
+          {text}
+        </Button>
+      )
+    );
+  };
+  const issuers = <Button href={pageLink(`${place.path}issuers`)}>Go to issuers</Button>;
+  return (
+    <Await loaded={{ ...loaded, data: loaded.data ?? partial }}>
+      {(all) =>
+        all.length === 0 ? (
+          <Empty icon="policy" title="No certificates yet" actions={issuers}>
+            Generate or import an issuer, and create a role. Then issue the first certificate.
+          </Empty>
+        ) : (
+          <Certificates {...{ place, all }} isWhole={all === loaded.data} issue={button("issue/{role}", "Issue")} />
+        )
+      }
+    </Await>
+  );
+}
+
+function Certificates(props: { place: Place; all: Certificate[]; isWhole: boolean; issue?: VNode }): VNode {
+  const { place, all } = props;
+  const { query } = useRoute();
+  const view = { q: query.get("q") ?? "", state: query.get("state") ?? "", order: query.get("order") ?? "" };
+  const ordered = useMemo(() => sorted(all, view.order), [all, view.order]);
+  const rows = useMemo(() => matching(ordered, view.q, view.state), [ordered, view.q, view.state]);
+  const show = (change: Partial<typeof view>) =>
+    go(pageLink(`${place.path}certs`, { ...view, ...change }), { replace: true });
+  const select = (label: string, name: "state" | "order", options: Record<string, string>): VNode => (
+    <select aria-label={label} value={view[name]} onChange={(event) => show({ [name]: event.currentTarget.value })}>
+      {Object.entries(options).map(([value, text]) => (
+        <option key={value} value={value}>
+          {text}
+        </option>
+      ))}
+    </select>
+  );
+  const name = (it: Certificate): VNode => (
+    <a href={pageLink(`${place.path}cert/${it.serial}`)}>
+      <Name>{nameOf(it)}</Name>
+    </a>
+  );
+  return (
+    <>
+      <div class="list-bar">
+        <SearchField label="Filter by name or serial number" value={view.q} onChange={(q) => show({ q })} />
+        {select("State", "state", FILTERS)}
+        {select("Order", "order", ORDERS)}
+        {props.issue}
+      </div>
+      {!props.isWhole && <Notice>The list is not complete yet: {count(all.length, "certificate")} so far.</Notice>}
+      {all[0]?.isRevoked === undefined && <Notice>Your token may not list revocations, so they are not marked.</Notice>}
+      {rows.length === 0 ? (
+        <Empty icon="search" title="No certificate matches">
+          Shorten the filter, or choose all states.
+        </Empty>
+      ) : (
+        <Card flush>
+          <Table<Certificate>
+            key={JSON.stringify(view)}
+            label="Certificates"
+            rows={rows}
+            rowKey={(it) => it.serial}
+            columns={[
+              { title: "Name", cell: name },
+              { title: "Expiry", cell: (it) => <Time at={it.not_after} /> },
+              { title: "State", cell: (it) => <StateBadge certificate={it} /> },
+              { title: "Issuer", kind: "optional", cell: (it) => <Name>{it.issuer}</Name> },
+              {
+                title: "Serial number",
+                kind: "optional",
+                cell: (it) => <code class="muted">{it.serial.slice(0, 11)}…</code>,
+              },
+            ]}
+          />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function CertificatePage({ place, name: serial, parent }: { place: Place; name: string; parent: Link }): VNode {
+  const [path, revokePath] = [`${place.path}cert/${serial}`, `${place.path}revoke`];
+  const loaded = useLoad(async () => {
+    const read = api.read<{ certificate: string; revocation_time?: number }>(path);
+    const [stored, details] = await Promise.all([read, loadDetails(place.path, serial)]);
+    return { ...stored, details: details && { ...details, serial, isRevoked: Boolean(stored.revocation_time) } };
+  }, [path]);
+  const can = useCan([revokePath]);
+  const { data } = loaded;
+  const title = data?.details ? nameOf(data.details) : serial;
+  const revoke = async (): Promise<void> => {
+    const { warnings } = await api.write(revokePath, { serial_number: serial });
+    toast(warnings?.join(" ") || `Revoked ${title}`);
+    loaded.reload();
+  };
+  const actions = data && (
+    <>
+      <Button icon="download" onClick={() => download(`${title}.pem`, `${data.certificate}\n`)}>
+        Download
+      </Button>
+      {!data.revocation_time && can(revokePath, "update") && (
+        <ConfirmButton verb="Revoke" title={`Revoke ${title}?`} onConfirm={revoke}>
+          Clients that check revocations will refuse this certificate. This cannot be undone.
+        </ConfirmButton>
+      )}
+    </>
+  );
+  const moment = (at: string | number): VNode => (
+    <>
+      {new Date(typeof at === "number" ? at * 1000 : at).toLocaleString()} (<Time at={at} />)
+    </>
+  );
+  return (
+    <Page {...{ title, actions }} trail={[...place.trail, parent]} command={command("read", path)}>
+      <Await loaded={loaded}>
+        {({ details, certificate, revocation_time }) => (
+          <Card>
+            <Facts
+              facts={[
+                !!details && ["State", <StateBadge key="state" certificate={details} />],
+                !!revocation_time && ["Revoked at", moment(revocation_time)],
+                !!details && ["Valid from", moment(details.not_before)],
+                !!details && ["Valid until", moment(details.not_after)],
+                !!details?.dns_names.length && ["First DNS names", details.dns_names.join(", ")],
+                !!details && ["Issuer", <Name key="issuer">{details.issuer}</Name>],
+                !!details && ["Key", `${details.key_type} ${details.key_bits || ""}`],
+                ["Serial number", <Copyable key="serial" value={serial} what="serial number" />],
+                ["Certificate", <Copyable key="pem" value={certificate} what="certificate" />],
+              ]}
+            />
+          </Card>
+        )}
+      </Await>
+    </Page>
+  );
+}

@@ -1,0 +1,187 @@
+// Actions, such as `encrypt` or `creds`: their list, and the page that runs one. Nothing runs before a click.
+
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type Answer, api } from "../lib/api";
+import { type Can, useCan } from "../lib/capabilities";
+import { type JsonObject, toText } from "../lib/json";
+import { useAction, useLoad } from "../lib/load";
+import { Button } from "../parts/button";
+import { ConfirmDialog } from "../parts/dialog";
+import { Form } from "../parts/form";
+import { Notice } from "../parts/notice";
+import { Card, type Link, Page } from "../parts/page";
+import { Name } from "../parts/text";
+import { requestCommand } from "./commands";
+import { useFields } from "./fields";
+import { Description, Input } from "./inputs";
+import type { Action } from "./model";
+import { type Endpoint, fill, type Property, type Verb } from "./openapi";
+import { type Place, pageLink } from "./place";
+import { Result } from "./values";
+import { isDestructive, titleOf } from "./words";
+
+const VERBS: Verb[] = ["write", "read", "list", "delete"];
+const LABELS: Partial<Record<Verb, string>> = { read: "Get", list: "List", delete: "Delete" };
+const SUGGESTIONS_MAX = 200;
+
+export function actionLink(path: string, action: Action): string {
+  return pageLink(path, { action: action.endpoint.template });
+}
+
+export function mayRun(place: Place, action: Action): boolean {
+  return place.may(action.endpoint, ...VERBS);
+}
+
+function allows(can: Can, endpoint: Endpoint, path: string, verb: Verb): boolean {
+  if (!endpoint[verb]) return false;
+  if (endpoint.needsNoToken) return true;
+  if (verb === "write") return can(path, "update") || (endpoint.distinguishesCreate && can(path, "create"));
+  return can(verb === "list" ? `${path}/` : path, verb);
+}
+
+/** Returns the actions that the token may run for an item. */
+export function useAllowed(place: Place, actions: Action[], item: string): Action[] {
+  const pathOf = ({ endpoint }: Action) => place.path + fill(endpoint.template, () => item);
+  const can = useCan(actions.flatMap((it) => [pathOf(it), `${pathOf(it)}/`]));
+  return actions.filter((it) =>
+    it.endpoint.parameters.length > 1
+      ? can.isKnown && mayRun(place, it)
+      : VERBS.some((verb) => allows(can, it.endpoint, pathOf(it), verb)),
+  );
+}
+
+export function ActionList({ actions, href }: { actions: Action[]; href(action: Action): string }): VNode {
+  const isAmbiguous = (action: Action) => actions.some((it) => it !== action && it.title === action.title);
+  const titled = (it: Action) =>
+    isAmbiguous(it) && it.endpoint.template.includes("{role") ? `${it.title} with a role` : it.title;
+  return (
+    <ul class="action-list">
+      {actions.map((it) => (
+        <li key={it.endpoint.template}>
+          <a href={href(it)}>{titled(it)}</a>
+          <span class="muted">
+            <Description text={it.endpoint.description} />
+          </span>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function send(verb: Verb, path: string, body: JsonObject): Promise<Partial<Answer>> {
+  if (verb === "write") return api.write(path, body);
+  const query = Object.fromEntries(Object.entries(body).map(([name, value]) => [name, toText(value)]));
+  if (verb === "list") return api.list(path).then(({ keys }) => ({ data: { entries: keys.length ? keys : "None" } }));
+  return api.call(verb === "read" ? "GET" : "DELETE", path, { query });
+}
+
+/** Returns the buttons of an action. A second way to send the same fields, which would put them into a URL, is left out. */
+function verbsOf(endpoint: Endpoint): Verb[] {
+  const isAlias = (verb: Verb) =>
+    (verb === "read" || verb === "delete") && endpoint.write && endpoint[verb]?.input.length;
+  return VERBS.filter((verb) => endpoint[verb] && !isAlias(verb));
+}
+
+interface ActionProps {
+  place: Place;
+  action: Action;
+  trail: Link[];
+  /** The name of the item from whose page the user has come. */
+  item?: string;
+}
+
+export function ActionPage({ place, action: { endpoint, title, subject }, trail, item }: ActionProps): VNode {
+  const [names, setNames] = useState<Record<string, string>>(subject && item ? { [subject]: item } : {});
+  const [result, setResult] = useState<{ answer: Partial<Answer>; verb: Verb }>();
+  const [asked, setAsked] = useState<Verb>();
+  const path = place.path + fill(endpoint.template, (name) => names[name] || name.toUpperCase());
+  const open = endpoint.parameters.filter((it) => it.name !== subject);
+  const can = useCan(open.length === 0 ? [path, `${path}/`] : []);
+  const isOffered = (verb: Verb) =>
+    open.length > 0 || !can.isKnown ? place.may(endpoint, verb) : allows(can, endpoint, path, verb);
+  const [main, ...others] = verbsOf(endpoint).filter(isOffered);
+  const input = main && main !== "list" ? (endpoint[main]?.input ?? []) : [];
+  const fields = useFields(input);
+  const execute = async (verb: Verb): Promise<void> => {
+    setResult(undefined);
+    setResult({ verb, answer: await send(verb, path, verb === main ? fields.changes : {}) });
+  };
+  const start = useAction(async (verb: Verb) => {
+    if (verb === main) fields.check();
+    if (open.some((it) => !names[it.name])) throw new Error("Fill in the required fields first.");
+    const hasEffect = verb === "write" || endpoint.write === undefined;
+    if (verb === "delete" || (verb !== "list" && hasEffect && isDestructive(endpoint.template))) setAsked(verb);
+    else await execute(verb);
+  });
+  const label = (verb: Verb): string => LABELS[verb] ?? (others.length > 0 ? "Submit" : title);
+  const buttons = others.map((verb) => (
+    <Button key={verb} onClick={() => start.run(verb)}>
+      {label(verb)}
+    </Button>
+  ));
+  const intro = <Description text={endpoint.description} />;
+  return (
+    <Page {...{ title, trail, intro }} command={requestCommand(main ?? "read", path, fields.changes, input)}>
+      {!main && <Notice>The policies of your token do not allow this action.</Notice>}
+      {main && (
+        <div class="generated">
+          <Card>
+            <Form action={{ ...start, run: () => start.run(main) }} submit={label(main)} actions={buttons}>
+              {open.map((it) => (
+                <PathInput key={it.name} {...{ place, names, setNames }} property={it} />
+              ))}
+              {fields.view}
+            </Form>
+          </Card>
+        </div>
+      )}
+      {result && <Outcome answer={result.answer} properties={endpoint[result.verb]?.output} />}
+      {asked && (
+        <ConfirmDialog
+          title={`${title}?`}
+          verb="Confirm"
+          onConfirm={() => execute(asked)}
+          onClose={() => setAsked(undefined)}
+        >
+          {intro} This acts on <Name>{path}</Name>.
+        </ConfirmDialog>
+      )}
+    </Page>
+  );
+}
+
+/** A result takes the focus, because it can appear below the end of the screen. */
+function Outcome(props: { answer: Partial<Answer>; properties?: Property[] }): VNode {
+  const element = useRef<HTMLElement>(null);
+  useEffect(() => element.current?.focus(), []);
+  return (
+    <section ref={element} class="stack outcome" tabIndex={-1} aria-label="Result">
+      <Result {...props} />
+    </section>
+  );
+}
+
+interface PathInputProps {
+  place: Place;
+  property: Property;
+  names: Record<string, string>;
+  setNames(names: Record<string, string>): void;
+}
+
+/** A parameter of the path. It suggests the items of its collection, if the token may list them. */
+function PathInput({ place, property, names, setNames }: PathInputProps): VNode {
+  const source = place.model.sources.get(property);
+  const list = source && place.may(source.list, "list") ? place.path + source.list.template : undefined;
+  const items = useLoad(async () => list && api.list(list, { query: { limit: SUGGESTIONS_MAX } }), [list]);
+  const title = source && property.name === "name" ? titleOf(source.noun) : undefined;
+  return (
+    <Input
+      property={{ ...property, schema: { ...property.schema, title } }}
+      kind="text"
+      draft={names[property.name] ?? ""}
+      suggestions={items.data ? items.data.keys : undefined}
+      onChange={(draft) => setNames({ ...names, [property.name]: String(draft) })}
+    />
+  );
+}

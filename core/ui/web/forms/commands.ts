@@ -1,0 +1,46 @@
+// The command that sends the same request as a form. A secret appears only as the name of a file.
+
+import { command, quote } from "../lib/command";
+import { isObject, type Json, type JsonObject, toText } from "../lib/json";
+import { kindOf } from "./draft";
+import type { Property } from "./openapi";
+import { isSecret } from "./words";
+
+const VALUE_SHOWN_MAX = 200;
+
+/** Returns the file that stands for a value which is secret or long. */
+function fileOf(name: string, value: Json, property: Property | undefined): string | undefined {
+  const kind = property && kindOf(property, value);
+  const text = [value].flat().map((it) => (typeof it === "string" ? it : JSON.stringify(it)));
+  if (kind === "data") return `${name}.base64`;
+  if (kind === "json" || kind === "map") return undefined;
+  const isLong = text.join().length > VALUE_SHOWN_MAX || text.join().includes("\n");
+  if (!isLong && !property?.schema.writeOnly && !isSecret(name, value)) return undefined;
+  return text.join().includes("-----BEGIN") ? `${name}.pem` : `${name}.txt`;
+}
+
+/** Reports whether `name=value` can express a value. The program reads `@…` and `-` from a file. */
+function isPlain(value: Json): boolean {
+  const entries = [value].flat();
+  const isSplit = Array.isArray(value) && entries.some((it) => toText(it).includes(","));
+  return !isSplit && entries.every((it) => it !== null && !isObject(it) && !/^(@|\\@|-$)/.test(toText(it)));
+}
+
+export function requestCommand(verb: string, path: string, body: JsonObject = {}, input: Property[] = []): string {
+  const words: string[] = [];
+  const piped: [string, Json][] = [];
+  for (const [name, value] of Object.entries(body)) {
+    const property = input.find((it) => it.name === name);
+    const file = fileOf(name, value, property);
+    if (file) words.push(`${name}=@${file}`);
+    else if (!isPlain(value)) piped.push([name, value]);
+    else if (Array.isArray(value) && value.length === 0) words.push(`${name}=`);
+    else words.push(...[value].flat().map((it) => `${name}=${toText(it)}`));
+  }
+  if (piped.length === 0) return command(verb, verb === "write" && words.length === 0 && "-f", path, ...words);
+  const json = JSON.stringify(Object.fromEntries(piped));
+  // A batch can hold plaintexts.
+  const isPrivate = json.length > VALUE_SHOWN_MAX || piped.some(([, it]) => Array.isArray(it) && it.some(isObject));
+  if (isPrivate) return command(verb, path, `@${piped.map(([name]) => name).join("+")}.json`, ...words);
+  return `printf %s ${quote(json)} | ${command(verb, path, "-", ...words)}`;
+}

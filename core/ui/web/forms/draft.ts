@@ -1,0 +1,138 @@
+// Chooses the input for a field, and converts between its value and what the user types.
+
+import { isObject, type Json, type JsonObject, parseJson, toText } from "../lib/json";
+import type { Property, Schema } from "./openapi";
+
+/** `data` is text that is sent in base64. `blocks` is a list of texts with several lines each. */
+export type Kind = "text" | "pem" | "data" | "number" | "duration" | "flag" | "list" | "blocks" | "map" | "json";
+
+/** The content of an input: a text, or rows of texts for `blocks` and `map`. */
+export type Draft = string | string[][];
+
+const UNITS = [
+  ["d", 86_400],
+  ["h", 3600],
+  ["m", 60],
+] as const;
+
+export function kindOf({ name, schema }: Property, value: Json | undefined): Kind {
+  const text = schema.description ?? "";
+  if (schema.format === "duration") return "duration";
+  switch (schema.type) {
+    case "boolean":
+      return "flag";
+    case "integer":
+    case "number":
+      return "number";
+    case "array":
+      if (schema.items?.type === "object") return "json";
+      return /PEM|statements/.test(name + text) ? "blocks" : "list";
+    case "object":
+      return isTextMap(schema, value) ? "map" : "json";
+    case "string":
+      if (/^(plaintext|input|context|associated_data)$/.test(name) && text.includes("base64")) return "data";
+      return /\b(in|as) PEM/.test(text) || (typeof value === "string" && value.includes("\n")) ? "pem" : "text";
+    default:
+      return "json";
+  }
+}
+
+function isTextMap({ additionalProperties: values }: Schema, value: Json | undefined): boolean {
+  const isDeclared = typeof values === "object" && values.type === "string";
+  return isDeclared && Object.values(isObject(value) ? value : {}).every((it) => typeof it === "string");
+}
+
+/** Returns the only values that a field accepts, or none if it accepts others. */
+export function choicesOf(schema: Schema): string[] {
+  return (schema.enum ?? schema.oneOf?.flatMap((it) => it.enum ?? []) ?? []).filter((it) => it !== null).map(String);
+}
+
+/** Returns the values that the description of a field names, if it names several. */
+export function suggestionsOf({ description = "" }: Schema): string[] {
+  const words = [...description.matchAll(/"([\w-]+)"|`([a-z\d-]+)`/g)].map((match) => match[1] ?? match[2] ?? "");
+  return words.length > 1 ? [...new Set(words)] : [];
+}
+
+/** Returns seconds exactly, in the largest unit that divides them, such as `90m`. */
+export function durationText(value: Json): string {
+  const seconds = Number(toText(value));
+  if (!Number.isSafeInteger(seconds) || seconds <= 0) return toText(value);
+  const [unit, size] = UNITS.find(([, size]) => seconds % size === 0) ?? ["s", 1];
+  return `${seconds / size}${unit}`;
+}
+
+export function isEmpty(value: unknown): boolean {
+  if (Array.isArray(value)) return value.length === 0;
+  return isObject(value) ? Object.keys(value).length === 0 : (value ?? "") === "";
+}
+
+/** Reports whether a value is the default of its field. Without a declared default, empty values count. */
+export function isDefault(schema: Schema | undefined, value: Json | undefined): boolean {
+  if (value === undefined || value === null) return true;
+  if (schema?.default === undefined) return isEmpty(value) || value === 0 || value === false;
+  return toText(schema.default as Json) === toText(value);
+}
+
+export function draftOf(kind: Kind, value: Json | undefined): Draft {
+  if (kind === "map") return Object.entries(isObject(value) ? value : {}).map(([key, it]) => [key, toText(it)]);
+  if (kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
+  if (value === undefined || isEmpty(value)) return "";
+  if (kind === "duration") return durationText(value);
+  if (kind !== "list") return toText(value);
+  // Some endpoints take a list, but return its entries in one text.
+  return (Array.isArray(value) ? value.map(toText) : toText(value).split(",")).join("\n");
+}
+
+/** Returns the value for a request. Throws an error whose message tells the user what to correct. */
+export function valueOfDraft(kind: Kind, schema: Schema, draft: Draft): Json {
+  if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
+  const text = draft.trim();
+  switch (kind) {
+    case "flag":
+      return text === "true";
+    case "list":
+      return text.split("\n").flatMap((line) => line.trim() || []);
+    case "data":
+      return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
+    case "duration":
+      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text)) return text || fallback(schema, "0");
+      throw new Error("Enter a duration such as 90s, 15m, 12h or 30d.");
+    case "number":
+      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text)) return text ? parseJson(text) : fallback(schema, 0);
+      throw new Error("Enter a number.");
+    case "json":
+      return text ? jsonOf(text) : schema.type === "array" ? [] : {};
+    default:
+      return draft;
+  }
+}
+
+function fallback(schema: Schema, otherwise: Json): Json {
+  return (schema.default as Json | undefined) ?? otherwise;
+}
+
+function mapOf(rows: string[][]): JsonObject {
+  const pairs = rows.filter((row) => row.some(Boolean)).map(([key = "", value = ""]) => [key, value] as const);
+  if (pairs.some(([key]) => key === "")) throw new Error("Give each value a key.");
+  if (new Map(pairs).size < pairs.length) throw new Error("Use each key only once.");
+  return Object.fromEntries(pairs);
+}
+
+function jsonOf(text: string): Json {
+  try {
+    return parseJson(text);
+  } catch {
+    throw new Error("Enter valid JSON.");
+  }
+}
+
+/** Returns the text that a value in base64 encodes, unless it is binary data. */
+export function decodedText(base64: string): string | undefined {
+  try {
+    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    return /[^\P{Cc}\t\r\n]/u.test(text) ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}

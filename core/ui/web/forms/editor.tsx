@@ -1,0 +1,147 @@
+// The page that creates or changes an item or a setting.
+
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import type { Answer } from "../lib/api";
+import { hasStatus } from "../lib/http";
+import type { JsonObject } from "../lib/json";
+import { useAction } from "../lib/load";
+import { go, useUnsaved } from "../lib/router";
+import { Button } from "../parts/button";
+import { ConfirmDialog } from "../parts/dialog";
+import { Form, TextField } from "../parts/form";
+import { toast } from "../parts/notice";
+import { Card, type Link, Page } from "../parts/page";
+import { requestCommand } from "./commands";
+import { isDefault } from "./draft";
+import { useFields } from "./fields";
+import { Description } from "./inputs";
+import type { Collection } from "./model";
+import { type Endpoint, fill } from "./openapi";
+import { type Place, pageLink } from "./place";
+import { bodyOf, isReplacedWhole, type Method, readRecord, sendRecord, storedValues, unreadable } from "./save";
+import { Result } from "./values";
+import { lowered, titleOf } from "./words";
+
+/** Returns a function that ends a form, and the view of an answer that the user must see first. */
+function useEnding(endpoint: Endpoint, message: string) {
+  const [ending, setEnding] = useState<{ answer: Partial<Answer>; next: string }>();
+  const end = (answer: Partial<Answer>, next: string): void => {
+    // Only what no later read returns, such as a generated key, needs a page of its own.
+    const later = endpoint.read?.output ?? endpoint.write?.output ?? [];
+    const once = Object.entries(answer.data ?? {}).filter(([name]) => !later.some((it) => it.name === name));
+    toast(message);
+    if (once.length === 0 && !answer.warnings?.length) go(next);
+    else setEnding({ answer: { ...answer, data: Object.fromEntries(once) }, next });
+  };
+  const view = ending && (
+    <>
+      <Result answer={ending.answer} properties={endpoint.write?.output} />
+      <div class="row">
+        <Button kind="primary" href={ending.next}>
+          Continue
+        </Button>
+      </div>
+    </>
+  );
+  return { end, view };
+}
+
+export function CreatePage({ place, collection }: { place: Place; collection: Collection }): VNode {
+  const { item, noun, list } = collection;
+  const input = item.write?.input ?? [];
+  const [name, setName] = useState("");
+  const fields = useFields(input);
+  const ending = useEnding(item, `Created the ${noun} ${name}`);
+  useUnsaved(!ending.view && (fields.isChanged || name !== ""));
+  const path = place.path + fill(item.template, () => name || "NAME");
+  const create = useAction(async () => {
+    fields.check();
+    if (name.includes("/")) throw new Error("The name cannot contain a slash.");
+    const found = await readRecord(path).catch((error) => (hasStatus(error, 403) ? null : Promise.reject(error)));
+    if (found) throw new Error(`This ${noun} exists already. Choose another name, or edit it.`);
+    ending.end(await sendRecord("merge", path, fields.changes), pageLink(path));
+  });
+  const back = pageLink(place.path + list.template);
+  const help = <Description text={item.parameters[0]?.schema.description} />;
+  return (
+    <Page
+      title={`New ${noun}`}
+      trail={[...place.trail, { label: collection.title, href: back }]}
+      command={requestCommand("write", path, fields.changes, input)}
+    >
+      {ending.view || (
+        <div class="generated">
+          <Card>
+            <Form action={create} submit="Create" actions={<Button href={back}>Cancel</Button>}>
+              <TextField label="Name" required value={name} onChange={setName} help={help} />
+              {fields.view}
+            </Form>
+          </Card>
+        </div>
+      )}
+    </Page>
+  );
+}
+
+interface EditProps {
+  title: string;
+  trail: Link[];
+  editor: Endpoint;
+  method: Method;
+  /** The paths from which the record is read, and to which it is written. */
+  path: string;
+  target: string;
+  /** `null` for a setting that has never been written. */
+  record: JsonObject | null;
+}
+
+export function EditPage({ title, trail, editor, method, path, target, record }: EditProps): VNode {
+  const input = editor.write?.input ?? [];
+  const replaces = isReplacedWhole(editor);
+  const stored = record && !replaces ? storedValues(input, record) : undefined;
+  const fields = useFields(input, stored);
+  const ending = useEnding(editor, "Saved");
+  const [isAsking, setAsking] = useState(false);
+  useUnsaved(!ending.view && fields.isChanged);
+  const save = async (): Promise<void> => {
+    // Somebody else may have changed other fields since this page was opened.
+    const latest = stored && (await readRecord(path));
+    if (latest === null) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
+    const body = bodyOf(method, input, latest ? storedValues(input, latest) : {}, fields.changes);
+    ending.end(await sendRecord(method, target, body), pageLink(path));
+  };
+  const atRisk = record && method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
+  const submit = useAction(async () => {
+    fields.check();
+    if (atRisk.length > 0 || (record && replaces)) setAsking(true);
+    else await save();
+  });
+  const needed = Object.entries(bodyOf(method, input, stored ?? {}, fields.changes)).filter(
+    ([name, value]) => name in fields.changes || !isDefault(input.find((it) => it.name === name)?.schema, value),
+  );
+  const command = requestCommand(method === "patch" ? "patch" : "write", target, Object.fromEntries(needed), input);
+  const cancel = <Button href={pageLink(path)}>Cancel</Button>;
+  return (
+    <Page title={title} trail={trail} command={command}>
+      {ending.view || (
+        <div class="generated">
+          <Card>
+            <Form action={submit} submit="Save" disabled={stored && !fields.isChanged} actions={cancel}>
+              {fields.view}
+            </Form>
+          </Card>
+        </div>
+      )}
+      {isAsking && (
+        <ConfirmDialog title="Save anyway?" verb="Save anyway" onConfirm={save} onClose={() => setAsking(false)}>
+          {replaces
+            ? "This replaces all that is stored here. It cannot be undone."
+            : `The server never returns these fields, so saving can erase them: ${atRisk
+                .map((it) => lowered(titleOf(it.name)))
+                .join(", ")}. If you use one, cancel and enter it again.`}
+        </ConfirmDialog>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,75 @@
+// A mount with its generated pages, and which of them the user's token can use.
+
+import { api } from "../lib/api";
+import { type Capability, loadCapabilities } from "../lib/capabilities";
+import { link, type Query } from "../lib/router";
+import type { Link } from "../parts/page";
+import { type Model, modelOf } from "./model";
+import { type Endpoint, endpointsOf, fill, isParameter, type OpenApi, type Verb } from "./openapi";
+
+export interface Place {
+  /** API path of the mount, such as `auth/userpass/`. */
+  path: string;
+  model: Model;
+  /** Links to the list of mounts, and to this mount. */
+  trail: Link[];
+  /** Reports whether the token may use an operation for at least one name. */
+  may(endpoint: Endpoint, ...verbs: Verb[]): boolean;
+}
+
+type Rules = Record<string, { capabilities: string[] }>;
+type Acl = Partial<Record<"exact_paths" | "glob_paths" | "wildcard_paths", Rules>>;
+
+const NEEDED: Record<Verb, Capability[]> = {
+  read: ["read"],
+  list: ["list"],
+  write: ["create", "update"],
+  patch: ["patch"],
+  delete: ["delete"],
+};
+
+/** Returns the link to the page for an API path. */
+export function pageLink(path: string, query?: Query): string {
+  return link(path.startsWith("auth/") ? path : `engines/${path}`, query);
+}
+
+/** Loads the description of a mount. Every valid token may ask for it. */
+export async function loadPlace(path: string, trail: Link[]): Promise<Place> {
+  const [{ help, openapi }, acl] = await Promise.all([
+    api.call<{ help: string; openapi: OpenApi }>("GET", path, { query: { help: 1 } }),
+    api.read<Acl>("sys/internal/ui/resultant-acl").catch(() => undefined),
+  ]);
+  // A made-up name finds the rules with wildcards. The rules for single names come from the ACL.
+  const probe = ({ template }: Endpoint, verb: Verb) =>
+    `${path}${fill(template, () => "-")}${verb === "list" ? "/" : ""}`;
+  const guarded = endpointsOf(openapi).filter((it) => !it.needsNoToken);
+  const can = await loadCapabilities(
+    guarded.flatMap((it) => [probe(it, "read"), ...(it.list ? [probe(it, "list")] : [])]),
+  );
+  const rules = [
+    ...Object.entries({ ...acl?.exact_paths, ...acl?.wildcard_paths }),
+    ...Object.entries(acl?.glob_paths ?? {}).map(([prefix, rule]) => [`${prefix}*`, rule] as const),
+  ];
+  const allows = (endpoint: Endpoint, verb: Verb, needed: Capability): boolean => {
+    if (can(probe(endpoint, verb), needed, ...(endpoint.needsSudo ? ["sudo" as const] : []))) return true;
+    const granting = rules.filter(([, { capabilities }]) => capabilities.includes(needed));
+    return endpoint.parameters.length > 0 && granting.some(([rule]) => fits(rule, path + endpoint.template));
+  };
+  const may = (endpoint: Endpoint, ...verbs: Verb[]): boolean =>
+    verbs.some(
+      (verb) => endpoint[verb] && (endpoint.needsNoToken || NEEDED[verb].some((it) => allows(endpoint, verb, it))),
+    );
+  return { path, model: modelOf(help, openapi), trail, may };
+}
+
+/** Reports whether a rule of a policy matches some path of a template. */
+function fits(rule: string, template: string): boolean {
+  const isPrefix = rule.endsWith("*");
+  const [given, wanted] = [rule.replace(/\*$/, "").split("/"), template.split("/")];
+  if (isPrefix ? given.length > wanted.length : given.length !== wanted.length) return false;
+  return given.every((segment, index) => {
+    const other = wanted[index] ?? "";
+    if (segment === "+" || isParameter(other)) return true;
+    return isPrefix && index === given.length - 1 ? other.startsWith(segment) : other === segment;
+  });
+}

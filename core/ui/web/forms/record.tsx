@@ -1,0 +1,111 @@
+// The page of one item of a collection, or of one setting.
+
+import type { VNode } from "preact";
+import { api } from "../lib/api";
+import { useCan } from "../lib/capabilities";
+import { command } from "../lib/command";
+import { useLoad } from "../lib/load";
+import { go, useRoute } from "../lib/router";
+import { Button } from "../parts/button";
+import { ConfirmButton } from "../parts/dialog";
+import { Await, Empty, Notice, toast } from "../parts/notice";
+import { Card, type Link, Page } from "../parts/page";
+import { ActionList, ActionPage, actionLink, useAllowed } from "./actions";
+import { EditPage } from "./editor";
+import type { Action, Collection } from "./model";
+import { type Endpoint, fill } from "./openapi";
+import { type Place, pageLink } from "./place";
+import { isReplacedWhole, methodOf, readRecord } from "./save";
+import { Stored } from "./values";
+import { byRank, dailyRank } from "./words";
+
+interface RecordProps {
+  place: Place;
+  endpoint: Endpoint;
+  /** The name of the item, or the title of the setting. */
+  name: string;
+  parent: Link;
+  /** Missing for a setting. */
+  collection?: Collection;
+}
+
+export function RecordPage(props: RecordProps): VNode {
+  const { place, endpoint, name, parent, collection } = props;
+  const { query } = useRoute();
+  const action = collection?.itemActions.find((it) => it.endpoint.template === query.get("action"));
+  const href = pageLink(place.path + fill(endpoint.template, () => name));
+  const trail = [...place.trail, parent, { label: name, href }];
+  if (action) return <ActionPage key={action.endpoint.template} {...{ place, action, trail }} item={name} />;
+  return <Details key={query.has("edit")} {...props} trail={trail} isEditing={query.has("edit")} />;
+}
+
+function Details(props: RecordProps & { trail: Link[]; isEditing: boolean }): VNode {
+  const { place, endpoint, name, parent, collection, trail } = props;
+  const editor = collection?.editor ?? endpoint;
+  const [path = "", target = ""] = [endpoint, editor].map((it) => place.path + fill(it.template, () => name));
+  const can = useCan([path, target]);
+  const loaded = useLoad(async () => (endpoint.read ? readRecord(path) : {}), [path]);
+  const record = loaded.data;
+  const method = methodOf(editor, can(target, "patch"));
+  const verb = !record ? "Configure" : isReplacedWhole(editor) ? "Replace" : "Edit";
+  const mayWrite = method === "patch" || can(target, record || !editor.distinguishesCreate ? "update" : "create");
+  const mayEdit = editor.write && mayWrite && record !== undefined && (record !== null || !collection);
+  if (props.isEditing && record !== undefined && can.isKnown) {
+    return <EditPage title={verb} {...{ trail, editor, method, path, target, record }} />;
+  }
+  const remove = async (): Promise<void> => {
+    await api.remove(path);
+    toast(`Deleted ${name}`);
+    go(parent.href);
+  };
+  const edit = mayEdit && (
+    <Button kind={collection ? undefined : "primary"} icon="edit" href={pageLink(path, { edit: 1 })}>
+      {verb}
+    </Button>
+  );
+  const buttons = record && (
+    <>
+      {edit}
+      {endpoint.delete && can(path, "delete") && (
+        <ConfirmButton verb="Delete" icon="trash" title={`Delete ${name}?`} onConfirm={remove}>
+          {collection ? `Whatever uses this ${collection.noun} stops working.` : endpoint.description} This cannot be
+          undone.
+        </ConfirmButton>
+      )}
+    </>
+  );
+  const intro = collection ? undefined : endpoint.description;
+  const properties = [...(endpoint.read?.output ?? []), ...(editor.write?.input ?? [])];
+  const line = command(endpoint.read ? "read" : "delete", path);
+  return (
+    <Page title={name} trail={trail.slice(0, -1)} intro={intro} actions={buttons} command={line}>
+      <Await loaded={loaded}>
+        {(data) => {
+          if (!endpoint.read) return <Notice>The server shows no details of this entry.</Notice>;
+          if (data) return <Stored data={data} properties={properties} />;
+          return collection ? (
+            <Empty icon="search" title={`This ${collection.noun} does not exist`}>
+              Choose another one from <a href={parent.href}>the list</a>.
+            </Empty>
+          ) : (
+            <Empty icon="engine" title="Not configured yet" actions={edit}>
+              {mayEdit ? "Configure it to begin." : "Ask an administrator to configure it."}
+            </Empty>
+          );
+        }}
+      </Await>
+      {collection && record !== null && <ItemActions {...{ place, path, name }} actions={collection.itemActions} />}
+    </Page>
+  );
+}
+
+function ItemActions(props: { place: Place; path: string; name: string; actions: Action[] }): VNode | null {
+  const allowed = useAllowed(props.place, props.actions, props.name);
+  const actions = byRank(allowed, (it) => dailyRank(it.endpoint.template));
+  if (actions.length === 0) return null;
+  return (
+    <Card title="Actions" flush>
+      <ActionList actions={actions} href={(it) => actionLink(props.path, it)} />
+    </Card>
+  );
+}
