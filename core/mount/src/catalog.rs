@@ -93,6 +93,14 @@ impl BackendCatalog {
         self.kinds.iter().find(|kind| kind.class == class && kind.name == name)
     }
 
+    /// Returns the sorted names of the backend types that clients can mount, without aliases.
+    pub fn mountable(&self, class: MountClass) -> Vec<&'static str> {
+        let kinds = self.kinds.iter().filter(|kind| kind.class == class && !kind.builtin);
+        let mut names: Vec<_> = kinds.map(|kind| kind.name).collect();
+        names.sort_unstable();
+        names
+    }
+
     /// Returns the backend type with this name or alias, and the options that the alias implies.
     pub fn resolve(
         &self,

@@ -126,7 +126,8 @@ impl MountTable {
         self.system
     }
 
-    pub(crate) fn catalog(&self) -> Result<Arc<BackendCatalog>> {
+    /// Returns the catalog of backend types. Fails until the table is loaded.
+    pub fn catalog(&self) -> Result<Arc<BackendCatalog>> {
         self.catalog.load_full().ok_or_else(|| {
             Error::unavailable("the mount table is not loaded", "no catalog of backends")
         })

@@ -55,6 +55,17 @@ struct ResultantAcl {
     glob_paths: Option<Data>,
     /// Whether the caller has the root policy, which needs no rules.
     root: bool,
+    /// Permissions of the rules with "+" segments, by the whole pattern. Absent if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wildcard_paths: Option<Data>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct MountTypes {
+    /// Types of auth methods that can be enabled.
+    auth: Vec<&'static str>,
+    /// Types of secrets engines that can be enabled.
+    secret: Vec<&'static str>,
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
@@ -64,6 +75,8 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("internal/ui/mounts/:path*", "Returns the details of the mount that contains a path.")
         .auth(PathAuth::None)
         .read(mount);
+    let help = "Lists the types of engines and auth methods in this server. Any token may ask.";
+    routes.at("internal/ui/mount-types", help).auth(PathAuth::None).read(mount_types);
     let help = "Returns the combined permissions of the caller's policies.";
     routes.at("internal/ui/resultant-acl", help).read(resultant);
     routes
@@ -140,6 +153,16 @@ async fn resultant(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<
         exact_paths: rules("exact_paths"),
         glob_paths: rules("glob_paths"),
         root,
+        wildcard_paths: rules("wildcard_paths").filter(|rules| !rules.is_empty()),
+    })
+}
+
+async fn mount_types(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<MountTypes>> {
+    acl(sys, &cx).await?.ok_or_else(Error::no_token)?;
+    let catalog = sys.mounts()?.catalog()?;
+    Reply::new(&MountTypes {
+        auth: catalog.mountable(MountClass::Auth),
+        secret: catalog.mountable(MountClass::Secret),
     })
 }
 

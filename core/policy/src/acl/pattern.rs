@@ -61,6 +61,11 @@ impl Pattern {
         Self { text: text.to_owned(), segments, glob, first_wildcard, wildcards }
     }
 
+    /// Returns the pattern as the policy has it.
+    pub(super) fn source(&self) -> String {
+        format!("{}{}", self.text, if self.glob { "*" } else { "" })
+    }
+
     pub(super) fn priority(&self) -> Priority<'_> {
         (self.first_wildcard, !self.glob, Reverse(self.wildcards), self.text.len(), &self.text)
     }

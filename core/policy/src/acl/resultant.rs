@@ -8,7 +8,7 @@ use crate::{
 };
 
 impl Acl {
-    /// Returns the data of `sys/internal/ui/resultant-acl`, which omits patterns with `+` segments.
+    /// Returns the data of `sys/internal/ui/resultant-acl`.
     pub fn resultant(&self) -> Value {
         let Table::Rules(rules) = &*self.table else { return json!({ "root": true }) };
         let mut exact: Vec<_> = rules.exact.iter().collect();
@@ -17,7 +17,11 @@ impl Acl {
             exact.into_iter().map(|(path, found)| (path.clone(), show(found))).collect();
         let glob: Map<_, _> =
             rules.prefixes.iter().map(|(path, found)| (path.to_owned(), show(found))).collect();
-        json!({ "exact_paths": exact, "glob_paths": glob, "root": false })
+        let wildcard: Map<_, _> =
+            rules.patterns.iter().map(|(pattern, found)| (pattern.source(), show(found))).collect();
+        json!({
+            "exact_paths": exact, "glob_paths": glob, "root": false, "wildcard_paths": wildcard,
+        })
     }
 }
 

@@ -348,6 +348,13 @@ fn builtin_texts() {
 }
 
 #[test]
+fn the_resultant_acl_has_patterns_with_plus_segments_as_written() {
+    let text = r#"path "a/+" { capabilities = ["read"] } path "a/+/*" { capabilities = ["list"] }"#;
+    let want = json!({"a/+": {"capabilities": ["read"]}, "a/+/*": {"capabilities": ["list"]}});
+    assert_eq!(acl(&[text]).resultant()["wildcard_paths"], want);
+}
+
+#[test]
 fn resultant_acl_as_json() {
     let resultant = acl(&[ENFORCED, DEFAULT]).resultant();
     let keys =
