@@ -1,13 +1,14 @@
 //! Cross-origin resource sharing (CORS): answers preflight requests, and refuses unknown origins.
 //!
-//! Only the active node checks origins. A standby forwards all requests that have one.
+//! Only the active node checks origins. A standby forwards all requests that have one. The
+//! requests of the web UI are not cross-origin, so the listener removes their `Origin` first.
 
 use http::{
     HeaderValue, StatusCode,
     header::{
         ACCESS_CONTROL_ALLOW_CREDENTIALS, ACCESS_CONTROL_ALLOW_HEADERS,
         ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN, ACCESS_CONTROL_MAX_AGE,
-        ACCESS_CONTROL_REQUEST_METHOD, ORIGIN, VARY,
+        ACCESS_CONTROL_REQUEST_METHOD, HOST, ORIGIN, VARY,
     },
     request::Parts,
 };
@@ -47,10 +48,9 @@ impl Router {
         if !origin.to_str().is_ok_and(|origin| cors.allows(origin)) {
             return Err(Error::new(Code::PermissionDenied, "origin not allowed").into());
         }
-        let empty = |status| HttpResponse { content_type: None, ..HttpResponse::text(status, "") };
         let method = parts.headers.get(ACCESS_CONTROL_REQUEST_METHOD);
         if is_preflight && !method.is_some_and(|it| METHODS.split(',').any(|known| it == known)) {
-            return Err(empty(StatusCode::METHOD_NOT_ALLOWED));
+            return Err(HttpResponse::empty(StatusCode::METHOD_NOT_ALLOWED));
         }
         let fixed = HeaderValue::from_static;
         headers.extend([(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone()), (VARY, fixed("Origin"))]);
@@ -66,6 +66,19 @@ impl Router {
             (ACCESS_CONTROL_ALLOW_METHODS, fixed(METHODS)),
             (ACCESS_CONTROL_MAX_AGE, fixed(MAX_AGE)),
         ]);
-        Err(empty(StatusCode::OK))
+        Err(HttpResponse::empty(StatusCode::OK))
     }
+}
+
+/// Reports whether a request has the header `Origin`, and comes from a page of the same origin.
+///
+/// Pages cannot set `Sec-Fetch-Site`, and it stays true behind a proxy that rewrites `Host`.
+/// Browsers send it only over HTTPS and to loopback addresses.
+pub(crate) fn is_same_origin(parts: &Parts) -> bool {
+    let Some(origin) = parts.headers.get(ORIGIN) else { return false };
+    if let Some(site) = parts.headers.get("sec-fetch-site") {
+        return site == "same-origin";
+    }
+    let host = origin.as_bytes().strip_prefix(b"http://");
+    host.is_some_and(|host| parts.headers.get(HOST).is_some_and(|own| own.as_bytes() == host))
 }

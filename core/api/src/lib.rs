@@ -55,6 +55,7 @@ mod stream;
 mod strict;
 mod sys_json;
 mod tls;
+mod web_ui;
 
 pub use crate::{
     cluster_port::ClusterPort,

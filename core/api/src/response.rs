@@ -40,6 +40,8 @@ pub(crate) struct HttpResponse {
     /// Whether the response omits the default headers, because the request is not valid for this
     /// API or came through the cluster port.
     pub(crate) omit_default_headers: bool,
+    /// Whether `headers` replace default headers of the same name. Otherwise both are sent.
+    pub(crate) replaces_default_headers: bool,
 }
 
 impl HttpResponse {
@@ -52,6 +54,7 @@ impl HttpResponse {
             headers: Vec::new(),
             close: false,
             omit_default_headers: false,
+            replaces_default_headers: false,
         }
     }
 
@@ -63,6 +66,11 @@ impl HttpResponse {
     /// Returns an empty response with status 204.
     pub(crate) fn no_content() -> Self {
         Self::json(StatusCode::NO_CONTENT, Bytes::new())
+    }
+
+    /// Returns a response without a body and without a content type.
+    pub(crate) fn empty(status: StatusCode) -> Self {
+        Self { content_type: None, ..Self::json(status, Bytes::new()) }
     }
 
     pub(crate) fn text(status: StatusCode, text: impl Into<Bytes>) -> Self {
@@ -116,6 +124,9 @@ impl HttpResponse {
             headers.insert(CONTENT_TYPE, content_type);
         }
         for (name, value) in self.headers {
+            if self.replaces_default_headers {
+                headers.remove(&name);
+            }
             headers.append(name, value);
         }
         // HTTP/2 forbids this header.

@@ -8,8 +8,8 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use bytes::Bytes;
 use config::MetricsSettings;
 use http::{
-    HeaderMap, HeaderName, HeaderValue, Request, StatusCode, Version,
-    header::{HOST, ORIGIN, X_CONTENT_TYPE_OPTIONS},
+    HeaderMap, HeaderName, Request, StatusCode, Version,
+    header::{HOST, ORIGIN},
     request::Parts,
 };
 use http_body_util::BodyExt;
@@ -23,6 +23,7 @@ use crate::{
     archive::{self, ArchiveUpload},
     body, client_header,
     connectivity::CONNECTIVITY,
+    cors,
     decode::{Method, NAMESPACE, RequestHead, namespace_name},
     encode::{self, RequestInfo},
     error_log, forwarded,
@@ -54,7 +55,10 @@ impl Router {
         peer: &Peer,
         guard: &mut activity::RequestGuard,
     ) -> EncodedResponse {
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
+        if self.serves_ui() && cors::is_same_origin(&parts) {
+            parts.headers.remove(ORIGIN);
+        }
         let mut added = AddedHeaders::new();
         let response = self.route(&parts, body, peer, guard, &mut added).await;
         let mut response = response.unwrap_or_else(|response| response);
@@ -189,8 +193,8 @@ impl Router {
         Ok((body::read(body, limits, timeouts, &mut reservation).await?, reservation))
     }
 
-    /// Returns the decoded path below `/v1/`, or an error response if this listener does not serve
-    /// the path.
+    /// Returns the decoded path below `/v1/`, or else the complete response: a page, a redirect or
+    /// an error.
     fn path<'a>(
         &self,
         parts: &'a Parts,
@@ -202,6 +206,7 @@ impl Router {
         let path = match classify(raw) {
             _ if alias.as_deref() == Some(raw) => Cow::Borrowed(METRICS),
             PathKind::Api(path) => path,
+            PathKind::Page => return Err(self.page(parts)),
             other => return Err(non_api_response(other, parts, method)),
         };
         let is_hidden = self.settings.disable_replication_status && is_replication_status(&path);
@@ -332,12 +337,9 @@ fn non_api_response(kind: PathKind<'_>, parts: &Parts, method: Option<Method>) -
             Some(query) => HttpResponse::redirect(&format!("{clean}?{query}"), with_page),
             None => HttpResponse::redirect(&clean, with_page),
         },
-        PathKind::Page => {
-            let mut response = HttpResponse::text(StatusCode::NOT_FOUND, "404 page not found\n");
-            response.headers.push((X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")));
-            response
+        PathKind::NotFound | PathKind::Api(_) | PathKind::Page => {
+            HttpResponse::empty_error(StatusCode::NOT_FOUND)
         }
-        PathKind::NotFound | PathKind::Api(_) => HttpResponse::empty_error(StatusCode::NOT_FOUND),
         PathKind::Unprintable => HttpResponse::without_default_headers(StatusCode::BAD_REQUEST, ""),
         PathKind::Relative => Error::invalid("relative paths not supported").into(),
     }

@@ -89,6 +89,8 @@ pub struct SharedState {
     pub build: BuildInfo,
     /// Value of the response header `X-Vault-Hostname`. `None` omits the header.
     pub hostname: Option<String>,
+    /// Whether the listeners for clients serve the web UI.
+    pub ui: bool,
     /// Open connections of all listeners.
     pub connections: Arc<Connections>,
     /// Memory budget for request bodies.

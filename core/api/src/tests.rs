@@ -29,6 +29,8 @@ mod limits;
 mod overload;
 mod secure;
 mod standby;
+#[cfg(feature = "ui")]
+mod web_ui;
 
 use fixtures::SlowStorage;
 

@@ -16,7 +16,7 @@ use crate::{
     raft::RaftJoin,
     registration::{self, PodRegistration},
     seal::{self, SealStanza},
-    section::Section,
+    section::{self, Section},
     stanza::Stanza,
     storage, telemetry, witness,
 };
@@ -72,6 +72,8 @@ pub struct Config {
     pub disable_cache: bool,
     /// Number of entries in the cache of the storage.
     pub cache_size: u64,
+    /// Whether the listeners serve the web UI.
+    pub ui: bool,
     /// Whether the endpoint `sys/raw` exists.
     pub raw_storage_endpoint: bool,
     /// Whether `sys/internal/inspect` is enabled.
@@ -144,7 +146,6 @@ const WITHOUT_EFFECT: &[&str] = &[
     "reporting",
     "request_limiter",
     "sentinel",
-    "ui",
     "unsafe_cross_namespace_identity",
     "unsafe_relative_paths",
 ];
@@ -191,6 +192,7 @@ impl Config {
             user_lockout: lockout::read(root, env, &mut warnings)?,
             disable_cache: is_on(root, "disable_cache")?,
             cache_size: root.limit("cache_size", CACHE_SIZE)?,
+            ui: ui(root, env)?,
             introspection_endpoint: is_on(root, "introspection_endpoint")?,
             raw_storage_endpoint: is_on(root, "raw_storage_endpoint")?,
             unsafe_allow_api_audit_creation: is_on(root, "unsafe_allow_api_audit_creation")?,
@@ -282,6 +284,12 @@ fn default_api_addr(listeners: &[ListenerStanza], cluster_addr: Option<&str>) ->
 
 fn audit_directory(root: &mut Section<'_>, env: Environment<'_>) -> Result<Option<PathBuf>> {
     Ok(env.get("AUDIT_DIRECTORY").or(root.text("audit_directory")?).map(PathBuf::from))
+}
+
+/// Reads `ui`. The environment takes precedence.
+fn ui(root: &mut Section<'_>, env: Environment<'_>) -> Result<bool> {
+    let configured = is_on(root, "ui")?;
+    Ok(env.parsed("UI", section::flag)?.unwrap_or(configured))
 }
 
 /// Reads `disable_standby_reads`, and Vault's name for it. One of them is enough.

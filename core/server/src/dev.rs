@@ -15,6 +15,7 @@ use crate::{
     dev::certificate::Certificate,
     error::{Error, Result},
     options::{DevKv, DevOptions},
+    web_ui,
 };
 
 /// Address and keys of a development server that is ready for requests.
@@ -39,7 +40,7 @@ impl DevConfig {
     /// Generates the configuration, and a certificate if the options ask for TLS.
     pub(crate) fn generate(options: &DevOptions) -> Result<Self> {
         let certificate = Certificate::issue(&options.tls, &options.listen_address)?;
-        let loaded = load(options, certificate.as_ref())?;
+        let loaded = web_ui::for_development(load(options, certificate.as_ref())?);
         Ok(Self { loaded, certificate })
     }
 

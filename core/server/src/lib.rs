@@ -39,6 +39,7 @@ mod snapshot_buckets;
 mod storage_health;
 mod systemd;
 mod telemetry;
+mod web_ui;
 
 pub use plugin_host::ProviderKind;
 

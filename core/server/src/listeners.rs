@@ -33,6 +33,7 @@ pub(crate) fn shared_state(config: &Config, open_files: u64) -> SharedState {
     SharedState {
         build: BuildInfo { version: VERSION.into(), ..BuildInfo::default() },
         hostname: config.enable_response_header_hostname.then(process::hostname),
+        ui: config.ui,
         connections: Arc::new(Connections::for_open_files(open_files)),
         memory: Arc::new(MemoryBudget::for_requests(limits)),
         forwarder: Arc::new(

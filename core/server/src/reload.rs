@@ -14,7 +14,7 @@ use crate::{
     listeners,
     logging::Log,
     options::ServerOptions,
-    plugins, seals, setup,
+    plugins, seals, setup, web_ui,
 };
 
 /// Parts of a running server that a reload changes.
@@ -112,6 +112,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         max_lease_ttl,
         peer_directory,
         raw_storage_endpoint,
+        ui,
         unsafe_allow_api_audit_creation,
         unsafe_allow_api_audit_log_raw,
         user_lockout,
@@ -130,7 +131,9 @@ pub(crate) fn load_config(options: &ServerOptions) -> Result<LoadedConfig> {
     // A variable such as `VAULT_RAFT_PATH` must not lead a development node to real data.
     let applies = |name: &str| options.dev_node.is_none() || name.contains("_LOG_");
     let env = |name: &str| std::env::var(name).ok().filter(|_| applies(name));
-    load_files(&options.config, &env)
+    let loaded = load_files(&options.config, &env)?;
+    let is_dev = options.dev.is_some() || options.dev_node.is_some();
+    Ok(if is_dev { web_ui::for_development(loaded) } else { loaded })
 }
 
 /// Loads a configuration from files and folders, and replaces its address templates.
@@ -138,7 +141,8 @@ pub(crate) fn load_files(
     paths: &[PathBuf],
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Result<LoadedConfig> {
-    Config::load_with(paths, env, address_template::expand).map_err(|error| {
+    let loaded = Config::load_with(paths, env, address_template::expand);
+    loaded.map(web_ui::check_build).map_err(|error| {
         let hint = match error {
             config::Error::Read { .. } => {
                 "; check the path, and that the server's user may read it"

@@ -265,7 +265,7 @@ fn sanitized(config: &Config) -> Data {
         "max_lease_ttl": config.max_lease_ttl.as_secs(),
         "disable_cache": config.disable_cache,
         "cache_size": config.cache_size,
-        "enable_ui": false,
+        "enable_ui": config.ui,
         "introspection_endpoint": config.introspection_endpoint,
         "raw_storage_endpoint": config.raw_storage_endpoint,
         "listeners": listeners,

@@ -1,4 +1,4 @@
-//! Tests of quotas, moves of mounts, CORS and remote audit devices on real servers.
+//! Tests of quotas, moves of mounts, CORS, the web UI and remote audit devices on real servers.
 
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
@@ -7,6 +7,7 @@ mod audit;
 mod cors;
 mod quotas;
 mod remount;
+mod web_ui;
 
 async fn put(client: &Client, path: &str, body: Value) -> Reply {
     client.send(&ApiRequest::put(path, body)).await.unwrap()

@@ -140,6 +140,7 @@ async fn receive(response: Response<Incoming>) -> hyper::Result<HttpResponse> {
         headers,
         close,
         omit_default_headers,
+        replaces_default_headers: false,
     })
 }
 

@@ -50,8 +50,7 @@ async fn paths_and_redirects() {
     let fixture = active().await;
     fixture.check("GET /v1", 404, EMPTY).await;
     fixture.check("GET /v2/sys/health", 404, EMPTY).await;
-    fixture.check("GET /", 404, "404 page not found\n").await;
-    fixture.check("GET /ui/vault", 404, "404 page not found\n").await;
+    fixture.check("GET /robots.txt", 404, "404 page not found\n").await;
     fixture.check("GET /v1/kv/a%0Ab", 400, "").await;
     fixture
         .check("GET /v1/kv/%2e%2e/x", 400, "{\"errors\":[\"relative paths not supported\"]}\n")

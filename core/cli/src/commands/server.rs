@@ -282,6 +282,11 @@ fn trust_line(ca_file: Option<&Path>) -> String {
     ca_file.map(line).unwrap_or_default()
 }
 
+/// Returns the paragraph with the address of the web UI; empty if this build lacks the UI.
+fn ui_paragraph(url: &str) -> String {
+    if cfg!(feature = "ui") { format!("Web UI: {url}/ui/\n\n") } else { String::new() }
+}
+
 fn welcome(server: &DevServer) -> String {
     format!(
         "\n\
@@ -291,12 +296,14 @@ fn welcome(server: &DevServer) -> String {
          In another terminal:\n\
          \n    $ export STRONGROOM_ADDR='{}'{}\n\
          \n\
+         {}\
          Unseal Key: {}\n\
          Root Token: {}\n\
          \n\
          Never use a development server for real secrets.\n",
         server.url,
         trust_line(server.ca_file.as_deref()),
+        ui_paragraph(&server.url),
         STANDARD.encode(server.unseal_key.expose()),
         server.root_token.expose(),
     )

@@ -196,7 +196,7 @@ fn keys_without_effect_cause_a_warning() {
         let want: Vec<_> = keys.iter().map(warning).collect();
         warns(text, &want.iter().map(String::as_str).collect::<Vec<_>>());
     };
-    check("ui = true log_requests_level = \"info\"", &["ui", "log_requests_level"]);
+    check("log_requests_level = \"info\"", &["log_requests_level"]);
     check("entropy \"seal\" { mode = \"augmentation\" }", &["entropy"]);
     check("telemetry { statsd_address = \"x\" }", &["statsd_address"]);
     check("seal \"x\" { purpose = \"y\" }", &["purpose"]);
@@ -374,7 +374,7 @@ fn a_vault_file_loads_unchanged() {
     let file = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../config/vault-ha.hcl");
     let loaded = Config::load(&[file], &|_| None).unwrap();
     let config = loaded.config;
-    assert!(loaded.warnings.len() == 1 && loaded.warnings[0].contains("ui has no effect"));
+    assert!(loaded.warnings.is_empty() && config.ui, "{:?}", loaded.warnings);
     assert_eq!(config.cluster_name.as_deref(), Some("vault-vms"));
     assert_eq!(config.api_addr.as_deref(), Some("https://vault-vms.example.com:8200"));
     assert_eq!(config.cluster_addr.as_deref(), Some("https://10.0.1.4:8201"));

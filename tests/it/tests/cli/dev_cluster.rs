@@ -134,6 +134,7 @@ fn another_node_takes_over_and_the_stopped_one_returns() {
     assert_eq!(fs::metadata(folder).unwrap().permissions().mode() & 0o777, 0o700);
     // This command uses the stored token.
     cluster.terminal.output("STRONGROOM_TOKEN= kv put secret/a k=before");
+    check_web_ui(&cluster);
 
     let leader = servers.iter().find(|server| server["leader"] == true).unwrap();
     let name = leader["node_id"].as_str().unwrap();
@@ -178,6 +179,25 @@ fn nodes_with_tls_end_when_their_supervisor_is_killed() {
     cluster.supervisor.0.kill().unwrap();
     until("the nodes have ended", || cluster.open_ports() == 0);
     until("the folder is removed", || cluster.temporary_files().is_empty());
+}
+
+/// Checks that the printed address of the web UI works, and that CORS does not refuse the UI's
+/// requests. The address is that of a standby, which forwards them.
+fn check_web_ui(cluster: &Cluster) {
+    let curl = |arguments: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["--silent", "--noproxy", "*"]).args(arguments);
+        String::from_utf8(curl.output().unwrap().stdout).unwrap()
+    };
+    assert!(curl(&[&cluster.after("Web UI: ")]).contains("app.js"));
+    cluster.eventually("write sys/config/cors allowed_origins=https://app.example");
+    let url = &cluster.terminal.url;
+    for (origin, text) in
+        [(&**url, "token is empty"), ("http://other.example", "origin not allowed")]
+    {
+        let (origin, path) = (format!("Origin: {origin}"), format!("{url}/v1/sys/wrapping/lookup"));
+        until(text, || curl(&["--header", &origin, "--data", "{}", &path]).contains(text));
+    }
 }
 
 #[test]

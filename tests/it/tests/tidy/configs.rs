@@ -17,10 +17,7 @@ fn example_configurations_load() {
     };
     let mut all = files(".hcl");
     all.retain(|file| !file.path.starts_with("config/opentofu/"));
-    // The file of a Vault cluster has keys without effect; a test of `config` loads it.
-    let examples = all
-        .iter()
-        .filter(|file| file.path.starts_with("config/") && file.path != "config/vault-ha.hcl");
+    let examples = all.iter().filter(|file| file.path.starts_with("config/"));
     assert_none(examples.filter_map(|file| complaint(&file.path)).collect());
 }
 

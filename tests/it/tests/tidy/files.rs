@@ -3,6 +3,7 @@
 use super::{File, assert_none, files};
 
 const LINES_MAX: usize = 500;
+const UI_LINES_MAX: usize = 400;
 /// Modules that may contain unsafe code: the two sides of the C ABI.
 const UNSAFE_ALLOWED: [&str; 2] = ["core/plugin-api/src/native", "core/plugin-host/src/native"];
 
@@ -18,6 +19,29 @@ const WORDS: [(&str, &str); 5] = [
 /// Returns all source files except this one, which contains the forbidden words.
 fn sources() -> Vec<File> {
     files(".rs").into_iter().filter(|file| !file.path.ends_with("tidy/files.rs")).collect()
+}
+
+/// Returns the source files and tests of the web UI, without the generated bundle.
+fn ui_sources() -> Vec<File> {
+    let is_source = |file: &File| {
+        ["core/ui/web/", "core/ui/tests/"].iter().any(|folder| file.path.starts_with(folder))
+    };
+    [".ts", ".tsx", ".css"].into_iter().flat_map(files).filter(is_source).collect()
+}
+
+#[test]
+fn files_of_the_ui_are_short_and_start_with_a_description() {
+    let mut complaints = Vec::new();
+    for File { path, text } in ui_sources() {
+        let lines = text.lines().count();
+        if lines > UI_LINES_MAX {
+            complaints.push(format!("{path}: {lines} lines, at most {UI_LINES_MAX}: split it"));
+        }
+        if !text.starts_with("//") && !text.starts_with("/*") {
+            complaints.push(format!("{path}: the first line must be a comment that describes it"));
+        }
+    }
+    assert_none(complaints);
 }
 
 #[test]
@@ -44,7 +68,7 @@ fn files_start_with_a_description() {
 #[test]
 fn no_forbidden_words() {
     let mut complaints = Vec::new();
-    for file in sources() {
+    for file in sources().into_iter().chain(ui_sources()) {
         for (number, line) in file.text.lines().enumerate() {
             for (word, instead) in WORDS {
                 if line.contains(word) {

@@ -45,13 +45,14 @@ const LAYERS: [(&str, &[&str]); 6] = [
         ],
     ),
     ("node", &["node", "sys"]),
-    ("interfaces", &["cli", "server", "plugin-tools", "api", "client", "enrollment"]),
+    ("interfaces", &["cli", "server", "plugin-tools", "api", "ui", "client", "enrollment"]),
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 20] = [
+const SAME_LAYER: [(&str, &[&str]); 21] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client", "enrollment"]),
+    ("api", &["ui"]),
     ("enrollment", &["client"]),
     ("node", &["sys"]),
     ("engines", &["sdk", "jose"]),

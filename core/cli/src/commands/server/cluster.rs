@@ -4,7 +4,7 @@ use std::{env, ffi::OsString, os::unix::process::CommandExt, path::Path, process
 
 use server::{DevCluster, DevClusterEvent, DevClusterOptions, DevNode, DevNodeState};
 
-use super::{dev_options, log_flags, store_token, trust_line};
+use super::{dev_options, log_flags, store_token, trust_line, ui_paragraph};
 use crate::{
     args::Args,
     failure::{Failure, Outcome},
@@ -104,6 +104,7 @@ fn welcome(cluster: &DevCluster, program: &Path) -> Option<String> {
          Start the node again:\n\
          \n    $ {program} server -dev-node-dir={folder}\n\
          \n\
+         {ui}\
          Recovery Key: {recovery_key}\n\
          Root Token: {root_token}\n\
          \n\
@@ -112,6 +113,7 @@ fn welcome(cluster: &DevCluster, program: &Path) -> Option<String> {
         rows = cluster.nodes.iter().map(row).collect::<String>(),
         url = standby.url,
         trust = trust_line(cluster.ca_file.as_deref()),
+        ui = ui_paragraph(&standby.url),
         pid_file = shell_word(&active.pid_file()),
         program = shell_word(program),
         folder = shell_word(&active.folder),

@@ -89,6 +89,8 @@ fn top_level(layout: &Layout, plan: &Plan) -> String {
     }
     if plan.role == Role::Witness {
         settings.insert("witness".to_owned(), "true".to_owned());
+    } else if cfg!(feature = "ui") {
+        settings.insert("ui".to_owned(), "true".to_owned());
     }
     assignments(&settings, 0)
 }
