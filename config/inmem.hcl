@@ -10,3 +10,6 @@ listener "tcp" {
 }
 
 api_addr = "http://127.0.0.1:8200"
+
+# Serves the web UI at /ui/.
+ui = true

@@ -25,6 +25,9 @@ listener "tcp" {
 api_addr     = "https://node-1.example.com:8200"
 cluster_addr = "https://node-1.example.com:8201"
 
+# Serves the web UI at /ui/.
+ui = true
+
 # The server refuses requests that it cannot log.
 audit "file" "main" {
   options {

@@ -1,4 +1,4 @@
-"""Writes the bill of materials in the format CycloneDX, and the license texts of all linked crates.
+"""Writes the bill of materials in the format CycloneDX, and the license texts of all linked crates and npm packages.
 
 usage: materials.py PROGRAM VERSION BILL LICENSES [DEBIAN_PACKAGE ...]
 
@@ -14,6 +14,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 LICENSE_FILE = re.compile(r"licen[cs]e|copying|copyright|notice", re.IGNORECASE)
+UI = Path("core/ui")
 
 
 def output(*command):
@@ -66,6 +67,23 @@ def crate_component(crate, manifest, digest):
     return component
 
 
+def bundled_packages():
+    """Returns the npm packages in the bundle of the web UI, each with its entry in the lock file."""
+    packages = json.loads((UI / "package-lock.json").read_text())["packages"]
+    return {path.removeprefix("node_modules/"): entry for path, entry in packages.items() if path and not entry.get("dev")}
+
+
+def npm_component(name, entry):
+    version = entry["version"]
+    return {
+        "type": "library",
+        "name": name,
+        "version": version,
+        "licenses": [{"expression": entry["license"]}],
+        "purl": f"pkg:npm/{name}@{quote(version)}",
+    }
+
+
 def debian_component(name):
     fields = output("dpkg-query", "--show", "--showformat=${Package} ${Version} ${Architecture}", name)
     name, version, architecture = fields.split()
@@ -79,8 +97,8 @@ def debian_component(name):
     }
 
 
-def license_texts(downloaded):
-    """Returns each distinct license text once, after the names of the crates that have it."""
+def license_texts(downloaded, bundled):
+    """Returns each distinct license text once, after the names of the crates and npm packages that have it."""
     users = {}
     for manifest in downloaded:
         folder = Path(manifest["manifest_path"]).parent
@@ -90,6 +108,10 @@ def license_texts(downloaded):
         texts = [path.read_text(encoding="utf-8", errors="replace").strip() for path in files]
         for text in texts or [f"License: {manifest['license']}. The crate contains no license file."]:
             users.setdefault(text, []).append(f"{manifest['name']} {manifest['version']}")
+    for name, entry in bundled.items():
+        # The repository has copies of these texts, so that a package build needs no Node.js.
+        text = (UI / "licenses" / f"{name}.txt").read_text(encoding="utf-8").strip()
+        users.setdefault(text, []).append(f"{name} {entry['version']}")
     rule = "=" * 80
     return "".join(f"{rule}\n{', '.join(names)}\n{rule}\n\n{text}\n\n" for text, names in users.items())
 
@@ -104,6 +126,8 @@ def main(program, version, bill, licenses, *debian_packages):
     application["type"] = "application"
     application["hashes"] = [{"alg": "SHA-256", "content": hashlib.sha256(Path(program).read_bytes()).hexdigest()}]
     components = [crate_component(crate, described[crate], digests.get(crate)) for crate in libraries]
+    bundled = bundled_packages()
+    components += [npm_component(name, entry) for name, entry in bundled.items()]
     document = {
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
@@ -117,7 +141,7 @@ def main(program, version, bill, licenses, *debian_packages):
     }
     Path(bill).write_text(json.dumps(document, indent=2) + "\n")
     downloaded = [described[crate] for crate in libraries if crate in digests]
-    Path(licenses).write_text(license_texts(downloaded), encoding="utf-8")
+    Path(licenses).write_text(license_texts(downloaded, bundled), encoding="utf-8")
 
 
 if __name__ == "__main__":

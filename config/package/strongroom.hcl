@@ -41,6 +41,9 @@ listener "tcp" {
 api_addr     = "http://127.0.0.1:8200"
 cluster_addr = "https://127.0.0.1:8201"
 
+# Serves the web UI at /ui/.
+ui = true
+
 # Without a seal stanza, key holders unseal the server after each start. With one, it unseals itself.
 # seal "awskms" {
 #   region     = "eu-central-1"

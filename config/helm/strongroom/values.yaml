@@ -29,6 +29,9 @@ seals: []
 #      region: eu-west-1
 #      kms_key_id: alias/strongroom
 
+# Whether the nodes serve the web UI at /ui/.
+ui: true
+
 logLevel: info
 logFormat: standard
 

@@ -39,6 +39,10 @@ seal {{ quote .type }} {
 {{- end }}
 
 service_registration "kubernetes" {}
+{{- if .Values.ui }}
+
+ui = true
+{{- end }}
 
 # The container has no capability to lock memory. By default, Kubernetes gives it no swap space.
 disable_mlock = true

@@ -71,10 +71,11 @@ fn check_bill_of_materials(folder: &Path) {
     assert_eq!(bill["metadata"]["component"]["hashes"][0]["content"], digest[..64]);
     let components = bill["components"].as_array().unwrap();
     let find = |name: &str| components.iter().find(|component| component["name"] == name);
-    for name in ["rustls", "wasmtime", "openraft", "libc6"] {
+    for name in ["rustls", "wasmtime", "openraft", "preact", "libc6"] {
         assert!(find(name).is_some(), "{name}");
     }
     assert!(find("proptest").is_none(), "the program does not contain the libraries of tests");
+    assert!(find("esbuild").is_none(), "the program does not contain the tools of the web UI");
     let checksum = find("rustls").unwrap()["hashes"][0]["content"].as_str().unwrap();
     assert!(fs::read_to_string(repository().join("Cargo.lock")).unwrap().contains(checksum));
 }
