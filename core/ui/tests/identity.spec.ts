@@ -3,7 +3,10 @@
 import { expect, inspect, open, test } from "./support";
 import { addPolicy, button, confirm, fact, field, link, ODD_NAME, shoot, visit } from "./support/access";
 
-test("an entity gets an alias and a group, and neither replaces an existing one", async ({ page, servers }) => {
+test("an entity gets an alias and a group, and neither replaces an existing one", { tag: "@slow" }, async ({
+  page,
+  servers,
+}) => {
   const server = await servers.dev();
   const [dialog, title] = [page.getByRole("dialog"), page.getByRole("heading", { level: 1 })];
   await server.write("sys/auth/userpass", { type: "userpass" });

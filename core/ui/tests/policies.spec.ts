@@ -72,6 +72,17 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   await confirm(page, "Delete");
   await expect(link(page, "default")).toBeVisible();
   await expect(server.read(path)).rejects.toThrow("404");
+
+  const token = await server.tokenWith('path "sys/policies/acl/team-*" { capabilities = ["update"] }');
+  await open(page, server, "policies", token);
+  await link(page, "New policy").click();
+  await field(page, "Name").fill("team-web");
+  await rules.fill(mine);
+  await server.write("auth/token/revoke", { token });
+  // A request in the background may have opened the dialog already, which would block a click.
+  await rules.evaluate((area) => area.form.requestSubmit());
+  await expect(page.getByRole("dialog", { name: "Log in again" })).toBeVisible();
+  await expect(rules).toHaveValue(mine);
 });
 
 test("an explanation links to the deciding rule, and a token sees only what it may use", async ({ page, servers }) => {

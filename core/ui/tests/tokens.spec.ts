@@ -90,6 +90,18 @@ test("leases are browsed, looked up and revoked, alone and by prefix", async ({ 
   await expect(link(page, "web2/")).toBeVisible();
   await expect(lookUp(second)).rejects.toThrow("invalid lease");
 
+  // This answer is made up, because a server needs minutes to give up a revocation.
+  const leases = Array.from({ length: 20_000 }, (_, at) => ({
+    lease_id: `db/creds/app/${at}`,
+    error: "no connection",
+  }));
+  await page.route(/v1\/sys\/leases\?/, (route) => route.fulfill({ json: { data: { leases } } }));
+  await visit(page, "leases?view=failed");
+  await expect(page.getByText("1–50 of 20,000")).toBeVisible();
+  await field(page, "Filter leases").fill("app/19999");
+  await expect(page.locator("tbody tr")).toHaveText(["db/creds/app/19999no connection"]);
+  await shoot(page, "access-leases-failed");
+
   await open(page, server, "leases", await server.tokenWith('path "otp/*" { capabilities = ["read"] }'));
   await field(page, "Lease ID").fill(ODD_NAME);
   await button(page, "Look up").click();

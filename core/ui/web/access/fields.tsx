@@ -76,6 +76,7 @@ export function PoliciesField({ value, onChange, help }: Input<string[]>): VNode
               {...PRIVATE_INPUT}
               {...control}
               ref={element}
+              placeholder="Name of a policy"
               list={id}
               value={typed}
               onInput={input}

@@ -1,7 +1,7 @@
 // The members of a group: entities and other groups.
 
 import type { VNode } from "preact";
-import { useMemo, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { api } from "../lib/api";
 import { useLoad } from "../lib/load";
 import { Button } from "../parts/button";
@@ -21,6 +21,7 @@ import {
   type Kind,
   listIfAllowed,
   readIdentity,
+  type Summary,
 } from "./identity-api";
 import { Item } from "./list";
 
@@ -31,8 +32,11 @@ export type Names = Map<string, string>;
 
 /** Returns the names of all entities or groups. It has none if the token may not list them. */
 export function useNames(kind: Kind, key?: unknown): Names {
-  const all = useLoad(() => listIfAllowed(kind), [kind, key]).data;
-  return useMemo(() => new Map(all?.map(({ id, name }) => [id, name])), [all]);
+  // The last names stay while a new key loads them again.
+  const last = useRef<Summary[]>([]);
+  last.current = useLoad(() => listIfAllowed(kind), [kind, key]).data ?? last.current;
+  const all = last.current;
+  return useMemo(() => new Map(all.map(({ id, name }) => [id, name])), [all]);
 }
 
 interface Member {

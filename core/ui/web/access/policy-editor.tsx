@@ -39,6 +39,7 @@ function useDraft(initial: string) {
     input: <PolicyInput value={text} onChange={setText} fault={fault} />,
     /** The error for the end of the form, if it is not shown at its line. */
     error: fault ? undefined : refusal?.error,
+    forgetError: (): void => setRefusal(undefined),
     refuse: (error: unknown): void => setRefusal({ error, text }),
   };
 }
@@ -106,12 +107,20 @@ function Editor({ first }: { first: Policy }): VNode {
     go(link(`policies/acl/${name}`));
   };
   const before = base?.policy.replaceAll("\r\n", "\n") ?? "";
-  const review = { run: async () => setReviewed(true), isBusy: false, error: draft.error };
+  const review = useAction(async () => {
+    draft.forgetError();
+    setReviewed(true);
+  });
   const cancel = <Button href={link(`policies/acl/${name}`)}>Cancel</Button>;
   const conflict = base !== first && <Conflict current={base} />;
   return (
     <>
-      <Form action={review} submit="Review changes" disabled={draft.text === before} actions={cancel}>
+      <Form
+        action={{ ...review, error: draft.error }}
+        submit="Review changes"
+        disabled={draft.text === before}
+        actions={cancel}
+      >
         {draft.input}
       </Form>
       {isReviewed && (

@@ -12,8 +12,8 @@ import { Button } from "../parts/button";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { Notice } from "../parts/notice";
 import { Card, Facts, Page } from "../parts/page";
-import { Masked } from "../parts/text";
-import { Identifier, PolicyLinks } from "./facts";
+import { Masked, Name } from "../parts/text";
+import { Identifier } from "./facts";
 import { MetadataField, type Pairs, PoliciesField, toMetadata } from "./fields";
 
 const CREATE = "auth/token/create";
@@ -163,9 +163,14 @@ function Result({ answer }: { answer: Answer }): VNode {
       <Card>
         <Facts
           facts={[
-            ["Token", <Masked key="token" value={token.client_token} what="token" />],
+            [
+              "Token",
+              <span key="token" class="access-fit">
+                <Masked value={token.client_token} what="token" />
+              </span>,
+            ],
             !!token.accessor && ["Accessor", <Identifier key="accessor" value={token.accessor} what="accessor" />],
-            ["Policies", <PolicyLinks key="policies" names={token.policies} />],
+            ["Policies", <Name key="policies">{token.policies.join(", ")}</Name>],
             ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"],
           ]}
         />
