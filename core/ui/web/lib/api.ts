@@ -1,6 +1,6 @@
 // Requests with the user's token in the namespace of the page. They notice an expired token and a seal.
 
-import { hasStatus, jsonOf, type RequestOptions, send } from "./http";
+import { ApiError, hasStatus, jsonOf, type RequestOptions, send } from "./http";
 import type { JsonObject } from "./json";
 import { route } from "./router";
 import { expire, type Session, session } from "./session";
@@ -28,7 +28,11 @@ async function raw(method: string, path: string, options: RequestOptions = {}): 
   try {
     return await send(method, path, { token: current?.token, namespace: route.value.namespace, ...options });
   } catch (error) {
-    if (hasStatus(error, 403) && current && options.token === undefined) await checkToken(current);
+    if (hasStatus(error, 403) && current && options.token === undefined) {
+      await checkToken(current);
+      // A form still shows this error after the next login, so it must not blame the policies.
+      if (session.value?.isExpired) throw new ApiError(403, "The token had expired or was revoked. Try again.");
+    }
     if (hasStatus(error, 0, 502, 503) && !options.signal?.aborted) void refreshStatus();
     throw error;
   }

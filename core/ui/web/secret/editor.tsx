@@ -45,7 +45,9 @@ export function Editor({ state }: { state: DraftState }): VNode {
     const data = state.validate();
     if (data) set("rows" in draft ? jsonOf(data) : { rows: rowsOf(data) });
   };
-  const toggle = <Button onClick={convert}>{"rows" in draft ? "Show all as JSON" : "Edit as fields"}</Button>;
+  const reveals = "rows" in draft && draft.rows.some(({ isMasked }) => isMasked);
+  const other = reveals ? "Show all as JSON" : "rows" in draft ? "Edit as JSON" : "Edit as fields";
+  const toggle = <Button onClick={convert}>{other}</Button>;
   return (
     <Card title="Values" actions={toggle}>
       <div ref={element}>

@@ -24,7 +24,7 @@ import { type Metadata, readMetadata, type Secret } from "./read";
 import { Rows } from "./rows";
 import { isCasMismatch } from "./save";
 
-const AS_MOUNT = "As the mount says";
+const AS_MOUNT = "Default of the mount";
 
 type Settings = {
   max_versions: string;
@@ -80,7 +80,7 @@ export function MetadataView({ context, metadata }: { context: Context; metadata
 
 export function MetadataEditPage({ secret }: { secret: Secret }): VNode {
   const loaded = useLoad(() => readMetadata(secret), [fullPath(secret)]);
-  const line = command("kv metadata put", "-custom-metadata=KEY=VALUE", fullPath(secret));
+  const line = command("kv metadata patch", "-custom-metadata=KEY=VALUE", fullPath(secret));
   return (
     <Layout secret={secret} intro="Edit the metadata. It applies to all versions." command={line}>
       <Await loaded={loaded}>{(first) => <MetadataForm secret={secret} first={first} />}</Await>

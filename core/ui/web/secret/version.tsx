@@ -104,7 +104,7 @@ function NoValues({ context, shown: { state, version } }: ShownProps): VNode {
     const undelete = <VersionButton context={context} action="undelete" version={version} />;
     return (
       <Empty icon="trash" title="This version is deleted" actions={undelete}>
-        Its values are still stored. Clients can read them after it is undeleted.
+        Its values are still stored, and can be undeleted.
       </Empty>
     );
   }
