@@ -140,6 +140,8 @@ fn from_etcd(message: &str) -> Failure {
     let try_other_member = |kind| {
         Failure::not_applied(kind, format!("etcd refused a request: {message}"), Retry::OtherMember)
     };
+    let interrupted =
+        |retry| Failure::outcome_unknown(format!("a request to etcd failed: {message}"), retry);
     match message {
         "mvcc: database space exceeded" => Failure { error: full(), retry: Retry::Never },
         "request is too large" | "too many operations in txn request" => too_large(message),
@@ -163,10 +165,7 @@ fn from_etcd(message: &str) -> Failure {
             Retry::NewConnection,
         ),
         "no leader" => no_leader(),
-        "leader changed" => Failure::outcome_unknown(
-            format!("a request to etcd failed: {message}"),
-            Retry::AfterElection,
-        ),
+        "leader changed" => interrupted(Retry::AfterElection),
         "not capable" | "rpc not supported for learner" => try_other_member(ErrorKind::Unavailable),
         // The listing is repeated at a newer revision.
         "mvcc: required revision has been compacted" => {
@@ -182,10 +181,7 @@ fn from_etcd(message: &str) -> Failure {
         _ if message.starts_with("request timed out")
             || ["server stopped", "unhealthy cluster"].contains(&message) =>
         {
-            Failure::outcome_unknown(
-                format!("a request to etcd failed: {message}"),
-                Retry::OtherMember,
-            )
+            interrupted(Retry::OtherMember)
         }
         _ => refused(ErrorKind::Internal, &format!("etcd refused a request: {message}")),
     }
