@@ -95,7 +95,9 @@ export function Command({ text }: { text: string }): VNode {
   return (
     <div class="command">
       <Icon name="terminal" />
-      <code dir="ltr">{text}</code>
+      <code dir="ltr">
+        {text.split(/((?<= )-\S+)/).map((part, index) => (index % 2 ? <span key={part}>{part}</span> : part))}
+      </code>
       <CopyButton text={text} what="command" />
     </div>
   );

@@ -36,7 +36,8 @@ function fileOf({ kind, keys, holders, rootToken }: NewKeys): string {
 }
 
 function purposeOf({ kind, keys, threshold }: NewKeys): string {
-  const needed = keys.length === 1 ? "this key" : `${threshold} of these ${keys.length} keys`;
+  const needed =
+    keys.length === 1 ? "this key" : `${threshold === keys.length ? "all" : threshold} of these ${keys.length} keys`;
   return kind === "Unseal"
     ? `You need ${needed} after each restart. If they are lost, nobody can decrypt the data.`
     : `The node unseals itself. You need ${needed} to create a new root token or to change the seal.`;

@@ -75,7 +75,7 @@ export function Unseal({ seal }: { seal: SealStatus }): VNode {
     <Panel title="This node is sealed" intro={introOf(seal)} command={command}>
       {backends.map((backend) => !backend.healthy && <FailingSeal key={backend.name} backend={backend} />)}
       {attempt && attempt.t > 0 && <Progress attempt={attempt} />}
-      <div ref={useFocus()}>
+      <div ref={useFocus(seal.progress === 0)}>
         <Form action={action} submit={migrates ? "Unseal and migrate" : "Unseal"} actions={startAgain}>
           <TextField label={keyLabel} type="password" required value={text} onChange={setText} />
           {backends.length > 1 && (
