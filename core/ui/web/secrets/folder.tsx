@@ -36,15 +36,9 @@ export function FolderPage({ place }: { place: Place }): VNode {
   const actions = (
     <>
       {isListed && !mount.isCubbyhole && can(probe, "read") && (
-        <Button icon="move" onClick={() => setMoving(true)}>
-          Move or copy
-        </Button>
+        <Button onClick={() => setMoving(true)}>Move or copy</Button>
       )}
-      {mayCreate && (
-        <Button icon="upload" href={secretLink(mount, path, { import: 1 })}>
-          Import .env
-        </Button>
-      )}
+      {mayCreate && <Button href={secretLink(mount, path, { import: 1 })}>Import .env</Button>}
       {mayCreate && (
         <Button kind="primary" icon="plus" href={secretLink(mount, path, { new: 1 })}>
           New secret
@@ -98,14 +92,18 @@ function Names(props: { place: Place; page: Contents; after: string; mayCreate: 
   }
   if (after !== "")
     return (
-      <Empty icon="folder" title="No more names">
-        Go back to an earlier page.
-      </Empty>
+      <Card flush>
+        <Empty icon="folder" title="No more names">
+          Go back to an earlier page.
+        </Empty>
+      </Card>
     );
   return (
-    <Empty icon="folder" title="No secrets here yet">
-      {mayCreate ? "Create a secret, or import a .env file." : "Your policies do not let you create one here."}
-    </Empty>
+    <Card flush>
+      <Empty icon="folder" title="No secrets here yet">
+        {mayCreate ? "Create a secret, or import a .env file." : "Your policies do not let you create one here."}
+      </Empty>
+    </Card>
   );
 }
 

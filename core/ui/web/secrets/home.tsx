@@ -66,9 +66,11 @@ function NoMounts(): VNode | null {
   if (!can.isKnown) return null;
   if (!can("sys/mounts/secret", "update")) {
     return (
-      <Empty icon="lock" title="No shared secrets for you">
-        Your policies allow no key-value engine in this namespace. Ask an administrator for access.
-      </Empty>
+      <Card flush>
+        <Empty icon="lock" title="No shared secrets for you">
+          Your policies allow no key-value engine in this namespace. Ask an administrator for access.
+        </Empty>
+      </Card>
     );
   }
   const enable = (
@@ -77,8 +79,10 @@ function NoMounts(): VNode | null {
     </Button>
   );
   return (
-    <Empty icon="key" title="No place for secrets yet" actions={enable}>
-      Enable a key-value engine to store passwords, keys and settings.
-    </Empty>
+    <Card flush>
+      <Empty icon="key" title="No place for secrets yet" actions={enable}>
+        Enable a key-value engine to store passwords, keys and settings.
+      </Empty>
+    </Card>
   );
 }

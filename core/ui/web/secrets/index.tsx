@@ -1,18 +1,20 @@
 // Chooses the page for an address below `#/secrets`.
 
 import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
 import { isFolder } from "../kv/mount";
 import { command } from "../lib/command";
 import { useLoad } from "../lib/load";
 import { link, useRoute } from "../lib/router";
 import { Button } from "../parts/button";
 import { Await, Empty } from "../parts/notice";
-import { Page } from "../parts/page";
+import { Card, Page } from "../parts/page";
 import { NewSecretPage, SecretPage } from "../secret";
 import { FolderPage } from "./folder";
 import { HomePage } from "./home";
 import { ImportPage } from "./import";
 import { loadReach } from "./reach";
+import type { Reach } from "./rules";
 import "./secrets.css";
 
 export { UnwrapPage } from "./unwrap";
@@ -20,6 +22,11 @@ export { UnwrapPage } from "./unwrap";
 export function SecretsPage(): VNode {
   const { path: address, query } = useRoute();
   const loaded = useLoad(loadReach, []);
+  const last = useRef<{ address: string; reach?: Reach }>({ address });
+  // A page keeps its typed text, even if a new login gives a token that cannot see the mount.
+  const kept = last.current.address === address ? last.current.reach : undefined;
+  const reach = loaded.data?.find(({ mount }) => `${address}/`.startsWith(mount.path)) ?? kept;
+  last.current = { address, reach };
   if (!loaded.data) {
     return (
       <Page title="Secrets">
@@ -28,7 +35,6 @@ export function SecretsPage(): VNode {
     );
   }
   if (address === "") return <HomePage reaches={loaded.data} />;
-  const reach = loaded.data.find(({ mount }) => `${address}/`.startsWith(mount.path));
   if (!reach) return <NoMount address={address} />;
   const { mount } = reach;
   const path = address.slice(mount.path.length);
@@ -46,9 +52,11 @@ function NoMount({ address }: { address: string }): VNode {
       trail={[{ label: "Secrets", href: home }]}
       command={command("read", "sys/internal/ui/mounts")}
     >
-      <Empty icon="search" title="No secrets at this path" actions={<Button href={home}>Show all secrets</Button>}>
-        It is in no key-value engine that your policies allow. Check the path and the namespace.
-      </Empty>
+      <Card flush>
+        <Empty icon="search" title="No secrets at this path" actions={<Button href={home}>Show all secrets</Button>}>
+          It is in no key-value engine that your policies allow. Check the path and the namespace.
+        </Empty>
+      </Card>
     </Page>
   );
 }

@@ -28,13 +28,11 @@ function unlessDenied(error: unknown): undefined {
   return undefined;
 }
 
-/** Returns the path from the namespace of the token to that of the page, with which its rules begin. */
-async function namespacePrefix(): Promise<string> {
-  const { namespace } = route.value;
-  if (namespace === "") return "";
+/** Returns the namespace of the token, which is that of the page or a higher one. */
+async function tokenNamespace(): Promise<string> {
+  if (route.value.namespace === "") return "";
   const token = await api.read<{ namespace_path?: string }>("auth/token/lookup-self").catch(unlessDenied);
-  const own = token ? (token.namespace_path ?? "") : (session.value?.namespace ?? "");
-  return `${namespace}/`.slice(own.replace(/\/$/, "").length).replace(/^\//, "");
+  return (token ? (token.namespace_path ?? "") : (session.value?.namespace ?? "")).replace(/\/$/, "");
 }
 
 /** Returns the rules that allow something. */
@@ -59,10 +57,12 @@ function kvMounts(mounts: Record<string, MountInfo>): KvMount[] {
 
 /** Returns the mounts in the order of their paths, with the cubbyhole last. */
 export async function loadReach(): Promise<Reach[]> {
-  const [{ secret }, acl, prefix] = await Promise.all([
+  const namespace = await tokenNamespace();
+  // The rules for a lower namespace begin with its path.
+  const prefix = `${route.value.namespace}/`.slice(namespace.length).replace(/^\//, "");
+  const [{ secret }, acl] = await Promise.all([
     api.read<{ secret: Record<string, MountInfo> }>("sys/internal/ui/mounts"),
-    api.read<Acl>("sys/internal/ui/resultant-acl").catch(unlessDenied),
-    namespacePrefix(),
+    api.read<Acl>("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied),
   ]);
   const rules = acl && !acl.root ? rulesOf(acl) : undefined;
   return kvMounts(secret)
