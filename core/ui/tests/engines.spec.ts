@@ -73,7 +73,8 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
   await press("Show text");
   await expect(result).toContainText(text);
 
-  await open(page, server, "engines");
+  const admin = await server.tokenWith('path "sys/mounts*" { capabilities = ["read", "update", "delete"] }');
+  await open(page, server, "engines", admin);
   await expect(main.getByRole("link", { name: "Tune team/keys/" })).toBeVisible();
   await picture(page, "engines-list");
   await follow("Tune team/keys/");
@@ -100,7 +101,9 @@ test("userpass: tune, and create, edit and delete a user", async ({ page, server
   expect(await server.read("sys/auth/userpass/tune")).toMatchObject(tuned);
   await inspect(page, "engines-auth-list");
 
-  await follow("userpass/");
+  await follow("Tune userpass/");
+  await expect(field("User lockout threshold")).toHaveValue("7");
+  await follow("userpass");
   await follow("New user");
   await field("Name").fill("ann");
   await field("Password").fill("correct horse");

@@ -1,7 +1,8 @@
 // The mount table, and what differs between secrets engines and auth methods.
 
 import { api } from "../lib/api";
-import type { Capability } from "../lib/capabilities";
+import { type Capability, loadCapabilities } from "../lib/capabilities";
+import { hasStatus } from "../lib/http";
 import type { JsonObject } from "../lib/json";
 
 export interface Mount {
@@ -57,9 +58,13 @@ export const AUTH_METHODS: MountClass = {
 };
 
 /** Returns the mounts that the token can see, without `sys/` and `identity/`, which have their own sections. */
-export async function loadMounts({ member }: MountClass): Promise<Mount[]> {
-  const tables = await api.read<Record<string, Record<string, Omit<Mount, "name">>>>("sys/internal/ui/mounts");
-  return Object.entries(tables[member] ?? {})
+export async function loadMounts({ member, table }: MountClass): Promise<Mount[]> {
+  type Table = Record<string, Omit<Mount, "name">>;
+  // An administrator of mounts need not have access to what is in them.
+  const mounts = (await loadCapabilities([table]))(table, "read")
+    ? await api.read<Table>(table).catch((error) => (hasStatus(error, 403) ? undefined : Promise.reject(error)))
+    : undefined;
+  return Object.entries(mounts ?? (await api.read<Record<string, Table>>("sys/internal/ui/mounts"))[member] ?? {})
     .map(([name, mount]) => ({ ...mount, name }))
     .filter(({ type }) => !/^(ns_)?(system|identity)$/.test(type));
 }

@@ -58,11 +58,10 @@ function fieldsOf({ kind, mount }: MountProps): Property[] {
 }
 
 function storedOf({ config = {}, description }: Mount): JsonObject {
-  const lockout = Object.entries(isObject(config.user_lockout_config) ? config.user_lockout_config : {});
   return {
     ...Object.fromEntries([...FIELDS, ...LOCKOUT_FIELDS].map(({ name }) => [name, null])),
     ...config,
-    ...Object.fromEntries(lockout.map(([name, value]) => [`user_${name}`, value])),
+    ...(isObject(config.user_lockout_config) ? config.user_lockout_config : {}),
     description,
     listing_visibility: config.listing_visibility === "unauth",
   };
@@ -108,7 +107,7 @@ export function TunePage({ trail, ...props }: MountProps & { trail: Link[] }): V
   const save = useAction(async () => {
     fields.check();
     const { warnings } = await api.write(target || "", bodyOf(flags));
-    toast(["Saved.", ...(warnings ?? [])].join(" "));
+    toast(["Saved", ...(warnings ?? [])].join(". "));
     go(link(kind.section));
   });
   const words = Object.entries(flags).map(([name, it]) => `-${name.replaceAll("_", "-")}=${[it].flat().map(toText)}`);

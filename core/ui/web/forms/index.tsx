@@ -88,7 +88,9 @@ function listLink({ place, own }: MountProps, { list, title }: Collection): Link
 function tabsOf(props: MountProps, wanted: string | null): Tab[] {
   const { place, rest, own } = props;
   const isOwn = (it: Collection) => own?.template === it.list.template;
-  const lists = place.model.collections.filter((it) => place.may(it.list, "list") || it.list.template === rest);
+  const mayList = (it: Collection) =>
+    place.may(it.list, "list") || (isOwn(it) && it.actions.some((action) => mayRun(place, action)));
+  const lists = place.model.collections.filter((it) => mayList(it) || it.list.template === rest);
   const tabs = byRank(lists, (it) => (isOwn(it) ? 0 : -1)).map((collection): Tab => {
     const pages = isOwn(collection) ? own : undefined;
     const List = pages?.List ?? CollectionView;
