@@ -35,7 +35,7 @@ const EFFECTS: Record<string, [string, Tone?]> = {
   denies: ["Denies", "bad"],
   lacks_capability: ["Lacks the capability", "warning"],
   overruled: ["Overruled by deny"],
-  outranked: ["Another path has priority"],
+  outranked: ["Lower priority"],
   expired: ["Expired"],
   unfilled_template: ["Template has no value"],
 };
