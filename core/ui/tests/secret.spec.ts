@@ -164,7 +164,7 @@ test("unusual names and values stay exactly what they are", async ({ page, serve
     await button(page, "Edit as fields").click();
     await expect(page.getByText(message)).toBeVisible();
   }
-  await field(page, "JSON").fill(json.replace("890123", "890124"));
+  await field(page, "JSON").fill(json.replace("890123,", "890124,"));
   await button(page, "Edit as fields").click();
   await button(page, "Review changes").click();
   await expect(items(page, "Your changes")).toHaveText(["large removed", "long changed"]);
