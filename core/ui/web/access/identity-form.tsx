@@ -9,7 +9,7 @@ import { go, link, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
 import { Await, toast } from "../parts/notice";
-import { Page } from "../parts/page";
+import { Card, Page } from "../parts/page";
 import { MetadataField, type Pairs, PoliciesField, toMetadata } from "./fields";
 import {
   findByName,
@@ -106,26 +106,28 @@ export function IdentityForm({ kind, stored }: { kind: Kind; stored?: Identity }
   return (
     <Page title={`${stored ? "Edit" : "New"} ${kind}`} trail={trail} command={toCommand(path, changed)}>
       <div class="access-form">
-        <Form
-          action={action}
-          submit={`${stored ? "Save" : "Create"} ${kind}`}
-          disabled={stored && !isChanged}
-          actions={<Button href={back}>Cancel</Button>}
-        >
-          <TextField label="Name" required {...bind("name")} />
-          {kind === "group" && !stored && (
-            <SelectField<string> label="Type" options={TYPES} help="It cannot be changed later." {...bind("type")} />
-          )}
-          <PoliciesField help={help} {...bind("policies")} />
-          <MetadataField {...bind("metadata")} />
-          {kind === "entity" && (
-            <CheckField
-              label="Disabled"
-              help="Its tokens and logins are refused until you enable it again."
-              {...bind("disabled")}
-            />
-          )}
-        </Form>
+        <Card>
+          <Form
+            action={action}
+            submit={`${stored ? "Save" : "Create"} ${kind}`}
+            disabled={stored && !isChanged}
+            actions={<Button href={back}>Cancel</Button>}
+          >
+            <TextField label="Name" required {...bind("name")} />
+            {kind === "group" && !stored && (
+              <SelectField<string> label="Type" options={TYPES} help="It cannot be changed later." {...bind("type")} />
+            )}
+            <PoliciesField help={help} {...bind("policies")} />
+            <MetadataField {...bind("metadata")} />
+            {kind === "entity" && (
+              <CheckField
+                label="Disabled"
+                help="Its tokens and logins are refused until you enable it again."
+                {...bind("disabled")}
+              />
+            )}
+          </Form>
+        </Card>
       </div>
     </Page>
   );

@@ -99,20 +99,22 @@ export function NewToken(): VNode {
         {answer ? (
           <Result answer={answer} />
         ) : (
-          <Form action={action} submit="Create token" actions={<Button href={link("tokens")}>Cancel</Button>}>
-            <TextField label="Name" help="It appears in lists and in the audit log." {...bind("name")} />
-            {roles.length > 0 && <SelectField label="Role" options={roleOptions} {...bind("role")} />}
-            <PoliciesField
-              help="Without any, the token gets all policies of your token, or those of the role."
-              {...bind("policies")}
-            />
-            <TextField
-              label="Lifetime"
-              help="Such as 30m or 24h. If it is empty, the server's default applies."
-              {...bind("ttl")}
-            />
-            <MoreSettings bind={bind} offersOrphan={!role && can(CREATE_ORPHAN, "update")} />
-          </Form>
+          <Card>
+            <Form action={action} submit="Create token" actions={<Button href={link("tokens")}>Cancel</Button>}>
+              <TextField label="Name" help="It appears in lists and in the audit log." {...bind("name")} />
+              {roles.length > 0 && <SelectField label="Role" options={roleOptions} {...bind("role")} />}
+              <PoliciesField
+                help="Without any, the token gets all policies of your token, or those of the role."
+                {...bind("policies")}
+              />
+              <TextField
+                label="Lifetime"
+                help="Such as 30m or 24h. If it is empty, the server's default applies."
+                {...bind("ttl")}
+              />
+              <MoreSettings bind={bind} offersOrphan={!role && can(CREATE_ORPHAN, "update")} />
+            </Form>
+          </Card>
         )}
       </div>
     </Page>
