@@ -12,6 +12,7 @@ function controls(page) {
     main,
     follow: (name) => main.getByRole("link", { name, exact: true }).first().click(),
     press: (name) => main.getByRole("button", { name, exact: true }).last().click(),
+    confirm: (name) => main.getByRole("dialog").getByRole("button", { name, exact: true }).click(),
     field: (name) => main.getByLabel(name, { exact: true }),
     heading: (name) => expect(main.getByRole("heading", { name, exact: true })).toBeVisible(),
     more: () => main.getByText(/\d+ more options/).click(),
@@ -87,7 +88,7 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
 
 test("userpass: tune, and create, edit and delete a user", async ({ page, servers }) => {
   const server = await servers.dev();
-  const { main, follow, press, field, heading, more, command } = controls(page);
+  const { main, follow, press, confirm, field, heading, more, command } = controls(page);
   await server.write("sys/auth/userpass", { type: "userpass", config: { max_lease_ttl: "2h" } });
   await open(page, server, "auth");
   await follow("Tune userpass/");
@@ -144,13 +145,13 @@ test("userpass: tune, and create, edit and delete a user", async ({ page, server
   await picture(page, "engines-collection");
   await follow("ann");
   await press("Delete");
-  await press("Delete");
+  await confirm("Delete");
   await heading("No users yet");
 });
 
 test("PKI: generate a root, issue, find and revoke a certificate", async ({ page, servers }) => {
   const server = await servers.dev();
-  const { main, follow, press, field, heading, result } = controls(page);
+  const { main, follow, press, confirm, field, heading, result } = controls(page);
   await server.write("sys/mounts/pki", { type: "pki", config: { max_lease_ttl: "3650d" } });
   await open(page, server, "engines/pki/");
   await heading("No certificates yet");
@@ -190,7 +191,7 @@ test("PKI: generate a root, issue, find and revoke a certificate", async ({ page
   await follow("www.example.com");
   await heading("www.example.com");
   await press("Revoke");
-  await press("Revoke");
+  await confirm("Revoke");
   await expect(main.getByText("Revoked at")).toBeVisible();
   await picture(page, "engines-certificate");
   await follow("Certificates");

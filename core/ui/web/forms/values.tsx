@@ -101,7 +101,8 @@ export function Stored({ data, properties }: { data: JsonObject; properties: Pro
 /** The answer to a request: its warnings, data, token and lease. */
 export function Result({ answer, properties = [] }: { answer: Partial<Answer>; properties?: Property[] }): VNode {
   const data = Object.entries({ ...answer.data, ...answer.auth }).filter(([, value]) => !isEmpty(value));
-  const facts = factsOf(data, schemaOf(properties), true);
+  const ordered = byRank(data, ([name, value]) => (isSecretResult(name, value) ? 0 : commonRank(name)));
+  const facts = factsOf(ordered, schemaOf(properties), true);
   const text = typeof answer.data?.plaintext === "string" ? decodedText(answer.data.plaintext) : undefined;
   if (text) facts.push(["As text", <Masked key="text" value={text} what="text" />]);
   if (answer.lease_id) {
