@@ -116,6 +116,9 @@ test("userpass: tune, and create, edit and delete a user", async ({ page, server
   await follow("Edit");
   await field("Token TTL").fill("90m");
   await more();
+  await field("Alias metadata: key 1").fill("db_password");
+  await field("Alias metadata: value 1").fill("private");
+  await expect(command).toHaveText("strongroom write auth/userpass/users/ann @alias_metadata.json token_ttl=90m");
   await field("Alias metadata: key 1").fill("__proto__");
   await field("Alias metadata: value 1").fill("it's <b>");
   await inspect(page, "engines-edit");
@@ -235,16 +238,22 @@ test("saving keeps other fields where a write resets them, and warns about write
   await visit("auth/jwt/config");
   await heading("Not configured yet");
   await picture(page, "engines-setting-empty");
-  await server.write("auth/jwt/config", { jwt_validation_pubkeys: [key] });
-  const before = await server.read("auth/jwt/config");
   await visit("auth/jwt/config?edit=1");
   await field("Default role").fill("ci");
+  await server.write("auth/jwt/config", { jwt_validation_pubkeys: [key] });
+  const before = await server.read("auth/jwt/config");
   await press("Save");
   await expect(main.getByRole("dialog")).toContainText("can erase them: OIDC client secret");
   await press("Save anyway");
   await heading("Configuration");
   expect(await server.read("auth/jwt/config")).toEqual({ ...before, default_role: "ci" });
   await picture(page, "engines-setting");
+
+  const writer = await server.tokenWith('path "ssh/roles/a" { capabilities = ["update"] }');
+  await open(page, server, "engines/ssh/roles?new=1", writer);
+  await field("Name").fill("a");
+  await press("Create");
+  await expect(main.getByRole("dialog")).toContainText("this can overwrite it");
 });
 
 test("a generated key is shown once, and a read that is an action waits for a click", async ({ page, servers }) => {

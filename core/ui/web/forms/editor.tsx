@@ -3,7 +3,6 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Answer } from "../lib/api";
-import { hasStatus } from "../lib/http";
 import type { JsonObject } from "../lib/json";
 import { useAction } from "../lib/load";
 import { go, useUnsaved } from "../lib/router";
@@ -19,7 +18,7 @@ import { Description } from "./inputs";
 import type { Collection } from "./model";
 import { type Endpoint, fill } from "./openapi";
 import { type Place, pageLink } from "./place";
-import { bodyOf, isReplacedWhole, type Method, readRecord, sendRecord, storedValues, unreadable } from "./save";
+import { bodyOf, exists, isReplacedWhole, type Method, readRecord, sendRecord, storedValues, unreadable } from "./save";
 import { Result } from "./values";
 import { lowered, titleOf } from "./words";
 
@@ -55,12 +54,15 @@ export function CreatePage({ place, collection }: { place: Place; collection: Co
   const ending = useEnding(item, `Created the ${noun} ${name}`);
   useUnsaved(!ending.view && (fields.isChanged || name !== ""));
   const path = place.path + fill(item.template, () => name || "NAME");
+  const [isAsking, setAsking] = useState(false);
+  const write = async (): Promise<void> => ending.end(await sendRecord("merge", path, fields.changes), pageLink(path));
   const create = useAction(async () => {
     fields.check();
     if (name.includes("/")) throw new Error("The name cannot contain a slash.");
-    const found = await readRecord(path).catch((error) => (hasStatus(error, 403) ? null : Promise.reject(error)));
+    const found = await exists(path, place.path + list.template, name);
     if (found) throw new Error(`This ${noun} exists already. Choose another name, or edit it.`);
-    ending.end(await sendRecord("merge", path, fields.changes), pageLink(path));
+    if (found === undefined) setAsking(true);
+    else await write();
   });
   const back = pageLink(place.path + list.template);
   const help = <Description text={item.parameters[0]?.schema.description} />;
@@ -80,6 +82,11 @@ export function CreatePage({ place, collection }: { place: Place; collection: Co
           </Card>
         </div>
       )}
+      {isAsking && (
+        <ConfirmDialog title="Create anyway?" verb="Create anyway" onConfirm={write} onClose={() => setAsking(false)}>
+          Your token cannot check whether this {noun} exists. If it does, this can overwrite it.
+        </ConfirmDialog>
+      )}
     </Page>
   );
 }
@@ -96,7 +103,9 @@ interface EditProps {
   record: JsonObject | null;
 }
 
-export function EditPage({ title, trail, editor, method, path, target, record }: EditProps): VNode {
+export function EditPage({ title, trail, editor, method, path, target, ...props }: EditProps): VNode {
+  // Changes are relative to what the user has seen, also after the page has loaded the record again.
+  const [record] = useState(props.record);
   const input = editor.write?.input ?? [];
   const replaces = isReplacedWhole(editor);
   const stored = record && !replaces ? storedValues(input, record) : undefined;
@@ -104,18 +113,18 @@ export function EditPage({ title, trail, editor, method, path, target, record }:
   const ending = useEnding(editor, "Saved");
   const [isAsking, setAsking] = useState(false);
   useUnsaved(!ending.view && fields.isChanged);
-  const save = async (): Promise<void> => {
-    // Somebody else may have changed other fields since this page was opened.
-    const latest = stored && (await readRecord(path));
-    if (latest === null) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
-    const body = bodyOf(method, input, latest ? storedValues(input, latest) : {}, fields.changes);
-    ending.end(await sendRecord(method, target, body), pageLink(path));
+  const atRisk = method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
+  const save = async (isConfirmed: boolean): Promise<void> => {
+    // Somebody else may have written or deleted the record since this page was opened.
+    const latest = await readRecord(path);
+    if (record && !latest) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
+    if (latest && !isConfirmed && (replaces || atRisk.length > 0)) return setAsking(true);
+    const base = method === "resend" && latest && !replaces ? storedValues(input, latest) : (stored ?? {});
+    ending.end(await sendRecord(method, target, bodyOf(method, input, base, fields.changes)), pageLink(path));
   };
-  const atRisk = record && method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
   const submit = useAction(async () => {
     fields.check();
-    if (atRisk.length > 0 || (record && replaces)) setAsking(true);
-    else await save();
+    await save(false);
   });
   const needed = Object.entries(bodyOf(method, input, stored ?? {}, fields.changes)).filter(
     ([name, value]) => name in fields.changes || !isDefault(input.find((it) => it.name === name)?.schema, value),
@@ -134,7 +143,12 @@ export function EditPage({ title, trail, editor, method, path, target, record }:
         </div>
       )}
       {isAsking && (
-        <ConfirmDialog title="Save anyway?" verb="Save anyway" onConfirm={save} onClose={() => setAsking(false)}>
+        <ConfirmDialog
+          title="Save anyway?"
+          verb="Save anyway"
+          onConfirm={() => save(true)}
+          onClose={() => setAsking(false)}
+        >
           {replaces
             ? "This replaces all that is stored here. It cannot be undone."
             : `The server never returns these fields, so saving can erase them: ${atRisk

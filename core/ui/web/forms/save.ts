@@ -27,6 +27,15 @@ export async function readRecord(path: string): Promise<JsonObject | null> {
   }
 }
 
+/** Reports whether an item exists. Returns `undefined` if the token may neither read nor list it. */
+export async function exists(path: string, list: string, name: string): Promise<boolean | undefined> {
+  const unlessDenied = (error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error));
+  const record = await readRecord(path).catch(unlessDenied);
+  if (record !== undefined) return record !== null;
+  // Some mounts store names in lower case.
+  return (await api.list(list).catch(unlessDenied))?.keys.some((key) => key === name || key === name.toLowerCase());
+}
+
 /** Returns the stored values of the fields. A response may have some of them in a nested object. */
 export function storedValues(input: Property[], record: JsonObject): JsonObject {
   const nested = Object.entries(record).filter(([key]) => !input.some(({ name }) => name === key));
