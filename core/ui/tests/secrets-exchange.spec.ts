@@ -82,7 +82,15 @@ test("the import shows its changes, and does not overwrite a concurrent write", 
   await inspect(page, "secrets-import-preview");
 
   await page.getByLabel("The secret exists").selectOption("merge");
-  await server.write("secret/data/shop/prod", { data: { ...before, OTHER: "kept" } });
+  // The other write arrives after the page's last read, so only check-and-set can notice it.
+  let hasInterfered = false;
+  await page.route("**/v1/secret/data/shop/prod", async (route) => {
+    if (route.request().method() === "POST" && !hasInterfered) {
+      hasInterfered = true;
+      await server.write("secret/data/shop/prod", { data: { ...before, OTHER: "kept" } });
+    }
+    await route.continue();
+  });
   await button(page, "Import").click();
   await expect(page.getByRole("alert")).toContainText("nothing was written");
   await button(page, "Import").click();
@@ -108,8 +116,10 @@ test("the import handles deleted secrets, tokens that only write, and KV version
     await expect(page.getByRole("heading", { level: 1 })).toHaveText("app");
   };
   await server.write("secret/data/app", { data: { OLD: "0" } });
-  await server.call("DELETE", "secret/data/app");
   await preview("secret/app", "A=1");
+  await server.call("DELETE", "secret/data/app");
+  await button(page, "Import").click();
+  await expect(page.getByRole("alert")).toContainText("nothing was written");
   await finish();
   expect((await server.read("secret/data/app")).data).toEqual({ A: "1" });
 

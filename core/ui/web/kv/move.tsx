@@ -7,7 +7,7 @@ import { useCan } from "../lib/capabilities";
 import { command } from "../lib/command";
 import { count } from "../lib/format";
 import { useAction } from "../lib/load";
-import { go, link } from "../lib/router";
+import { go, link, route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, SelectField, TextField } from "../parts/form";
@@ -35,10 +35,14 @@ interface Outcome {
 
 const WORDS = { move: ["Move", "Moved"], copy: ["Copy", "Copied"] } as const;
 
-function send(transfer: Transfer, rest: { dry_run?: boolean; after?: string }): Promise<Answer<Outcome>> {
+function send(
+  transfer: Transfer,
+  rest: { dry_run?: boolean; after?: string },
+  namespace = route.value.namespace,
+): Promise<Answer<Outcome>> {
   const { verb, source, destination, overwrite, onlyNewest, inSteps } = transfer;
   const body = { source, destination, overwrite, newest: onlyNewest ? 1 : 0, in_steps: inSteps, ...rest };
-  return api.write<Outcome>(`sys/kv/${verb}`, body);
+  return api.write<Outcome>(`sys/kv/${verb}`, body, { namespace });
 }
 
 function commandOf({ verb, source, destination, overwrite, onlyNewest, inSteps }: Transfer): string {
@@ -131,10 +135,12 @@ function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; 
   const [verb, past] = WORDS[transfer.verb];
   const all = count(plan.secrets.length, "secret");
   const action = useAction(async () => {
+    // The user can leave the page, and its namespace, between two steps.
+    const origin = route.value;
     let { done, after } = progress;
     const warnings = new Set<string>();
     do {
-      const answer = await send(transfer, { after });
+      const answer = await send(transfer, { after }, origin.namespace);
       for (const warning of answer.warnings ?? []) warnings.add(warning);
       done += answer.data.secrets.length;
       after = answer.data.next ?? "";
@@ -142,8 +148,9 @@ function PlanDialog(props: { transfer: Transfer; plan: Outcome; onBack(): void; 
     } while (after !== "");
     toast([`${past} ${count(done, "secret")}.`, ...warnings].join(" "));
     onClose();
-    go(linkToResult(transfer, plan));
+    if (route.value === origin) go(linkToResult(transfer, plan));
   });
+  useUnsaved(action.isBusy);
   const replaced = plan.secrets.filter((secret) => secret.replaced).length;
   const losesVersions = transfer.onlyNewest && transfer.verb === "move";
   const hasBegun = progress.done > 0;

@@ -46,7 +46,7 @@ type StoredVersion = Omit<Version, "state"> & { destroyed: boolean };
 type VersionAnswer = { data: JsonObject | null; metadata: StoredVersion };
 
 /** Reports whether a policy has refused a request. An expired token gets the same status. */
-function isForbidden(error: unknown): boolean {
+export function isForbidden(error: unknown): boolean {
   return hasStatus(error, 403) && !session.value?.isExpired;
 }
 

@@ -8,7 +8,7 @@ import { command } from "../lib/command";
 import { count } from "../lib/format";
 import { toText } from "../lib/json";
 import { useAction } from "../lib/load";
-import { useUnsaved } from "../lib/router";
+import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { CheckField, Field, Form, SelectField, TextField } from "../parts/form";
 import { Badge, Notice, toast } from "../parts/notice";
@@ -16,7 +16,7 @@ import { Card, Page } from "../parts/page";
 import { Table } from "../parts/table";
 import { Masked, Name } from "../parts/text";
 import { parseDotenv, type Variables } from "./dotenv";
-import { type Change, changesOf, readStored, type Stored, writeVariables } from "./stored";
+import { type Change, changesOf, readStored, type Target, writeVariables } from "./stored";
 import { decodeText } from "./text";
 
 /** The default limit of the server for a request. */
@@ -24,10 +24,7 @@ const FILE_BYTES_MAX = 32 << 20;
 const WARNINGS_SHOWN_MAX = 10;
 const TONES = { Added: "good", Changed: "warning", Removed: "bad", Unchanged: undefined } as const;
 
-interface Plan {
-  mount: KvMount;
-  path: string;
-  stored: Stored;
+interface Plan extends Target {
   variables: Variables;
 }
 
@@ -53,9 +50,10 @@ export function ImportPage({ mount, path }: { mount: KvMount; path: string }): V
   const preview = useAction(async () => {
     const problem = pathProblem(isFolder(path) ? name : path);
     if (problem) throw new Error(problem);
+    const { namespace } = route.value;
     const variables = await readVariables(file ?? text);
     setReplaces(false);
-    setPlan({ mount, path: target, variables, stored: await readStored(mount, target) });
+    setPlan({ mount, path: target, namespace, variables, stored: await readStored(mount, target, namespace) });
   });
   const flag = replaces ? "-overwrite" : plan?.stored.data && "-merge";
   const shown = mount.path + (isFolder(target) ? `${target}NAME` : target);
@@ -118,6 +116,7 @@ function Preview({ plan, setPlan, replaces, setReplaces }: PreviewProps): VNode 
   const { mount, path, stored, variables } = plan;
   const changes = changesOf(stored, variables.data, replaces);
   const action = useAction(async () => {
+    const origin = route.value;
     const newer = await writeVariables(plan, variables.data, replaces);
     if (newer) {
       setPlan({ ...plan, stored: newer });
@@ -126,8 +125,9 @@ function Preview({ plan, setPlan, replaces, setReplaces }: PreviewProps): VNode 
       );
     }
     toast(`Imported ${count(variables.data.size, "variable")}`);
-    openSecret(mount, path);
+    if (route.value === origin) openSecret(mount, path);
   });
+  useUnsaved(action.isBusy);
   const isNeeded = changes.some(({ kind }) => kind !== "Unchanged");
   // Without check-and-set and without a read, nothing can protect an existing secret.
   const needsConsent = !stored.isReadable && mount.version === 1 && !replaces;

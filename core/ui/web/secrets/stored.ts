@@ -4,6 +4,7 @@ import { apiPath, type KvMount } from "../kv/mount";
 import { api } from "../lib/api";
 import { hasStatus } from "../lib/http";
 import { isObject, type Json, type JsonObject } from "../lib/json";
+import { isForbidden } from "../secret/read";
 
 export interface Stored {
   /** The current data. A secret that is missing, deleted or not readable has none. */
@@ -11,6 +12,13 @@ export interface Stored {
   /** The version for check-and-set, which is 0 for a new secret. */
   version: number;
   isReadable: boolean;
+}
+
+export interface Target {
+  mount: KvMount;
+  path: string;
+  namespace: string;
+  stored: Stored;
 }
 
 interface Versioned {
@@ -25,14 +33,14 @@ export interface Change {
   value: Json;
 }
 
-export async function readStored(mount: KvMount, path: string): Promise<Stored> {
+export async function readStored(mount: KvMount, path: string, namespace: string): Promise<Stored> {
   try {
     const target = apiPath(mount, "data", path);
-    if (mount.version === 1) return { data: await api.read(target), version: 0, isReadable: true };
-    const { data, metadata } = await api.read<Versioned>(target);
+    if (mount.version === 1) return { data: await api.read(target, { namespace }), version: 0, isReadable: true };
+    const { data, metadata } = await api.read<Versioned>(target, { namespace });
     return { data: data ?? undefined, version: metadata.version, isReadable: true };
   } catch (error) {
-    if (hasStatus(error, 403)) return { version: 0, isReadable: false };
+    if (isForbidden(error)) return { version: 0, isReadable: false };
     if (!hasStatus(error, 404)) throw error;
     // The answer for a deleted version has its metadata.
     const body = error.body as { data?: Versioned } | null;
@@ -59,23 +67,21 @@ export function changesOf(stored: Stored, variables: Map<string, Json>, replaces
 
 /** Writes the variables. If the secret is no longer `stored`, writes nothing and returns its new state. */
 export async function writeVariables(
-  { mount, path, stored }: { mount: KvMount; path: string; stored: Stored },
+  { mount, path, namespace, stored }: Target,
   variables: Map<string, Json>,
   replaces: boolean,
 ): Promise<Stored | undefined> {
   const data = Object.fromEntries([...Object.entries((!replaces && stored.data) || {}), ...variables]);
   const target = apiPath(mount, "data", path);
-  if (mount.version === 1) {
-    // KV version 1 has no check-and-set. A second read leaves only a short time for a conflict.
-    const current = await readStored(mount, path);
-    if (!isSame(current, stored)) return current;
-    return void (await api.write(target, data));
-  }
+  // Check-and-set does not notice that a version was deleted or destroyed, and KV version 1 has none.
+  const latest = await readStored(mount, path, namespace);
+  if (!isSame(latest, stored)) return latest;
+  if (mount.version === 1) return void (await api.write(target, data, { namespace }));
   try {
     const options = stored.isReadable || !replaces ? { cas: stored.version } : {};
-    return void (await api.write(target, { data, options }));
+    return void (await api.write(target, { data, options }, { namespace }));
   } catch (error) {
-    const current = hasStatus(error, 400) ? await readStored(mount, path) : stored;
+    const current = hasStatus(error, 400) ? await readStored(mount, path, namespace) : stored;
     if (current.version === stored.version) throw error;
     return current;
   }
