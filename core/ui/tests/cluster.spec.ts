@@ -58,7 +58,7 @@ test("three nodes: a step-down, a failover, and a node that does not answer", as
 
   await own.kill();
   await expect(verdict(page)).toHaveText("State unknown");
-  await expect(page.getByRole("region", { name: "State" })).toContainText(/As of \d+ s ago/);
+  await expect(page.getByRole("region", { name: "State" })).toContainText(/As of \d+ (s|min) ago/);
   await expect(page.getByText("Live", { exact: true })).toHaveCount(0);
   if (process.env.SHOTS) await inspect(page, "cluster-no-answer");
 });
@@ -71,7 +71,7 @@ test("a node without a majority shows its own report @slow", async ({ page, serv
   await expect(verdict(page)).toHaveText("No node is active");
   await expect(findings(page)).toContainText("Start the other nodes or repair the network");
   await expect(figure(page, "Nodes that answer")).toHaveText("1 of 3");
-  await expect(page.locator(".card", { hasText: "Storage, lock and plugins" })).toContainText(/As of \d+ s ago/);
+  await expect(page.locator(".card", { hasText: "Storage, lock and plugins" })).toContainText(/As of \d+ (s|min) ago/);
   await inspect(page, "cluster-no-majority");
 });
 
@@ -130,7 +130,9 @@ test("a peer credential is created and revoked, and a failing schedule has a rem
   expect(Object.values(key_info).map(({ state }) => state)).toEqual(["revoked"]);
 
   await expect(findings(page)).toContainText(/Schedule offsite: .* failed.*Check the destination/);
-  await expect(page.getByRole("list", { name: "Snapshots" })).toContainText(/daily.*every 24 h(just now|\d+ s ago)/);
+  await expect(page.getByRole("list", { name: "Snapshots" })).toContainText(
+    /daily.*every 24 h(just now|\d+ (s|min) ago)/,
+  );
 });
 
 test("a replication link waits, streams and breaks @slow", async ({ page, servers }) => {

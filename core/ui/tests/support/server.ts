@@ -18,7 +18,8 @@ const given = new Set();
 /** Returns a free port below those that the system gives to outgoing connections. */
 export async function freePort() {
   for (;;) {
-    const port = 10_000 + Math.floor(Math.random() * 20_000);
+    // Each worker has its own range. Browsers refuse some lower ports.
+    const port = 11_000 + Number(process.env.TEST_PARALLEL_INDEX ?? 0) * 4000 + Math.floor(Math.random() * 4000);
     if (given.has(port)) continue;
     given.add(port);
     const probe = createServer().listen(port, "127.0.0.1");

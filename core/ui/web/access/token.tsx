@@ -5,7 +5,8 @@ import { api } from "../lib/api";
 import { useCan } from "../lib/capabilities";
 import { duration } from "../lib/format";
 import { useLoad } from "../lib/load";
-import { link } from "../lib/router";
+import { link, route } from "../lib/router";
+import { session } from "../lib/session";
 import { Button } from "../parts/button";
 import { ConfirmButton } from "../parts/dialog";
 import { Await, Badge, toast } from "../parts/notice";
@@ -79,9 +80,11 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
   const [renew, revoke] = [endpoint("renew", name), endpoint("revoke", name)];
   const isOwn = revoke.endsWith("-self");
   const explain = isOwn ? "sys/capabilities-self" : "sys/capabilities-accessor";
-  const can = useCan([renew, revoke, explain]);
+  // The policies of the own token apply in the namespace of its login.
+  const namespace = isOwn ? (session.value?.namespace ?? "") : route.value.namespace;
+  const can = useCan([renew, revoke, explain], namespace);
   const end = async (): Promise<void> => {
-    const { warnings } = await api.write(revoke, name);
+    const { warnings } = await api.write(revoke, name, { namespace });
     toast(warnings?.join(" ") || "Revoked the token");
     onRevoked();
   };
@@ -93,7 +96,7 @@ function Actions({ token, name, onRenewed, onRevoked }: TokenProps & { token: To
         </Button>
       )}
       {token.renewable && can(renew, "update") && (
-        <RenewButton what="token" path={renew} body={name} onRenewed={onRenewed} />
+        <RenewButton what="token" path={renew} namespace={namespace} body={name} onRenewed={onRenewed} />
       )}
       {token.type !== "batch" && can(revoke, "update") && (
         <ConfirmButton

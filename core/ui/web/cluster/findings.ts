@@ -27,8 +27,9 @@ const LAG_SECONDS_MAX = 60;
 
 function ofNodes({ report, leader }: Cluster): Finding[] {
   // The report calls it a problem that a server has no HA lock. For a single server that is intended.
-  if (!report.data || !leader.data?.ha_enabled) return [];
-  const { nodes, problems, notes } = report.data;
+  if (!report.data || !leader.data) return [];
+  const { nodes } = report.data;
+  const { problems, notes } = leader.data.ha_enabled ? report.data : { problems: [], notes: [] };
   return [
     ...problems.map((text): Finding => ({ tone: "bad", text })),
     ...nodes.flatMap((node) =>
@@ -165,10 +166,13 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
   const isSingle = leader.data?.ha_enabled === false;
   const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
   const single = "This is a single server without an HA lock, so no other node can take over.";
-  const text = isSingle ? single : report.data?.survives || (leader.data ? role : "");
+  const text = isSingle
+    ? single
+    : (!report.isOld && report.data?.survives) || (leader.data && !leader.isOld ? role : "");
   if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
-  if (!report.data || !leader.data || report.isOld) return { tone: "info", title: "Testing the nodes…", text };
+  if (!report.data || !leader.data || report.isOld || leader.isOld)
+    return { tone: "info", title: "Testing the nodes…", text };
   const isComplete = [sealHealth, plugins, snapshots, replication].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }

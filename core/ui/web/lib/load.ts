@@ -1,6 +1,7 @@
 // Hooks that load data and run actions, with their progress and errors.
 
 import { useEffect, useRef, useState } from "preact/hooks";
+import { hasStatus } from "./http";
 import { session } from "./session";
 import { nodeStatus } from "./status";
 import { useStore } from "./store";
@@ -21,7 +22,7 @@ export interface Loaded<T> {
  */
 export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unknown[], everyMs?: number): Loaded<T> {
   const id = JSON.stringify(key);
-  const [state, setState] = useState<Omit<Loaded<T>, "reload"> & { id: string }>({ id });
+  const [state, setState] = useState<Omit<Loaded<T>, "reload"> & { id: string; token?: string }>({ id });
   const [attempt, setAttempt] = useState(0);
   const token = useStore(session)?.token;
   const { seal, isReachable } = useStore(nodeStatus);
@@ -36,9 +37,12 @@ export function useLoad<T>(load: (signal: AbortSignal) => Promise<T>, key: unkno
     const run = async (): Promise<void> => {
       try {
         const data = await load(control.signal);
-        if (!control.signal.aborted) setState({ id, data, loadedAt: Date.now() });
+        if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
       } catch (error) {
-        if (!control.signal.aborted) setState((last) => (last.id === id ? { ...last, error } : { id, error }));
+        // After a login of somebody else, the page must not keep what only the former token may read.
+        const isDenied = hasStatus(error, 403) && !session.value?.isExpired;
+        const mayKeep = (last: typeof state): boolean => last.id === id && (last.token === token || !isDenied);
+        if (!control.signal.aborted) setState((last) => (mayKeep(last) ? { ...last, error } : { id, error }));
       }
       repeat();
     };

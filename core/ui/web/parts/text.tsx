@@ -3,6 +3,8 @@
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { count, relativeTime } from "../lib/format";
+import { session } from "../lib/session";
+import { useStore } from "../lib/store";
 import { Button, CopyButton } from "./button";
 
 const NAME_SHOWN_MAX = 300;
@@ -38,7 +40,10 @@ export function Value({ children }: { children: string }): VNode {
 
 /** A secret with the buttons "Show WHAT" and "Copy WHAT". While it is masked, it is not in the page. */
 export function Masked({ value, what }: { value: string; what: string }): VNode {
-  const [isShown, setShown] = useState(false);
+  const token = useStore(session)?.token;
+  // Another login masks the value again.
+  const [shownTo, setShownTo] = useState<{ token?: string }>();
+  const isShown = shownTo !== undefined && shownTo.token === token;
   const label = `${isShown ? "Hide" : "Show"} ${visible(what)}`;
   return (
     <span class="masked">
@@ -49,7 +54,12 @@ export function Masked({ value, what }: { value: string; what: string }): VNode 
           ••••••••••••
         </span>
       )}
-      <Button kind="quiet" icon={isShown ? "eyeOff" : "eye"} label={label} onClick={() => setShown(!isShown)} />
+      <Button
+        kind="quiet"
+        icon={isShown ? "eyeOff" : "eye"}
+        label={label}
+        onClick={() => setShownTo(isShown ? undefined : { token })}
+      />
       <CopyButton text={value} what={visible(what)} />
     </span>
   );

@@ -6,7 +6,7 @@ import { crumbsOf, openSecret, secretLink } from "../kv/link";
 import { type KvMount, pathProblem } from "../kv/mount";
 import { command } from "../lib/command";
 import { useAction } from "../lib/load";
-import { useUnsaved } from "../lib/router";
+import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { ConfirmDialog } from "../parts/dialog";
 import { Form, TextField } from "../parts/form";
@@ -31,10 +31,11 @@ export function NewSecretPage({ mount, folder }: { mount: KvMount; folder: strin
     setProblem(pathProblem(name));
     if (!data || pathProblem(name)) return;
     if (isSame(data, {})) throw new Error("Enter at least one key.");
+    const page = route.value;
     const outcome = await save({ mount, path }, { base, data });
     if ("saved" in outcome) {
       toast(outcome.saved);
-      openSecret(mount, path);
+      if (route.value === page) openSecret(mount, path);
     } else if (mount.version === 1 && outcome.theirs.state === "unreadable") setAsking(true);
     else setProblem("A secret with this name exists. Choose another name.");
   };

@@ -1,12 +1,12 @@
 // The page that changes a secret: edit, review the differences, save, and resolve a conflict.
 
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { openSecret, secretLink } from "../kv/link";
 import { command } from "../lib/command";
 import type { JsonObject } from "../lib/json";
 import { useAction, useLoad } from "../lib/load";
-import { useUnsaved } from "../lib/router";
+import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { Dialog } from "../parts/dialog";
 import { CheckField, Form, TextField } from "../parts/form";
@@ -43,6 +43,17 @@ function EditForm({ secret, first, onRebase }: { secret: Secret; first: Snapshot
   const isBlind = base.state === "unreadable";
   const isPatch = patch && (!put || (isBlind && keepsOthers));
   useUnsaved(!isSame(state.checked.data, base.data ?? {}));
+  // After a login of somebody who may not read the secret, the form keeps only what was typed.
+  useEffect(() => {
+    const stored = base.data;
+    if (first.state !== "unreadable" || !stored || !state.checked.data) return;
+    const typed = Object.entries(state.checked.data).filter(
+      ([key, value]) => !isSame({ value }, { value: stored[key] ?? null }),
+    );
+    state.set({ rows: rowsOf(Object.fromEntries(typed)) });
+    setBase(first);
+    setStep(undefined);
+  }, [first]);
   const review = useAction(async () => {
     const data = state.validate();
     if (data) setStep({ data });
@@ -118,14 +129,17 @@ function ReviewDialog({ secret, write, onConflict, onClose }: ReviewProps): VNod
   const asksVersion = secret.mount.version === 2 && write.base.version === undefined;
   const action = useAction(async () => {
     const base = expected === "" ? write.base : { ...write.base, version: Number(expected) };
+    const page = route.value;
     const outcome = await save(secret, { ...write, base });
     if ("theirs" in outcome) return onConflict(outcome.theirs);
     toast(outcome.saved);
-    openSecret(secret.mount, secret.path);
+    if (route.value === page) openSecret(secret.mount, secret.path);
   });
-  const back = <Button onClick={onClose}>Back to editing</Button>;
+  // The answer opens the saved secret, so text that is typed until then would be lost.
+  const close = (): void => (action.isBusy ? undefined : onClose());
+  const back = <Button onClick={close}>Back to editing</Button>;
   return (
-    <Dialog title="Review changes" wide onClose={onClose}>
+    <Dialog title="Review changes" wide onClose={close}>
       <Form action={action} submit="Save" disabled={changes.length === 0} actions={back}>
         <Changes label="Your changes" changes={changes} />
         <p class="muted">{protection(secret, write)}</p>

@@ -8,7 +8,7 @@ import { api } from "../lib/api";
 import { command } from "../lib/command";
 import type { JsonObject } from "../lib/json";
 import { useAction, useLoad } from "../lib/load";
-import { useUnsaved } from "../lib/router";
+import { route, useUnsaved } from "../lib/router";
 import { Button } from "../parts/button";
 import { Diff } from "../parts/diff";
 import { CheckField, Form, TextField } from "../parts/form";
@@ -119,10 +119,12 @@ function MetadataForm({ secret, first }: { secret: Secret; first: Metadata }): V
   const action = useAction(async () => {
     const custom = state.validate();
     if (!custom) return;
+    const page = route.value;
     const theirs = await write(secret, base, settings, custom);
     if (!theirs) {
       toast("Saved the metadata");
-      return openSecret(secret.mount, secret.path, { tab: "metadata" });
+      if (route.value === page) openSecret(secret.mount, secret.path, { tab: "metadata" });
+      return;
     }
     setSettings(combine(settingsOf(base), settingsOf(theirs), settings) as Settings);
     state.set({ rows: rowsOf(combine(customOf(base), customOf(theirs), custom), false) });

@@ -4,6 +4,7 @@ import { apiPath } from "../kv/mount";
 import { type Answer, api } from "../lib/api";
 import { hasStatus } from "../lib/http";
 import type { JsonObject } from "../lib/json";
+import { route } from "../lib/router";
 import { isSame, mergePatch } from "./compare";
 import { readSecret, type Secret, type Snapshot } from "./read";
 
@@ -47,8 +48,10 @@ async function verify(secret: Secret, { base, data }: Write, reason: string): Pr
 
 export async function save(secret: Secret, write: Write): Promise<Outcome> {
   const { base, data } = write;
+  const { namespace } = route.value;
   // KV 1 has only this comparison. In KV 2 it also notices a deletion, which keeps the version number.
   const current = base.state === "unreadable" ? base : await readSecret(secret);
+  if (route.value.namespace !== namespace) throw new Error("The secret was not saved, because you left its namespace.");
   if (isSame(current.data, data)) return { saved: "The secret has these values now" };
   const isCompared = current.state !== "unreadable";
   if (isCompared && !isSame(current.data, base.data)) return { theirs: current };

@@ -171,7 +171,9 @@ function useLogin(attempt: Attempt, isKept: boolean): { action: Action<[]>; canc
     control.current = new AbortController();
     const { signal } = control.current;
     try {
-      enter({ ...(await logIn(attempt, signal)), isKept }, attempt.namespace);
+      const user = await logIn(attempt, signal);
+      // A logout removes this form, which aborts the login. Nobody learns the token then.
+      if (!signal.aborted) enter({ ...user, isKept }, attempt.namespace);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
