@@ -1,0 +1,8656 @@
+// Generated from core/ui/web. Contains Preact (MIT License, Copyright (c) 2015-present Jason Miller).
+
+// node_modules/preact/dist/preact.mjs
+var n;
+var t;
+var r;
+var i;
+var f;
+var u;
+var o;
+var e;
+var l;
+var c;
+var a;
+var s;
+var h = /* @__PURE__ */ Symbol.for("pv");
+var p = {};
+var y = [];
+var v = /^m(i|n|o|s|text|space)$/;
+var w = Array.isArray;
+var d = y.slice;
+var _ = Object.assign;
+function g(n2) {
+  n2 && n2.parentNode && n2.remove();
+}
+function m(r3, i3, f4, u3, o4) {
+  var e3 = { type: r3, props: i3, key: f4, ref: u3, __k: null, __: null, __b: 0, __e: null, __c: null, constructor: h, __v: o4 || ++t, __i: -1, __u: 0 };
+  return !o4 && n.vnode && n.vnode(e3), e3;
+}
+function $(n2) {
+  return n2.children;
+}
+function x(n2, t3) {
+  this.props = n2, this.context = t3, this.__g = 0;
+}
+function S(n2, t3) {
+  if (null != t3) {
+    for (var r3; t3 < n2.__k.length; t3++) if ((r3 = n2.__k[t3]) && r3.__e) return r3.__e;
+    if ("function" != typeof n2.type || n2.props.__P) return null;
+  }
+  return n2.__ && S(n2.__, n2.__i + 1);
+}
+function C(t3) {
+  (8 & t3.__g || (t3.__g |= 8, i.push(t3), u++)) && f == n.debounceRendering || ((f = n.debounceRendering) || queueMicrotask)(j);
+}
+function j() {
+  try {
+    for (var t3, r3, e3, l3, c3, a4, s3, p3 = 1; i.length; ) if (n.__k && n.__k(), i.length > p3 && i.sort(o), t3 = i.shift(), p3 = i.length, t3 && 8 & t3.__g && (c3 = t3.__P) && (l3 = (r3 = t3.__v).__e, a4 = [], s3 = [], (e3 = _({ constructor: h }, r3)).__v = r3.__v + 1, n.vnode && n.vnode(e3), N(c3, e3, r3, t3.__n, c3.namespaceURI, 32 & r3.__u ? [l3] : null, a4, l3 || S(r3), 32 & r3.__u, s3), e3.__v = r3.__v, e3.__.__k[e3.__i] = e3, B(a4, e3, s3), r3.__ = r3.__e = null, e3.__e != l3)) for (; (e3 = e3.__) && e3.__c && !e3.props.__P; ) e3.__e = null, e3.__k.some(function(n2) {
+      return n2 && (e3.__e = n2.__e);
+    });
+  } finally {
+    (u = i.length) && (f || queueMicrotask)(j);
+  }
+}
+function L(n2, t3, r3, i3, f4, u3, o4, e3, l3, c3, a4) {
+  var s3, h3, v3, d3, _3, g3, k2, b2 = i3.__k || y;
+  for (w(t3) || (t3 = [t3]), l3 = H(r3, t3, b2, l3, g3 = t3.length), s3 = 0; s3 < g3; s3++) null != (v3 = r3.__k[s3]) && (h3 = ~v3.__i && b2[v3.__i] || p, v3.__i = s3, k2 = N(n2, v3, h3, f4, u3, o4, e3, l3, c3, a4), d3 = v3.__e, (h3.ref != v3.ref || 8 & h3.__u) && (h3.ref && E(h3.ref, null, v3, h3), v3.ref && a4.push(v3.ref, v3.__c || d3, v3)), _3 = _3 || d3, !(4 & v3.__u) || v3.__v && l3 && l3 == h3.__e && "function" == typeof v3.type ? "function" == typeof v3.type && void 0 !== k2 ? l3 = k2 : d3 && (l3 = d3.nextSibling) : l3 = I(v3, l3, n2, !h3.__v), h3.__ && (h3.__ = h3.__e = null), v3.__u &= -21);
+  return r3.__e = _3, l3;
+}
+function H(n2, t3, r3, i3, f4) {
+  var u3, o4, e3, l3, c3, a4, s3, p3, y3, v3 = r3.length, d3 = v3, _3 = 0, g3 = 0, k2 = n2.__k = Array(f4);
+  for (u3 = 0; u3 < f4; u3++) null != (o4 = t3[u3]) && "boolean" != typeof o4 && "function" != typeof o4 ? ("object" != typeof o4 || o4.constructor === String ? o4 = k2[u3] = m(null, o4) : w(o4) ? o4 = k2[u3] = m($, { children: o4 }) : o4.constructor === h && o4.__b ? o4 = k2[u3] = m(o4.type, o4.props, o4.key, o4.ref, o4.__v) : k2[u3] = o4, l3 = u3 + _3, o4.__ = n2, o4.__b = n2.__b + 1, e3 = null, ~(c3 = o4.__i = A(o4, r3, l3, d3)) && (d3--, (e3 = r3[c3]) && (e3.__u |= 2)), e3 && e3.__v ? (o4.__u |= 16, c3 == l3 - 1 ? _3-- : c3 == l3 + 1 ? _3++ : c3 != l3 && (c3 > l3 ? _3-- : _3++, g3 = 1)) : (~c3 || (f4 > v3 ? _3-- : f4 < v3 && _3++), "function" != typeof o4.type && (o4.__u |= 4))) : k2[u3] = null;
+  if (g3) {
+    for (a4 = [], s3 = [], u3 = 0; u3 < f4; u3++) if ((o4 = k2[u3]) && 16 & o4.__u) {
+      for (_3 = 0, p3 = a4.length; _3 < p3; ) a4[y3 = _3 + p3 >> 1] < o4.__i ? _3 = y3 + 1 : p3 = y3;
+      a4[_3] = o4.__i, s3[u3] = _3 + 1;
+    }
+    for (_3 = a4.length; u3--; ) s3[u3] && (s3[u3] == _3 ? _3-- : k2[u3].__u |= 4);
+  }
+  if (d3) for (u3 = 0; u3 < v3; u3++) !(e3 = r3[u3]) || 2 & e3.__u || (e3.__e == i3 && (i3 = S(e3)), F(e3, e3));
+  return i3;
+}
+function I(n2, t3, r3, i3) {
+  var f4, u3, o4, e3, l3;
+  if ("function" == typeof n2.type) {
+    if (n2.props.__P) return t3;
+    if (f4 = n2.__k) for (u3 = 0; u3 < f4.length; u3++) (o4 = f4[u3]) && (o4.__ = n2, t3 = I(o4, t3, r3, false));
+    return t3;
+  }
+  for (t3 && !t3.parentNode && (t3 = S(n2)) && !t3.parentNode && (t3 = null), e3 = n2.__e, l3 = t3; l3 && 8 == l3.nodeType; ) l3 = l3.nextSibling;
+  for (e3 != l3 && (!i3 && r3.moveBefore && e3.parentNode ? r3.moveBefore(e3, t3) : r3.insertBefore(e3, t3 || null)), t3 = e3; (t3 = t3 && t3.nextSibling) && 8 == t3.nodeType && !t3.data.startsWith("$s"); ) ;
+  return t3;
+}
+function A(n2, t3, r3, i3) {
+  var f4, u3 = n2.key, o4 = n2.type, e3 = t3[r3], l3 = e3 && !(2 & e3.__u);
+  if (null === e3 && null == u3 || l3 && u3 == e3.key && o4 == e3.type) return r3;
+  if (i3 > (l3 ? 1 : 0)) {
+    for (f4 = r3 - 1; f4 >= 0; f4--) if ((e3 = t3[f4]) && !(2 & e3.__u) && u3 == e3.key && o4 == e3.type) return f4;
+    for (f4 = r3 + 1; f4 < t3.length; f4++) if ((e3 = t3[f4]) && !(2 & e3.__u) && u3 == e3.key && o4 == e3.type) return f4;
+  }
+  return -1;
+}
+function O(n2, t3, r3) {
+  null == r3 && (r3 = ""), "-" == t3[0] ? n2.setProperty(t3, r3) : n2[t3] = r3;
+}
+function P(n2, t3, r3, i3, f4) {
+  var u3, o4;
+  if ("style" == t3) if ("string" == typeof r3) n2.style.cssText = r3;
+  else {
+    if ("string" == typeof i3 && (n2.style.cssText = i3 = ""), i3) for (t3 in i3) r3 && t3 in r3 || O(n2.style, t3);
+    if (r3) for (t3 in r3) i3 && r3[t3] === i3[t3] || O(n2.style, t3, r3[t3]);
+  }
+  else if ("o" == t3[0] && "n" == t3[1]) "function" != typeof r3 && (r3 = null), (n2.__e || (n2.__e = {}))[t3] = r3, r3 && "function" == typeof i3 || (o4 = a[t3] || (a[t3] = T(t3)), (n2.__a || (n2.__a = {}))[t3] = c, u3 = t3 != (t3 = t3.replace(l, "$1")), (t3 = t3.slice(2))[0] < "a" && (t3 = t3.toLowerCase()), r3 ? n2.addEventListener(t3, o4, u3) : n2.removeEventListener(t3, o4, u3));
+  else {
+    if ("http://www.w3.org/2000/svg" == f4) t3 = t3.replace(/xlink(H|:h)/, "h").replace(/sName$/, "s");
+    else if ("width" != t3 && "height" != t3 && "href" != t3 && "list" != t3 && "form" != t3 && "tabIndex" != t3 && "download" != t3 && "rowSpan" != t3 && "colSpan" != t3 && "role" != t3 && "popover" != t3 && t3 in n2) try {
+      return void (n2[t3] = null == r3 ? "" : r3);
+    } catch (n3) {
+    }
+    if ("function" == typeof r3) return;
+    null == r3 || false === r3 && "-" != t3[4] ? n2.removeAttribute(t3) : n2.setAttribute(t3, "popover" == t3 && 1 == r3 ? "" : r3);
+  }
+}
+function T(t3) {
+  return function(r3) {
+    var i3 = this.__e;
+    if (i3) {
+      if (i3 = i3[t3], null == r3[e]) r3[e] = c++;
+      else if (r3[e] < this.__a[t3]) return;
+      return i3(n.event ? n.event(r3) : r3);
+    }
+  };
+}
+function N(t3, r3, i3, f4, u3, o4, e3, l3, c3, a4) {
+  var s3, p3, v3, w2, d3, k2, b2, m3, M, C3, j3, H2, I2, q, A3, O3, P3, T2, N2 = r3.type;
+  if (r3.constructor !== h) return null;
+  128 & i3.__u && (c3 = 32 & i3.__u, s3 = i3.__c.__z) && (r3.__u |= c3, p3 = o4 = [], 8 == s3.nodeType ? l3 = V(s3, o4) : o4.push(s3), l3 = o4[0] || l3), (s3 = n.__b) && s3(r3);
+  n: if ("function" == typeof N2) {
+    v3 = e3.length;
+    try {
+      if (m3 = r3.props, M = (s3 = N2.prototype) && s3.render, C3 = (s3 = N2.contextType) && f4[s3.__c], j3 = s3 ? C3 ? C3.props.value : s3.__ : f4, (w2 = i3.__c) ? (r3.__c = w2, 2 & w2.__g && (w2.__g |= 1)) : (M ? r3.__c = w2 = new N2(m3, j3) : (r3.__c = w2 = new x(m3, j3), w2.constructor = N2, w2.render = G), C3 && C3.sub(w2), w2.state || (w2.state = {}), w2.__n = f4, w2.__g |= 8, w2.__h = [], w2.__k = []), M && (w2.__s || (w2.__s = w2.state), N2.getDerivedStateFromProps && (w2.__s == w2.state && (w2.__s = _({}, w2.__s)), _(w2.__s, N2.getDerivedStateFromProps(m3, w2.__s)))), d3 = w2.props, k2 = w2.state, w2.__v = r3, i3.__c) {
+        if (m3 !== d3 && M && !N2.getDerivedStateFromProps && w2.componentWillReceiveProps && w2.componentWillReceiveProps(m3, j3), r3.__v == i3.__v && !(8 & w2.__g) || !(4 & w2.__g) && w2.shouldComponentUpdate && false === w2.shouldComponentUpdate(m3, w2.__s, j3)) {
+          r3.__v != i3.__v && (w2.props = m3, w2.state = w2.__s, w2.__g &= -9), r3.__e = i3.__e, r3.__k = i3.__k, r3.__k.some(function(n2) {
+            n2 && (n2.__ = r3);
+          }), y.push.apply(w2.__h, w2.__k), w2.__k = [], w2.__h.length && e3.push(w2), l3 = S(i3);
+          break n;
+        }
+        w2.componentWillUpdate && w2.componentWillUpdate(m3, w2.__s, j3), M && w2.componentDidUpdate && w2.__h.push(function() {
+          w2.componentDidUpdate(d3, k2, b2);
+        });
+      } else M && !N2.getDerivedStateFromProps && w2.componentWillMount && w2.componentWillMount(), M && w2.componentDidMount && w2.__h.push(w2.componentDidMount);
+      w2.context = j3, w2.props = m3, w2.__P = t3, w2.__g &= -5, H2 = n.__r, I2 = M ? 1 : 25;
+      do {
+        w2.__g &= -9, H2 && H2(r3), s3 = w2.render(w2.props, w2.state = w2.__s, w2.context);
+      } while (8 & w2.__g && --I2);
+      M && (y.push.apply(w2.__h, w2.__k), w2.__k = []), w2.state = w2.__s, w2.getChildContext && (f4 = _({}, f4, w2.getChildContext())), M && i3.__c && w2.getSnapshotBeforeUpdate && (b2 = w2.getSnapshotBeforeUpdate(d3, k2)), q = s3 && s3.type === $ && null == s3.key ? s3.props.children : s3, m3.__P && (s3 = l3, u3 = (t3 = m3.__P).namespaceURI, c3 = o4 = null, i3.props && i3.props.__P != t3 && (i3.__k.some(function(n2) {
+        n2 && F(n2, n2);
+      }), i3.__k = null), l3 = i3.__k && S(i3, 0)), l3 = L(t3, q, r3, i3, f4, u3, o4, e3, l3, c3, a4), m3.__P && (r3.__e = null, l3 = s3), r3.__u &= -161, p3 && p3.some(g), w2.__h.length && e3.push(w2), 1 & w2.__g && (w2.__g &= -4);
+    } catch (t4) {
+      if (e3.length = v3, r3.__v = null, c3 || o4) if (t4 && t4.then) {
+        if (r3.__u |= 128 | c3, o4) {
+          for (~(P3 = o4.indexOf(l3 || void 0)) || (P3 = o4.length); (T2 = o4[P3 - 1]) && 8 == T2.nodeType; ) P3--;
+          for (; P3 < o4.length; P3++) if (T2 = o4[P3]) if (o4[P3] = null, A3) {
+            if (T2 == O3) break;
+          } else {
+            if (8 != T2.nodeType) break;
+            T2.data.startsWith("$s") && (O3 = V(A3 = T2));
+          }
+        }
+        if (!A3) {
+          for (; l3 && 8 == l3.nodeType && l3.nextSibling; ) l3 = l3.nextSibling;
+          A3 = l3;
+        }
+        (s3 = V(A3 = r3.__c.__z || (r3.__c.__z = A3))) ? (r3.__e = A3, l3 = s3) : r3.__e = l3, l3 = l3 && l3.nextSibling;
+      } else o4 && o4.some(g);
+      else r3.__e = i3.__e;
+      r3.__k || (r3.__k = i3.__k || []), r3.__k.some(function(n2) {
+        n2 && (n2.__ = r3);
+      }), t4 && t4.then || z(r3), (s3 = i3.__c) && s3.__v != r3 && ((r3.__c = s3).__v = r3), n.__e(t4, r3, i3);
+    }
+  } else l3 = r3.__e = D(i3.__e, r3, i3, f4, u3, o4, e3, c3, a4, t3);
+  return (s3 = n.diffed) && s3(r3), l3;
+}
+function V(n2, t3) {
+  if (n2 && 8 == n2.nodeType && n2.data.startsWith("$s")) for (var r3 = 1; n2 = n2.nextSibling; ) {
+    if (8 == n2.nodeType) {
+      if (n2.data.startsWith("$s")) r3++;
+      else if (n2.data.startsWith("/$s") && !--r3) return n2;
+    }
+    t3 && t3.push(n2);
+  }
+}
+function z(n2) {
+  n2 && (n2.__c && (n2.__c.__g |= 4), n2.__k && n2.__k.some(z));
+}
+function B(t3, r3, i3) {
+  for (var f4 = 0; f4 < i3.length; ) E(i3[f4++], i3[f4++], i3[f4++]);
+  n.__c && n.__c(r3, t3), t3.some(function(r4) {
+    try {
+      t3 = r4.__h, r4.__h = [], t3.some(function(n2) {
+        n2.call(r4);
+      });
+    } catch (t4) {
+      n.__e(t4, r4.__v);
+    }
+  });
+}
+function D(t3, r3, i3, f4, u3, o4, e3, l3, c3, a4) {
+  var s3, h3, y3, w2, _3, k2, b2, m3, M = i3.props || p, $2 = r3.props, x3 = r3.type;
+  if ("svg" == x3 ? u3 = "http://www.w3.org/2000/svg" : "math" == x3 ? u3 = "http://www.w3.org/1998/Math/MathML" : u3 || (u3 = "http://www.w3.org/1999/xhtml"), o4) {
+    for (s3 = 0; s3 < o4.length; s3++) if ((_3 = o4[s3]) && (x3 ? _3.localName == x3 : 3 == _3.nodeType)) {
+      t3 = _3, o4[s3] = null;
+      break;
+    }
+  }
+  if (!t3) {
+    if (m3 = a4.ownerDocument || document, !x3) return m3.createTextNode($2);
+    t3 = m3.createElementNS(u3, x3, $2.is ? $2 : a4), l3 && (n.__m && n.__m(r3, o4), l3 = false), o4 = null;
+  }
+  if (x3) {
+    if (a4 = "template" == x3 && t3.content || t3, o4 = "textarea" == x3 && null != $2.defaultValue ? null : o4 && d.call(a4.childNodes), !l3 && o4) for (M = {}, s3 = 0; s3 < t3.attributes.length; s3++) M[(_3 = t3.attributes[s3]).name] = _3.value;
+    for (s3 in M) _3 = M[s3], "dangerouslySetInnerHTML" == s3 ? y3 = _3 : "children" == s3 || s3 in $2 || "value" == s3 && "defaultValue" in $2 || "checked" == s3 && "defaultChecked" in $2 || P(t3, s3, null, _3, u3);
+    for (s3 in $2) _3 = $2[s3], "children" == s3 ? w2 = _3 : "dangerouslySetInnerHTML" == s3 ? h3 = _3 : "value" == s3 ? k2 = _3 : "checked" == s3 ? b2 = _3 : l3 && "function" != typeof _3 || M[s3] === _3 || P(t3, s3, _3, M[s3], u3);
+    h3 ? (l3 || y3 && (h3.__html == y3.__html || h3.__html == t3.innerHTML) || (t3.innerHTML = h3.__html), r3.__k = []) : (y3 && (t3.textContent = ""), ("foreignObject" == x3 || "http://www.w3.org/1998/Math/MathML" == u3 && v.test(x3)) && (u3 = "http://www.w3.org/1999/xhtml"), L(a4, w2, r3, i3, f4, u3, o4, e3, o4 ? o4[0] : i3.__k && S(i3, 0), l3, c3), o4 && o4.some(g)), l3 && "textarea" != x3 || (s3 = "value", "progress" == x3 && null == k2 ? t3.removeAttribute(s3) : null == k2 || k2 === t3[s3] && ("progress" != x3 || k2) || P(t3, s3, k2, M[s3], u3), s3 = "checked", null != b2 && b2 != t3[s3] && P(t3, s3, b2, M[s3], u3));
+  } else M === $2 || l3 && t3.data == $2 || (t3.data = $2);
+  return t3;
+}
+function E(t3, r3, i3, f4) {
+  try {
+    "function" == typeof t3 ? r3 ? r3.__x = t3(r3) || 1 : f4 && (f4 = f4.__c || f4.__e) && (r3 = f4.__x) && (f4.__x = null, "function" == typeof r3 ? r3() : t3(null)) : t3.current = r3;
+  } catch (t4) {
+    n.__e(t4, i3);
+  }
+}
+function F(t3, r3, i3) {
+  var f4, u3, o4, e3;
+  if (n.unmount && n.unmount(t3), !(f4 = t3.ref) || f4.current && f4.current != t3.__e || E(f4, null, r3, t3), f4 = t3.__c) {
+    if (f4.componentWillUnmount) try {
+      f4.componentWillUnmount();
+    } catch (t4) {
+      n.__e(t4, r3);
+    }
+    f4.__P = f4.__n = null;
+  }
+  if (f4 = t3.__k) for (e3 = 0; e3 < f4.length; e3++) f4[e3] && F(f4[e3], r3, "function" != typeof t3.type || i3 && !t3.props.__P);
+  i3 || ((f4 = t3.__c) && (f4 = f4.__z) && (u3 = V(f4, o4 = [])) && (f4 == t3.__e && o4.some(g), g(u3), g(f4)), g(t3.__e)), t3.__e = t3.__c = t3.__ = null;
+}
+function G(n2, t3, r3) {
+  return this.constructor(n2, r3);
+}
+function J(t3, r3) {
+  var i3, f4, u3, o4;
+  n.__ && n.__(t3, r3), 9 == r3.nodeType && (r3 = r3.documentElement), f4 = (i3 = t3 && 32 & t3.__u) ? null : r3.__k, r3.__k = m($, { children: [t3] }), u3 = [], o4 = [], N(r3, r3.__k, f4 || p, p, r3.namespaceURI, f4 ? null : r3.firstChild ? d.call(r3.childNodes) : null, u3, f4 ? f4.__e : r3.firstChild, i3, o4), B(u3, r3.__k, o4), r3.__k.props.children = null;
+}
+n = { __e: function(n2, t3, r3, i3) {
+  for (var f4, o4, e3; t3 = t3.__; ) if ((f4 = t3.__c) && (t3 = f4.__v) && !(1 & f4.__g)) {
+    f4.__g |= 4;
+    try {
+      if ((e3 = (o4 = f4.constructor) && o4.getDerivedStateFromError) && f4.setState(o4.getDerivedStateFromError(n2)), f4.componentDidCatch && (f4.componentDidCatch(n2, i3 || {}), e3 = 1), e3 && 8 & f4.__g) return void (f4.__g |= 2);
+    } catch (t4) {
+      n2 = t4;
+    }
+  }
+  throw u = 0, n2;
+} }, t = 0, r = function(n2) {
+  return null != n2 && n2.constructor === h;
+}, x.prototype.setState = function(n2, t3) {
+  var r3 = this.__s;
+  r3 && r3 != this.state || (r3 = this.__s = _({}, this.state)), "function" == typeof n2 && (n2 = n2(_({}, r3), this.props)), n2 && (_(r3, n2), this.__v && (t3 && this.__k.push(t3), C(this)));
+}, x.prototype.forceUpdate = function(n2) {
+  this.__v && (this.__g |= 4, n2 && this.__h.push(n2), C(this));
+}, x.prototype.render = $, i = [], u = 0, o = function(n2, t3) {
+  return n2.__v.__b - t3.__v.__b;
+}, e = /* @__PURE__ */ Symbol(), l = /(PointerCapture)$|Capture$/i, c = 0, a = {}, s = 0;
+
+// node_modules/preact/hooks/dist/hooks.mjs
+var t2;
+var r2;
+var u2;
+var o2 = Object.is;
+var i2 = 0;
+var f2 = [];
+var c2 = [];
+var e2 = n;
+var a2 = e2.__r;
+var v2 = e2.diffed;
+var l2 = e2.__c;
+var h2 = e2.unmount;
+function m2(n2) {
+  var u3 = t2++;
+  e2.__h && e2.__h(r2, u3, i2 || n2), i2 = 0;
+  var o4 = r2.__H || (r2.__H = { __: [], __h: [] });
+  return o4.__[u3] || (o4.__[u3] = {});
+}
+function s2(n2) {
+  return i2 = 1, p2(D2, n2);
+}
+function p2(n2, t3, u3) {
+  var i3, f4 = m2(2);
+  return f4.t = n2, f4.__c || (f4.__ = [u3 ? u3(t3) : D2(void 0, t3), function(n3) {
+    var t4 = (f4.__N || f4.__)[0], r3 = f4.t(t4, n3);
+    o2(t4, r3) || (f4.__N = [r3, f4.__[1]], f4.__c.setState({}));
+  }], f4.__c = r2, r2.__f || (r2.__f = true, r2.shouldComponentUpdate = (i3 = r2.shouldComponentUpdate, function(n3, t4, r3) {
+    var u4 = this.__H;
+    if (!u4) return true;
+    var f5 = false, c3 = this.props != n3;
+    if (u4.__.some(function(n4) {
+      n4.__N && (f5 = true, o2(n4.__[0], n4.__N[0]) || (c3 = true));
+    }), i3) {
+      var e3 = i3.call(this, n3, t4, r3);
+      return f5 ? e3 || c3 : e3;
+    }
+    return !f5 || c3;
+  }))), f4.__;
+}
+function y2(n2, t3) {
+  var u3 = m2(3);
+  !e2.__s && C2(u3.__H, t3) && (u3.__P = true, u3.__ = n2, u3.u = t3, r2.__H.__h.push(u3));
+}
+function d2(n2, t3) {
+  var u3 = m2(4);
+  !e2.__s && C2(u3.__H, t3) && (u3.__P = false, u3.__ = n2, u3.u = t3, r2.__h.push(u3));
+}
+function _2(n2) {
+  return i2 = 5, A2(function() {
+    return { current: n2 };
+  }, []);
+}
+function A2(n2, t3) {
+  var r3 = m2(7);
+  return C2(r3.__H, t3) && (r3.__ = n2(), r3.__H = t3), r3.__;
+}
+function b(n2) {
+  var t3 = m2(10), u3 = s2();
+  return t3.__ = n2, r2.componentDidCatch || (r2.componentDidCatch = function(n3, r3) {
+    t3.__ && t3.__(n3, r3), u3[1](n3);
+  }), [u3[0], function() {
+    return u3[1]();
+  }];
+}
+function j2() {
+  for (var n2 = m2(11), t3 = r2.__v; !n2.__; ) {
+    var u3 = t3.__c || t3, o4 = u3.__m || !t3.__ && (u3.__m = ["P0", 0]);
+    o4 && (n2.__ = o4[0] + "-" + o4[1]++), t3 = t3.__;
+  }
+  return n2.__;
+}
+function x2(n2) {
+  for (var t3, r3 = [], u3 = function() {
+    try {
+      z2(t3);
+    } catch (u4) {
+      n2 ? e2.__e(u4, { __: (t3 = t3.__P) && t3.__v }) : (t3.__c = function() {
+        throw u4;
+      }, r3.push(t3));
+    }
+  }; t3 = c2.shift(); ) u3();
+  c2 = r3;
+}
+function O2() {
+  var n2;
+  do {
+    for (x2(1); n2 = f2.shift(); ) {
+      var t3 = n2.__H;
+      if (n2.__P && t3) try {
+        t3.__h.some(z2), t3.__h.some(B2), t3.__h = [];
+      } catch (r3) {
+        t3.__h = [], e2.__e(r3, n2.__v);
+      }
+    }
+  } while (c2.length);
+}
+e2.__k = x2, e2.__r = function(n2) {
+  a2 && a2(n2);
+  var u3 = n2.__c, o4 = u3.__H;
+  o4 && (r2 == u3 ? u3.__h = [] : (o4.__h.some(z2), o4.__h.some(B2)), o4.__h = [], o4.__.some(function(n3) {
+    n3.__N && (n3.__ = n3.__N), n3.u = n3.__N = void 0;
+  })), r2 = u3, t2 = 0;
+}, e2.diffed = function(n2) {
+  v2 && v2(n2);
+  var t3 = n2.__c;
+  t3 && t3.__H && (t3.__H.__h.length && k(f2.push(t3)), t3.__H.__.some(function(n3) {
+    n3.u && (n3.__H = n3.u);
+  })), r2 = null;
+}, e2.__c = function(n2, t3) {
+  t3.some(function(n3) {
+    try {
+      n3.__h.some(z2), n3.__h = n3.__h.filter(function(n4) {
+        return !n4.__ || B2(n4);
+      });
+    } catch (t4) {
+      n3.__h = [function() {
+        throw t4;
+      }];
+    }
+  }), l2 && l2(n2, t3);
+}, e2.unmount = function(n2) {
+  h2 && h2(n2);
+  var t3, r3, u3 = n2.__c;
+  u3 && u3.__H && (u3.__H.__.some(function(u4) {
+    try {
+      if (u4.__P && u4.__c) {
+        if (void 0 === r3) {
+          for (r3 = n2.__; r3 && (!r3.__c || !r3.__c.__P); ) r3 = r3.__;
+          r3 = r3 && r3.__c;
+        }
+        u4.__P = r3, k(c2.push(u4));
+      } else z2(u4);
+    } catch (n3) {
+      t3 = n3;
+    }
+  }), u3.__H = void 0, t3 && e2.__e(t3, u3.__v));
+};
+var P2 = "function" == typeof requestAnimationFrame;
+function g2(n2) {
+  var t3 = function() {
+    clearTimeout(r3), P2 && cancelAnimationFrame(u3), setTimeout(n2);
+  }, r3 = setTimeout(t3, 35), u3 = P2 && requestAnimationFrame(t3);
+}
+function k(n2) {
+  1 != n2 && u2 == e2.requestAnimationFrame || ((u2 = e2.requestAnimationFrame) || g2)(O2);
+}
+function z2(n2) {
+  var t3 = n2.__c;
+  "function" == typeof t3 && (n2.__c = void 0, t3());
+}
+function B2(n2) {
+  n2.__c = n2.__();
+}
+function C2(n2, t3) {
+  return !n2 || n2.length != t3.length || t3.some(function(t4, r3) {
+    return !o2(t4, n2[r3]);
+  });
+}
+function D2(n2, t3) {
+  return "function" == typeof t3 ? t3(n2) : t3;
+}
+
+// web/lib/json.ts
+var browserKeepsDigits = typeof JSON.rawJSON === "function";
+function keepDigits(_key, value, context) {
+  const source = context?.source;
+  return typeof value === "number" && source !== void 0 && source !== String(value) ? JSON.rawJSON(source) : value;
+}
+function parseJson(text) {
+  return JSON.parse(text, keepDigits);
+}
+function isObject(value) {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !JSON.isRawJSON(value);
+}
+function toNumber(value) {
+  if (JSON.isRawJSON(value)) return Number(value.rawJSON);
+  return typeof value === "number" ? value : Number.NaN;
+}
+function toText(value) {
+  return typeof value === "string" ? value : JSON.stringify(value, null, 2);
+}
+
+// web/lib/store.ts
+var Store = class {
+  #watchers = /* @__PURE__ */ new Set();
+  #value;
+  constructor(value) {
+    this.#value = value;
+  }
+  get value() {
+    return this.#value;
+  }
+  set(value) {
+    if (Object.is(value, this.#value)) return;
+    this.#value = value;
+    for (const watcher of [...this.#watchers]) watcher();
+  }
+  /** Calls `watcher` after each change, until the returned function is called. */
+  watch(watcher) {
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+};
+function useStore(store) {
+  const [, setSeen] = s2({});
+  const rendered = store.value;
+  d2(() => {
+    if (!Object.is(rendered, store.value)) setSeen({});
+    return store.watch(() => setSeen({}));
+  }, [store, rendered]);
+  return rendered;
+}
+
+// web/lib/router.ts
+function decode(part) {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
+}
+function parse(hash) {
+  const [target = "", ...search] = hash.replace(/^#\/?/, "").split("?");
+  const [section = "", ...parts] = target.split("/");
+  const query = new URLSearchParams(search.join("?"));
+  const namespace = (query.get("ns") ?? "").replace(/^\/+|\/+$/g, "");
+  return { section, path: parts.map(decode).join("/"), query, namespace };
+}
+var route = new Store(parse(location.hash));
+var useRoute = () => useStore(route);
+function encodePath(path) {
+  return path.toWellFormed().split("/").map(encodeURIComponent).join("/");
+}
+function encodeQuery(query) {
+  const given = Object.entries(query).filter(([, value]) => value !== void 0 && value !== "");
+  const text = new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString();
+  return text && `?${text}`;
+}
+function link(path, query = {}) {
+  return `#/${encodePath(path)}${encodeQuery({ ns: route.value.namespace, ...query })}`;
+}
+var shownHash = location.hash;
+var unsaved = /* @__PURE__ */ new Set();
+function mayLeave() {
+  return unsaved.size === 0 || confirm("Your changes are not saved. Leave this page anyway?");
+}
+function show() {
+  shownHash = location.hash;
+  route.set(parse(shownHash));
+}
+function go(target, options = {}) {
+  if (options.replace) history.replaceState(null, "", target);
+  else history.pushState(null, "", target);
+  show();
+}
+function useUnsaved(isUnsaved) {
+  d2(() => {
+    const form = {};
+    if (isUnsaved) unsaved.add(form);
+    return () => void unsaved.delete(form);
+  }, [isUnsaved]);
+}
+addEventListener("hashchange", () => {
+  if (location.hash === shownHash) return;
+  if (mayLeave()) show();
+  else history.pushState(null, "", shownHash || "#/");
+});
+addEventListener("beforeunload", (event) => {
+  if (unsaved.size > 0) event.preventDefault();
+});
+
+// web/lib/http.ts
+var uiUrl = new URL(".", import.meta.url);
+var serverAddress = new URL("..", uiUrl).href.replace(/\/$/, "");
+var TIMEOUT_MS = 6e4;
+var ApiError = class extends Error {
+  constructor(status, message, body = null) {
+    super(message);
+    this.status = status;
+    this.body = body;
+  }
+  status;
+  body;
+};
+function hasStatus(error, ...statuses) {
+  return error instanceof ApiError && statuses.includes(error.status);
+}
+function messageOf(error) {
+  return error instanceof Error ? error.message : String(error);
+}
+function noAnswer() {
+  return new ApiError(0, "The server does not answer. Check the connection, and try again.");
+}
+function headerValue(text) {
+  return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join("");
+}
+async function send(method, path, options = {}) {
+  if (path.split("/").some((part) => part === "." || part === "..")) {
+    throw new ApiError(400, 'A path cannot have "." or ".." as one of its parts. Choose another name.');
+  }
+  const headers = { "X-Vault-Request": "true" };
+  if (options.token) headers["X-Vault-Token"] = headerValue(options.token);
+  if (options.namespace) headers["X-Vault-Namespace"] = headerValue(options.namespace);
+  const body = options.body === void 0 ? void 0 : JSON.stringify(options.body);
+  if (body) headers["Content-Type"] = method === "PATCH" ? "application/merge-patch+json" : "application/json";
+  const response = await fetch(`${serverAddress}/v1/${encodePath(path)}${encodeQuery(options.query ?? {})}`, {
+    method,
+    headers: { ...headers, ...options.headers },
+    body,
+    cache: "no-store",
+    signal: options.signal ?? AbortSignal.timeout(TIMEOUT_MS)
+  }).catch(() => Promise.reject(noAnswer()));
+  if (!response.ok) throw await errorOf(response);
+  return response;
+}
+async function sendJson(method, path, options = {}) {
+  return jsonOf(await send(method, path, options));
+}
+async function jsonOf(response) {
+  const text = await response.text().catch(() => Promise.reject(noAnswer()));
+  try {
+    return text ? parseJson(text) : {};
+  } catch {
+    throw new ApiError(502, "The answer is not JSON. Check that the proxy passes /v1/ to the server.");
+  }
+}
+async function errorOf(response) {
+  const body = await jsonOf(response).catch(() => null);
+  const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
+  const fallback2 = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
+  const text = errors.map((error) => error.replace(/^\d+ errors? occurred:\s*\* /, "").trim()).join("\n");
+  return new ApiError(response.status, text || fallback2, body);
+}
+
+// web/lib/status.ts
+var POLL_MS = 5e3;
+var WAITING_POLL_MS = 1e3;
+var nodeStatus = new Store({ isReachable: true });
+var latest = 0;
+async function refreshStatus() {
+  const number = ++latest;
+  const next = await sendJson("GET", "sys/seal-status", { signal: AbortSignal.timeout(1e4) }).then(
+    (seal) => ({ seal, isReachable: true }),
+    () => ({ seal: nodeStatus.value.seal, isReachable: false })
+  );
+  if (number === latest && JSON.stringify(next) !== JSON.stringify(nodeStatus.value)) nodeStatus.set(next);
+}
+async function watchStatus() {
+  for (; ; ) {
+    if (!document.hidden || !nodeStatus.value.seal) await refreshStatus();
+    const { seal, isReachable } = nodeStatus.value;
+    await new Promise((resolve) => setTimeout(resolve, isReachable && !seal?.sealed ? POLL_MS : WAITING_POLL_MS));
+  }
+}
+
+// node_modules/preact/jsx-runtime/dist/jsxRuntime.mjs
+var f3 = /* @__PURE__ */ Symbol.for("pv");
+var o3 = 0;
+function a3(t3, e3, n2, u3, a4, i3) {
+  e3 || (e3 = {});
+  var c3, l3, p3 = e3;
+  if ("ref" in p3 && "function" != typeof t3) for (l3 in p3 = {}, e3) "ref" == l3 ? c3 = e3[l3] : p3[l3] = e3[l3];
+  var s3 = { type: t3, props: p3, key: n2, ref: c3, __k: null, __: null, __b: 0, __e: null, __c: null, constructor: f3, __v: --o3, __i: -1, __u: 0 };
+  return (a4 || i3) && (s3.__source = a4, s3.__self = i3), n.vnode && n.vnode(s3), s3;
+}
+
+// web/parts/icon.tsx
+var PATHS = {
+  alert: "M12 4 2.5 20h19zM12 10v4.5M12 17.2v.1",
+  back: "m14 6-6 6 6 6",
+  check: "m5 12.5 4.5 4.5L19 7.5",
+  clock: "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 7v5l3 2",
+  close: "m6 6 12 12M18 6 6 18",
+  cluster: "M9 3h6v6H9zM3 15h6v6H3zM15 15h6v6h-6zM12 9v3M6 15v-3h12v3",
+  copy: "M9 9h11v11H9zM5 15H4V4h11v1",
+  down: "m6 9.5 6 6 6-6",
+  download: "M12 4v11m-5-4.5 5 5 5-5M5 20h14",
+  edit: "M4 20h4L19.5 8.5l-4-4L4 16zM13 7l4 4",
+  engine: "m12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
+  eye: "M2 12q4-7 10-7t10 7q-4 7-10 7T2 12M12 9a3 3 0 1 0 0 6 3 3 0 0 0 0-6",
+  eyeOff: "M2 12q4-7 10-7t10 7q-4 7-10 7T2 12M4 4l16 16",
+  folder: "M3 5h6.5l2 3H21v11H3z",
+  group: "M9 5a3.5 3.5 0 1 0 0 7 3.5 3.5 0 0 0 0-7M2.5 20q1-5 6.5-5t6.5 5M16 5.5q3.5 3 0 6M18 15.5q3 1 3.5 4.5",
+  info: "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18M12 11v5.5M12 7.7v.1",
+  key: "M8 11.5a4.5 4.5 0 1 0 0 9 4.5 4.5 0 0 0 0-9M11.3 12.7 20 4M16.5 7.5l3 3",
+  layers: "m12 4 9 5-9 5-9-5zM3 14.5l9 5 9-5",
+  link: "m9.5 14.5 5-5M11 6.5 13 4.7a4.4 4.4 0 0 1 6.3 6.3l-1.8 2M13 17.5l-2 1.8A4.4 4.4 0 0 1 4.7 13l1.8-2",
+  lock: "M5 11h14v9.5H5zM8 11V7.5a4 4 0 0 1 8 0V11",
+  login: "M14 4h6v16h-6M3 12h11m-4-4 4 4-4 4",
+  logout: "M10 4H4v16h6M9 12h12m-4-4 4 4-4 4",
+  menu: "M4 7h16M4 12h16M4 17h16",
+  move: "M4 12h15m-6-6 6 6-6 6",
+  next: "m10 6 6 6-6 6",
+  plus: "M12 5v14M5 12h14",
+  policy: "m12 3 8 3v5q0 7-8 10-8-3-8-10V6zM8.5 12l2.5 2.5 4.5-5",
+  search: "M10.5 4a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13M15.5 15.5 20 20",
+  terminal: "m5 7 5 5-5 5M13 18h6",
+  token: "M3 6h18v4a2 2 0 0 0 0 4v4H3v-4a2 2 0 0 0 0-4zM14 9v6",
+  trash: "M4 7h16M9 7V4h6v3M6.5 7l1 13h9l1-13",
+  upload: "M12 16V5m-5 4.5 5-5 5 5M5 20h14",
+  user: "M12 4a4 4 0 1 0 0 8 4 4 0 0 0 0-8M4.5 20.5q1-5.5 7.5-5.5t7.5 5.5"
+};
+function Icon({ name }) {
+  return /* @__PURE__ */ a3("svg", { class: "icon", viewBox: "0 0 24 24", "aria-hidden": "true", children: /* @__PURE__ */ a3("path", { d: PATHS[name] }) });
+}
+
+// web/parts/button.tsx
+function Button({ kind, icon, label, href, submit, busy, disabled, onClick, children }) {
+  const common = { class: `button ${kind ?? ""} ${children ? "" : "square"}`, title: label, "aria-label": label };
+  const content = [icon && /* @__PURE__ */ a3(Icon, { name: icon }, "icon"), children];
+  if (href !== void 0) {
+    return /* @__PURE__ */ a3("a", { ...common, href, children: content });
+  }
+  const click = (event) => busy ? event.preventDefault() : onClick?.();
+  return /* @__PURE__ */ a3("button", { ...common, type: submit ? "submit" : "button", disabled, "aria-busy": busy, onClick: click, children: content });
+}
+async function copy(text) {
+  if (navigator.clipboard) return navigator.clipboard.writeText(text);
+  const fill2 = (event) => {
+    event.clipboardData?.setData("text/plain", text);
+    event.preventDefault();
+  };
+  document.addEventListener("copy", fill2);
+  const isCopied = document.execCommand("copy");
+  document.removeEventListener("copy", fill2);
+  if (!isCopied) throw new Error("The browser refused to copy.");
+}
+function CopyButton({ text, what }) {
+  const [result, setResult] = s2();
+  const click = async () => {
+    setResult(
+      await copy(text).then(
+        () => "Copied",
+        () => "Not copied"
+      )
+    );
+    setTimeout(() => setResult(void 0), 2e3);
+  };
+  const icon = result === void 0 ? "copy" : result === "Copied" ? "check" : "alert";
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { kind: "quiet", icon, label: `Copy ${what}`, onClick: click }),
+    /* @__PURE__ */ a3("span", { class: "visually-hidden", "aria-live": "polite", children: result })
+  ] });
+}
+
+// web/parts/notice.tsx
+var ICONS = { info: "info", good: "check", warning: "alert", bad: "alert" };
+var MESSAGE_SHOWN_MAX = 2e3;
+function Notice({ tone = "info", title, actions, children }) {
+  return /* @__PURE__ */ a3("div", { class: `notice ${tone}`, role: tone === "bad" ? "alert" : void 0, children: [
+    /* @__PURE__ */ a3(Icon, { name: ICONS[tone] }),
+    /* @__PURE__ */ a3("div", { class: "notice-text", children: [
+      title && /* @__PURE__ */ a3("strong", { children: title }),
+      children && /* @__PURE__ */ a3("div", { children })
+    ] }),
+    actions && /* @__PURE__ */ a3("div", { class: "row", children: actions })
+  ] });
+}
+function ErrorNotice({ error, retry }) {
+  if (error === void 0) return null;
+  const message = messageOf(error).slice(0, MESSAGE_SHOWN_MAX);
+  const isDenied = hasStatus(error, 403) && message === "permission denied";
+  return /* @__PURE__ */ a3(Notice, { tone: "bad", actions: retry && !isDenied && /* @__PURE__ */ a3(Button, { onClick: retry, children: "Try again" }), children: /* @__PURE__ */ a3("span", { class: "message", children: isDenied ? "Permission denied. The policies of your token do not allow this." : message }) });
+}
+function Await({ loaded, children }) {
+  const { data, error, reload } = loaded;
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(ErrorNotice, { error, retry: reload }),
+    data === void 0 && error === void 0 && /* @__PURE__ */ a3(Loading, {}),
+    data !== void 0 && children(data)
+  ] });
+}
+function Loading() {
+  return /* @__PURE__ */ a3("p", { class: "loading", children: "Loading…" });
+}
+function Badge({ tone, children }) {
+  return /* @__PURE__ */ a3("span", { class: `badge ${tone ?? ""}`, children });
+}
+function Empty({ icon, title, actions, children }) {
+  return /* @__PURE__ */ a3("div", { class: "empty", children: [
+    /* @__PURE__ */ a3(Icon, { name: icon }),
+    /* @__PURE__ */ a3("h2", { children: title }),
+    children && /* @__PURE__ */ a3("p", { children }),
+    actions && /* @__PURE__ */ a3("div", { class: "row", children: actions })
+  ] });
+}
+var confirmation = new Store(void 0);
+var timer;
+function toast(text) {
+  clearTimeout(timer);
+  confirmation.set(text);
+  timer = setTimeout(() => confirmation.set(void 0), 5e3);
+}
+function Toasts() {
+  const text = useStore(confirmation);
+  return /* @__PURE__ */ a3("div", { class: "toasts", role: "status", children: text && /* @__PURE__ */ a3("bdi", { class: "toast", children: text.slice(0, 300) }) });
+}
+
+// web/lib/format.ts
+function count(number, singular, plural = `${singular}s`) {
+  return `${number.toLocaleString("en")} ${number === 1 ? singular : plural}`;
+}
+function duration(seconds) {
+  if (seconds < 90) return `${Math.round(seconds)} s`;
+  if (seconds < 3570) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 172800) return `${Math.round(seconds / 3600)} h`;
+  const days = Math.round(seconds / 86400);
+  return days < 730 ? count(days, "day") : count(Math.round(days / 365.25), "year");
+}
+function relativeTime(time2, now = Date.now()) {
+  const seconds = (time2.getTime() - now) / 1e3;
+  if (Math.abs(seconds) < 5) return "just now";
+  return seconds < 0 ? `${duration(-seconds)} ago` : `in ${duration(seconds)}`;
+}
+function size(bytes) {
+  if (bytes < 1024) return count(bytes, "byte");
+  return bytes < 1 << 20 ? `${(bytes / 1024).toFixed(1)} KiB` : `${(bytes / (1 << 20)).toFixed(1)} MiB`;
+}
+
+// web/lib/session.ts
+var KEY = "strongroom.session";
+function restore() {
+  try {
+    const kept = JSON.parse(sessionStorage.getItem(KEY) ?? "null");
+    return typeof kept?.token === "string" ? kept : void 0;
+  } catch {
+    return void 0;
+  }
+}
+var session = new Store(restore());
+session.watch(() => {
+  const current = session.value;
+  try {
+    if (current?.isKept && !current.isExpired) sessionStorage.setItem(KEY, JSON.stringify(current));
+    else sessionStorage.removeItem(KEY);
+  } catch {
+  }
+});
+function expire(token) {
+  const current = session.value;
+  if (current?.token === token && !current.isExpired) session.set({ ...current, isExpired: true });
+}
+
+// web/parts/text.tsx
+var NAME_SHOWN_MAX = 300;
+var VALUE_SHOWN_MAX = 4e3;
+var INVISIBLE = /[\p{Cc}\u200b\u202a-\u202e\u2066-\u2069\ufeff]/gu;
+function visible(name) {
+  const shown = name.length > NAME_SHOWN_MAX ? `${name.slice(0, NAME_SHOWN_MAX)}…` : name;
+  return shown.replace(INVISIBLE, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+function Name({ children }) {
+  return /* @__PURE__ */ a3("bdi", { class: "name", children: visible(children) });
+}
+function Value({ children }) {
+  const [isWhole, setWhole] = s2(false);
+  const isShortened = !isWhole && children.length > VALUE_SHOWN_MAX;
+  const mayScroll = children.length > 300 || children.split("\n", 13).length > 12;
+  return /* @__PURE__ */ a3("span", { class: "value", children: [
+    /* @__PURE__ */ a3("bdi", { tabIndex: mayScroll ? 0 : void 0, children: isShortened ? `${children.slice(0, VALUE_SHOWN_MAX)}…` : children }),
+    isShortened && /* @__PURE__ */ a3(Button, { onClick: () => setWhole(true), children: [
+      "Show all ",
+      count(children.length, "character")
+    ] })
+  ] });
+}
+function Masked({ value, what }) {
+  const token = useStore(session)?.token;
+  const [shownTo, setShownTo] = s2();
+  const isShown = shownTo !== void 0 && shownTo.token === token;
+  const label = `${isShown ? "Hide" : "Show"} ${visible(what)}`;
+  return /* @__PURE__ */ a3("span", { class: "masked", children: [
+    isShown ? /* @__PURE__ */ a3(Value, { children: value }) : /* @__PURE__ */ a3("span", { class: "dots", role: "img", "aria-label": "hidden", children: "••••••••••••" }),
+    /* @__PURE__ */ a3(
+      Button,
+      {
+        kind: "quiet",
+        icon: isShown ? "eyeOff" : "eye",
+        label,
+        onClick: () => setShownTo(isShown ? void 0 : { token })
+      }
+    ),
+    /* @__PURE__ */ a3(CopyButton, { text: value, what: visible(what) })
+  ] });
+}
+function Copyable({ value, what }) {
+  return /* @__PURE__ */ a3("span", { class: "masked", children: [
+    /* @__PURE__ */ a3(Value, { children: value }),
+    /* @__PURE__ */ a3(CopyButton, { text: value, what: visible(what) })
+  ] });
+}
+function Time({ at }) {
+  const time2 = new Date(typeof at === "number" ? at * 1e3 : at ?? "");
+  if (!(time2.getTime() > 0)) return /* @__PURE__ */ a3("span", { class: "muted", children: "–" });
+  return /* @__PURE__ */ a3("time", { dateTime: time2.toISOString(), title: time2.toLocaleString(), children: relativeTime(time2) });
+}
+
+// web/parts/page.tsx
+function useTitle(title) {
+  y2(() => {
+    const before = document.title;
+    const own = `${visible(title)} · Strongroom`;
+    document.title = own;
+    return () => {
+      if (document.title === own) document.title = before;
+    };
+  }, [title]);
+}
+function Page({ title, trail = [], intro, actions, command: command2, children }) {
+  useTitle(title);
+  return /* @__PURE__ */ a3("div", { class: "page", children: [
+    /* @__PURE__ */ a3("header", { class: "page-head", children: [
+      /* @__PURE__ */ a3("div", { class: "page-title", children: [
+        trail.length > 0 && /* @__PURE__ */ a3("nav", { class: "trail", "aria-label": "Breadcrumb", children: trail.map(({ label, href }) => /* @__PURE__ */ a3("a", { href, children: /* @__PURE__ */ a3(Name, { children: label }) }, href)) }),
+        /* @__PURE__ */ a3("h1", { children: /* @__PURE__ */ a3(Name, { children: title }) }),
+        intro && /* @__PURE__ */ a3("div", { class: "muted", children: intro })
+      ] }),
+      actions && /* @__PURE__ */ a3("div", { class: "row", children: actions })
+    ] }),
+    children,
+    command2 && /* @__PURE__ */ a3(Command, { text: command2 })
+  ] });
+}
+function Panel({ title, intro, command: command2, children }) {
+  useTitle(title);
+  return /* @__PURE__ */ a3("div", { class: "panel", children: [
+    /* @__PURE__ */ a3(Brand, {}),
+    /* @__PURE__ */ a3("div", { class: "panel-body stack", children: [
+      /* @__PURE__ */ a3("header", { children: [
+        /* @__PURE__ */ a3("h1", { children: title }),
+        intro && /* @__PURE__ */ a3("div", { class: "muted", children: intro })
+      ] }),
+      children
+    ] }),
+    command2 && /* @__PURE__ */ a3(Command, { text: command2 })
+  ] });
+}
+function Brand() {
+  return /* @__PURE__ */ a3("span", { class: "brand", children: [
+    /* @__PURE__ */ a3("img", { src: new URL("icon.svg", uiUrl).href, alt: "", width: 26, height: 26 }),
+    "Strongroom"
+  ] });
+}
+function Command({ text }) {
+  return /* @__PURE__ */ a3("div", { class: "command", children: [
+    /* @__PURE__ */ a3(Icon, { name: "terminal" }),
+    /* @__PURE__ */ a3("code", { dir: "ltr", children: text.split(/((?<= )-\S+)/).map((part, index) => index % 2 ? /* @__PURE__ */ a3("span", { children: part }, part) : part) }),
+    /* @__PURE__ */ a3(CopyButton, { text, what: "command" })
+  ] });
+}
+function Card({ title, actions, flush, children }) {
+  return /* @__PURE__ */ a3("section", { class: "card", children: [
+    title && /* @__PURE__ */ a3("header", { class: "card-head", children: [
+      /* @__PURE__ */ a3("h2", { children: title }),
+      actions && /* @__PURE__ */ a3("div", { class: "row", children: actions })
+    ] }),
+    /* @__PURE__ */ a3("div", { class: flush ? void 0 : "card-body stack", children })
+  ] });
+}
+function Tabs({ tabs, current }) {
+  return /* @__PURE__ */ a3("nav", { class: "tabs", "aria-label": "Views", children: tabs.map(
+    (tab) => tab && /* @__PURE__ */ a3("a", { href: tab.href, "aria-current": tab.label === current ? "page" : void 0, children: tab.label }, tab.href)
+  ) });
+}
+function Facts({ facts }) {
+  return /* @__PURE__ */ a3("dl", { class: "facts", children: facts.map(
+    (fact) => fact && /* @__PURE__ */ a3("div", { children: [
+      /* @__PURE__ */ a3("dt", { children: /* @__PURE__ */ a3(Name, { children: fact[0] }) }),
+      /* @__PURE__ */ a3("dd", { children: fact[1] })
+    ] }, fact[0])
+  ) });
+}
+
+// web/start/oidc.ts
+var CHANNEL = "strongroom.oidc";
+var bare = (state) => state.replace(/,ns=.*/s, "");
+async function providerUrl({ mount, role, namespace, signal }, nonce) {
+  const callback = new URL(`vault/auth/${encodePath(mount)}/oidc/callback`, uiUrl).href;
+  const body = { role, redirect_uri: callback + encodeQuery({ namespace }), client_nonce: nonce };
+  const { data, warnings } = await sendJson(
+    "POST",
+    `auth/${mount}/oidc/auth_url`,
+    { body, namespace, signal }
+  );
+  if (/^https?:\/\//.test(data.auth_url)) return new URL(data.auth_url);
+  const reason = warnings?.join(" ") ?? "The server has returned no address of the provider.";
+  throw new Error(data.auth_url ? reason : `${reason}
+${callback}`);
+}
+function answerFor(state, signal) {
+  const channel = new BroadcastChannel(CHANNEL);
+  const done = new AbortController();
+  return new Promise((resolve, reject) => {
+    const receive = ({ origin, data }) => {
+      if (origin !== location.origin || data?.source !== "oidc-callback" || bare(String(data.state)) !== state) return;
+      channel.postMessage({ received: data.state });
+      resolve(data);
+    };
+    channel.addEventListener("message", receive);
+    addEventListener("message", receive, { signal: done.signal });
+    signal.addEventListener("abort", () => reject(signal.reason), { signal: done.signal });
+  }).finally(() => {
+    done.abort();
+    channel.close();
+  });
+}
+async function logInWithBrowser(login) {
+  const popup = open("", "_blank", "popup,width=520,height=680");
+  if (!popup) throw new Error("The browser has blocked the login window. Allow pop-ups for this site, and try again.");
+  try {
+    const nonce = crypto.getRandomValues(new Uint32Array(6)).join("-");
+    const url = await providerUrl(login, nonce);
+    const state = bare(url.searchParams.get("state") ?? "");
+    popup.location.href = url.href;
+    const { code, error } = await answerFor(state, login.signal);
+    if (error) throw new Error(`The provider has refused the login: ${error}`);
+    const query = { state, code, client_nonce: nonce };
+    return await sendJson("GET", `auth/${login.mount}/oidc/callback`, { query, namespace: login.namespace });
+  } finally {
+    popup.close();
+  }
+}
+
+// web/start/callback.tsx
+function Callback() {
+  y2(() => {
+    const query = new URLSearchParams(location.search);
+    history.replaceState(null, "", location.pathname);
+    const answer = {
+      source: "oidc-callback",
+      state: query.get("state") ?? "",
+      code: query.get("code") ?? void 0,
+      error: query.get("error_description") ?? query.get("error") ?? void 0
+    };
+    const channel = new BroadcastChannel(CHANNEL);
+    channel.onmessage = ({ data }) => {
+      if (data.received === answer.state) close();
+    };
+    channel.postMessage(answer);
+    return () => channel.close();
+  }, []);
+  return /* @__PURE__ */ a3(Panel, { title: "Return to the first tab", command: "strongroom login -method=oidc", children: [
+    /* @__PURE__ */ a3("p", { children: "The login continues in the tab where you began it. If you have closed or reloaded that tab, log in again." }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { href: uiUrl.href, children: "Log in again" }) })
+  ] });
+}
+
+// web/lib/download.ts
+function download(name, content) {
+  const anchor = document.createElement("a");
+  anchor.href = URL.createObjectURL(typeof content === "string" ? new Blob([content]) : content);
+  anchor.download = name;
+  anchor.click();
+  setTimeout(() => URL.revokeObjectURL(anchor.href), 6e4);
+}
+
+// web/lib/load.ts
+function useLoad(load, key, everyMs) {
+  const id = JSON.stringify(key);
+  const [state, setState] = s2({ id });
+  const [attempt, setAttempt] = s2(0);
+  const token = useStore(session)?.token;
+  const { seal, isReachable } = useStore(nodeStatus);
+  const isUp = isReachable && !seal?.sealed;
+  y2(() => {
+    const control = new AbortController();
+    let timer2;
+    const repeat = () => {
+      if (everyMs && !control.signal.aborted) timer2 = setTimeout(() => document.hidden ? repeat() : run(), everyMs);
+    };
+    const run = async () => {
+      try {
+        const data = await load(control.signal);
+        if (!control.signal.aborted) setState({ id, token, data, loadedAt: Date.now() });
+      } catch (error) {
+        const isDenied = hasStatus(error, 403) && !session.value?.isExpired;
+        const mayKeep = (last) => last.id === id && (last.token === token || !isDenied);
+        if (!control.signal.aborted) setState((last) => mayKeep(last) ? { ...last, error } : { id, error });
+      }
+      repeat();
+    };
+    void run();
+    return () => {
+      control.abort();
+      clearTimeout(timer2);
+    };
+  }, [id, attempt, token, isUp, everyMs]);
+  return { ...state.id === id ? state : {}, reload: () => setAttempt((last) => last + 1) };
+}
+function useAction(act) {
+  const [state, setState] = s2({ isBusy: false });
+  const isRunning = _2(false);
+  const run = async (...values) => {
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setState({ isBusy: true });
+    try {
+      await act(...values);
+      setState({ isBusy: false });
+    } catch (error) {
+      setState({ isBusy: false, error });
+    }
+    isRunning.current = false;
+  };
+  return { ...state, run };
+}
+
+// web/parts/form.tsx
+var PRIVATE_INPUT = { autocomplete: "off", autocapitalize: "off", spellcheck: false };
+function Form({ action, submit, danger, disabled, actions, children }) {
+  const send5 = (event) => {
+    event.preventDefault();
+    event.stopPropagation();
+    void action.run();
+  };
+  return /* @__PURE__ */ a3("form", { class: "stack", onSubmit: send5, children: [
+    children,
+    /* @__PURE__ */ a3(ErrorNotice, { error: action.error }),
+    /* @__PURE__ */ a3("div", { class: "row", children: [
+      /* @__PURE__ */ a3(Button, { submit: true, kind: danger ? "danger" : "primary", busy: action.isBusy, disabled, children: submit }),
+      actions
+    ] })
+  ] });
+}
+function Field({ label, help, error, children }) {
+  const id = j2();
+  return /* @__PURE__ */ a3("div", { class: "field", children: [
+    /* @__PURE__ */ a3("label", { for: id, children: label }),
+    children({ id, "aria-describedby": `${id}-note`, "aria-invalid": Boolean(error) }),
+    /* @__PURE__ */ a3("div", { id: `${id}-note`, class: "field-note", children: [
+      error && /* @__PURE__ */ a3("div", { class: "field-error", role: "alert", children: error }),
+      help
+    ] })
+  ] });
+}
+function TextField({ label, help, error, onChange, type = "text", rows, ...rest }) {
+  const input = (event) => onChange(event.currentTarget.value);
+  const common = { ...PRIVATE_INPUT, ...rest, onInput: input };
+  return /* @__PURE__ */ a3(Field, { label, help, error, children: (control) => rows ? /* @__PURE__ */ a3("textarea", { ...common, ...control, rows }) : /* @__PURE__ */ a3("input", { ...common, ...control, type }) });
+}
+function SelectField({ value, onChange, options, ...labelled }) {
+  const pairs = options.map((option) => typeof option === "string" ? [option, option] : option);
+  return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3("select", { ...control, value, onChange: (event) => onChange(event.currentTarget.value), children: pairs.map(([option, text]) => /* @__PURE__ */ a3("option", { value: option, children: text }, option)) }) });
+}
+function CheckField(props) {
+  const id = j2();
+  const change = (event) => props.onChange(event.currentTarget.checked);
+  return /* @__PURE__ */ a3("div", { class: "check", children: [
+    /* @__PURE__ */ a3("input", { id, type: "checkbox", checked: props.value, onChange: change, "aria-describedby": `${id}-note` }),
+    /* @__PURE__ */ a3("label", { for: id, children: props.label }),
+    /* @__PURE__ */ a3("div", { id: `${id}-note`, class: "field-note", children: props.help })
+  ] });
+}
+function SearchField(props) {
+  const input = (event) => props.onChange(event.currentTarget.value);
+  const { label, value } = props;
+  return /* @__PURE__ */ a3("input", { ...PRIVATE_INPUT, type: "search", "aria-label": label, placeholder: label, value, onInput: input });
+}
+
+// web/start/keys.tsx
+var setupIsHeld = new Store(false);
+var newKeys = new Store(void 0);
+function fileOf({ kind, keys, holders: holders2, rootToken }) {
+  const lines = keys.map(
+    (key, index) => `${kind} Key ${index + 1}${holders2[index] ? ` (${holders2[index]})` : ""}: ${key}`
+  );
+  return `${lines.join("\n")}
+
+Initial Root Token: ${rootToken}
+`;
+}
+function purposeOf({ kind, keys, threshold }) {
+  const needed = keys.length === 1 ? "this key" : `${threshold === keys.length ? "all" : threshold} of these ${keys.length} keys`;
+  return kind === "Unseal" ? `You need ${needed} after each restart. If they are lost, nobody can decrypt the data.` : `The node unseals itself. You need ${needed} to create a new root token or to change the seal.`;
+}
+function SaveKeys({ created }) {
+  const [isSaved, setSaved] = s2(false);
+  useUnsaved(true);
+  const leave = useAction(async () => {
+    await refreshStatus();
+    setupIsHeld.set(false);
+    newKeys.set(void 0);
+  });
+  const { kind, keys, holders: holders2, rootToken, isTokenEncrypted } = created;
+  const rows = keys.map((key, index) => [
+    holders2[index] ? `Key ${index + 1}, ${holders2[index]}` : `${kind} key ${index + 1}`,
+    /* @__PURE__ */ a3(Masked, { value: key, what: `key ${index + 1}` }, key)
+  ]);
+  const isEncrypted = holders2.length > 0 || isTokenEncrypted;
+  return /* @__PURE__ */ a3(
+    Panel,
+    {
+      title: "Save the keys",
+      intro: purposeOf(created),
+      command: isEncrypted ? "base64 -d | gpg -d" : "strongroom operator init",
+      children: [
+        /* @__PURE__ */ a3(Notice, { tone: "warning", title: "You see them only this once", children: [
+          keys.length > 1 ? "Give each key to a different person." : "Store the key away from this server.",
+          isEncrypted && " The command below decrypts what PGP has encrypted."
+        ] }),
+        /* @__PURE__ */ a3(Facts, { facts: [...rows, ["Root token", /* @__PURE__ */ a3(Masked, { value: rootToken, what: "root token" }, "token")]] }),
+        /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download("strongroom-keys.txt", fileOf(created)), children: "Download all" }) }),
+        /* @__PURE__ */ a3(Form, { action: leave, submit: "Continue", disabled: !isSaved, children: /* @__PURE__ */ a3(CheckField, { label: "I have saved the keys and the root token", value: isSaved, onChange: setSaved }) })
+      ]
+    }
+  );
+}
+
+// web/start/choice.tsx
+function Choice({ label, options, value, onChange }) {
+  return /* @__PURE__ */ a3("fieldset", { class: "start-choice", "aria-label": label, children: options.map(([option, text]) => /* @__PURE__ */ a3(
+    "button",
+    {
+      type: "button",
+      class: "button",
+      "aria-pressed": option === value,
+      onClick: () => onChange(option),
+      children: /* @__PURE__ */ a3(Name, { children: text })
+    },
+    option
+  )) });
+}
+
+// web/start/focus.ts
+function useFocus(trigger) {
+  const element = _2(null);
+  d2(() => element.current?.querySelector("input, select")?.focus(), [trigger]);
+  return element;
+}
+
+// web/lib/command.ts
+function quote(word) {
+  if (/^[\w@%+=:,./-]+$/.test(word)) return word;
+  const quoted2 = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+  if (!/[\p{Cc}\p{Cf}]/u.test(word)) return quoted2(word);
+  const hex = (byte) => `\\x${byte.toString(16).padStart(2, "0")}`;
+  const encode = (character) => Array.from(new TextEncoder().encode(character), hex).join("");
+  return `$'${word.replace(/[\p{Cc}\p{Cf}'\\]/gu, encode)}'`;
+}
+function rootCommand(name, ...words) {
+  return ["strongroom", name, ...words.flatMap((word) => word ? [quote(word)] : [])].join(" ");
+}
+function command(name, ...words) {
+  const { namespace } = route.value;
+  return rootCommand(name, namespace && `-namespace=${namespace}`, ...words);
+}
+
+// web/start/pasted.ts
+var INVISIBLE2 = /[\s\u00ad\u200b-\u200f\u2060\ufeff]+/g;
+var LABEL = /^\W*(?:(?:Unseal|Recovery) )?Key(?: \d+)?:/i;
+var KEY2 = /^(?:[\da-f]{64}|[\da-f]{66}|[a-z\d+/]{43}[a-z\d+/=])$/i;
+function clean(text) {
+  return text.replace(INVISIBLE2, "").replace(/^["']|["'],?$/g, "");
+}
+function keysIn(text) {
+  const whole = clean(text.replace(LABEL, ""));
+  const found = text.split(/[\s"',]+/).filter((word) => KEY2.test(word));
+  return KEY2.test(whole) || found.length === 0 ? [whole] : found;
+}
+function tokenIn(text) {
+  return clean(text.replace(/^.*Root Token:/is, ""));
+}
+
+// web/start/methods.ts
+var PASSWORD = [
+  { name: "username", label: "User name", required: true, autocomplete: "username" },
+  { name: "password", label: "Password", type: "password", required: true, autocomplete: "current-password" }
+];
+var ROLE = { name: "role", label: "Role", placeholder: "The default role" };
+var CREDENTIALS = /* @__PURE__ */ new Map([
+  ["token", [{ name: "token", label: "Token", type: "password", required: true }]],
+  ["userpass", PASSWORD],
+  ["ldap", PASSWORD],
+  ["oidc", [ROLE]],
+  ["jwt", [{ name: "jwt", label: "JWT", type: "password", required: true, argument: "@FILE" }, ROLE]],
+  [
+    "approle",
+    [
+      { name: "role_id", label: "Role ID", required: true },
+      { name: "secret_id", label: "Secret ID", type: "password", argument: "@FILE" }
+    ]
+  ],
+  ["cert", [{ name: "name", label: "Role", placeholder: "The first role that admits your certificate" }]]
+]);
+var trimSlashes = (path) => path.trim().replace(/^\/+|\/+$/g, "");
+function commandOf({ type, mount, namespace, values }) {
+  const pairs = (CREDENTIALS.get(type) ?? []).map(({ name, type: kind, argument }) => {
+    const value = kind === "password" ? argument : values[name]?.trim();
+    return value && `${name}=${value}`;
+  });
+  const method = type === "token" ? [] : [`-method=${type}`, mount !== type && `-path=${mount}`];
+  const files = type === "cert" ? ["-client-cert=cert.pem", "-client-key=key.pem"] : [];
+  return rootCommand("login", namespace && `-namespace=${namespace}`, ...method, ...files, ...pairs);
+}
+async function describe(token, namespace) {
+  try {
+    const { data } = await sendJson(
+      "GET",
+      "auth/token/lookup-self",
+      { token, namespace }
+    );
+    return { name: data.display_name || "token", namespace: trimSlashes(data.namespace_path ?? "") };
+  } catch (error) {
+    if (hasStatus(error, 403)) return void 0;
+    throw error;
+  }
+}
+async function logInWithToken(token, namespace) {
+  const invalid = new Error(
+    "The server does not accept this token. It may have expired, or belong to another cluster."
+  );
+  if (!token) throw invalid;
+  const described = await describe(token, namespace);
+  if (!described) {
+    await sendJson("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error) => {
+      throw hasStatus(error, 403) ? invalid : error;
+    });
+  }
+  return { token, name: "token", namespace, ...described, isOwn: false };
+}
+async function request({ type, mount, namespace, values }, signal) {
+  const typed = (name) => (name === "password" ? values[name] : values[name]?.trim()) ?? "";
+  try {
+    if (type === "oidc") return await logInWithBrowser({ mount, role: typed("role"), namespace, signal });
+    const { username, ...body } = Object.fromEntries(
+      (CREDENTIALS.get(type) ?? []).map(({ name }) => [name, typed(name)])
+    );
+    return await sendJson("POST", `auth/${mount}/login${username ? `/${username}` : ""}`, { body, namespace });
+  } catch (error) {
+    if (!hasStatus(error, 403) || error.message !== "permission denied") throw error;
+    throw new Error(
+      "Permission denied. Check the path and the namespace. Failed logins also lock a user out for a while."
+    );
+  }
+}
+async function logIn(attempt, signal) {
+  const { type, mount, namespace, values } = attempt;
+  if (type === "token") return logInWithToken(tokenIn(values.token ?? ""), namespace);
+  const { auth, warnings } = await request(attempt, signal);
+  if (!auth?.client_token) throw new Error(warnings?.join("\n") || "The server has returned no token. Check the path.");
+  const token = auth.client_token;
+  const name = auth.metadata?.username ?? (await describe(token, namespace).catch(() => void 0))?.name ?? mount;
+  return { token, namespace, name, isOwn: true };
+}
+
+// web/start/token.ts
+var RETRY_MS = 3e3;
+var PAUSE_MAX_MS = 864e5;
+var pause = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+function nextActivity() {
+  const control = new AbortController();
+  return new Promise((resolve) => {
+    for (const type of ["keydown", "pointerdown", "wheel"]) {
+      addEventListener(type, () => resolve(), { capture: true, passive: true, signal: control.signal });
+    }
+  }).finally(() => control.abort());
+}
+async function leaseOf({ token, namespace }, method, path) {
+  while (session.value?.token === token && !session.value.isExpired) {
+    try {
+      const answer = await sendJson(method, path, { token, namespace });
+      return answer.auth ?? answer.data;
+    } catch (error) {
+      if (error instanceof ApiError && error.status >= 400 && error.status < 429) return void 0;
+      await pause(RETRY_MS);
+    }
+  }
+  return void 0;
+}
+async function keepAlive(user) {
+  let activity = nextActivity();
+  let lease = await leaseOf(user, "GET", "auth/token/lookup-self");
+  while (lease?.renewable) {
+    const seconds = toNumber(lease.ttl ?? lease.lease_duration);
+    if (!(seconds > 1)) return;
+    await Promise.all([activity, pause(Math.min(seconds * 500, PAUSE_MAX_MS))]);
+    activity = nextActivity();
+    lease = await leaseOf(user, "POST", "auth/token/renew-self");
+  }
+}
+var watched;
+function watchToken() {
+  const user = session.value?.isExpired ? void 0 : session.value;
+  if (user && user.token !== watched) void keepAlive(user);
+  watched = user?.token;
+}
+session.watch(watchToken);
+watchToken();
+async function logOut() {
+  const user = session.value;
+  session.set(void 0);
+  if (!user?.isOwn) return;
+  await send("POST", "auth/token/revoke-self", { token: user.token, namespace: user.namespace }).catch((error) => {
+    if (user.isExpired && hasStatus(error, 403)) return;
+    toast(`You are logged out, but the token was not revoked: ${messageOf(error)}`);
+  });
+}
+
+// web/start/login.tsx
+var TYPING_PAUSE_MS = 250;
+var RETRY_MS2 = 2e3;
+function useMounts(namespace) {
+  const last = _2(void 0);
+  const { data, error, reload } = useLoad(
+    async (signal) => {
+      if (last.current) await new Promise((resolve) => setTimeout(resolve, TYPING_PAUSE_MS));
+      const options = { namespace, signal };
+      return (await sendJson("GET", "sys/internal/ui/mounts", options)).data.auth;
+    },
+    [namespace]
+  );
+  y2(() => {
+    const timer2 = error !== void 0 && !hasStatus(error, 404) ? setTimeout(reload, RETRY_MS2) : void 0;
+    return () => clearTimeout(timer2);
+  }, [error]);
+  last.current = data ?? (error === void 0 ? last.current : {});
+  return { mounts: last.current, error };
+}
+function enter(user, wanted) {
+  const isWithin = (path2, parent) => !parent || `${path2}/`.startsWith(`${parent}/`);
+  const { section, path, query, namespace } = route.value;
+  const ns = [namespace, wanted].find((it) => isWithin(it, wanted) && isWithin(it, user.namespace)) ?? user.namespace;
+  if (!session.value && ns !== namespace) {
+    go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), ns }), { replace: true });
+  }
+  session.set(user);
+}
+function Login() {
+  const [typed, setTyped] = s2(session.value?.namespace ?? route.value.namespace);
+  const namespace = trimSlashes(typed).replace(/^root$/, "");
+  const { mounts, error } = useMounts(namespace);
+  const [isOpen, setOpen] = s2(false);
+  if (hasStatus(error, 400) && error.message.includes("DR secondary")) return /* @__PURE__ */ a3(Secondary, {});
+  if (!mounts) return /* @__PURE__ */ a3(Loading, {});
+  const chooser = /* @__PURE__ */ a3("details", { open: isOpen, onToggle: (event) => setOpen(event.currentTarget.open), children: [
+    /* @__PURE__ */ a3("summary", { children: [
+      "Namespace: ",
+      /* @__PURE__ */ a3(Name, { children: namespace || "root" })
+    ] }),
+    /* @__PURE__ */ a3(TextField, { label: "Path of the namespace", placeholder: "root", value: typed, onChange: setTyped })
+  ] });
+  const problem = error !== void 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error) }) });
+  return /* @__PURE__ */ a3(LoginForm, { namespace, mounts, children: [
+    chooser,
+    problem
+  ] });
+}
+function choicesOf(mounts) {
+  const paths = Object.keys(mounts).filter((path) => path !== "token/");
+  return [
+    ...paths.map((path) => [path, trimSlashes(path)]),
+    ["token", "Token"],
+    ["other", "Other method"]
+  ];
+}
+function LoginForm({ namespace, mounts, children }) {
+  const options = choicesOf(mounts);
+  const [wanted, setWanted] = s2({});
+  const choice = (options.find(([option]) => option === wanted.choice) ?? options[0])?.[0] ?? "token";
+  const [other, setOther] = s2({ type: "userpass", path: "" });
+  const [values, setValues] = s2({});
+  const [isKept, setKept] = s2(session.value?.isKept ?? false);
+  const type = choice === "other" ? other.type : mounts[choice]?.type ?? "token";
+  const mount = trimSlashes(choice === "other" ? other.path.replace(/^\/?auth\//, "") : choice) || type;
+  const attempt = { type, mount, namespace, values };
+  const { action, cancel } = useLogin(attempt, isKept);
+  const fields = CREDENTIALS.get(type);
+  const isAgain = session.value !== void 0;
+  const isWaiting = action.isBusy && type === "oidc";
+  const buttons = [
+    isWaiting && /* @__PURE__ */ a3(Button, { onClick: cancel, children: "Cancel" }, "cancel"),
+    isAgain && /* @__PURE__ */ a3(Button, { onClick: () => mayLeave() && logOut(), children: "Log out" }, "leave")
+  ];
+  const choose = (chosen) => {
+    cancel();
+    setWanted({ choice: chosen });
+  };
+  return /* @__PURE__ */ a3(
+    Panel,
+    {
+      title: isAgain ? "Log in again" : "Log in",
+      intro: isAgain && "Your token has expired or was revoked. What you have typed is still on the page.",
+      command: commandOf(attempt),
+      children: [
+        children,
+        /* @__PURE__ */ a3(Choice, { label: "Method", options, value: choice, onChange: choose }),
+        /* @__PURE__ */ a3("div", { class: "stack", ref: useFocus(wanted), children: [
+          mounts[choice]?.description && /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Name, { children: mounts[choice].description }) }),
+          fields ? /* @__PURE__ */ a3(Form, { action, submit: type === "oidc" ? "Log in at the provider" : "Log in", actions: buttons, children: [
+            choice === "other" && /* @__PURE__ */ a3(OtherMethod, { value: other, onChange: setOther }),
+            fields.map(({ name, argument: _3, ...field2 }) => /* @__PURE__ */ a3(
+              TextField,
+              {
+                ...field2,
+                value: values[name] ?? "",
+                onChange: (value) => setValues((last) => ({ ...last, [name]: value }))
+              },
+              name
+            )),
+            /* @__PURE__ */ a3(CheckField, { label: "Stay logged in when this tab reloads", value: isKept, onChange: setKept }),
+            isWaiting && /* @__PURE__ */ a3(Notice, { children: "Continue in the window of the provider." })
+          ] }) : /* @__PURE__ */ a3(Notice, { children: "A browser cannot use this method. Log in with the command line, and enter that token here." })
+        ] })
+      ]
+    }
+  );
+}
+function useLogin(attempt, isKept) {
+  const control = _2(void 0);
+  const cancel = () => control.current?.abort();
+  y2(() => cancel, []);
+  const action = useAction(async () => {
+    control.current = new AbortController();
+    const { signal } = control.current;
+    try {
+      const user = await logIn(attempt, signal);
+      if (!signal.aborted) enter({ ...user, isKept }, attempt.namespace);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+  });
+  return { action, cancel };
+}
+function OtherMethod({ value, onChange }) {
+  const types = [...CREDENTIALS.keys()].filter((type) => type !== "token");
+  return /* @__PURE__ */ a3("div", { class: "start-pair", children: [
+    /* @__PURE__ */ a3(SelectField, { label: "Type", options: types, value: value.type, onChange: (type) => onChange({ ...value, type }) }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Path",
+        placeholder: value.type,
+        value: value.path,
+        onChange: (path) => onChange({ ...value, path })
+      }
+    )
+  ] });
+}
+function Secondary() {
+  return /* @__PURE__ */ a3(Panel, { title: "This cluster is a DR secondary", command: "strongroom operator replication status", children: [
+    /* @__PURE__ */ a3("p", { children: "It keeps a copy of its primary cluster for disaster recovery, and accepts no logins. Open the primary instead." }),
+    /* @__PURE__ */ a3("p", { children: [
+      "If the primary is lost, promote this cluster with ",
+      /* @__PURE__ */ a3("code", { children: "strongroom operator replication promote" }),
+      " and an operation token. This page then continues by itself."
+    ] })
+  ] });
+}
+
+// web/lib/api.ts
+async function checkToken({ token, namespace }) {
+  await send("GET", "sys/internal/ui/mounts", { token, namespace }).catch((error) => {
+    if (hasStatus(error, 403)) expire(token);
+  });
+}
+async function raw(method, path, options = {}) {
+  const current = session.value;
+  try {
+    return await send(method, path, { token: current?.token, namespace: route.value.namespace, ...options });
+  } catch (error) {
+    if (hasStatus(error, 403) && current && options.token === void 0) {
+      await checkToken(current);
+      if (session.value?.isExpired) throw new ApiError(403, "The token had expired or was revoked. Try again.");
+    }
+    if (hasStatus(error, 0, 502, 503) && !options.signal?.aborted) void refreshStatus();
+    throw error;
+  }
+}
+async function call(method, path, options) {
+  return jsonOf(await raw(method, path, options));
+}
+async function read(path, options) {
+  return (await call("GET", path, options)).data;
+}
+async function list(path, options = {}) {
+  try {
+    const data = await read(path, { ...options, query: { list: "true", ...options.query } });
+    return { ...data, keys: data.keys ?? [] };
+  } catch (error) {
+    if (hasStatus(error, 404) && JSON.stringify(error.body) === '{"errors":[]}') return { keys: [] };
+    throw error;
+  }
+}
+function write(path, body = {}, options) {
+  return call("POST", path, { ...options, body });
+}
+async function remove(path, options) {
+  await raw("DELETE", path, options);
+}
+var api = { raw, call, read, list, write, remove };
+
+// web/lib/capabilities.ts
+async function loadCapabilities(paths, namespace) {
+  if (paths.length === 0) return () => false;
+  try {
+    const options = namespace === void 0 ? {} : { namespace };
+    const { data } = await api.write("sys/capabilities-self", { paths }, options);
+    const granted = new Map(Object.entries(data));
+    return (path, ...needed) => {
+      const given = granted.get(path) ?? [];
+      return given.includes("root") || needed.every((capability) => given.includes(capability));
+    };
+  } catch (error) {
+    if (hasStatus(error, 403)) return () => true;
+    throw error;
+  }
+}
+function useCan(paths, namespace) {
+  const { data, error } = useLoad(() => loadCapabilities(paths, namespace), [paths, namespace]);
+  const can = (path, ...needed) => data?.(path, ...needed) ?? error !== void 0;
+  return Object.assign(can, { isKnown: data !== void 0 || error !== void 0 });
+}
+
+// web/parts/dialog.tsx
+function Dialog({ title, onClose, wide, children }) {
+  const element = _2(null);
+  d2(() => {
+    const dialog = element.current;
+    const opener = document.activeElement;
+    dialog?.showModal();
+    dialog?.querySelector("[autofocus], input, textarea, select")?.focus();
+    return () => {
+      dialog?.close();
+      if (opener instanceof HTMLElement) opener.focus();
+    };
+  }, []);
+  const cancel = (event) => {
+    if (event.target !== element.current) return;
+    event.preventDefault();
+    onClose?.();
+  };
+  const reopen = () => {
+    if (element.current?.isConnected && !element.current.open) element.current.showModal();
+  };
+  return /* @__PURE__ */ a3(
+    "dialog",
+    {
+      ref: element,
+      class: wide ? "wide" : void 0,
+      "aria-label": visible(title),
+      onCancel: cancel,
+      onClose: reopen,
+      children: [
+        onClose && /* @__PURE__ */ a3("header", { class: "dialog-head", children: [
+          /* @__PURE__ */ a3("h2", { children: /* @__PURE__ */ a3(Name, { children: title }) }),
+          /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "close", label: "Close", onClick: onClose })
+        ] }),
+        /* @__PURE__ */ a3("div", { class: "stack", children })
+      ]
+    }
+  );
+}
+function ConfirmButton({ verb, label, icon, kind, ...question }) {
+  const [isOpen, setOpen] = s2(false);
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { icon, kind, label, onClick: () => setOpen(true), children: verb }),
+    isOpen && /* @__PURE__ */ a3(ConfirmDialog, { ...question, verb, onClose: () => setOpen(false) })
+  ] });
+}
+function ConfirmDialog(props) {
+  const action = useAction(async () => {
+    await props.onConfirm();
+    props.onClose();
+  });
+  const cancel = /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" });
+  return /* @__PURE__ */ a3(Dialog, { title: props.title, onClose: props.onClose, children: /* @__PURE__ */ a3(Form, { action, submit: props.verb, danger: !props.harmless, actions: cancel, children: /* @__PURE__ */ a3("div", { children: props.children }) }) });
+}
+
+// web/parts/table.tsx
+function Table({ label, columns, rows, rowKey, pageSize = 50 }) {
+  const [wanted, setPage] = s2(0);
+  const pages = Math.max(1, Math.ceil(rows.length / pageSize));
+  const page = Math.min(wanted, pages - 1);
+  const shown = rows.slice(page * pageSize, (page + 1) * pageSize);
+  const present = columns.filter((column) => column !== false);
+  const [first, last, all] = [page * pageSize + 1, page * pageSize + shown.length, rows.length].map(
+    (number) => number.toLocaleString("en")
+  );
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("table", { "aria-label": label, children: [
+      /* @__PURE__ */ a3("thead", { children: /* @__PURE__ */ a3("tr", { children: present.map(({ title, kind }) => /* @__PURE__ */ a3("th", { scope: "col", class: kind, children: /* @__PURE__ */ a3("span", { class: kind === "actions" ? "visually-hidden" : void 0, children: title }) }, title)) }) }),
+      /* @__PURE__ */ a3("tbody", { children: shown.map((row) => /* @__PURE__ */ a3("tr", { children: present.map(({ title, kind, cell }) => /* @__PURE__ */ a3("td", { class: kind, children: cell(row) }, title)) }, rowKey(row))) })
+    ] }),
+    pages > 1 && /* @__PURE__ */ a3("div", { class: "pager", children: [
+      /* @__PURE__ */ a3("span", { class: "muted", children: `${first}–${last} of ${all}` }),
+      /* @__PURE__ */ a3(Button, { icon: "back", label: "Previous page", disabled: page === 0, onClick: () => setPage(page - 1) }),
+      /* @__PURE__ */ a3(Button, { icon: "next", label: "Next page", disabled: page === pages - 1, onClick: () => setPage(page + 1) })
+    ] })
+  ] });
+}
+
+// web/start/namespaces.tsx
+var SEARCH_FROM = 10;
+async function loadChildren(parent, signal) {
+  const [usable, listed] = await Promise.all([
+    api.read("sys/internal/ui/namespaces", { signal }),
+    api.list("sys/namespaces", { signal }).catch((error) => {
+      if (hasStatus(error, 403)) return void 0;
+      throw error;
+    })
+  ]);
+  const children = /* @__PURE__ */ new Map();
+  for (const key of [...usable.keys ?? [], ...listed?.keys ?? []]) {
+    const [name = "", below2] = key.split("/");
+    const isLocked = listed?.key_info?.[`${name}/`]?.locked ?? false;
+    const child = children.get(name) ?? { name, path: parent ? `${parent}/${name}` : name, isLocked, inside: 0 };
+    children.set(name, { ...child, inside: child.inside + (below2 ? 1 : 0) });
+  }
+  return [...children.values()].sort((a4, b2) => a4.name.localeCompare(b2.name));
+}
+function ancestorsOf(namespace) {
+  const parts = namespace ? namespace.split("/") : [];
+  return parts.map((_3, depth) => ({ label: parts[depth - 1] ?? "root", ns: parts.slice(0, depth).join("/") })).filter(({ ns }) => ns.length >= (session.value?.namespace.length ?? 0)).map(({ label, ns }) => ({ label, href: link("namespaces", { ns }) }));
+}
+function Namespaces() {
+  const { namespace } = useRoute();
+  const loaded = useLoad((signal) => loadChildren(namespace, signal), [namespace]);
+  const [isCreating, setCreating] = s2(false);
+  const mayCreate = useCan(["sys/namespaces/new"], namespace)("sys/namespaces/new", "update");
+  const trail = ancestorsOf(namespace);
+  const parent = trail.at(-1);
+  const actions = /* @__PURE__ */ a3($, { children: [
+    parent && /* @__PURE__ */ a3(Button, { icon: "back", href: parent.href, children: [
+      "Up to ",
+      /* @__PURE__ */ a3(Name, { children: parent.label })
+    ] }),
+    mayCreate && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", onClick: () => setCreating(true), children: "New namespace" })
+  ] });
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: namespace ? `Namespaces in ${namespace.split("/").at(-1)}` : "Namespaces",
+      trail,
+      intro: "Each namespace has its own secrets, policies and logins.",
+      actions,
+      command: command("namespace list"),
+      children: [
+        /* @__PURE__ */ a3(Await, { loaded, children: (rows) => rows.length > 0 ? /* @__PURE__ */ a3(Children, { rows, onChange: loaded.reload }) : /* @__PURE__ */ a3(Empty, { icon: "layers", title: "No namespaces here", children: mayCreate ? "Create one for each team that manages its own secrets." : "Ask an administrator if you need one." }) }),
+        isCreating && /* @__PURE__ */ a3(Create, { existing: loaded.data ?? [], onCreated: loaded.reload, onClose: () => setCreating(false) })
+      ]
+    }
+  );
+}
+function Children({ rows, onChange }) {
+  const search = useRoute().query.get("q") ?? "";
+  const found = rows.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
+  const columns = [
+    {
+      title: "Name",
+      cell: ({ name, path, isLocked }) => /* @__PURE__ */ a3("span", { class: "row", children: [
+        /* @__PURE__ */ a3("a", { href: link("secrets", { ns: path }), children: /* @__PURE__ */ a3(Name, { children: name }) }),
+        isLocked && /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Locked" })
+      ] })
+    },
+    {
+      title: "Contains",
+      cell: ({ path, inside }) => inside > 0 ? /* @__PURE__ */ a3("a", { href: link("namespaces", { ns: path }), children: count(inside, "namespace") }) : /* @__PURE__ */ a3("span", { class: "muted", children: "–" })
+    },
+    {
+      title: "Actions",
+      kind: "actions",
+      cell: (child) => child.inside === 0 && /* @__PURE__ */ a3(Delete, { child, onDeleted: onChange })
+    }
+  ];
+  const filter = (q) => go(link("namespaces", { q }), { replace: true });
+  return /* @__PURE__ */ a3($, { children: [
+    (rows.length >= SEARCH_FROM || search) && /* @__PURE__ */ a3(SearchField, { label: "Find a namespace", value: search, onChange: filter }),
+    found.length > 0 ? /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Table, { label: "Namespaces", columns, rows: found, rowKey: ({ name }) => name }) }) : /* @__PURE__ */ a3(Empty, { icon: "search", title: "No namespace matches", children: "Try a shorter part of the name." })
+  ] });
+}
+function Delete({ child: { name }, onDeleted }) {
+  const path = `sys/namespaces/${name}`;
+  const can = useCan([path]);
+  const remove2 = async () => {
+    await api.remove(path);
+    toast(`Deleted the namespace ${name}`);
+    onDeleted();
+  };
+  if (!can(path, "delete")) return null;
+  return /* @__PURE__ */ a3(
+    ConfirmButton,
+    {
+      kind: "quiet",
+      verb: "Delete",
+      label: `Delete ${name}`,
+      title: `Delete the namespace ${name}?`,
+      onConfirm: remove2,
+      children: "This deletes all its secrets, policies and logins, and revokes its tokens and leases. You cannot undo it."
+    }
+  );
+}
+function Create({ existing, onCreated, onClose }) {
+  const [typed, setTyped] = s2("");
+  const action = useAction(async () => {
+    const name = trimSlashes(typed);
+    const stored = await api.read(`sys/namespaces/${name}`).catch(() => void 0);
+    if (stored || existing.some((child) => child.name === name)) throw new Error("A namespace with this name exists.");
+    await api.write(`sys/namespaces/${name}`);
+    toast(`Created the namespace ${name}`);
+    onCreated();
+    onClose();
+  });
+  return /* @__PURE__ */ a3(Dialog, { title: "New namespace", onClose, children: /* @__PURE__ */ a3(Form, { action, submit: "Create", actions: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" }), children: /* @__PURE__ */ a3(TextField, { label: "Name", help: "Letters, digits and - _ @ .", required: true, value: typed, onChange: setTyped }) }) });
+}
+
+// web/start/pgp.ts
+var FILE_BYTES_MAX = 1 << 20;
+var ARMOR = /-----BEGIN PGP PUBLIC KEY BLOCK-----([\s\S]*?)-----END PGP/g;
+var PRIVATE_TAGS = /^[\x94-\x97\xc5]/;
+async function readPgpKey(file) {
+  const refuse = (reason) => new Error(`The file ${file.name} ${reason}`);
+  if (file.size > FILE_BYTES_MAX) throw refuse("is too large for a PGP public key.");
+  const content = Array.from(new Uint8Array(await file.arrayBuffer()), (byte) => String.fromCharCode(byte)).join("");
+  const blocks = Array.from(content.matchAll(ARMOR), ([, block = ""]) => block);
+  if (blocks.length > 1) throw refuse("contains several PGP keys. Export each key to its own file.");
+  const lines = (blocks[0] ?? content).split("\n").filter((line) => !blocks[0] || !/^=....\s*$|:/.test(line));
+  const packets = decode2(lines.join("")) ?? content;
+  if (content.includes("PRIVATE KEY") || PRIVATE_TAGS.test(packets)) {
+    throw refuse("contains a private key. Choose the public key, which gpg --export writes.");
+  }
+  if (!/^[\x98-\x9b\xc6]/.test(packets)) throw refuse("is not a PGP public key. Create it with gpg --export.");
+  return btoa(packets);
+}
+function decode2(base64) {
+  try {
+    return atob(base64);
+  } catch {
+    return void 0;
+  }
+}
+
+// web/start/initialize.tsx
+var NO_ANSWER = "The answer did not arrive. Try again. If the server is initialized by then, its keys are lost: stop it, delete its new storage, and start again.";
+async function requestOf(plan, isAuto) {
+  const [shares, threshold] = [Number(plan.shares), Number(plan.threshold)];
+  if (!(shares >= 1 && threshold >= 1 && threshold <= shares)) {
+    throw new Error("The number of needed keys must be at least 1, and at most the number of keys.");
+  }
+  if (plan.keyFiles.length > 0 && plan.keyFiles.length !== shares) {
+    throw new Error(`Choose ${count(shares, "PGP file")}, one for each key. You have chosen ${plan.keyFiles.length}.`);
+  }
+  const pgpKeys = await Promise.all(plan.keyFiles.map(readPgpKey));
+  const [root_token_pgp_key] = await Promise.all(plan.tokenFiles.map(readPgpKey));
+  return isAuto ? { recovery_shares: shares, recovery_threshold: threshold, recovery_pgp_keys: pgpKeys, root_token_pgp_key } : { secret_shares: shares, secret_threshold: threshold, pgp_keys: pgpKeys, root_token_pgp_key };
+}
+async function initialize(plan, isAuto) {
+  const body = await requestOf(plan, isAuto);
+  setupIsHeld.set(true);
+  const { signal } = new AbortController();
+  const answer = await sendJson("POST", "sys/init", { body, signal }).catch((error) => {
+    if (hasStatus(error, 0, 504)) throw new Error(NO_ANSWER);
+    setupIsHeld.set(false);
+    throw error;
+  });
+  newKeys.set({
+    kind: isAuto ? "Recovery" : "Unseal",
+    keys: answer.recovery_keys_base64 ?? answer.keys_base64,
+    threshold: Number(plan.threshold),
+    rootToken: answer.root_token,
+    holders: plan.keyFiles.map(({ name }) => name),
+    isTokenEncrypted: plan.tokenFiles.length > 0
+  });
+}
+function commandOf2({ shares, threshold, keyFiles, tokenFiles }, isAuto) {
+  const prefix = isAuto ? "-recovery" : "-key";
+  const files = (flag, chosen) => chosen.length > 0 && `${flag}=${chosen.map(({ name }) => name).join(",")}`;
+  return rootCommand(
+    "operator init",
+    `${prefix}-shares=${shares}`,
+    `${prefix}-threshold=${threshold}`,
+    files(isAuto ? "-recovery-pgp-keys" : "-pgp-keys", keyFiles),
+    files("-root-token-pgp-key", tokenFiles)
+  );
+}
+function Initialize({ seal, children }) {
+  const [plan, setPlan] = s2({ shares: "5", threshold: "3", keyFiles: [], tokenFiles: [] });
+  const change = (changed) => setPlan((last) => ({ ...last, ...changed }));
+  const isAuto = seal.recovery_seal;
+  const action = useAction(() => initialize(plan, isAuto));
+  useUnsaved(action.isBusy);
+  const intro = isAuto ? `The seal ${seal.type} unseals this server. Recovery keys let several people act together in an emergency.` : "The key of this server is split, so that several people are needed to unseal it.";
+  return /* @__PURE__ */ a3(Panel, { title: "Set up this server", intro, command: commandOf2(plan, isAuto), children: [
+    children,
+    /* @__PURE__ */ a3(Form, { action, submit: "Initialize", children: [
+      /* @__PURE__ */ a3("div", { class: "start-pair", ref: useFocus(), children: [
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: isAuto ? "Recovery keys" : "Unseal keys",
+            type: "number",
+            required: true,
+            value: plan.shares,
+            onChange: (shares) => change({ shares })
+          }
+        ),
+        /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "Needed together",
+            type: "number",
+            required: true,
+            value: plan.threshold,
+            onChange: (threshold) => change({ threshold })
+          }
+        )
+      ] }),
+      /* @__PURE__ */ a3("details", { children: [
+        /* @__PURE__ */ a3("summary", { children: "Encrypt with PGP" }),
+        /* @__PURE__ */ a3("div", { class: "stack", children: [
+          /* @__PURE__ */ a3(FileField, { label: "Public keys of the key holders", multiple: true, onChange: (keyFiles) => change({ keyFiles }) }),
+          /* @__PURE__ */ a3(FileField, { label: "Public key for the root token", onChange: (tokenFiles) => change({ tokenFiles }) })
+        ] })
+      ] })
+    ] })
+  ] });
+}
+function FileField(props) {
+  const change = (event) => props.onChange([...event.currentTarget.files ?? []]);
+  return /* @__PURE__ */ a3(Field, { label: props.label, help: props.multiple && "One file for each key.", children: (control) => /* @__PURE__ */ a3("input", { ...control, type: "file", multiple: props.multiple, onChange: change }) });
+}
+
+// web/start/join.tsx
+var PEM_FIELDS = [
+  ["leader_ca_cert", "Certificate authority", "-leader-ca-cert=@ca.pem"],
+  ["leader_client_cert", "Client certificate", "-leader-client-cert=@cert.pem"],
+  ["leader_client_key", "Private key of the client certificate", "-leader-client-key=@key.pem"]
+];
+function Join({ children }) {
+  const [address, setAddress] = s2("");
+  const [tls, setTls] = s2({});
+  const [isNonVoter, setNonVoter] = s2(false);
+  const [retries, setRetries] = s2(false);
+  const [result, setResult] = s2();
+  const leader = address.trim().replace(/\/ui(\/.*)?$|\/$/, "");
+  const action = useAction(async () => {
+    setResult(void 0);
+    const given = Object.fromEntries(Object.entries(tls).filter(([, text]) => text.trim()));
+    const body = { ...given, leader_api_addr: leader, non_voter: isNonVoter, retry: retries };
+    setResult(await sendJson("POST", "sys/storage/raft/join", { body }));
+    await refreshStatus();
+  });
+  const flags = [
+    ...PEM_FIELDS.map(([name, , flag]) => tls[name] && flag),
+    isNonVoter && "-non-voter",
+    retries && "-retry"
+  ];
+  const bind = (name) => ({
+    value: tls[name] ?? "",
+    onChange: (value) => setTls((last) => ({ ...last, [name]: value }))
+  });
+  return /* @__PURE__ */ a3(
+    Panel,
+    {
+      title: "Set up this server",
+      intro: "This server gets the data of a cluster, and uses the keys of that cluster.",
+      command: rootCommand("operator raft join", ...flags, leader || "ADDRESS"),
+      children: [
+        children,
+        /* @__PURE__ */ a3(Form, { action, submit: "Join", children: [
+          /* @__PURE__ */ a3("div", { ref: useFocus(), children: /* @__PURE__ */ a3(
+            TextField,
+            {
+              label: "Address of a node of the cluster",
+              placeholder: "https://node-1.example.com:8200",
+              required: true,
+              value: address,
+              onChange: setAddress
+            }
+          ) }),
+          /* @__PURE__ */ a3("details", { children: [
+            /* @__PURE__ */ a3("summary", { children: "TLS and more options" }),
+            /* @__PURE__ */ a3("div", { class: "stack", children: [
+              PEM_FIELDS.map(([name, label]) => /* @__PURE__ */ a3(TextField, { label, rows: 2, placeholder: "PEM", ...bind(name) }, name)),
+              /* @__PURE__ */ a3(TextField, { label: "Name in the certificate of that node", ...bind("leader_tls_servername") }),
+              /* @__PURE__ */ a3(CheckField, { label: "Never vote in elections", value: isNonVoter, onChange: setNonVoter }),
+              /* @__PURE__ */ a3(CheckField, { label: "Keep trying until the cluster answers", value: retries, onChange: setRetries })
+            ] })
+          ] }),
+          result && /* @__PURE__ */ a3(Notice, { tone: result.warnings ? "warning" : "info", children: /* @__PURE__ */ a3("span", { class: "message", children: result.warnings?.join("\n") ?? "The cluster has accepted this node." }) })
+        ] })
+      ]
+    }
+  );
+}
+
+// web/start/unseal.tsx
+async function sendKeys(keys, name, migrate) {
+  const [key, ...others] = keys;
+  const answer = await sendJson("POST", "sys/unseal", { body: { key, migrate, seal: name } });
+  return answer.progress > 0 && others.length > 0 ? sendKeys(others, name, migrate) : answer;
+}
+function introOf(seal) {
+  if (seal.migration) return "The configuration has a new seal. Enter the present keys to migrate to it.";
+  if (!seal.recovery_seal) return "Each key holder enters a key, here or on any other machine.";
+  return `The seal ${seal.type} unseals this node after a start. If an operator has sealed it, enter recovery keys.`;
+}
+function Unseal({ seal }) {
+  const [text, setText] = s2("");
+  const [name, setName] = s2("");
+  const [note, setNote] = s2();
+  const [named, setNamed] = s2();
+  const health = useLoad(() => sendJson("GET", "sys/seal-backend-status"), [], 2e3);
+  const backends = health.data?.backends ?? [];
+  const attempt = name ? named : seal;
+  const migrates = seal.migration && !name;
+  const action = useAction(async () => {
+    setNote(void 0);
+    setText("");
+    setNamed(void 0);
+    const answer = await sendKeys(keysIn(text), name, migrates).finally(refreshStatus);
+    if (name) setNamed(answer);
+    if (answer.sealed && answer.progress === 0) setNote("The node has enough keys, and waits for its cluster.");
+    else if (answer.sealed && answer.progress === attempt?.progress) setNote("The node already has this key.");
+  });
+  const choose = (chosen) => {
+    setName(chosen);
+    setNamed(void 0);
+  };
+  const reset = async () => {
+    await sendJson("POST", "sys/unseal", { body: { reset: true } });
+    setNamed(void 0);
+    setNote(void 0);
+    await refreshStatus();
+  };
+  const startAgain = attempt && attempt.progress > 0 && /* @__PURE__ */ a3(ConfirmButton, { verb: "Start again", title: "Discard the entered keys?", onConfirm: reset, children: "All key holders must then enter their keys again." });
+  const keyLabel = name || !(seal.recovery_seal || migrates) ? "Unseal key" : migrates ? "Present key" : "Recovery key";
+  const command2 = rootCommand("operator unseal", migrates && "-migrate", name && `-seal=${name}`);
+  return /* @__PURE__ */ a3(Panel, { title: "This node is sealed", intro: introOf(seal), command: command2, children: [
+    backends.map((backend) => !backend.healthy && /* @__PURE__ */ a3(FailingSeal, { backend }, backend.name)),
+    attempt && attempt.t > 0 && /* @__PURE__ */ a3(Progress, { attempt }),
+    /* @__PURE__ */ a3("div", { ref: useFocus(seal.progress === 0), children: /* @__PURE__ */ a3(Form, { action, submit: migrates ? "Unseal and migrate" : "Unseal", actions: startAgain, children: [
+      /* @__PURE__ */ a3(TextField, { label: keyLabel, type: "password", required: true, value: text, onChange: setText }),
+      backends.length > 1 && /* @__PURE__ */ a3(
+        SelectField,
+        {
+          label: "Seal of this key",
+          value: name,
+          onChange: choose,
+          options: [["", "The main seal"], ...backends.map((backend) => backend.name)]
+        }
+      ),
+      note && /* @__PURE__ */ a3(Notice, { children: note })
+    ] }) })
+  ] });
+}
+function Progress({ attempt: { progress, t: t3 } }) {
+  return /* @__PURE__ */ a3("div", { class: "start-progress", children: [
+    /* @__PURE__ */ a3("div", { "aria-hidden": "true", children: Array.from({ length: t3 }, (_3, index) => /* @__PURE__ */ a3("span", { class: index < progress ? "entered" : void 0 }, index)) }),
+    /* @__PURE__ */ a3("p", { role: "status", children: `${progress} of ${count(t3, "key")} entered` })
+  ] });
+}
+function FailingSeal({ backend }) {
+  const title = /* @__PURE__ */ a3($, { children: [
+    "Waiting for the seal ",
+    /* @__PURE__ */ a3(Name, { children: backend.name })
+  ] });
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", title, children: [
+    "It began to fail ",
+    /* @__PURE__ */ a3(Time, { at: backend.unhealthy_since }),
+    ". The log of this node has the cause. The node keeps trying, and recovery keys cannot replace the seal."
+  ] });
+}
+
+// web/start/setup.tsx
+function Setup() {
+  const { seal, isReachable } = useStore(nodeStatus);
+  const created = useStore(newKeys);
+  const isHeld = useStore(setupIsHeld);
+  if (created) return /* @__PURE__ */ a3(SaveKeys, { created });
+  if (!seal) return null;
+  if (seal.removed_from_cluster) return /* @__PURE__ */ a3(Removed, {});
+  if (seal.witness) return /* @__PURE__ */ a3(Witness, {});
+  return /* @__PURE__ */ a3($, { children: [
+    seal.initialized && !isHeld ? /* @__PURE__ */ a3(Unseal, { seal }) : /* @__PURE__ */ a3(NewServer, { seal }),
+    !isReachable && /* @__PURE__ */ a3("div", { class: "start-below", children: /* @__PURE__ */ a3(Notice, { tone: "warning", children: "This node does not answer. The page continues when it is back." }) })
+  ] });
+}
+function NewServer({ seal }) {
+  const [way, setWay] = s2("new");
+  const options = [
+    ["new", "New cluster"],
+    ["join", "Join a cluster"]
+  ];
+  const choice = seal.storage_type === "raft" && /* @__PURE__ */ a3(Choice, { label: "Cluster", options, value: way, onChange: setWay });
+  return way === "join" ? /* @__PURE__ */ a3(Join, { children: choice }) : /* @__PURE__ */ a3(Initialize, { seal, children: choice });
+}
+function Witness() {
+  return /* @__PURE__ */ a3(Panel, { title: "This node is a witness", command: "strongroom status", children: /* @__PURE__ */ a3("p", { children: "It votes in elections, but has no keys and always stays sealed. Open the address of another node." }) });
+}
+function Removed() {
+  return /* @__PURE__ */ a3(Panel, { title: "This node was removed", command: "strongroom status", children: [
+    /* @__PURE__ */ a3("p", { children: "It no longer belongs to its cluster, and its data is outdated. Open the address of another node." }),
+    /* @__PURE__ */ a3("p", { children: "To let it join again, stop it, delete the folder of its storage, and start it." })
+  ] });
+}
+
+// web/access/identity-api.ts
+var KINDS = {
+  entity: { section: "entities", title: "Entities", icon: "user" },
+  group: { section: "groups", title: "Groups", icon: "group" }
+};
+var identityPath = (kind, id) => `identity/${kind}/id/${id}`;
+var identityLink = (kind, id) => link(`${KINDS[kind].section}/id/${id}`);
+var identityTrail = (kind) => [{ label: KINDS[kind].title, href: link(KINDS[kind].section) }];
+function aliasesOf({ aliases: aliases2, alias }) {
+  return aliases2 ?? (alias?.id ? [alias] : []);
+}
+var isSameName = (one, other) => one.toLowerCase() === other.toLowerCase();
+function readIdentity(kind, id) {
+  return api.read(identityPath(kind, id));
+}
+async function listIdentities(kind) {
+  const { keys, key_info } = await api.list(identityPath(kind, ""));
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  return keys.map((id) => ({ id, name: id, ...key_info?.[id] })).sort((one, other) => compare(one.name, other.name));
+}
+function listIfAllowed(kind) {
+  return listIdentities(kind).catch((error) => hasStatus(error, 403) ? [] : Promise.reject(error));
+}
+async function findByName(kind, name) {
+  const listed = (await listIfAllowed(kind)).find((other) => isSameName(other.name, name));
+  if (listed) return listed;
+  return api.read(`identity/${kind}/name/${name}`).catch((error) => hasStatus(error, 400, 403, 404, 405) ? void 0 : Promise.reject(error));
+}
+
+// web/access/aliases.tsx
+var TEXTS = {
+  entity: {
+    none: "No aliases. Add one, so that a login with that name gets this entity.",
+    help: "The name with which the user logs in.",
+    loss: "The next login with this name gets a new entity, without the policies and groups of this one."
+  },
+  group: {
+    none: "No alias. Add the name that the auth method reports for this group.",
+    help: "The name of the group in the auth method.",
+    loss: "The group loses all its members."
+  }
+};
+function describeMetadata({ metadata, custom_metadata }) {
+  return [...Object.entries(metadata ?? {}), ...Object.entries(custom_metadata ?? {})].map(([key, value]) => /* @__PURE__ */ a3("div", { children: [
+    /* @__PURE__ */ a3(Name, { children: key }),
+    ": ",
+    /* @__PURE__ */ a3(Name, { children: value })
+  ] }, `${key}=${value}`));
+}
+function Aliases({ kind, owner, onChange }) {
+  const [methods, setMethods] = s2();
+  const start = useAction(async () => setMethods(await loadMethods()));
+  const aliases2 = aliasesOf(owner);
+  const create2 = `identity/${kind}-alias`;
+  const pathOf = ({ id }) => `${create2}/id/${id}`;
+  const can = useCan([create2, ...aliases2.map(pathOf)]);
+  const remove2 = (alias) => can(pathOf(alias), "delete") && /* @__PURE__ */ a3(
+    ConfirmButton,
+    {
+      verb: "Delete",
+      kind: "quiet",
+      label: `Delete the alias ${visible(alias.name)}`,
+      title: `Delete the alias ${alias.name}?`,
+      onConfirm: () => api.remove(pathOf(alias)).then(onChange),
+      children: TEXTS[kind].loss
+    }
+  );
+  const columns = [
+    { title: "Name", cell: ({ name }) => /* @__PURE__ */ a3(Name, { children: name }) },
+    {
+      title: "Auth method",
+      cell: ({ mount_path }) => mount_path ? /* @__PURE__ */ a3(Name, { children: mount_path }) : /* @__PURE__ */ a3(Badge, { children: "Disabled" })
+    },
+    aliases2.some((alias) => describeMetadata(alias).length > 0) && {
+      title: "Metadata",
+      kind: "optional",
+      cell: describeMetadata
+    },
+    { title: "Actions", kind: "actions", cell: remove2 }
+  ];
+  const add = can(create2, "update") && (kind === "entity" || aliases2.length === 0) && /* @__PURE__ */ a3(Button, { icon: "plus", busy: start.isBusy, onClick: start.run, children: "Add alias" });
+  return /* @__PURE__ */ a3(Card, { flush: true, title: kind === "entity" ? "Aliases" : "Alias", actions: add, children: [
+    aliases2.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Aliases", rows: aliases2, rowKey: ({ id }) => id, columns }) : /* @__PURE__ */ a3("p", { class: "access-none", children: TEXTS[kind].none }),
+    /* @__PURE__ */ a3(ErrorNotice, { error: start.error }),
+    methods && /* @__PURE__ */ a3(AddAlias, { ...{ kind, owner, methods, onChange }, onClose: () => setMethods(void 0) })
+  ] });
+}
+async function loadMethods() {
+  const mounts = await api.read("sys/auth").catch(async () => (await api.read("sys/internal/ui/mounts")).auth);
+  const methods = Object.entries(mounts ?? {}).map(([path, { accessor }]) => [
+    accessor,
+    visible(path)
+  ]);
+  return methods.sort(([, one], [, other]) => Number(one === "token/") - Number(other === "token/"));
+}
+function AddAlias(props) {
+  const { kind, owner, methods, onChange, onClose } = props;
+  const [name, setName] = s2("");
+  const [chosen, setChosen] = s2();
+  const hasChoice = methods.some(([, path2]) => path2 !== "token/");
+  const accessor = chosen ?? (hasChoice ? methods[0]?.[0] : "") ?? "";
+  const path = `identity/${kind}-alias`;
+  const add = async () => {
+    const isTaken = (alias) => alias.mount_accessor === accessor && isSameName(alias.name, name);
+    const holder = (await listIfAllowed(kind)).find((other) => aliasesOf(other).some(isTaken));
+    if (holder) throw new Error(`This alias belongs to the ${kind} ${visible(holder.name)}. Delete it there first.`);
+    await api.write(path, { name, mount_accessor: accessor, canonical_id: owner.id });
+    toast(`Added the alias ${name}`);
+    onChange();
+  };
+  const help = "Your token sees no auth method for logins. Enable one, or enter its accessor.";
+  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add alias", title: "New alias", onConfirm: add, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3(TextField, { label: "Name", required: true, help: TEXTS[kind].help, value: name, onChange: setName }),
+    hasChoice ? /* @__PURE__ */ a3(SelectField, { label: "Auth method", options: methods, value: accessor, onChange: setChosen }) : /* @__PURE__ */ a3(TextField, { label: "Accessor of the auth method", required: true, help, value: accessor, onChange: setChosen }),
+    /* @__PURE__ */ a3(
+      Command,
+      {
+        text: command(
+          "write",
+          path,
+          `name=${name || "NAME"}`,
+          `mount_accessor=${accessor || "ACCESSOR"}`,
+          `canonical_id=${owner.id}`
+        )
+      }
+    )
+  ] }) });
+}
+
+// web/access/list.tsx
+function List({ what, rows, rowKey, text = rowKey, filter, empty, ...table }) {
+  const { section, path, query } = useRoute();
+  const toUrl = (q) => go(link(path ? `${section}/${path}` : section, { ...Object.fromEntries(query), q }), { replace: true });
+  const [wanted, setWanted] = filter ?? [query.get("q") ?? "", toUrl];
+  const found = A2(() => {
+    const part = wanted.trim().toLowerCase();
+    return part ? rows.filter((row) => text(row).toLowerCase().includes(part)) : rows;
+  }, [rows, wanted, text]);
+  if (rows.length === 0) return /* @__PURE__ */ a3($, { children: empty });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("div", { class: "access-filter", children: /* @__PURE__ */ a3(SearchField, { label: `Filter ${what}`, value: wanted, onChange: setWanted }) }),
+    /* @__PURE__ */ a3(Card, { flush: true, children: found.length > 0 ? /* @__PURE__ */ a3(Table, { label: what, rows: found, rowKey, ...table }, wanted) : /* @__PURE__ */ a3(Empty, { icon: "search", title: `No ${what} match`, children: "Change or clear the filter." }) })
+  ] });
+}
+function Item({ icon, name, href, children }) {
+  return /* @__PURE__ */ a3("span", { class: "access-item", children: [
+    /* @__PURE__ */ a3(Icon, { name: icon }),
+    /* @__PURE__ */ a3(NameLink, { name, href }),
+    children
+  ] });
+}
+function NameLink({ name, href }) {
+  const text = /* @__PURE__ */ a3(Name, { children: name });
+  return href ? /* @__PURE__ */ a3("a", { href, children: text }) : text;
+}
+function commas(items) {
+  return items.length > 0 ? items.flatMap((item, at) => at ? [", ", item] : [item]) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" });
+}
+
+// web/access/policy-api.ts
+var policyPath = (name) => `sys/policies/acl/${name}`;
+var operand = (name) => name.startsWith("-") ? ["--", name] : [name];
+async function readPolicy(name) {
+  try {
+    const { data, warnings } = await api.call("GET", policyPath(name));
+    return { ...data, warnings: warnings ?? [] };
+  } catch (error) {
+    if (hasStatus(error, 404)) return null;
+    throw error;
+  }
+}
+async function writePolicy(name, text, base) {
+  await api.write(policyPath(name), {
+    policy: text,
+    cas: base ? base.version : -1,
+    // The server resets these settings if a write omits them.
+    expiration: base?.expiration,
+    allow_slashes_in_identity_templates: base?.allow_slashes_in_identity_templates,
+    allow_wildcards_in_identity_templates: base?.allow_wildcards_in_identity_templates
+  });
+}
+var isConflict = (error) => hasStatus(error, 400) && error.message.startsWith("check-and-set");
+async function mayWriteSomePolicy() {
+  const acl = await api.read("sys/internal/ui/resultant-acl");
+  return Object.entries({ ...acl.glob_paths, ...acl.exact_paths }).some(
+    ([path, rule]) => path.includes(policyPath("")) && rule.capabilities?.includes("update")
+  );
+}
+function locateFault(error, text) {
+  const prefix = /^failed to parse policy: (\d+ errors? occurred:\s*\* )?/;
+  if (!hasStatus(error, 400) || !prefix.test(error.message)) return void 0;
+  const message = error.message.replace(prefix, "").replace(/\s*\n\s*\* /g, "; ");
+  const lines = text.split("\n");
+  const position = /\b[Aa]t (\d+):\d+|\bon line (\d+)/.exec(message.replace(/"(?:[^"\\]|\\.)*"/g, ""));
+  const line = position ? Number(position[1] ?? position[2]) : searchFault(message, lines);
+  return line > 0 ? { line: Math.min(line, lines.length), message: message.replace(/^At \d+:\d+: /, "") } : void 0;
+}
+function searchFault(message, lines) {
+  const code = lines.map((line) => /^\s*(#|\/\/)/.test(line) ? "" : line);
+  if (message.includes("unbalanced templating")) {
+    return code.findIndex((line) => /"[^"]*\{\{(?:(?!\}\})[^"])*"/.test(line)) + 1;
+  }
+  const [path, word] = message.match(/"(?:[^"\\]|\\.)*"/g) ?? [];
+  if (!path || !message.startsWith("path ")) return 0;
+  const rule = code.findIndex((line) => line.includes(path));
+  if (rule < 0) return 0;
+  const exact = word ? code.findIndex((line, at) => at >= rule && line.includes(word)) : -1;
+  return Math.max(rule, exact) + 1;
+}
+
+// web/access/facts.tsx
+function Identifier(props) {
+  return /* @__PURE__ */ a3("span", { class: "access-fit", children: /* @__PURE__ */ a3(Copyable, { ...props }) });
+}
+function PolicyLinks({ names: names2 }) {
+  const all = names2 ?? [];
+  const can = useCan(all.map(policyPath));
+  const item = (name) => /* @__PURE__ */ a3(NameLink, { name, href: can(policyPath(name), "read") && link(`policies/acl/${name}`) });
+  return /* @__PURE__ */ a3($, { children: commas(all.map(item)) });
+}
+function MetadataCard({ metadata }) {
+  const pairs = Object.entries(metadata ?? {});
+  if (pairs.length === 0) return null;
+  return /* @__PURE__ */ a3(Card, { title: "Metadata", children: /* @__PURE__ */ a3(Facts, { facts: pairs.map(([key, value]) => [key, /* @__PURE__ */ a3(Value, { children: value }, key)]) }) });
+}
+
+// web/access/fields.tsx
+var SUGGESTIONS_MAX = 50;
+function Suggestions({ id, names: names2, typed }) {
+  const part = typed.toLowerCase();
+  const shown = names2.filter((name) => name.toLowerCase().includes(part)).slice(0, SUGGESTIONS_MAX);
+  return /* @__PURE__ */ a3("datalist", { id, children: shown.map((name) => /* @__PURE__ */ a3("option", { value: name }, name)) });
+}
+function NameField(props) {
+  const { value, onChange, names: names2, ...labelled } = props;
+  const id = j2();
+  const input = (event) => onChange(event.currentTarget.value);
+  return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("input", { ...PRIVATE_INPUT, ...control, required: true, list: id, value, onInput: input }),
+    /* @__PURE__ */ a3(Suggestions, { id, names: names2, typed: value })
+  ] }) });
+}
+function PoliciesField({ value, onChange, help }) {
+  const [typed, setTyped] = s2("");
+  const [id, element] = [j2(), _2(null)];
+  const known = useLoad(() => api.list("sys/policies/acl/"), []).data?.keys;
+  const offered = (known ?? []).filter((name) => name !== "root" && !value.includes(name));
+  d2(() => element.current?.setCustomValidity(typed.trim() && "Add this policy, or clear the field."));
+  const add = (text) => {
+    const name = text.trim().toLowerCase();
+    if (name && !value.includes(name)) onChange([...value, name]);
+    setTyped("");
+  };
+  const press = (event) => {
+    if (event.key !== "Enter" || event.isComposing || !typed) return;
+    event.preventDefault();
+    add(typed);
+  };
+  const input = (event) => setTyped(event.currentTarget.value);
+  const missing = known ? value.filter((name) => !known.includes(name)) : [];
+  const note = missing.length > 0 ? `No policy has this name yet: ${missing.map(visible).join(", ")}.` : help;
+  return /* @__PURE__ */ a3(Field, { label: "Policies", help: note, children: (control) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Chips, { names: value, onChange }),
+    /* @__PURE__ */ a3("div", { class: "access-entry", children: [
+      /* @__PURE__ */ a3(
+        "input",
+        {
+          ...PRIVATE_INPUT,
+          ...control,
+          ref: element,
+          placeholder: "Name of a policy",
+          list: id,
+          value: typed,
+          onInput: input,
+          onKeyDown: press
+        }
+      ),
+      /* @__PURE__ */ a3(Button, { label: "Add policy", onClick: () => add(typed), children: "Add" })
+    ] }),
+    /* @__PURE__ */ a3(Suggestions, { id, names: offered, typed })
+  ] }) });
+}
+function Chips({ names: names2, onChange }) {
+  const remove2 = (name) => () => onChange(names2.filter((other) => other !== name));
+  return /* @__PURE__ */ a3("div", { class: "row", children: names2.map((name) => /* @__PURE__ */ a3("span", { class: "access-chip", children: [
+    /* @__PURE__ */ a3(Name, { children: name }),
+    /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "close", label: `Remove ${visible(name)}`, onClick: remove2(name) })
+  ] }, name)) });
+}
+function toMetadata(pairs) {
+  const filled = pairs.filter(([key, value]) => key || value);
+  const keys = filled.map(([key]) => key);
+  if (keys.includes("")) throw new Error("A value of the metadata has no key.");
+  const twice = keys.find((key, at) => keys.indexOf(key) !== at);
+  if (twice) throw new Error(`The metadata has the key "${visible(twice)}" twice.`);
+  return Object.fromEntries(filled);
+}
+function MetadataField({ value, onChange }) {
+  const rows = [...value, ["", ""]];
+  const cell = (pair, at, side) => {
+    const what = side ? "Value" : "Key";
+    const input = (event) => {
+      const changed = pair.with(side, event.currentTarget.value);
+      onChange(value.toSpliced(at, 1, changed));
+    };
+    return /* @__PURE__ */ a3(
+      "input",
+      {
+        ...PRIVATE_INPUT,
+        "aria-label": `${what} ${at + 1}`,
+        placeholder: what,
+        value: pair[side],
+        onInput: input
+      }
+    );
+  };
+  const remove2 = (at) => /* @__PURE__ */ a3(
+    Button,
+    {
+      kind: "quiet",
+      icon: "close",
+      label: `Remove pair ${at + 1}`,
+      disabled: at === value.length,
+      onClick: () => onChange(value.toSpliced(at, 1))
+    }
+  );
+  return /* @__PURE__ */ a3("fieldset", { children: [
+    /* @__PURE__ */ a3("legend", { class: "access-legend", children: "Metadata" }),
+    /* @__PURE__ */ a3("div", { class: "access-pairs", children: rows.map((pair, at) => [cell(pair, at, 0), cell(pair, at, 1), remove2(at)]) })
+  ] });
+}
+
+// web/access/members.tsx
+var PAGE_SIZE = 20;
+function useNames(kind, key) {
+  const last = _2([]);
+  last.current = useLoad(() => listIfAllowed(kind), [kind, key]).data ?? last.current;
+  const all = last.current;
+  return A2(() => new Map(all.map(({ id, name }) => [id, name])), [all]);
+}
+async function setMember(groupId, { kind, id }, isMember) {
+  const field2 = `member_${kind}_ids`;
+  const others = ((await readIdentity("group", groupId))[field2] ?? []).filter((other) => other !== id);
+  await api.write(identityPath("group", groupId), { [field2]: isMember ? [...others, id] : others });
+}
+function membersOf(group, kind, names2) {
+  const members = (group[`member_${kind}_ids`] ?? []).map((id) => ({ kind, id, name: names2.get(id) ?? id }));
+  const { compare } = new Intl.Collator("en", { numeric: true });
+  return members.sort((one, other) => compare(one.name, other.name));
+}
+function Members({ group, mayChange, onChange }) {
+  const names2 = {
+    entity: useNames("entity", group.last_update_time),
+    group: useNames("group", group.last_update_time)
+  };
+  const [isAdding, setAdding] = s2(false);
+  const [wanted, setWanted] = s2("");
+  const all = A2(
+    () => [...membersOf(group, "group", names2.group), ...membersOf(group, "entity", names2.entity)],
+    [group, names2.group, names2.entity]
+  );
+  const found = all.filter(({ name }) => name.toLowerCase().includes(wanted.toLowerCase()));
+  const isEditable = mayChange && group.type === "internal";
+  const item = ({ kind, id, name }) => /* @__PURE__ */ a3(Item, { icon: KINDS[kind].icon, name, href: identityLink(kind, id) });
+  const columns = [
+    { title: "Name", cell: item },
+    { title: "Type", kind: "optional", cell: ({ kind }) => kind === "group" ? "Group" : "Entity" },
+    isEditable && { title: "Actions", kind: "actions", cell: (member) => /* @__PURE__ */ a3(Remove, { ...{ group, member, onChange } }) }
+  ];
+  const actions = /* @__PURE__ */ a3($, { children: [
+    (all.length > PAGE_SIZE || wanted) && /* @__PURE__ */ a3("span", { children: /* @__PURE__ */ a3(SearchField, { label: "Filter members", value: wanted, onChange: setWanted }) }),
+    isEditable && /* @__PURE__ */ a3(Button, { icon: "plus", onClick: () => setAdding(true), children: "Add member" })
+  ] });
+  const none = group.type === "external" ? "No members. Users join when they log in and the auth method reports the alias." : "No members. Add entities or other groups.";
+  return /* @__PURE__ */ a3(Card, { flush: true, title: "Members", actions, children: [
+    found.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Members", rows: found, rowKey: ({ id }) => id, columns, pageSize: PAGE_SIZE }) : /* @__PURE__ */ a3("p", { class: "access-none", children: all.length > 0 ? "No members match. Change the filter." : none }),
+    isAdding && /* @__PURE__ */ a3(AddMember, { group, names: names2, onChange, onClose: () => setAdding(false) })
+  ] });
+}
+function Remove({ group, member, onChange }) {
+  return /* @__PURE__ */ a3(
+    ConfirmButton,
+    {
+      verb: "Remove",
+      kind: "quiet",
+      label: `Remove ${visible(member.name)}`,
+      title: `Remove ${member.name} from the group?`,
+      onConfirm: () => setMember(group.id, member, false).then(onChange),
+      children: [
+        "The ",
+        member.kind,
+        " loses the policies of this group with its next request."
+      ]
+    }
+  );
+}
+function AddMember(props) {
+  const [kind, setKind] = s2("entity");
+  const [typed, setTyped] = s2("");
+  const add = async () => {
+    const isId = /^[\da-f-]{36}$/.test(typed);
+    const id = (await findByName(kind, typed))?.id ?? (isId && typed);
+    if (!id) throw new Error(`No ${kind} that you may see has this name. Check the name, or enter the ID.`);
+    await setMember(props.group.id, { kind, id }, true);
+    toast(`Added ${typed}`);
+    props.onChange();
+  };
+  const kinds = [
+    ["entity", "Entity"],
+    ["group", "Group"]
+  ];
+  return /* @__PURE__ */ a3(ConfirmDialog, { harmless: true, verb: "Add member", title: "New member", onConfirm: add, onClose: props.onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3(NameField, { label: "Name or ID", names: [...props.names[kind].values()], value: typed, onChange: setTyped }),
+    /* @__PURE__ */ a3(SelectField, { label: "Type", options: kinds, value: kind, onChange: setKind })
+  ] }) });
+}
+
+// web/access/identity.tsx
+var LOSSES = {
+  entity: "Its aliases are deleted, and its tokens stop working. The next login creates a new entity.",
+  group: "Its members lose its policies with their next request."
+};
+function IdentityPage({ kind, id }) {
+  const path = identityPath(kind, id);
+  const loaded = useLoad(() => readIdentity(kind, id), [path]);
+  const can = useCan([path]);
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: loaded.data?.name ?? (kind === "entity" ? "Entity" : "Group"),
+      trail: identityTrail(kind),
+      actions: loaded.data && /* @__PURE__ */ a3(Actions, { kind, identity: loaded.data, can }),
+      command: command("read", path),
+      children: /* @__PURE__ */ a3(Await, { loaded, children: (identity) => /* @__PURE__ */ a3($, { children: [
+        identity.disabled && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This entity is disabled", children: "Its tokens and logins are refused." }),
+        /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(IdentityFacts, { kind, identity }) }),
+        identity.type !== "internal" && /* @__PURE__ */ a3(Aliases, { kind, owner: identity, onChange: loaded.reload }),
+        kind === "group" && /* @__PURE__ */ a3(Members, { group: identity, mayChange: can(path, "update"), onChange: loaded.reload }),
+        /* @__PURE__ */ a3(MetadataCard, { metadata: identity.metadata })
+      ] }) })
+    }
+  );
+}
+function IdentityFacts({ kind, identity }) {
+  const names2 = useNames("group");
+  const groups = (ids) => commas(
+    (ids ?? []).map((id) => /* @__PURE__ */ a3(NameLink, { name: names2.get(id) ?? id, href: names2.has(id) && identityLink("group", id) }, id))
+  );
+  return /* @__PURE__ */ a3(
+    Facts,
+    {
+      facts: [
+        kind === "group" && ["Type", identity.type === "external" ? "External" : "Internal"],
+        ["Policies", /* @__PURE__ */ a3(PolicyLinks, { names: identity.policies }, "policies")],
+        ["Member of", groups(identity.direct_group_ids ?? identity.parent_group_ids)],
+        !!identity.inherited_group_ids?.length && ["Indirect member of", groups(identity.inherited_group_ids)],
+        ["Created", /* @__PURE__ */ a3(Time, { at: identity.creation_time }, "created")],
+        ["Changed", /* @__PURE__ */ a3(Time, { at: identity.last_update_time }, "changed")],
+        ["ID", /* @__PURE__ */ a3(Identifier, { value: identity.id, what: "ID" }, "id")]
+      ]
+    }
+  );
+}
+function Actions({ kind, identity: { id, name }, can }) {
+  const [path, { section }] = [identityPath(kind, id), KINDS[kind]];
+  const remove2 = async () => {
+    await api.remove(path);
+    toast(`Deleted the ${kind} ${name}`);
+    go(link(section));
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    kind === "entity" && /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "entity", name }), children: "Explain a request" }),
+    can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", title: `Delete the ${kind} ${name}?`, onConfirm: remove2, children: [
+      LOSSES[kind],
+      " This cannot be undone."
+    ] }),
+    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`${section}/edit/${id}`), children: "Edit" })
+  ] });
+}
+
+// web/access/identity-form.tsx
+var TYPES = [
+  ["internal", "Internal: you choose the members"],
+  ["external", "External: an auth method reports the members"]
+];
+function valuesOf(stored) {
+  return {
+    name: stored?.name ?? "",
+    policies: stored?.policies ?? [],
+    metadata: Object.entries(stored?.metadata ?? {}),
+    disabled: stored?.disabled ?? false,
+    type: stored?.type ?? "internal"
+  };
+}
+function changes(before, after) {
+  const keys = Object.keys(after);
+  return Object.fromEntries(
+    keys.filter((key) => JSON.stringify(before[key]) !== JSON.stringify(after[key])).map((key) => [key, after[key]])
+  );
+}
+function toCommand(path, { policies, metadata, ...plain }) {
+  const words = [
+    ...Object.entries(plain).map(([key, value]) => `${key}=${value}`),
+    ...(policies?.length === 0 ? [""] : policies ?? []).map((policy) => `policies=${policy}`),
+    ...(metadata ?? []).map(([key, value]) => key && `metadata=${key}=${value}`)
+  ].filter(Boolean);
+  return command("write", path, ...words.length > 0 ? words : ["name=NAME"]);
+}
+async function save(kind, changed, id) {
+  const body = { ...changed, metadata: changed.metadata && toMetadata(changed.metadata) };
+  if (id) return api.write(identityPath(kind, id), body).then(() => id);
+  if (await findByName(kind, changed.name ?? ""))
+    throw new Error(`This name belongs to another ${kind}. Choose another name.`);
+  const { data } = await api.write(`identity/${kind}`, body);
+  if (!data) throw new Error(`This name belongs to an existing ${kind}. The server has saved your values there.`);
+  return data.id;
+}
+function EditIdentity({ kind, id }) {
+  const loaded = useLoad(() => readIdentity(kind, id), [kind, id]);
+  if (loaded.data) return /* @__PURE__ */ a3(IdentityForm, { kind, stored: loaded.data });
+  return /* @__PURE__ */ a3(Page, { title: `Edit ${kind}`, trail: identityTrail(kind), children: /* @__PURE__ */ a3(Await, { loaded, children: () => null }) });
+}
+function IdentityForm({ kind, stored }) {
+  const [before] = s2(valuesOf(stored));
+  const [values, setValues] = s2(before);
+  const changed = changes(before, values);
+  const isChanged = Object.keys(changed).length > 0;
+  useUnsaved(isChanged);
+  const action = useAction(async () => {
+    const id = await save(kind, changed, stored?.id);
+    toast(`${stored ? "Saved" : "Created"} the ${kind} ${values.name}`);
+    go(identityLink(kind, id));
+  });
+  const bind = (key) => ({
+    value: values[key],
+    onChange: (value) => setValues({ ...values, [key]: value })
+  });
+  const back = stored ? identityLink(kind, stored.id) : link(KINDS[kind].section);
+  const trail = [...identityTrail(kind), ...stored ? [{ label: stored.name, href: back }] : []];
+  const path = stored ? identityPath(kind, stored.id) : `identity/${kind}`;
+  const help = `${kind === "entity" ? "All tokens of the entity" : "All members"} get them with their next request.`;
+  return /* @__PURE__ */ a3(Page, { title: `${stored ? "Edit" : "New"} ${kind}`, trail, command: toCommand(path, changed), children: /* @__PURE__ */ a3("div", { class: "access-form", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+    Form,
+    {
+      action,
+      submit: `${stored ? "Save" : "Create"} ${kind}`,
+      disabled: stored && !isChanged,
+      actions: /* @__PURE__ */ a3(Button, { href: back, children: "Cancel" }),
+      children: [
+        /* @__PURE__ */ a3(TextField, { label: "Name", required: true, ...bind("name") }),
+        kind === "group" && !stored && /* @__PURE__ */ a3(SelectField, { label: "Type", options: TYPES, help: "It cannot be changed later.", ...bind("type") }),
+        /* @__PURE__ */ a3(PoliciesField, { help, ...bind("policies") }),
+        /* @__PURE__ */ a3(MetadataField, { ...bind("metadata") }),
+        kind === "entity" && /* @__PURE__ */ a3(
+          CheckField,
+          {
+            label: "Disabled",
+            help: "Its tokens and logins are refused until you enable it again.",
+            ...bind("disabled")
+          }
+        )
+      ]
+    }
+  ) }) }) });
+}
+
+// web/access/identities.tsx
+var TEXTS2 = {
+  entity: {
+    intro: "People and applications, with their names in the auth methods.",
+    empty: "The first login of a user creates an entity. Create one earlier to give it policies in advance."
+  },
+  group: {
+    intro: "Members get the policies of their groups.",
+    empty: "Create a group to give the same policies to several entities."
+  }
+};
+var EntitiesPage = () => /* @__PURE__ */ a3(Section, { kind: "entity" });
+var GroupsPage = () => /* @__PURE__ */ a3(Section, { kind: "group" });
+function Section({ kind }) {
+  const [view, id] = useRoute().path.split("/");
+  if (view === "new") return /* @__PURE__ */ a3(IdentityForm, { kind });
+  if (view === "id" && id) return /* @__PURE__ */ a3(IdentityPage, { kind, id }, id);
+  if (view === "edit" && id) return /* @__PURE__ */ a3(EditIdentity, { kind, id }, id);
+  return /* @__PURE__ */ a3(IdentityList, { kind });
+}
+var searchText = (row) => [row.name, row.id, ...aliasesOf(row).map(({ name }) => name)].join("\n");
+function aliases(row) {
+  return aliasesOf(row).map(({ id, name, mount_path }) => /* @__PURE__ */ a3("div", { children: [
+    /* @__PURE__ */ a3(Name, { children: name }),
+    " ",
+    /* @__PURE__ */ a3("span", { class: "muted", children: [
+      "in ",
+      /* @__PURE__ */ a3(Name, { children: mount_path || "a disabled method" })
+    ] })
+  ] }, id));
+}
+function IdentityList({ kind }) {
+  const { section, title, icon } = KINDS[kind];
+  const loaded = useLoad(() => listIdentities(kind), [kind]);
+  const create2 = useCan([`identity/${kind}`])(`identity/${kind}`, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link(`${section}/new`), children: [
+    "New ",
+    kind
+  ] });
+  const columns = [
+    { title: "Name", cell: ({ id, name }) => /* @__PURE__ */ a3(Item, { icon, name, href: identityLink(kind, id) }) },
+    kind === "group" && { title: "Entities", cell: (row) => (row.num_member_entities ?? 0).toLocaleString("en") },
+    { title: kind === "group" ? "Alias" : "Aliases", kind: kind === "group" ? "optional" : void 0, cell: aliases }
+  ];
+  const empty = /* @__PURE__ */ a3(Empty, { icon, title: `No ${section} yet`, children: TEXTS2[kind].empty });
+  return /* @__PURE__ */ a3(Page, { title, intro: TEXTS2[kind].intro, actions: create2, command: command("list", `identity/${kind}/name`), children: /* @__PURE__ */ a3(Await, { loaded, children: (rows) => /* @__PURE__ */ a3(List, { what: section, rows, rowKey: ({ id }) => id, text: searchText, columns, empty }) }) });
+}
+
+// web/access/renew.tsx
+function RenewButton({ what, path, namespace = route.value.namespace, body, onRenewed }) {
+  const [isOpen, setOpen] = s2(false);
+  const [increment, setIncrement] = s2("");
+  const renew = async () => {
+    const answer = await api.write(path, { ...body, increment: increment.trim() || void 0 }, { namespace });
+    const seconds = toNumber(answer.auth?.lease_duration ?? answer.lease_duration);
+    toast([`Renewed for ${duration(seconds)}.`, ...answer.warnings ?? []].join(" "));
+    onRenewed();
+  };
+  const help = "Such as 30m or 24h. If it is empty, the usual lifetime applies. The server may grant less.";
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { icon: "clock", onClick: () => setOpen(true), children: "Renew" }),
+    isOpen && /* @__PURE__ */ a3(
+      ConfirmDialog,
+      {
+        harmless: true,
+        verb: "Renew",
+        title: `Renew the ${what}`,
+        onConfirm: renew,
+        onClose: () => setOpen(false),
+        children: /* @__PURE__ */ a3(TextField, { label: "Lifetime from now", value: increment, onChange: setIncrement, help })
+      }
+    )
+  ] });
+}
+
+// web/access/lease.tsx
+async function readLease(id) {
+  return (await api.write("sys/leases/lookup", { lease_id: id })).data;
+}
+function leaseTrail(path) {
+  const folders = path.replace(/\/$/, "").split("/").slice(0, -1);
+  const links = folders.map((label, at) => ({ label, href: link(`leases/${folders.slice(0, at + 1).join("/")}/`) }));
+  return [{ label: "Leases", href: link("leases") }, ...links];
+}
+var openParent = (path) => go(leaseTrail(path).at(-1)?.href ?? link("leases"));
+var isOfToken = (path) => path.startsWith("auth/");
+function LeasePage({ id }) {
+  const loaded = useLoad(() => readLease(id), [id]);
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: isOfToken(id) ? "Lease of a token" : "Lease",
+      trail: leaseTrail(id),
+      actions: loaded.data && /* @__PURE__ */ a3(Actions2, { lease: loaded.data, onRenewed: loaded.reload }),
+      command: command("lease lookup", ...operand(id)),
+      children: /* @__PURE__ */ a3(Await, { loaded, children: (lease) => /* @__PURE__ */ a3(Details, { lease }) })
+    }
+  );
+}
+function Details({ lease }) {
+  const renewal = isOfToken(lease.id) ? "Yes, by renewing the token" : "Yes";
+  return /* @__PURE__ */ a3($, { children: [
+    lease.revoke_error && /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The revocation has failed", children: [
+      /* @__PURE__ */ a3("span", { class: "message", children: lease.revoke_error }),
+      "The secret may still work. Remove the cause, and revoke the lease again."
+    ] }),
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: [
+          ["Expires", /* @__PURE__ */ a3(Time, { at: lease.expire_time }, "end")],
+          ["Issued", /* @__PURE__ */ a3(Time, { at: lease.issue_time }, "start")],
+          !!lease.last_renewal && ["Renewed", /* @__PURE__ */ a3(Time, { at: lease.last_renewal }, "renewal")],
+          ["Renewable", lease.renewable ? renewal : "No"],
+          ["ID", /* @__PURE__ */ a3(Identifier, { value: lease.id, what: "ID" }, "id")]
+        ]
+      }
+    ) })
+  ] });
+}
+function Actions2({ lease: { id, renewable }, onRenewed }) {
+  const paths = (verb) => [`sys/leases/${verb}`, `sys/leases/${verb}/${id}`];
+  const can = useCan([...paths("renew"), ...paths("revoke")]);
+  const [renew, revoke] = ["renew", "revoke"].map((verb) => paths(verb).find((path) => can(path, "update")));
+  const body = (path) => path.endsWith(id) ? {} : { lease_id: id };
+  const end = async (path) => {
+    await api.write(path, body(path));
+    toast("Revoked the lease");
+    openParent(id);
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    renew && renewable && !isOfToken(id) && /* @__PURE__ */ a3(RenewButton, { what: "lease", path: renew, body: body(renew), onRenewed }),
+    revoke && /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke", icon: "trash", title: "Revoke this lease?", onConfirm: () => end(revoke), children: [
+      isOfToken(id) ? "Its token, the child tokens and their leases end." : "Its secret stops working.",
+      " This cannot be undone."
+    ] })
+  ] });
+}
+function RevokePrefix({ prefix }) {
+  const name = prefix.replace(/\/$/, "");
+  const [gentle, forced] = [`sys/leases/revoke-prefix/${name}`, `sys/leases/revoke-force/${name}`];
+  const can = useCan([gentle, forced]);
+  const [isForced, setForced] = s2(false);
+  if (!can(gentle, "update", "sudo")) return null;
+  const revoke = async () => {
+    const { warnings } = await api.write(isForced ? forced : gentle);
+    toast(warnings?.join(" ") || `Revoked the leases below ${prefix}`);
+    openParent(prefix);
+  };
+  const loss = isOfToken(prefix) ? "Their tokens end, and your own token may be one of them." : "Their secrets stop working.";
+  return /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke all", icon: "trash", title: `Revoke all leases below ${prefix}?`, onConfirm: revoke, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3("p", { children: [
+      "This includes the leases that a filter hides. ",
+      loss,
+      " This cannot be undone."
+    ] }),
+    can(forced, "update", "sudo") && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Force",
+        help: "Deletes a lease even if its secret cannot be revoked. That secret may keep working.",
+        value: isForced,
+        onChange: setForced
+      }
+    ),
+    /* @__PURE__ */ a3(Command, { text: command("lease revoke", isForced ? "-force" : "-sync", "-prefix", ...operand(name)) })
+  ] }) });
+}
+
+// web/access/leases.tsx
+var BROWSE = "sys/leases/lookup/";
+var LOOKUP = "sys/leases/lookup";
+var FAILED = "sys/leases";
+function LeasesPage() {
+  const { path, query } = useRoute();
+  const can = useCan([BROWSE, LOOKUP, FAILED]);
+  if (path.endsWith("/")) return /* @__PURE__ */ a3(Folder, { prefix: path, can }, path);
+  if (path) return /* @__PURE__ */ a3(LeasePage, { id: path }, path);
+  if (query.get("view") === "failed") return /* @__PURE__ */ a3(Failed, { can });
+  if (query.get("view") === "lookup" || can.isKnown && !can(BROWSE, "list")) return /* @__PURE__ */ a3(Lookup, { can });
+  return /* @__PURE__ */ a3(Folder, { prefix: "", can });
+}
+function Views({ can, current }) {
+  const tabs = [
+    can(BROWSE, "list") && { label: "Browse", href: link("leases") },
+    can(LOOKUP, "update") && { label: "Look up", href: link("leases", { view: "lookup" }) },
+    can(FAILED, "read", "sudo") && { label: "Failed revocations", href: link("leases", { view: "failed" }) }
+  ];
+  return /* @__PURE__ */ a3(Tabs, { current, tabs });
+}
+function Expiry({ id }) {
+  const lease = useLoad(() => readLease(id), [id]).data;
+  return lease?.revoke_error ? /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Revocation failed" }) : /* @__PURE__ */ a3(Time, { at: lease?.expire_time });
+}
+function Folder({ prefix, can }) {
+  const loaded = useLoad(() => api.list(BROWSE + prefix), [prefix]);
+  const isFolder2 = (key) => key.endsWith("/");
+  const mayLookUp = can(LOOKUP, "update");
+  const item = (key) => /* @__PURE__ */ a3(
+    Item,
+    {
+      icon: isFolder2(key) ? "folder" : "clock",
+      name: key,
+      href: (isFolder2(key) || mayLookUp) && link(`leases/${prefix}${key}`)
+    }
+  );
+  const hasLeases = mayLookUp && loaded.data?.keys.some((key) => !isFolder2(key)) === true;
+  const columns = [
+    { title: "Name", cell: item },
+    hasLeases && { title: "Expires", cell: (key) => !isFolder2(key) && /* @__PURE__ */ a3(Expiry, { id: prefix + key }) }
+  ];
+  const empty = /* @__PURE__ */ a3(
+    Empty,
+    {
+      icon: "clock",
+      title: prefix ? "No leases below this prefix" : "No leases",
+      actions: prefix && /* @__PURE__ */ a3(Button, { href: link("leases"), children: "Open all leases" }),
+      children: "A lease appears when a user logs in or an engine generates a secret, such as a database user."
+    }
+  );
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: prefix ? prefix.split("/").at(-2) ?? prefix : "Leases",
+      trail: prefix ? leaseTrail(prefix) : [],
+      actions: prefix && !!loaded.data?.keys.length && /* @__PURE__ */ a3(RevokePrefix, { prefix }),
+      command: command("list", BROWSE + prefix),
+      children: [
+        !prefix && /* @__PURE__ */ a3(Views, { can, current: "Browse" }),
+        /* @__PURE__ */ a3(Await, { loaded, children: ({ keys }) => /* @__PURE__ */ a3(List, { what: "leases", rows: keys, rowKey: String, pageSize: 20, columns, empty }) })
+      ]
+    }
+  );
+}
+function Lookup({ can }) {
+  const [typed, setTyped] = s2("");
+  const action = useAction(async () => {
+    const id = typed.trim();
+    if (!id.endsWith("/")) await readLease(id);
+    go(link(`leases/${id}`));
+  });
+  const help = "The answer with a generated secret contains it. A prefix that ends with a slash opens its folder.";
+  return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("lease lookup", typed.trim() || "ID"), children: [
+    /* @__PURE__ */ a3(Views, { can, current: "Look up" }),
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Look up", children: /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Lease ID",
+        required: true,
+        placeholder: "database/creds/app/…",
+        help,
+        value: typed,
+        onChange: setTyped
+      }
+    ) }) })
+  ] });
+}
+function Failed({ can }) {
+  const loaded = useLoad(
+    () => api.read(FAILED, { query: { type: "irrevocable", limit: "none" } }),
+    []
+  );
+  const columns = [
+    { title: "Lease", cell: ({ lease_id }) => /* @__PURE__ */ a3(Item, { icon: "clock", name: lease_id, href: link(`leases/${lease_id}`) }) },
+    { title: "Last error", cell: ({ error }) => /* @__PURE__ */ a3(Name, { children: error ?? "" }) }
+  ];
+  const empty = /* @__PURE__ */ a3(Empty, { icon: "check", title: "No failed revocations", children: "A lease appears here when the server gives up revoking its secret." });
+  return /* @__PURE__ */ a3(Page, { title: "Leases", command: command("read", FAILED, "type=irrevocable"), children: [
+    /* @__PURE__ */ a3(Views, { can, current: "Failed revocations" }),
+    /* @__PURE__ */ a3(Await, { loaded, children: ({ leases }) => /* @__PURE__ */ a3($, { children: [
+      leases.length > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", title: `The server has given up revoking ${count(leases.length, "lease")}`, children: "The secrets may still work. Remove the cause, and revoke each lease again." }),
+      /* @__PURE__ */ a3(List, { what: "leases", rows: leases, rowKey: ({ lease_id }) => lease_id, columns, empty })
+    ] }) })
+  ] });
+}
+
+// web/access/explanation.tsx
+var EFFECTS = {
+  grants: ["Grants", "good"],
+  denies: ["Denies", "bad"],
+  lacks_capability: ["Lacks the capability", "warning"],
+  overruled: ["Overruled by deny"],
+  outranked: ["Lower priority"],
+  expired: ["Expired"],
+  unfilled_template: ["Template has no value"]
+};
+function RuleLink({ rule }) {
+  return /* @__PURE__ */ a3("a", { href: link(`policies/acl/${rule.policy}`, { line: rule.line }), children: [
+    /* @__PURE__ */ a3(Name, { children: rule.policy }),
+    ", line ",
+    rule.line
+  ] });
+}
+function describe2(rule) {
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(RuleLink, { rule }),
+    /* @__PURE__ */ a3("div", { class: "mono", children: /* @__PURE__ */ a3(Name, { children: rule.pattern }) })
+  ] });
+}
+function origins({ origins: origins2 = [] }) {
+  const texts = origins2.map(({ type, name }) => name ? `${type} ${name}` : type);
+  return texts.length > 0 && commas(texts.map((text) => /* @__PURE__ */ a3(Name, { children: text }, text)));
+}
+function effect(rule) {
+  const [text, tone] = EFFECTS[rule.effect] ?? [rule.effect];
+  return /* @__PURE__ */ a3(Badge, { tone, children: text });
+}
+function Explanation({ decision }) {
+  const { allowed, operation, path, message, rules: rules2 } = decision;
+  const title = /* @__PURE__ */ a3($, { children: [
+    allowed ? "Allowed" : "Denied",
+    ": ",
+    operation,
+    " on ",
+    /* @__PURE__ */ a3(Name, { children: path })
+  ] });
+  const columns = [
+    { title: "Rule", cell: describe2 },
+    { title: "Capabilities", kind: "optional", cell: (rule) => rule.capabilities.join(", ") },
+    rules2.some((rule) => rule.origins?.length) && { title: "From", kind: "optional", cell: origins },
+    { title: "Effect", cell: effect }
+  ];
+  return /* @__PURE__ */ a3("div", { class: "stack", "aria-live": "polite", children: [
+    /* @__PURE__ */ a3(Notice, { tone: allowed ? "good" : "bad", title, children: /* @__PURE__ */ a3("span", { class: "message", children: [
+      message,
+      "."
+    ] }) }),
+    rules2.length > 0 && /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Table, { label: "Rules", rows: rules2, rowKey: (rule) => String(rules2.indexOf(rule)), columns }) }),
+    /* @__PURE__ */ a3(Hints, { notes: decision }),
+    /* @__PURE__ */ a3("p", { class: "muted", children: "This answer covers policies only. Bound networks, quotas and the engine can still refuse." })
+  ] });
+}
+function Hints({ notes }) {
+  const hidden = "Policies, entities and groups that you may not read are left out.";
+  return /* @__PURE__ */ a3($, { children: [...notes.hints, ...notes.incomplete ? [hidden] : []].map((hint) => /* @__PURE__ */ a3(Notice, { children: hint }, hint)) });
+}
+
+// web/access/token-api.ts
+function endpoint(verb, { accessor, token }) {
+  return `auth/token/${verb}${accessor !== void 0 ? "-accessor" : token !== void 0 ? "" : "-self"}`;
+}
+function readOwnToken() {
+  return api.read("auth/token/lookup-self", { namespace: session.value?.namespace ?? "" });
+}
+async function readToken(name) {
+  const path = endpoint("lookup", name);
+  return path.endsWith("-self") ? readOwnToken() : (await api.write(path, name)).data;
+}
+
+// web/access/explain.tsx
+var OPERATIONS = ["read", "list", "scan", "create", "update", "patch", "delete"];
+var FOR_ACCESSOR = ["sys/capabilities-accessor", "auth/token/lookup-accessor"];
+var PATH_HELP = "An API path. For KV version 2, it has data/ or metadata/ after the mount.";
+function fromQuery(query) {
+  const text = (name) => query.get(name) ?? "";
+  const [operation, subject] = [text("operation") || "read", text("for") || "me"];
+  return {
+    path: text("path"),
+    operation,
+    subject,
+    name: text("name"),
+    policies: query.getAll("policy"),
+    wrap: text("wrap")
+  };
+}
+var takesName = ({ subject }) => subject === "token" || subject === "entity";
+var takesPolicies = ({ subject }) => subject === "policies" || subject === "entity";
+function toLink(question) {
+  const { path, operation, subject, name, policies, wrap: wrap2 } = question;
+  const query = { path: path.trim(), operation, for: subject, name: takesName(question) ? name.trim() : "", wrap: wrap2 };
+  const named = takesPolicies(question) ? policies : [];
+  return link("policies/explain", query) + named.map((policy) => `&${new URLSearchParams({ policy })}`).join("");
+}
+function toCommand2({ path, operation, subject, name, policies, wrap: wrap2 }, parameters) {
+  const flags = [
+    subject === "token" && `-accessor=${name}`,
+    subject === "entity" && `-entity=${name}`,
+    ...policies.map((policy) => `-policy=${policy}`),
+    wrap2 && `-wrap-ttl=${wrap2}`
+  ];
+  return command("policy explain", ...flags, ...operand(operation), path || "PATH", parameters && "@parameters.json");
+}
+async function ask(question, parameters) {
+  const { path, operation, subject, name, policies, wrap: wrap2 } = question;
+  if (!path) return null;
+  const { data } = await api.write("sys/policies/explain", {
+    path,
+    operation,
+    parameters,
+    wrap_ttl: wrap2 || void 0,
+    accessor: subject === "token" ? name : void 0,
+    entity_name: subject === "entity" ? name : void 0,
+    policies: policies.length > 0 ? policies : void 0
+  });
+  return data;
+}
+function parseParameters(text) {
+  if (!text.trim()) return void 0;
+  const value = parseJson(text);
+  if (!isObject(value)) throw new Error("The parameters must be a JSON object.");
+  return value;
+}
+function Explain({ tabs }) {
+  const { query } = useRoute();
+  const asked = fromQuery(query);
+  const [question, setQuestion] = s2(asked);
+  const [parameterText, setParameterText] = s2("");
+  const [sent, setSent] = s2({ attempt: 0 });
+  d2(() => setQuestion(fromQuery(query)), [String(query)]);
+  const loaded = useLoad(() => ask(asked, sent.parameters), [asked, sent]);
+  const submit = useAction(async () => {
+    const parameters = parseParameters(parameterText);
+    if (question.subject === "policies" && question.policies.length === 0) throw new Error("Add at least one policy.");
+    if (question.subject === "token") await readToken({ accessor: question.name.trim() });
+    setSent({ parameters, attempt: sent.attempt + 1 });
+    go(toLink(question));
+  });
+  const change = (part) => setQuestion({ ...question, ...part });
+  return /* @__PURE__ */ a3(Page, { title: "Policies", command: toCommand2(asked, sent.parameters), children: [
+    tabs,
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Explain", children: [
+      /* @__PURE__ */ a3(QuestionFields, { question, change }),
+      /* @__PURE__ */ a3("details", { open: asked.wrap !== "" || void 0, children: [
+        /* @__PURE__ */ a3("summary", { children: "Parameters and wrapping" }),
+        /* @__PURE__ */ a3("div", { class: "columns", children: [
+          /* @__PURE__ */ a3(TextField, { label: "Parameters as JSON", rows: 3, value: parameterText, onChange: setParameterText }),
+          /* @__PURE__ */ a3(
+            TextField,
+            {
+              label: "Wrapping time",
+              help: "Such as 5m.",
+              value: question.wrap,
+              onChange: (wrap2) => change({ wrap: wrap2 })
+            }
+          )
+        ] })
+      ] })
+    ] }) }),
+    asked.path ? /* @__PURE__ */ a3(Await, { loaded, children: (decision) => decision && /* @__PURE__ */ a3(Explanation, { decision }) }) : /* @__PURE__ */ a3("p", { class: "muted", children: "Enter a path to see which rule allows or denies the request. The request is not sent." })
+  ] });
+}
+function QuestionFields({ question, change }) {
+  const { path, operation, subject, name, policies } = question;
+  const can = useCan(FOR_ACCESSOR);
+  const hasAccessor = subject === "token" || FOR_ACCESSOR.every((needed) => can(needed, "update"));
+  const subjects = [
+    ["me", "My token"],
+    ["token", "Another token"],
+    ["entity", "An entity"],
+    ["policies", "Policies"]
+  ];
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Path",
+        required: true,
+        placeholder: "secret/data/app",
+        help: PATH_HELP,
+        value: path,
+        onChange: (path2) => change({ path: path2 })
+      }
+    ),
+    /* @__PURE__ */ a3("div", { class: "columns", children: [
+      /* @__PURE__ */ a3(
+        SelectField,
+        {
+          label: "Operation",
+          options: OPERATIONS,
+          value: operation,
+          onChange: (operation2) => change({ operation: operation2 })
+        }
+      ),
+      /* @__PURE__ */ a3(
+        SelectField,
+        {
+          label: "For",
+          options: subjects.filter(([value]) => value !== "token" || hasAccessor),
+          value: subject,
+          onChange: (subject2) => change({ subject: subject2, name: "" })
+        }
+      )
+    ] }),
+    takesName(question) && /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: subject === "token" ? "Accessor" : "Name of the entity",
+        required: true,
+        value: name,
+        onChange: (name2) => change({ name: name2 })
+      }
+    ),
+    takesPolicies(question) && /* @__PURE__ */ a3(
+      PoliciesField,
+      {
+        help: `${subject === "entity" ? "Optional: the policies of the entity's token. " : ""}The policy default counts only if you add it.`,
+        value: policies,
+        onChange: (policies2) => change({ policies: policies2 })
+      }
+    )
+  ] });
+}
+
+// web/access/policy-text.tsx
+var ROWS_MIN = 16;
+var SPARE_ROWS = 4;
+var countLines = (text) => text.split("\n").length;
+function Lines({ count: count2, marked: marked2, tone, children }) {
+  const numbers = A2(() => Array.from({ length: count2 }, (_3, at) => at + 1).join("\n"), [count2]);
+  const mark = _2(null);
+  y2(() => mark.current?.scrollIntoView({ block: "nearest" }), [marked2]);
+  return /* @__PURE__ */ a3("div", { class: "policy-box", dir: "ltr", children: /* @__PURE__ */ a3("div", { class: "policy-lines", style: { "--line-number": String(marked2 ?? 0) }, children: [
+    marked2 !== void 0 && /* @__PURE__ */ a3("div", { ref: mark, class: `policy-mark ${tone}`, "data-line": marked2 }),
+    /* @__PURE__ */ a3("pre", { class: "policy-numbers", "aria-hidden": "true", children: numbers }),
+    children
+  ] }) });
+}
+function PolicyText({ text, line }) {
+  const shown = text.trimEnd();
+  const count2 = countLines(shown);
+  return /* @__PURE__ */ a3(Lines, { count: count2, marked: line >= 1 && line <= count2 ? line : void 0, tone: "info", children: /* @__PURE__ */ a3("pre", { tabIndex: 0, children: shown }) });
+}
+function PolicyInput({ value, onChange, fault }) {
+  const area = _2(null);
+  const count2 = countLines(value);
+  d2(() => {
+    if (!fault || !area.current) return;
+    const end = area.current.value.split("\n", fault.line).join("\n").length;
+    area.current.focus({ preventScroll: true });
+    area.current.setSelectionRange(end, end);
+  }, [fault]);
+  const help = "Capabilities: create, read, update, patch, delete, list, scan, sudo and deny.";
+  return /* @__PURE__ */ a3(Field, { label: "Rules", help, children: (control) => /* @__PURE__ */ a3(Lines, { count: count2, marked: fault?.line, tone: "bad", children: [
+    /* @__PURE__ */ a3(
+      "textarea",
+      {
+        ...PRIVATE_INPUT,
+        ...control,
+        "aria-invalid": fault !== void 0,
+        ref: area,
+        required: true,
+        wrap: "off",
+        rows: Math.max(ROWS_MIN, count2 + SPARE_ROWS),
+        value,
+        onInput: (event) => onChange(event.currentTarget.value)
+      }
+    ),
+    fault && /* @__PURE__ */ a3("div", { class: "policy-fault", role: "alert", children: [
+      "Line ",
+      fault.line,
+      ": ",
+      fault.message.slice(0, 300)
+    ] })
+  ] }) });
+}
+
+// web/access/policy.tsx
+var policiesTrail = () => [{ label: "Policies", href: link("policies") }];
+function PolicyPage({ name }) {
+  const line = Number(useRoute().query.get("line"));
+  const loaded = useLoad(() => readPolicy(name), [name]);
+  const stored = loaded.data?.name === "root" ? void 0 : loaded.data;
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: name,
+      trail: policiesTrail(),
+      intro: stored && /* @__PURE__ */ a3(Summary, { policy: stored }),
+      actions: stored && /* @__PURE__ */ a3(Actions3, { name: stored.name }),
+      command: command("policy read", ...operand(name)),
+      children: /* @__PURE__ */ a3(Await, { loaded, children: (policy) => policy ? /* @__PURE__ */ a3(Content, { policy, line }) : /* @__PURE__ */ a3(MissingPolicy, {}) })
+    }
+  );
+}
+function Summary({ policy }) {
+  return /* @__PURE__ */ a3($, { children: [
+    "Version ",
+    policy.version,
+    ", saved ",
+    /* @__PURE__ */ a3(Time, { at: policy.modified }),
+    ".",
+    policy.expiration && [" It expires ", /* @__PURE__ */ a3(Time, { at: policy.expiration }, "end"), "."]
+  ] });
+}
+function Content({ policy, line }) {
+  if (policy.name === "root") {
+    return /* @__PURE__ */ a3(Empty, { icon: "policy", title: "This policy allows everything", children: "It has no text and cannot be changed. Use tokens with other policies for daily work." });
+  }
+  return /* @__PURE__ */ a3($, { children: [
+    policy.warnings.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: warning }, warning)),
+    /* @__PURE__ */ a3(PolicyText, { text: policy.policy, line })
+  ] });
+}
+function Actions3({ name }) {
+  const path = policyPath(name);
+  const can = useCan([path]);
+  const remove2 = async () => {
+    await api.remove(path);
+    toast(`Deleted the policy ${name}`);
+    go(link("policies"));
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { href: link("policies/explain", { for: "policies", policy: name }), children: "Explain a request" }),
+    name !== "default" && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", title: `Delete the policy ${name}?`, onConfirm: remove2, children: "Tokens, entities and groups with this policy lose its rules at once, also those that deny. This cannot be undone." }),
+    can(path, "update") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: link(`policies/edit/${name}`), children: "Edit" })
+  ] });
+}
+function MissingPolicy() {
+  return /* @__PURE__ */ a3(
+    Empty,
+    {
+      icon: "policy",
+      title: "This policy does not exist",
+      actions: /* @__PURE__ */ a3(Button, { href: link("policies"), children: "Open policies" }),
+      children: "Its name grants nothing until a policy with this name is created."
+    }
+  );
+}
+
+// web/lib/diff.ts
+var CELLS_MAX = 4e6;
+function marked(kind, lines) {
+  return lines.map((text) => ({ kind, text }));
+}
+function align(before, after) {
+  if (before.length * after.length > CELLS_MAX) return [...marked("removed", before), ...marked("added", after)];
+  const width = after.length + 1;
+  const table = new Uint16Array((before.length + 1) * width);
+  const common = (i4, j4) => table[i4 * width + j4] ?? 0;
+  for (let i4 = before.length - 1; i4 >= 0; i4--) {
+    for (let j4 = after.length - 1; j4 >= 0; j4--) {
+      table[i4 * width + j4] = before[i4] === after[j4] ? common(i4 + 1, j4 + 1) + 1 : Math.max(common(i4 + 1, j4), common(i4, j4 + 1));
+    }
+  }
+  const lines = [];
+  let [i3, j3] = [0, 0];
+  while (i3 < before.length && j3 < after.length) {
+    const kind = before[i3] === after[j3] ? "same" : common(i3 + 1, j3) >= common(i3, j3 + 1) ? "removed" : "added";
+    lines.push({ kind, text: (kind === "added" ? after[j3] : before[i3]) ?? "" });
+    if (kind !== "added") i3++;
+    if (kind !== "removed") j3++;
+  }
+  return [...lines, ...marked("removed", before.slice(i3)), ...marked("added", after.slice(j3))];
+}
+function diffLines(beforeText, afterText) {
+  const before = beforeText === "" ? [] : beforeText.split("\n");
+  const after = afterText === "" ? [] : afterText.split("\n");
+  const shorter = Math.min(before.length, after.length);
+  let [head, tail] = [0, 0];
+  while (head < shorter && before[head] === after[head]) head++;
+  while (head + tail < shorter && before.at(-1 - tail) === after.at(-1 - tail)) tail++;
+  return [
+    ...marked("same", before.slice(0, head)),
+    ...align(before.slice(head, before.length - tail), after.slice(head, after.length - tail)),
+    ...marked("same", before.slice(before.length - tail))
+  ];
+}
+
+// web/parts/diff.tsx
+var CONTEXT_LINES = 3;
+var ROWS_PER_STEP = 200;
+var SIGNS = { same: "", removed: "−", added: "+" };
+function fold(lines) {
+  const rows = [];
+  for (const [index, line] of lines.entries()) {
+    const near = lines.slice(Math.max(0, index - CONTEXT_LINES), index + CONTEXT_LINES + 1);
+    const last = rows.at(-1);
+    if (near.some(({ kind }) => kind !== "same")) rows.push(line);
+    else if (typeof last === "number") rows[rows.length - 1] = last + 1;
+    else rows.push(1);
+  }
+  return rows;
+}
+function Line({ kind, text }) {
+  return /* @__PURE__ */ a3("div", { class: `diff-line ${kind}`, children: [
+    /* @__PURE__ */ a3("span", { "aria-hidden": "true", children: SIGNS[kind] }),
+    kind !== "same" && /* @__PURE__ */ a3("span", { class: "visually-hidden", children: [
+      kind,
+      ": "
+    ] }),
+    /* @__PURE__ */ a3(Value, { children: kind === "same" ? text : text.replaceAll("\r", "␍") })
+  ] });
+}
+function Diff({ before, after }) {
+  const rows = A2(() => fold(diffLines(before, after)), [before, after]);
+  const [limit, setLimit] = s2(ROWS_PER_STEP);
+  if (before === after) return /* @__PURE__ */ a3("p", { class: "muted", children: "No differences." });
+  return /* @__PURE__ */ a3("div", { class: "diff", children: [
+    rows.slice(0, limit).map(
+      (row, index) => typeof row === "number" ? /* @__PURE__ */ a3("div", { class: "diff-gap", children: count(row, "unchanged line") }, index) : /* @__PURE__ */ a3(Line, { ...row }, index)
+    ),
+    rows.length > limit && /* @__PURE__ */ a3("div", { class: "diff-gap", children: /* @__PURE__ */ a3(Button, { onClick: () => setLimit(limit + 5 * ROWS_PER_STEP), children: "Show more lines" }) })
+  ] });
+}
+
+// web/access/policy-editor.tsx
+var EXAMPLE = `# Read the secrets below app/ in the KV mount secret/.
+path "secret/data/app/*" {
+  capabilities = ["read"]
+}
+
+path "secret/metadata/app/*" {
+  capabilities = ["list"]
+}
+`;
+var writeCommand = (name) => command("policy write", ...operand(name), "policy.hcl");
+function useDraft(initial) {
+  const [text, setText] = s2(initial);
+  const [refusal, setRefusal] = s2();
+  const isRefused = refusal?.text === text;
+  const fault = A2(() => isRefused ? locateFault(refusal.error, refusal.text) : void 0, [refusal, isRefused]);
+  return {
+    text,
+    input: /* @__PURE__ */ a3(PolicyInput, { value: text, onChange: setText, fault }),
+    /** The error for the end of the form, if it is not shown at its line. */
+    error: fault ? void 0 : refusal?.error,
+    forgetError: () => setRefusal(void 0),
+    refuse: (error) => setRefusal({ error, text })
+  };
+}
+function NewPolicy() {
+  const [typed, setTyped] = s2("");
+  const draft = useDraft(EXAMPLE);
+  const name = typed.trim().toLowerCase();
+  useUnsaved(typed !== "" || draft.text !== EXAMPLE);
+  const create2 = useAction(async () => {
+    try {
+      await writePolicy(name, draft.text, null);
+    } catch (error) {
+      return draft.refuse(
+        isConflict(error) ? new Error("A policy with this name exists. Choose another name.") : error
+      );
+    }
+    toast(`Created the policy ${name}`);
+    go(link(`policies/acl/${name}`));
+  });
+  const cancel = /* @__PURE__ */ a3(Button, { href: link("policies"), children: "Cancel" });
+  return /* @__PURE__ */ a3(Page, { title: "New policy", trail: policiesTrail(), command: writeCommand(name || "NAME"), children: /* @__PURE__ */ a3(Form, { action: { ...create2, error: draft.error }, submit: "Create policy", actions: cancel, children: [
+    /* @__PURE__ */ a3("div", { class: "access-filter", children: /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: typed, onChange: setTyped, help: "It is stored in lower case." }) }),
+    draft.input
+  ] }) });
+}
+function EditPolicy({ name }) {
+  const loaded = useLoad(() => readPolicy(name), [name]);
+  const [first, setFirst] = s2();
+  if (loaded.data && !first) setFirst(loaded.data);
+  const trail = [...policiesTrail(), { label: name, href: link(`policies/acl/${name}`) }];
+  return /* @__PURE__ */ a3(Page, { title: "Edit policy", trail, command: writeCommand(name), children: first ? /* @__PURE__ */ a3(Editor, { first }) : /* @__PURE__ */ a3(Await, { loaded, children: (policy) => !policy && /* @__PURE__ */ a3(MissingPolicy, {}) }) });
+}
+function Editor({ first }) {
+  const { name } = first;
+  const [base, setBase] = s2(first);
+  const [isReviewed, setReviewed] = s2(false);
+  const initial = first.policy.replace(/\r\n?/g, "\n");
+  const draft = useDraft(initial);
+  useUnsaved(draft.text !== initial);
+  const save3 = async () => {
+    try {
+      await writePolicy(name, draft.text, base);
+    } catch (error) {
+      if (isConflict(error)) return setBase(await readPolicy(name));
+      if (!hasStatus(error, 400)) throw error;
+      setReviewed(false);
+      return draft.refuse(error);
+    }
+    toast(`Saved the policy ${name}`);
+    go(link(`policies/acl/${name}`));
+  };
+  const before = base?.policy.replaceAll("\r\n", "\n") ?? "";
+  const review = useAction(async () => {
+    draft.forgetError();
+    setReviewed(true);
+  });
+  const cancel = /* @__PURE__ */ a3(Button, { href: link(`policies/acl/${name}`), children: "Cancel" });
+  const conflict = base !== first && /* @__PURE__ */ a3(Conflict, { current: base });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      Form,
+      {
+        action: { ...review, error: draft.error },
+        submit: "Review changes",
+        disabled: draft.text === before,
+        actions: cancel,
+        children: draft.input
+      }
+    ),
+    isReviewed && /* @__PURE__ */ a3(Review, { save: save3, onClose: () => setReviewed(false), children: [
+      conflict,
+      /* @__PURE__ */ a3(Diff, { before, after: draft.text })
+    ] })
+  ] });
+}
+function Conflict({ current }) {
+  return /* @__PURE__ */ a3("div", { role: "alert", children: /* @__PURE__ */ a3(Notice, { tone: "warning", title: `Not saved: the policy was ${current ? "changed" : "deleted"} meanwhile`, children: current ? `The differences now compare your text with version ${current.version}. Save again to replace that version.` : "Save again to create it with your text." }) });
+}
+function Review(props) {
+  const action = useAction(props.save);
+  return /* @__PURE__ */ a3(Dialog, { wide: true, title: "Review changes", onClose: props.onClose, children: /* @__PURE__ */ a3(Form, { action, submit: "Save policy", actions: /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Keep editing" }), children: [
+    props.children,
+    /* @__PURE__ */ a3("p", { class: "muted", children: "The policy applies at once, also to existing tokens." })
+  ] }) });
+}
+
+// web/access/who-can.tsx
+var HOLDERS_SHOWN = 8;
+function WhoCan({ tabs }) {
+  const path = useRoute().query.get("path") ?? "";
+  const [typed, setTyped] = s2(path);
+  d2(() => setTyped(path), [path]);
+  const loaded = useLoad(
+    async () => path ? (await api.write("sys/policies/who-can", { path })).data : null,
+    [path]
+  );
+  const submit = useAction(
+    async () => typed.trim() === path ? loaded.reload() : go(link("policies/who", { path: typed.trim() }))
+  );
+  return /* @__PURE__ */ a3(Page, { title: "Policies", command: command("policy explain", "-who", ...operand(path || "PATH")), children: [
+    tabs,
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Show access", children: /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Path",
+        required: true,
+        placeholder: "secret/data/app",
+        help: PATH_HELP,
+        value: typed,
+        onChange: setTyped
+      }
+    ) }) }),
+    /* @__PURE__ */ a3(Await, { loaded, children: (found) => found && /* @__PURE__ */ a3(Result, { found }) })
+  ] });
+}
+function Result({ found }) {
+  const columns = [
+    { title: "Rules", cell: rules },
+    { title: "Access", cell: access },
+    { title: "Held by", cell: holders }
+  ];
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Card, { flush: true, children: found.policies.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Access", rows: found.policies, rowKey: ({ name }) => name, columns }) : /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policy has a rule for this path", children: "Root tokens can always reach it. Add a rule to a policy to give others access." }) }),
+    /* @__PURE__ */ a3(Hints, { notes: found }),
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Each policy is judged alone. Members of a group have its policies. Tokens, roles of auth methods and policies of other namespaces are not listed." })
+  ] });
+}
+function rules(reach) {
+  return reach.rules.map((rule) => /* @__PURE__ */ a3("div", { children: /* @__PURE__ */ a3(RuleLink, { rule }) }, `${rule.line} ${rule.pattern}`));
+}
+function access({ allows: allows2, may_allow, denies }) {
+  return /* @__PURE__ */ a3($, { children: [
+    [...allows2, ...may_allow.map((operation) => `${operation} (with conditions)`)].join(", "),
+    " ",
+    denies && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "Denies" })
+  ] });
+}
+function holders({ groups, entities, truncated }) {
+  const all = [
+    ...groups.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "group", name, href: link(`groups/id/${id}`) }, id)),
+    ...entities.map(({ id, name }) => /* @__PURE__ */ a3(Item, { icon: "user", name, href: link(`entities/id/${id}`) }, id))
+  ];
+  if (all.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "No entity or group" });
+  return /* @__PURE__ */ a3($, { children: [
+    all.slice(0, HOLDERS_SHOWN),
+    all.length > HOLDERS_SHOWN && /* @__PURE__ */ a3("details", { children: [
+      /* @__PURE__ */ a3("summary", { children: [
+        all.length - HOLDERS_SHOWN,
+        " more"
+      ] }),
+      all.slice(HOLDERS_SHOWN),
+      truncated && /* @__PURE__ */ a3("span", { class: "muted", children: "The server lists no more." })
+    ] })
+  ] });
+}
+
+// web/access/policies.tsx
+var NOTES = /* @__PURE__ */ new Map([
+  ["default", "Most tokens get this policy"],
+  ["root", "Allows everything"]
+]);
+function PoliciesPage() {
+  const { path, query } = useRoute();
+  const [view, ...rest] = path.split("/");
+  const name = rest.join("/");
+  const can = useCan([policyPath("")]);
+  const tabs = (current) => {
+    const kept = { path: query.get("path") ?? void 0 };
+    const views = [
+      { label: "Policies", href: link("policies") },
+      { label: "Explain a request", href: link("policies/explain", kept) },
+      can(policyPath(""), "list") && { label: "Who has access", href: link("policies/who", kept) }
+    ];
+    return /* @__PURE__ */ a3(Tabs, { current, tabs: views });
+  };
+  if (view === "new") return /* @__PURE__ */ a3(NewPolicy, {});
+  if (view === "acl" && name) return /* @__PURE__ */ a3(PolicyPage, { name }, name);
+  if (view === "edit" && name) return /* @__PURE__ */ a3(EditPolicy, { name }, name);
+  if (view === "explain") return /* @__PURE__ */ a3(Explain, { tabs: tabs("Explain a request") });
+  if (view === "who") return /* @__PURE__ */ a3(WhoCan, { tabs: tabs("Who has access") });
+  return /* @__PURE__ */ a3(PolicyList, { tabs: tabs("Policies") });
+}
+async function loadNames() {
+  try {
+    return { names: (await api.list(policyPath(""))).keys, isOwn: false };
+  } catch (error) {
+    if (!hasStatus(error, 403)) throw error;
+    const token = await readOwnToken();
+    return { names: [.../* @__PURE__ */ new Set([...token.policies ?? [], ...token.identity_policies ?? []])].sort(), isOwn: true };
+  }
+}
+function PolicyList({ tabs }) {
+  const loaded = useLoad(loadNames, []);
+  const own = loaded.data?.isOwn ? loaded.data.names : [];
+  const anyName = policyPath("new");
+  const can = useCan([anyName, ...own.map(policyPath)]);
+  const mayCreate = useLoad(mayWriteSomePolicy, []).data || can(anyName, "update");
+  const create2 = /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link("policies/new"), children: "New policy" });
+  const item = (name) => {
+    const mayRead = !loaded.data?.isOwn || can(policyPath(name), "read");
+    return /* @__PURE__ */ a3(Item, { icon: "policy", name, href: mayRead && link(`policies/acl/${name}`) });
+  };
+  const columns = [
+    { title: "Name", cell: item },
+    { title: "Note", kind: "optional", cell: (name) => /* @__PURE__ */ a3("span", { class: "muted", children: NOTES.get(name) }) }
+  ];
+  const empty = /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No policies", children: "A policy lists the paths that a token may use. Everything else is denied." });
+  return /* @__PURE__ */ a3(Page, { title: "Policies", actions: mayCreate && create2, command: command(own.length ? "token lookup" : "policy list"), children: [
+    tabs,
+    loaded.data?.isOwn && /* @__PURE__ */ a3(Notice, { children: "Your token may not list all policies. These are its own." }),
+    /* @__PURE__ */ a3(Await, { loaded, children: ({ names: names2 }) => /* @__PURE__ */ a3(List, { what: "policies", rows: names2, rowKey: String, columns, empty }) })
+  ] });
+}
+
+// web/access/token.tsx
+function TokenDetails({ name, onRevoked }) {
+  const loaded = useLoad(() => readToken(name), [name]);
+  return /* @__PURE__ */ a3(Await, { loaded, children: (token) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      Card,
+      {
+        title: /* @__PURE__ */ a3(Name, { children: token.display_name }),
+        actions: /* @__PURE__ */ a3(Actions4, { token, name, onRenewed: loaded.reload, onRevoked }),
+        children: /* @__PURE__ */ a3(TokenFacts, { token })
+      }
+    ),
+    /* @__PURE__ */ a3(MetadataCard, { metadata: token.meta })
+  ] }) });
+}
+function Expiry2({ token }) {
+  return token.expire_time ? /* @__PURE__ */ a3(Time, { at: token.expire_time }) : /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Never" });
+}
+function TokenFacts({ token }) {
+  const kind = [token.type, token.orphan && "without a parent", token.renewable ? "renewable" : "not renewable"];
+  return /* @__PURE__ */ a3(
+    Facts,
+    {
+      facts: [
+        ["Policies", /* @__PURE__ */ a3(PolicyLinks, { names: token.policies }, "own")],
+        !!token.identity_policies?.length && [
+          "From its entity",
+          /* @__PURE__ */ a3(PolicyLinks, { names: token.identity_policies }, "more")
+        ],
+        !!token.entity_id && ["Entity", /* @__PURE__ */ a3(EntityLink, { id: token.entity_id }, "entity")],
+        ["Expires", /* @__PURE__ */ a3(Expiry2, { token }, "end")],
+        !!token.period && ["Period", duration(token.period)],
+        token.explicit_max_ttl > 0 && ["Maximum lifetime", duration(token.explicit_max_ttl)],
+        token.num_uses > 0 && ["Uses left", String(token.num_uses)],
+        !!token.bound_cidrs?.length && ["Networks", token.bound_cidrs.join(", ")],
+        ["Created", /* @__PURE__ */ a3(Time, { at: token.creation_time }, "start")],
+        ["Created by", /* @__PURE__ */ a3(Name, { children: token.path }, "path")],
+        ["Type", kind.filter(Boolean).join(", ")],
+        !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")]
+      ]
+    }
+  );
+}
+function EntityLink({ id }) {
+  const entity = useLoad(() => readIdentity("entity", id), [id]).data;
+  return /* @__PURE__ */ a3(NameLink, { name: entity?.name ?? id, href: !!entity && link(`entities/id/${id}`) });
+}
+function Actions4({ token, name, onRenewed, onRevoked }) {
+  const [renew, revoke] = [endpoint("renew", name), endpoint("revoke", name)];
+  const isOwn = revoke.endsWith("-self");
+  const explain2 = isOwn ? "sys/capabilities-self" : "sys/capabilities-accessor";
+  const namespace = isOwn ? session.value?.namespace ?? "" : route.value.namespace;
+  const can = useCan([renew, revoke, explain2], namespace);
+  const end = async () => {
+    const { warnings } = await api.write(revoke, name, { namespace });
+    toast(warnings?.join(" ") || "Revoked the token");
+    onRevoked();
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    (isOwn || token.accessor) && can(explain2, "update") && /* @__PURE__ */ a3(Button, { href: link("policies/explain", isOwn ? {} : { for: "token", name: token.accessor }), children: "Explain a request" }),
+    token.renewable && can(renew, "update") && /* @__PURE__ */ a3(RenewButton, { what: "token", path: renew, namespace, body: name, onRenewed }),
+    token.type !== "batch" && can(revoke, "update") && /* @__PURE__ */ a3(
+      ConfirmButton,
+      {
+        verb: "Revoke",
+        icon: "trash",
+        title: isOwn ? "Revoke your token?" : `Revoke ${token.display_name}?`,
+        onConfirm: end,
+        children: [
+          "The token, its child tokens and all their leases end at once. ",
+          isOwn && "You are logged out. ",
+          "This cannot be undone."
+        ]
+      }
+    )
+  ] });
+}
+
+// web/access/token-form.tsx
+var CREATE = "auth/token/create";
+var CREATE_ORPHAN = "auth/token/create-orphan";
+var EMPTY = {
+  name: "",
+  policies: [],
+  ttl: "",
+  role: "",
+  type: "",
+  maxTtl: "",
+  period: "",
+  uses: "",
+  isRenewable: true,
+  isOrphan: false,
+  hasDefault: true,
+  metadata: []
+};
+function useTokenCreation() {
+  const all = useLoad(() => api.list("auth/token/roles/"), []).data?.keys ?? [];
+  const can = useCan([CREATE, CREATE_ORPHAN, ...all.map((role) => `${CREATE}/${role}`)]);
+  const roles = all.filter((role) => can(`${CREATE}/${role}`, "update"));
+  return { can, roles, isPossible: can(CREATE, "update") || can(CREATE_ORPHAN, "update") || roles.length > 0 };
+}
+function toCommand3(settings) {
+  const { name, policies, ttl, role, type, maxTtl, period, uses, metadata } = settings;
+  const valued = { "display-name": name, ttl, role, type, "explicit-max-ttl": maxTtl, period, "use-limit": uses };
+  return command(
+    "token create",
+    ...policies.map((policy) => `-policy=${policy}`),
+    ...Object.entries(valued).map(([flag, value]) => value && `-${flag}=${value}`),
+    ...metadata.map(([key, value]) => key && `-metadata=${key}=${value}`),
+    !settings.isRenewable && "-renewable=false",
+    settings.isOrphan && "-orphan",
+    !settings.hasDefault && "-no-default-policy"
+  );
+}
+function create(settings) {
+  const given = (text) => text.trim() || void 0;
+  const path = settings.role ? `${CREATE}/${settings.role}` : settings.isOrphan ? CREATE_ORPHAN : CREATE;
+  return api.write(path, {
+    display_name: given(settings.name),
+    policies: settings.policies,
+    ttl: given(settings.ttl),
+    type: given(settings.type),
+    explicit_max_ttl: given(settings.maxTtl),
+    period: given(settings.period),
+    num_uses: given(settings.uses),
+    renewable: settings.isRenewable,
+    no_default_policy: !settings.hasDefault,
+    meta: toMetadata(settings.metadata)
+  });
+}
+function NewToken() {
+  const [chosen, setChosen] = s2(EMPTY);
+  const [answer, setAnswer] = s2();
+  const { can, roles } = useTokenCreation();
+  const needsRole = !can(CREATE, "update") && !can(CREATE_ORPHAN, "update");
+  const role = chosen.role || needsRole && roles[0] || "";
+  const isOrphan = !role && can(CREATE_ORPHAN, "update") && (chosen.isOrphan || !can(CREATE, "update"));
+  const settings = { ...chosen, role, isOrphan };
+  const action = useAction(async () => setAnswer(await create(settings)));
+  useUnsaved(!answer && chosen !== EMPTY);
+  const bind = (key) => ({ value: settings[key], onChange: (value) => setChosen({ ...chosen, [key]: value }) });
+  const roleOptions = needsRole ? roles : [["", "None"], ...roles];
+  return /* @__PURE__ */ a3(Page, { title: "New token", trail: [{ label: "Tokens", href: link("tokens") }], command: toCommand3(settings), children: /* @__PURE__ */ a3("div", { class: "access-form stack", children: answer ? /* @__PURE__ */ a3(Result2, { answer }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Create token", actions: /* @__PURE__ */ a3(Button, { href: link("tokens"), children: "Cancel" }), children: [
+    /* @__PURE__ */ a3(TextField, { label: "Name", help: "It appears in lists and in the audit log.", ...bind("name") }),
+    roles.length > 0 && /* @__PURE__ */ a3(SelectField, { label: "Role", options: roleOptions, ...bind("role") }),
+    /* @__PURE__ */ a3(
+      PoliciesField,
+      {
+        help: "Without any, the token gets all policies of your token, or those of the role.",
+        ...bind("policies")
+      }
+    ),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Lifetime",
+        help: "Such as 30m or 24h. If it is empty, the server's default applies.",
+        ...bind("ttl")
+      }
+    ),
+    /* @__PURE__ */ a3(MoreSettings, { bind, offersOrphan: !role && can(CREATE_ORPHAN, "update") })
+  ] }) }) }) });
+}
+function MoreSettings({ bind, offersOrphan }) {
+  const types = [
+    ["", "Default"],
+    ["service", "Service"],
+    ["batch", "Batch: not stored, cannot be renewed or revoked"]
+  ];
+  return /* @__PURE__ */ a3("details", { children: [
+    /* @__PURE__ */ a3("summary", { children: "More settings" }),
+    /* @__PURE__ */ a3("div", { class: "stack", children: [
+      /* @__PURE__ */ a3(SelectField, { label: "Type", options: types, ...bind("type") }),
+      /* @__PURE__ */ a3(TextField, { label: "Maximum lifetime", help: "Renewals cannot exceed it.", ...bind("maxTtl") }),
+      /* @__PURE__ */ a3(TextField, { label: "Period", help: "A token that is renewed in each period does not expire.", ...bind("period") }),
+      /* @__PURE__ */ a3(TextField, { label: "Number of uses", type: "number", help: "If it is empty, there is no limit.", ...bind("uses") }),
+      /* @__PURE__ */ a3(CheckField, { label: "Renewable", ...bind("isRenewable") }),
+      /* @__PURE__ */ a3(CheckField, { label: "Add the policy default", ...bind("hasDefault") }),
+      offersOrphan && /* @__PURE__ */ a3(CheckField, { label: "Without a parent", help: "It stays valid when your token ends.", ...bind("isOrphan") }),
+      /* @__PURE__ */ a3(MetadataField, { ...bind("metadata") })
+    ] })
+  ] });
+}
+function Result2({ answer }) {
+  const token = answer.auth;
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("div", { role: "status", children: /* @__PURE__ */ a3(Notice, { tone: "good", title: "Copy the token now", children: "It cannot be shown again after you leave this page." }) }),
+    answer.warnings?.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: warning }, warning)),
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: [
+          [
+            "Token",
+            /* @__PURE__ */ a3("span", { class: "access-fit", children: /* @__PURE__ */ a3(Masked, { value: token.client_token, what: "token" }) }, "token")
+          ],
+          !!token.accessor && ["Accessor", /* @__PURE__ */ a3(Identifier, { value: token.accessor, what: "accessor" }, "accessor")],
+          ["Policies", /* @__PURE__ */ a3(Name, { children: token.policies.join(", ") }, "policies")],
+          ["Lifetime", token.lease_duration ? duration(token.lease_duration) : "Unlimited"]
+        ]
+      }
+    ) }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { kind: "primary", href: link("tokens"), children: "Done" }) })
+  ] });
+}
+
+// web/access/tokens.tsx
+var ALL = "auth/token/accessors/";
+var BY_ACCESSOR = "auth/token/lookup-accessor";
+var BY_TOKEN = "auth/token/lookup";
+function TokensPage() {
+  const [view, accessor] = useRoute().path.split("/");
+  const can = useCan([ALL, BY_ACCESSOR, BY_TOKEN]);
+  const mayList = can(ALL, "list", "sudo");
+  if (view === "new") return /* @__PURE__ */ a3(NewToken, {});
+  if (view === "accessor" && accessor) {
+    const back = link(mayList ? "tokens/all" : "tokens");
+    return /* @__PURE__ */ a3(
+      Page,
+      {
+        title: "Token",
+        trail: [{ label: "Tokens", href: back }],
+        command: command("token lookup", "-accessor", ...operand(accessor)),
+        children: /* @__PURE__ */ a3(TokenDetails, { name: { accessor }, onRevoked: () => go(back) }, accessor)
+      }
+    );
+  }
+  if (view === "all") {
+    return /* @__PURE__ */ a3(Overview, { can, tab: "All tokens", command: command("list", ALL), children: /* @__PURE__ */ a3(AllTokens, { mayLookUp: can(BY_ACCESSOR, "update") }) });
+  }
+  if (view === "lookup") return /* @__PURE__ */ a3(Lookup2, { can });
+  return /* @__PURE__ */ a3(Overview, { can, tab: "My token", command: command("token lookup"), children: /* @__PURE__ */ a3(TokenDetails, { name: {}, onRevoked: () => session.set(void 0) }) });
+}
+function Overview(props) {
+  const { can, tab } = props;
+  const create2 = useTokenCreation().isPossible && /* @__PURE__ */ a3(Button, { kind: tab === "Look up" ? void 0 : "primary", icon: "plus", href: link("tokens/new"), children: "New token" });
+  const others = [
+    can(ALL, "list", "sudo") && { label: "All tokens", href: link("tokens/all") },
+    (can(BY_ACCESSOR, "update") || can(BY_TOKEN, "update")) && { label: "Look up", href: link("tokens/lookup") }
+  ];
+  return /* @__PURE__ */ a3(Page, { title: "Tokens", actions: create2, command: props.command, children: [
+    /* @__PURE__ */ a3(Tabs, { current: tab, tabs: [{ label: "My token", href: link("tokens") }, ...others] }),
+    props.children
+  ] });
+}
+function sharedLookup() {
+  const answers = /* @__PURE__ */ new Map();
+  return (accessor) => {
+    const answer = answers.get(accessor) ?? readToken({ accessor });
+    answers.set(accessor, answer);
+    answer.catch(() => answers.delete(accessor));
+    return answer;
+  };
+}
+function Detail({ read: read2, accessor, show: show2 }) {
+  const { data, error } = useLoad(() => read2(accessor), [accessor]);
+  if (data) return show2(data);
+  return /* @__PURE__ */ a3("span", { class: "muted", children: error === void 0 ? "…" : messageOf(error) });
+}
+function AllTokens({ mayLookUp }) {
+  const loaded = useLoad(() => api.list(ALL), []);
+  const own = useLoad(readOwnToken, []).data?.accessor;
+  const filter = s2("");
+  const read2 = A2(sharedLookup, []);
+  const detail = (title, show2, kind) => mayLookUp && { title, kind, cell: (accessor) => /* @__PURE__ */ a3(Detail, { read: read2, accessor, show: show2 }) };
+  const first = (accessor) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("span", { class: "mono", children: /* @__PURE__ */ a3(NameLink, { name: accessor, href: mayLookUp && link(`tokens/accessor/${accessor}`) }) }),
+    " ",
+    accessor === own && /* @__PURE__ */ a3(Badge, { tone: "info", children: "Yours" })
+  ] });
+  const columns = [
+    { title: "Accessor", cell: first },
+    detail("Name", (token) => /* @__PURE__ */ a3(Name, { children: token.display_name })),
+    detail("Policies", (token) => /* @__PURE__ */ a3(Name, { children: (token.policies ?? []).join(", ") }), "optional"),
+    detail("Expires", (token) => /* @__PURE__ */ a3(Expiry2, { token }), "optional")
+  ];
+  const empty = /* @__PURE__ */ a3(Empty, { icon: "token", title: "No tokens in this namespace", children: 'A login or "New token" creates one. Batch tokens are not listed.' });
+  return /* @__PURE__ */ a3(Await, { loaded, children: ({ keys }) => /* @__PURE__ */ a3(List, { what: "accessors", rows: keys, rowKey: String, pageSize: 20, ...{ columns, filter, empty } }) });
+}
+function Lookup2({ can }) {
+  const kinds = [can(BY_ACCESSOR, "update") && "Accessor", can(BY_TOKEN, "update") && "Token"].filter(
+    (kind2) => kind2 !== false
+  );
+  const [chosen, setChosen] = s2();
+  const [typed, setTyped] = s2("");
+  const [token, setToken] = s2();
+  const kind = chosen ?? kinds[0] ?? "Accessor";
+  const isToken = kind === "Token";
+  const action = useAction(async () => {
+    const text = typed.trim();
+    setToken(void 0);
+    const found = await readToken(isToken ? { token: text } : { accessor: text });
+    if (isToken) setToken(text);
+    else go(link(`tokens/accessor/${found.accessor}`));
+  });
+  return /* @__PURE__ */ a3(Overview, { can, tab: "Look up", command: command("token lookup", !isToken && "-accessor", kind.toUpperCase()), children: [
+    /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action, submit: "Look up", children: /* @__PURE__ */ a3("div", { class: "columns", children: [
+      kinds.length > 1 && /* @__PURE__ */ a3(SelectField, { label: "Find by", options: kinds, value: kind, onChange: setChosen }),
+      /* @__PURE__ */ a3(TextField, { label: kind, type: isToken ? "password" : "text", required: true, value: typed, onChange: setTyped })
+    ] }) }) }),
+    token && /* @__PURE__ */ a3(TokenDetails, { name: { token }, onRevoked: () => setToken(void 0) })
+  ] });
+}
+
+// web/cluster/readings.ts
+var ROOT = { namespace: "" };
+var LEADER_MS = 1e3;
+var REPORT_MS = 2e3;
+var DETAILS_MS = 5e3;
+var RARE_MS = 3e4;
+var GRACE_MS = 8e3;
+var TIMEOUT_MS2 = 7e4;
+var SECOND_ASK_MS = 5500;
+var withToken = (path, signal) => api.read(path, { ...ROOT, signal });
+var withoutToken = (path, signal) => sendJson("GET", path, { signal });
+async function readReport(path, signal) {
+  try {
+    return await withToken(path, signal);
+  } catch (error) {
+    if (!hasStatus(error, 503) || !isObject(error.body) || !isObject(error.body.data)) throw error;
+    return { ...error.body.data, isLocal: true };
+  }
+}
+function readReportSoon(path, signal) {
+  if (nodeStatus.value.seal?.storage_type !== "raft") return readReport(path, signal);
+  const done = new AbortController();
+  const ask2 = () => readReport(path, AbortSignal.any([signal, done.signal]));
+  let timer2;
+  const second = new Promise((resolve) => {
+    timer2 = setTimeout(resolve, SECOND_ASK_MS);
+  }).then(ask2);
+  return Promise.race([ask2(), second]).finally(() => {
+    clearTimeout(timer2);
+    done.abort();
+  });
+}
+function useReading(path, everyMs, read2) {
+  const [wasDenied, setDenied] = s2(false);
+  const load = (signal) => read2(path, AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS2)]));
+  const loaded = useLoad(load, [path], wasDenied ? void 0 : everyMs);
+  const isDenied = hasStatus(loaded.error, 403);
+  y2(() => setDenied(isDenied), [isDenied]);
+  const { isReachable } = useStore(nodeStatus);
+  const data = isDenied ? void 0 : loaded.data;
+  const isLate = Date.now() - (loaded.loadedAt ?? 0) > everyMs + GRACE_MS;
+  const isOld = data !== void 0 && (isLate || !isReachable || loaded.error !== void 0);
+  return { ...loaded, path, data, isDenied, isOld };
+}
+function useClock() {
+  const [, setNow] = s2(0);
+  y2(() => {
+    const timer2 = setInterval(() => setNow(Date.now()), 1e3);
+    return () => clearInterval(timer2);
+  }, []);
+}
+function disagree(leader, report) {
+  if (!leader?.ha_enabled || !report || report.isLocal) return false;
+  const { leader_address = "", leader_cluster_address } = leader;
+  const active = report.nodes.find(({ role }) => role === "active");
+  return leader_cluster_address ? active?.cluster_address !== leader_cluster_address : active?.api_address !== leader_address;
+}
+function useCluster() {
+  useClock();
+  const { seal, isReachable } = useStore(nodeStatus);
+  const leader = useReading("sys/leader", LEADER_MS, withoutToken);
+  const report = useReading("sys/ha-status/connectivity", REPORT_MS, readReportSoon);
+  const sealHealth = useReading("sys/seal-backend-status", DETAILS_MS, withoutToken);
+  const details = {
+    seals: useReading("sys/seals", RARE_MS, withToken),
+    plugins: useReading("sys/plugins/runtime", DETAILS_MS, withToken),
+    snapshots: useReading("sys/storage/raft/snapshot-status", DETAILS_MS, withToken),
+    replication: useReading("sys/replication/status", REPORT_MS, withToken)
+  };
+  const active = leader.data && `${leader.data.leader_address} ${leader.data.leader_cluster_address}`;
+  const lastActive = _2(active);
+  y2(() => {
+    if (lastActive.current) {
+      for (const it of [report, ...Object.values(details)]) if (!it.isDenied) it.reload();
+    }
+    lastActive.current = active;
+  }, [active]);
+  const isFailingOver = disagree(leader.data, report.data);
+  report.isOld ||= isFailingOver;
+  if (report.data?.isLocal) for (const it of Object.values(details)) it.isOld = it.data !== void 0;
+  return { seal, isReachable, isFailingOver, leader, report, sealHealth, ...details };
+}
+
+// web/cluster/peer.tsx
+var CREDENTIALS2 = "sys/peers/credentials";
+function PeerDialog(props) {
+  const [typed, setTyped] = s2("");
+  const [credential, setCredential] = s2();
+  const addresses = typed.split(/[\s,]+/).filter(Boolean);
+  const create2 = useAction(
+    async () => setCredential((await api.write(CREDENTIALS2, { addresses }, ROOT)).data)
+  );
+  return /* @__PURE__ */ a3(Dialog, { title: "Add a node", onClose: props.onClose, children: credential ? /* @__PURE__ */ a3(Created, { credential, ...props }) : /* @__PURE__ */ a3(Form, { action: create2, submit: "Create credential", actions: /* @__PURE__ */ a3(Button, { onClick: props.onClose, children: "Cancel" }), children: [
+    /* @__PURE__ */ a3("p", { children: "A peer credential lets one machine join this cluster, within 15 minutes." }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Address of the cluster (optional)",
+        help: "Set it if the new machine must use a load balancer. The default is the addresses of the nodes.",
+        placeholder: "https://strongroom.example.com:8200",
+        value: typed,
+        onChange: setTyped
+      }
+    ),
+    /* @__PURE__ */ a3(Command, { text: rootCommand("operator peer create", addresses.length > 0 && `-join-address=${addresses}`) })
+  ] }) });
+}
+function Created({ credential, mayRevoke, onClose }) {
+  const revoke = useAction(async () => {
+    await api.remove(`${CREDENTIALS2}/${credential.id}`, ROOT);
+    toast("Revoked the credential");
+    onClose();
+  });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("p", { children: "Copy the credential now. It is not shown again, and whoever has it can add a node." }),
+    /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: [
+          ["Credential", /* @__PURE__ */ a3(Masked, { value: credential.peer_credential, what: "credential" }, "value")],
+          ["Expires", /* @__PURE__ */ a3(Time, { at: credential.expire_time }, "time")],
+          ["Addresses", credential.addresses.join(", ")]
+        ]
+      }
+    ),
+    /* @__PURE__ */ a3("p", { children: "Run this on the new machine:" }),
+    /* @__PURE__ */ a3(Command, { text: rootCommand("operator setup -join=CREDENTIAL") }),
+    /* @__PURE__ */ a3(ErrorNotice, { error: revoke.error }),
+    /* @__PURE__ */ a3("div", { class: "row", children: [
+      /* @__PURE__ */ a3(Button, { kind: "primary", onClick: onClose, children: "Done" }),
+      mayRevoke && /* @__PURE__ */ a3(Button, { busy: revoke.isBusy, onClick: revoke.run, children: "Revoke" })
+    ] })
+  ] });
+}
+
+// web/cluster/actions.tsx
+var SNAPSHOT = "sys/storage/raft/snapshot";
+var ANY_CREDENTIAL = `${CREDENTIALS2}/id`;
+async function saveSnapshot({ snapshots }) {
+  const response = await api.raw("GET", SNAPSHOT, { ...ROOT, signal: new AbortController().signal });
+  const broken = new Error("The download of the snapshot was interrupted, and nothing was saved. Try again.");
+  const file = await response.blob().catch(() => Promise.reject(broken));
+  download(`strongroom-${(/* @__PURE__ */ new Date()).toISOString().replace(/[-:]|\.\d+/g, "")}.snap`, file);
+  toast(`Downloaded a snapshot of ${size(file.size)}`);
+  if (!snapshots.isDenied) snapshots.reload();
+}
+function Actions5({ cluster, snapshot }) {
+  const can = useCan(["sys/step-down", "sys/seal", CREDENTIALS2, ANY_CREDENTIAL, SNAPSHOT], "");
+  const [dialog, setDialog] = s2();
+  const close2 = () => setDialog(void 0);
+  const leader = cluster.leader.data;
+  const isForeign = Boolean(session.value?.namespace) && !cluster.report.data;
+  const may = (path) => !isForeign && can(path, "update", "sudo");
+  const isActive = leader?.is_self || leader?.ha_enabled === false;
+  return /* @__PURE__ */ a3($, { children: [
+    isActive && may("sys/seal") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("seal"), children: "Seal" }),
+    leader?.ha_enabled && may("sys/step-down") && /* @__PURE__ */ a3(Button, { onClick: () => setDialog("step-down"), children: "Step down" }),
+    leader?.ha_enabled && may(CREDENTIALS2) && /* @__PURE__ */ a3(Button, { icon: "plus", onClick: () => setDialog("peer"), children: "Add a node" }),
+    !isForeign && can(SNAPSHOT, "read") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "download", busy: snapshot.isBusy, onClick: snapshot.run, children: "Download snapshot" }),
+    dialog === "step-down" && /* @__PURE__ */ a3(StepDownDialog, { cluster, onClose: close2 }),
+    dialog === "seal" && /* @__PURE__ */ a3(SealDialog, { cluster, onClose: close2 }),
+    dialog === "peer" && /* @__PURE__ */ a3(PeerDialog, { mayRevoke: can(ANY_CREDENTIAL, "delete", "sudo"), onClose: close2 })
+  ] });
+}
+function NoSuccessor({ cluster: { report, leader } }) {
+  const hasStandby = report.data?.nodes.some(
+    (it) => it.role === "standby" && it.voter !== false && !it.connection_error
+  );
+  if (hasStandby !== false && leader.data?.ha_enabled) return null;
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", children: "No standby can take over. No request is served until this node is active again." });
+}
+function StepDownDialog({ cluster, onClose }) {
+  const stepDown = async () => {
+    await api.write("sys/step-down", {}, ROOT);
+    toast("The active node steps down");
+    cluster.leader.reload();
+  };
+  return /* @__PURE__ */ a3(
+    ConfirmDialog,
+    {
+      verb: "Step down",
+      title: "Let another node become active?",
+      harmless: true,
+      onConfirm: stepDown,
+      onClose,
+      children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+        /* @__PURE__ */ a3("p", { children: "The active node becomes a standby, and does not try to become active for 10 seconds." }),
+        /* @__PURE__ */ a3(NoSuccessor, { cluster }),
+        /* @__PURE__ */ a3(Command, { text: rootCommand("operator step-down") })
+      ] })
+    }
+  );
+}
+function SealDialog({ cluster, onClose }) {
+  const seal = async () => {
+    await api.write("sys/seal", {}, ROOT);
+    void refreshStatus();
+  };
+  const remedy = cluster.seal?.recovery_seal ? "restart it, or enter the recovery keys" : "enter the unseal keys";
+  return /* @__PURE__ */ a3(ConfirmDialog, { verb: "Seal", title: "Seal this node?", onConfirm: seal, onClose, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3("p", { children: [
+      "The node forgets its keys, and refuses requests until you ",
+      remedy,
+      ".",
+      cluster.leader.data?.ha_enabled && " The other nodes stay unsealed."
+    ] }),
+    /* @__PURE__ */ a3(NoSuccessor, { cluster }),
+    /* @__PURE__ */ a3(Command, { text: rootCommand("operator seal") })
+  ] }) });
+}
+
+// web/cluster/model.ts
+function hostOf(address) {
+  return address.replace(/^https?:\/\//, "");
+}
+function nameOf(node, all) {
+  const isUnique = all.every((other) => other === node || other.hostname !== node.hostname);
+  return node.node_id || isUnique && node.hostname || hostOf(node.api_address || node.cluster_address) || "This node";
+}
+function isSilent(node) {
+  const mayBeSilent = node.role === "unknown" || node.role === "witness";
+  return mayBeSilent && node.round_trip_ms === null && node.connection_error !== null;
+}
+function roleOf(node) {
+  if (isSilent(node)) return "no answer";
+  return node.role === "standby" && node.voter === false ? "non-voter" : node.role;
+}
+function releaseOf(version) {
+  return version.replace(/^.*\+strongroom\./, "");
+}
+function latency(microseconds) {
+  const value = toNumber(microseconds);
+  const [number, unit] = value < 1e3 ? [value, "µs"] : value < 1e6 ? [value / 1e3, "ms"] : [value / 1e6, "s"];
+  return `${number < 10 ? number.toFixed(1) : Math.round(number)} ${unit}`;
+}
+function capitalized(text) {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+// web/cluster/changes.tsx
+var CHANGES_MAX = 8;
+var TEXTS3 = /* @__PURE__ */ new Map([
+  ["no answer", "does not answer"],
+  ["standby", "is a standby"],
+  ["non-voter", "is a standby without a vote"],
+  ["witness", "is a witness"],
+  ["outside", "is not a member"],
+  ["unknown", "has an unknown role"],
+  ["removed", "has left the cluster"]
+]);
+function useChanges(report) {
+  const [changes2, setChanges] = s2([]);
+  const known = _2(void 0);
+  y2(() => {
+    if (!report || report.isLocal && !report.nodes[0]?.node_id) return;
+    const roles = new Map(report.nodes.map((node) => [nameOf(node, report.nodes), roleOf(node)]));
+    const before = known.current ?? roles;
+    known.current = roles;
+    const names2 = [.../* @__PURE__ */ new Set([...before.keys(), ...roles.keys()])];
+    const fresh = names2.filter((name) => before.get(name) !== roles.get(name)).map((name) => ({ at: /* @__PURE__ */ new Date(), name, role: roles.get(name) ?? "removed" }));
+    if (fresh.length > 0) setChanges((last) => [...fresh, ...last].slice(0, CHANGES_MAX));
+  }, [report]);
+  return changes2;
+}
+function Changes({ report }) {
+  const changes2 = useChanges(report);
+  if (changes2.length === 0) return null;
+  return /* @__PURE__ */ a3(Card, { title: "Changes", actions: /* @__PURE__ */ a3("span", { class: "cluster-small", children: "Since you opened this page" }), children: /* @__PURE__ */ a3("ul", { class: "cluster-changes", "aria-label": "Changes", children: changes2.map(({ at, name, role }) => /* @__PURE__ */ a3("li", { children: [
+    /* @__PURE__ */ a3("time", { class: "muted", dateTime: at.toISOString(), children: at.toLocaleTimeString() }),
+    " ",
+    /* @__PURE__ */ a3(Name, { children: name }),
+    " ",
+    TEXTS3.get(role) ?? `is ${role}`
+  ] }, `${at.getTime()} ${name}`)) }) });
+}
+
+// web/cluster/links.ts
+function rolesOf({ dr, performance }) {
+  const all = [["DR", dr]];
+  if (dr.mode !== "secondary") all.push(["performance", performance]);
+  return all.filter(([, { mode }]) => mode !== "disabled");
+}
+function stateOf({ state, copy: copy2 }, isConnected) {
+  if (!isConnected) return "disconnected";
+  if (copy2) return "copying";
+  return state === "stream-wals" ? "streaming" : "catching up";
+}
+function lagOf(progress) {
+  return {
+    lagCommits: progress.lag_commits ?? 0,
+    lagSeconds: toNumber(progress.lag_seconds ?? 0),
+    copy: progress.copy
+  };
+}
+function linksOf(kind, status) {
+  if (status.mode === "secondary") {
+    const primary = status.primaries?.[0];
+    const name = hostOf(primary?.api_address || status.primary_cluster_addr || "unknown");
+    const state = stateOf(status, status.connection_state === "ready");
+    return [{ name, role: `${kind} primary`, state, lastContact: primary?.last_heartbeat, ...lagOf(status) }];
+  }
+  return (status.secondaries ?? []).map((secondary) => ({
+    name: secondary.node_id,
+    secondaryId: secondary.node_id,
+    role: `${kind} secondary`,
+    state: secondary.pending ? "has not joined" : stateOf(secondary, secondary.connection_status === "connected"),
+    lastContact: secondary.last_heartbeat,
+    ...lagOf(secondary)
+  }));
+}
+
+// web/cluster/findings.ts
+var OVERDUE_INTERVALS = 1.5;
+var LAG_SECONDS_MAX = 60;
+function ofNodes({ report, leader }) {
+  if (!report.data || !leader.data) return [];
+  const { nodes } = report.data;
+  const { problems, notes } = leader.data.ha_enabled ? report.data : { problems: [], notes: [] };
+  return [
+    ...problems.map((text) => ({ tone: "bad", text })),
+    ...nodes.flatMap(
+      (node) => node.problems.map(
+        (text) => ({ tone: isSilent(node) ? "bad" : "warning", subject: nameOf(node, nodes), text })
+      )
+    ),
+    ...notes.map((text) => ({ tone: "info", text }))
+  ];
+}
+function ofSeals({ sealHealth, seal }) {
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => !healthy || !configured);
+  const found = failing.map(({ name, healthy }) => {
+    const text = healthy ? "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node" : "the seal does not work, so it cannot unseal this node after a restart; the node's log names the cause. Repair the access to the key before you restart a node";
+    return { tone: "warning", subject: `Seal ${name}`, text };
+  });
+  const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
+  if (seal?.migration) found.push({ tone: "warning", text: migration });
+  return [...(seal?.warnings ?? []).map((text) => ({ tone: "bad", text })), ...found];
+}
+function ofPlugins({ plugins, seal }) {
+  const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
+  const found = failed.map(({ name, reload_error }) => {
+    const text = `the reload failed, so the old version still runs; ${reload_error}. Correct this, and send SIGHUP`;
+    return { tone: "warning", subject: `Plugin ${name}`, text };
+  });
+  const inMemory = "the data is only in memory, and ends with the server; use the storage raft for real secrets";
+  return seal?.storage_type === "inmem" ? [...found, { tone: "info", text: inMemory }] : found;
+}
+function problemOf({
+  consecutive_errors,
+  last_snapshot_error,
+  last_snapshot_start,
+  interval
+}) {
+  const remedy = "Check the destination, its free space and its credentials";
+  if (consecutive_errors > 0) {
+    return `${count(consecutive_errors, "attempt has", "attempts have")} failed; ${last_snapshot_error}. ${remedy}`;
+  }
+  const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1e3;
+  return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
+}
+function ofSnapshots({ snapshots }) {
+  return Object.entries(snapshots.isOld ? {} : snapshots.data?.schedules ?? {}).map(([name, schedule]) => ({ tone: "warning", subject: `Schedule ${name}`, text: problemOf(schedule) })).filter(({ text }) => text);
+}
+function linkProblem({ state, lagSeconds }) {
+  if (state === "has not joined") {
+    return 'the activation token is unused; run "strongroom operator replication join" on the secondary';
+  }
+  if (state === "disconnected") {
+    return "the link is down; check that both clusters are unsealed, and that the secondary reaches the primary's cluster port";
+  }
+  if (state === "copying" || lagSeconds <= LAG_SECONDS_MAX) return "";
+  return `the secondary is ${duration(lagSeconds)} behind; check the network between the clusters, and the secondary's storage`;
+}
+function ofReplication(kind, status) {
+  const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
+  const reported = [...problems.values()].map(
+    ({ code, secondary_id, message }) => ({
+      tone: code === "link" ? "warning" : "bad",
+      subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
+      text: message ?? "there is a problem; log in with a token of the root namespace to see it"
+    })
+  );
+  const isReported = (link2) => (status.problems ?? []).some(({ secondary_id }) => secondary_id === link2.secondaryId);
+  const others = linksOf(kind, status).filter((link2) => !isReported(link2)).map(
+    (link2) => ({
+      tone: "warning",
+      subject: capitalized(`${link2.role} ${link2.name}`),
+      text: linkProblem(link2)
+    })
+  );
+  return [...reported, ...others.filter(({ text }) => text)];
+}
+function findingsOf(cluster) {
+  const roles = cluster.replication.data ? rolesOf(cluster.replication.data) : [];
+  const all = [
+    ...[ofNodes, ofSeals, ofPlugins, ofSnapshots].flatMap((find) => find(cluster)),
+    ...roles.flatMap(([kind, status]) => ofReplication(kind, status))
+  ];
+  return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
+}
+function withoutReport({ isReachable, isFailingOver, leader, report }) {
+  const unknown = (text) => ({ tone: "warning", title: "State unknown", text });
+  if (!isReachable || hasStatus(leader.error, 0)) {
+    return unknown("The node that serves this page does not answer. Open the page on another node, or start this one.");
+  }
+  if (report.data?.isLocal && !report.isOld) {
+    const seesActive = report.data.nodes.some(({ role }) => role === "active");
+    const title = seesActive ? "This node cannot use the active node" : "No node is active";
+    return { tone: "bad", title, text: "Requests to this node fail. The picture shows what it finds by itself." };
+  }
+  if (leader.data?.ha_enabled && !leader.data.leader_address) {
+    return {
+      tone: "warning",
+      title: "Waiting for an active node",
+      text: "This node knows no active node. Requests wait."
+    };
+  }
+  if (isFailingOver) {
+    return { tone: "warning", title: "Failover", text: "Another node is active now. Its first report is on the way." };
+  }
+  if (report.error !== void 0 && !report.isDenied) return unknown(capitalized(messageOf(report.error)));
+  return void 0;
+}
+function verdictOf(cluster, findings) {
+  const { leader, report, sealHealth, plugins, snapshots, replication } = cluster;
+  const outage = withoutReport(cluster);
+  if (outage) return outage;
+  const problems = findings.filter(({ tone }) => tone !== "info");
+  const isSingle = leader.data?.ha_enabled === false;
+  const role = leader.data?.is_self ? "This node is active." : "This node is a standby, and another node is active.";
+  const single = "This is a single server without an HA lock, so no other node can take over.";
+  const text = isSingle ? single : !report.isOld && report.data?.survives || (leader.data && !leader.isOld ? role : "");
+  if (problems[0]) return { tone: problems[0].tone, title: count(problems.length, "problem"), text };
+  if (report.isDenied) return { tone: "info", title: "Unsealed", text };
+  if (!report.data || !leader.data || report.isOld || leader.isOld)
+    return { tone: "info", title: "Testing the nodes…", text };
+  const isComplete = [sealHealth, plugins, snapshots, replication].every(({ data, isOld }) => data && !isOld);
+  return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
+}
+
+// web/cluster/section.tsx
+function Age({ reading }) {
+  if (!reading.isOld) return null;
+  return /* @__PURE__ */ a3(Badge, { tone: "warning", children: [
+    "As of ",
+    duration((Date.now() - (reading.loadedAt ?? 0)) / 1e3),
+    " ago"
+  ] });
+}
+function Denied({ what, path, sudo }) {
+  return /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
+    /* @__PURE__ */ a3(Icon, { name: "lock" }),
+    /* @__PURE__ */ a3("span", { children: [
+      "Your token may not read ",
+      what,
+      ". It needs ",
+      sudo ? "read and sudo" : "read",
+      " on ",
+      /* @__PURE__ */ a3("code", { children: path }),
+      " in the root namespace."
+    ] })
+  ] });
+}
+function Sentence({ children }) {
+  const parts = children.slice(0, 2e3).replace(/"(strongroom [^"]+)"/g, "`$1`").split(/`([^`]+)`/);
+  return /* @__PURE__ */ a3($, { children: parts.map((part, index) => index % 2 === 1 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
+}
+function Section2({ title, what, sudo, hint, reading, children }) {
+  const { data, error, isDenied, isOld, path } = reading;
+  const aside = isOld ? /* @__PURE__ */ a3(Age, { reading }) : data && hint && /* @__PURE__ */ a3("span", { class: "cluster-small", children: hint });
+  return /* @__PURE__ */ a3(Card, { title, actions: aside, flush: true, children: [
+    data !== void 0 && children(data),
+    isDenied && /* @__PURE__ */ a3(Denied, { what, path, sudo }),
+    data === void 0 && error === void 0 && /* @__PURE__ */ a3(Loading, {}),
+    data === void 0 && error !== void 0 && !isDenied && /* @__PURE__ */ a3("p", { class: "cluster-remark", children: [
+      /* @__PURE__ */ a3(Icon, { name: "alert" }),
+      /* @__PURE__ */ a3("span", { class: "message", children: messageOf(error).slice(0, 2e3) })
+    ] })
+  ] });
+}
+
+// web/cluster/details.tsx
+function Item2({ name, detail, children }) {
+  return /* @__PURE__ */ a3("li", { children: [
+    /* @__PURE__ */ a3("span", { children: [
+      /* @__PURE__ */ a3(Name, { children: name }),
+      /* @__PURE__ */ a3("span", { class: "cluster-small", children: detail })
+    ] }),
+    /* @__PURE__ */ a3("span", { class: "row", children })
+  ] });
+}
+function SealState({ health }) {
+  if (!health) return /* @__PURE__ */ a3(Badge, { children: "Not tested" });
+  if (health.healthy)
+    return health.configured ? /* @__PURE__ */ a3(Badge, { tone: "good", children: "Works" }) : /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Not ready" });
+  return /* @__PURE__ */ a3(Badge, { tone: "bad", children: [
+    "Failed ",
+    /* @__PURE__ */ a3(Time, { at: health.unhealthy_since })
+  ] });
+}
+function SealsCard({ cluster: { sealHealth, seals } }) {
+  const stored = new Map(Object.entries(seals.data?.key_info ?? {}));
+  const describe3 = (name) => {
+    const { type, secret_threshold, secret_shares } = stored.get(name) ?? {};
+    if (type === "shamir") return `Needs ${secret_threshold} of ${count(secret_shares ?? 0, "unseal key")}`;
+    return type ? `Auto-unseal with ${type}` : "";
+  };
+  return /* @__PURE__ */ a3(Section2, { title: "Seals", what: "the seals", hint: "As this node sees them", reading: sealHealth, children: ({ backends }) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Seals", children: [.../* @__PURE__ */ new Set([...backends.map(({ name }) => name), ...stored.keys()])].map((name) => /* @__PURE__ */ a3(Item2, { name, detail: describe3(name), children: /* @__PURE__ */ a3(SealState, { health: backends.find((backend) => backend.name === name) }) }, name)) }),
+    seals.isDenied && /* @__PURE__ */ a3(Denied, { what: "the types of the seals", path: seals.path, sudo: true })
+  ] }) });
+}
+var NEW_SCHEDULE = rootCommand(
+  "write sys/storage/raft/snapshot-auto/config/daily interval=24h retain=7 path_prefix=FOLDER"
+);
+function SnapshotsCard({ cluster: { snapshots } }) {
+  return /* @__PURE__ */ a3(Section2, { title: "Snapshots", what: "the snapshots", sudo: true, reading: snapshots, children: ({ schedules, last_download }) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("ul", { class: "cluster-items", "aria-label": "Snapshots", children: [
+      Object.entries(schedules).map(([name, schedule]) => /* @__PURE__ */ a3(Item2, { name, detail: `Automatic, every ${duration(schedule.interval)}`, children: [
+        !snapshots.isOld && problemOf(schedule) && /* @__PURE__ */ a3(Badge, { tone: "warning", children: schedule.consecutive_errors > 0 ? "Fails" : "Overdue" }),
+        schedule.last_snapshot_start ? /* @__PURE__ */ a3(Time, { at: schedule.last_snapshot_start }) : "None yet"
+      ] }, name)),
+      /* @__PURE__ */ a3(Item2, { name: "Last download", detail: "Since the last failover or restart", children: last_download ? /* @__PURE__ */ a3(Time, { at: last_download }) : /* @__PURE__ */ a3("span", { class: "muted", children: "None" }) })
+    ] }),
+    Object.keys(schedules).length === 0 && /* @__PURE__ */ a3(Advice, { command: NEW_SCHEDULE, children: "No schedule saves snapshots. Create one:" })
+  ] }) });
+}
+function Advice({ command: command2, children }) {
+  return /* @__PURE__ */ a3("div", { class: "cluster-advice", children: [
+    /* @__PURE__ */ a3("p", { class: "muted", children }),
+    /* @__PURE__ */ a3(Command, { text: command2 })
+  ] });
+}
+var LINK_TONES = {
+  streaming: "good",
+  "catching up": "info",
+  copying: "info",
+  disconnected: "bad",
+  "has not joined": "warning"
+};
+function lagText({ state, copy: copy2, lagCommits, lagSeconds }) {
+  if (copy2) return `${count(copy2.entries, "entry", "entries")} copied, ${size(copy2.bytes)}`;
+  if (lagCommits > 0) return `${count(lagCommits, "commit")}, ${duration(lagSeconds)}`;
+  return state === "streaming" ? "None" : "Unknown";
+}
+var LINK_COLUMNS = [
+  {
+    title: "Cluster",
+    cell: ({ name, role }) => /* @__PURE__ */ a3($, { children: [
+      /* @__PURE__ */ a3(Name, { children: name }),
+      " ",
+      /* @__PURE__ */ a3("span", { class: "cluster-small", children: capitalized(role) })
+    ] })
+  },
+  { title: "Link", cell: ({ state }) => /* @__PURE__ */ a3(Badge, { tone: LINK_TONES[state], children: capitalized(state) }) },
+  { title: "Lag", cell: lagText },
+  { title: "Last contact", kind: "optional", cell: ({ lastContact }) => /* @__PURE__ */ a3(Time, { at: lastContact }) }
+];
+function ReplicationCard({ cluster: { replication } }) {
+  const roles = replication.data ? rolesOf(replication.data) : [];
+  const links = roles.flatMap(([kind, status]) => linksOf(kind, status));
+  const own = roles.map(([kind, { mode }]) => `a ${kind} ${mode}`).join(" and ");
+  return /* @__PURE__ */ a3(Section2, { title: "Replication", what: "the links", hint: own && `This cluster is ${own}`, reading: replication, children: () => links.length > 0 ? /* @__PURE__ */ a3(Table, { label: "Replication", columns: LINK_COLUMNS, rows: links, rowKey: ({ role, name }) => role + name }) : /* @__PURE__ */ a3(Advice, { command: rootCommand("operator replication add NAME"), children: "This cluster has no links to other clusters. Add a secondary for disaster recovery:" }) });
+}
+
+// web/cluster/picture.tsx
+function Picture({ nodes, isOld, isSingle }) {
+  const active = nodes.find(({ role }) => role === "active");
+  const others = nodes.filter((node) => node !== active);
+  const box = (node) => {
+    const name = nameOf(node, nodes);
+    return /* @__PURE__ */ a3(NodeBox, { node, name, isWell: isSingle || node.problems.length === 0 }, name);
+  };
+  if (!active || others.length === 0)
+    return /* @__PURE__ */ a3("div", { class: `cluster-picture ${isOld ? "old" : ""}`, children: nodes.map(box) });
+  return /* @__PURE__ */ a3("div", { class: `cluster-picture linked ${isOld ? "old" : ""}`, children: [
+    box(active),
+    /* @__PURE__ */ a3("ul", { children: others.map((node) => /* @__PURE__ */ a3("li", { class: node.connection_error ? "broken" : void 0, children: [
+      /* @__PURE__ */ a3("span", { class: "cluster-wire", children: roundTrip(node) }),
+      box(node)
+    ] }, nameOf(node, nodes))) })
+  ] });
+}
+function roundTrip({ round_trip_ms }) {
+  if (round_trip_ms === null) return null;
+  const time2 = toNumber(round_trip_ms);
+  return /* @__PURE__ */ a3("span", { title: "Round trip", children: [
+    /* @__PURE__ */ a3("span", { class: "visually-hidden", children: "Round trip " }),
+    time2.toFixed(time2 < 10 ? 1 : 0),
+    " ms"
+  ] });
+}
+function factsOf(node) {
+  const { voter, lag, clock_difference_ms: ahead, version } = node;
+  const facts = [
+    voter && (node.role === "witness" && isSilent(node) ? "witness" : "voter"),
+    lag !== null && node.role !== "active" && (lag > 0 ? `${count(lag, "write")} behind` : !isSilent(node) && "no lag"),
+    ahead !== null && Math.abs(ahead) >= 1e3 && `clock ${ahead > 0 ? "+" : "−"}${Math.round(Math.abs(ahead) / 1e3)} s`,
+    version && `version ${releaseOf(version)}`
+  ];
+  return facts.filter((fact) => typeof fact === "string").filter(Boolean);
+}
+function NodeBox({ node, name, isWell }) {
+  const tone = isWell ? "good" : isSilent(node) ? "bad" : "warning";
+  const isActive = node.role === "active";
+  const address = hostOf(node.api_address || node.cluster_address);
+  return /* @__PURE__ */ a3("article", { class: `cluster-node ${tone} ${isActive ? "active" : ""}`, "aria-label": name, children: [
+    /* @__PURE__ */ a3("header", { children: [
+      /* @__PURE__ */ a3("span", { class: "cluster-dot", role: "img", "aria-label": isWell ? "works" : "has a problem" }),
+      /* @__PURE__ */ a3("strong", { children: /* @__PURE__ */ a3(Name, { children: name }) }),
+      /* @__PURE__ */ a3(Badge, { tone: isActive || !isWell ? tone : void 0, children: capitalized(roleOf(node)) })
+    ] }),
+    address && address !== name && /* @__PURE__ */ a3("code", { children: address }),
+    /* @__PURE__ */ a3("span", { class: "cluster-small", children: capitalized(factsOf(node).join(" · ")) })
+  ] });
+}
+
+// web/cluster/overview.tsx
+var ICONS2 = { good: "check", info: "info", warning: "alert", bad: "alert" };
+function Overview2({ cluster }) {
+  const { report, leader } = cluster;
+  const findings = findingsOf(cluster);
+  const { tone, title, text } = verdictOf(cluster, findings);
+  const isSingle = leader.data?.ha_enabled === false;
+  return /* @__PURE__ */ a3("section", { class: "card", "aria-label": "State", children: [
+    /* @__PURE__ */ a3("header", { class: `cluster-verdict ${tone}`, children: [
+      /* @__PURE__ */ a3(Icon, { name: ICONS2[tone] }),
+      /* @__PURE__ */ a3("div", { "aria-live": "polite", children: [
+        /* @__PURE__ */ a3("h2", { children: title }),
+        /* @__PURE__ */ a3("p", { class: "muted", children: /* @__PURE__ */ a3(Sentence, { children: text }) })
+      ] }),
+      /* @__PURE__ */ a3(Age, { reading: report }),
+      report.data && !report.isOld && /* @__PURE__ */ a3("span", { class: "cluster-live good", children: [
+        /* @__PURE__ */ a3("span", { class: "cluster-dot" }),
+        " Live"
+      ] })
+    ] }),
+    report.isDenied && /* @__PURE__ */ a3(Denied, { what: "the nodes", path: report.path }),
+    report.data && leader.data && /* @__PURE__ */ a3(Picture, { nodes: report.data.nodes, isOld: report.isOld, isSingle }),
+    report.data && /* @__PURE__ */ a3(Figures, { report: report.data, cluster }),
+    findings.length > 0 && /* @__PURE__ */ a3("ul", { class: "cluster-findings", "aria-label": "Problems and notes", children: findings.map((finding) => /* @__PURE__ */ a3(FindingItem, { ...finding }, `${finding.subject} ${finding.text}`)) })
+  ] });
+}
+function FindingItem({ tone, subject, text }) {
+  const [problem = "", ...rest] = text.split(/; |: (?=check )/);
+  const remedy = capitalized(rest.join("; "));
+  const title = /* @__PURE__ */ a3($, { children: [
+    subject && [/* @__PURE__ */ a3(Name, { children: subject }, "subject"), ": "],
+    /* @__PURE__ */ a3(Sentence, { children: subject ? problem : capitalized(problem) })
+  ] });
+  return /* @__PURE__ */ a3("li", { children: remedy ? /* @__PURE__ */ a3(Notice, { tone, title, children: /* @__PURE__ */ a3(Sentence, { children: remedy.replace(/\.?$/, ".") }) }) : /* @__PURE__ */ a3(Notice, { tone, children: title }) });
+}
+function lastSnapshot({ snapshots: { data } }) {
+  if (!data) return "Unknown";
+  const times = [data.last_download, ...Object.values(data.schedules).map((it) => it.last_snapshot_start)];
+  const newest = Math.max(0, ...times.map((time2) => time2 ? Date.parse(time2) : 0));
+  return newest > 0 ? /* @__PURE__ */ a3(Time, { at: newest / 1e3 }) : "None known";
+}
+function Figures({ report, cluster }) {
+  const { nodes, isLocal, failure_tolerance } = report;
+  const lags = nodes.flatMap(({ lag }) => lag ?? []);
+  const figures = [
+    ["Nodes that answer", `${nodes.filter((node) => !isSilent(node)).length} of ${nodes.length}`],
+    ["Failure tolerance", !isLocal && count(failure_tolerance, "node")],
+    ["Largest lag", lags.length > 1 && count(Math.max(...lags), "write")],
+    ["Last snapshot", lastSnapshot(cluster)]
+  ];
+  return /* @__PURE__ */ a3("dl", { class: `cluster-figures ${cluster.report.isOld ? "muted" : ""}`, children: figures.map(
+    ([name, value]) => value && /* @__PURE__ */ a3("div", { children: [
+      /* @__PURE__ */ a3("dt", { children: name }),
+      /* @__PURE__ */ a3("dd", { children: value })
+    ] }, name)
+  ) });
+}
+
+// web/cluster/providers.tsx
+var KINDS2 = { storage: "Storage", "ha-lock": "HA lock", seal: "Seal" };
+var FORMS = { bundled: "Built in", native: "Native library", wasm: "WebAssembly" };
+var MAIN_CALLS = {
+  storage: { Read: ["get"], Write: ["apply", "put"] },
+  "ha-lock": { Renew: ["lock-renew"] },
+  seal: { Unwrap: ["unwrap"] }
+};
+function rowsOf(plugin) {
+  const calls = Object.entries(plugin.calls ?? {});
+  const ofLock = calls.filter(([name]) => name.startsWith("lock-"));
+  if (plugin.kind !== "storage" || ofLock.length === 0) return [plugin];
+  return [
+    { ...plugin, calls: Object.fromEntries(calls.filter((call2) => !ofLock.includes(call2))) },
+    { ...plugin, kind: "ha-lock", calls: Object.fromEntries(ofLock), last_error: null }
+  ];
+}
+function Latencies({ plugin }) {
+  const measured = Object.entries(MAIN_CALLS[plugin.kind] ?? {}).flatMap(([name, operations]) => {
+    const calls = operations.map((operation) => plugin.calls?.[operation]).find(Boolean);
+    return calls ? [[name, calls]] : [];
+  });
+  if (measured.length === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: plugin.in_use ? "No calls yet" : "Not in use" });
+  return /* @__PURE__ */ a3("div", { class: "cluster-latencies", children: measured.map(([name, calls]) => /* @__PURE__ */ a3("span", { children: [
+    /* @__PURE__ */ a3("span", { class: "muted", children: name }),
+    " ",
+    latency(calls.p50_microseconds),
+    /* @__PURE__ */ a3("span", { class: "muted", children: [
+      " / ",
+      latency(calls.p99_microseconds)
+    ] })
+  ] }, name)) });
+}
+function Errors({ plugin: { calls = {}, last_error } }) {
+  const errors = Object.values(calls).reduce((sum, { errors: errors2 }) => sum + errors2, 0);
+  if (errors === 0) return /* @__PURE__ */ a3("span", { class: "muted", children: "None" });
+  return /* @__PURE__ */ a3($, { children: [
+    errors.toLocaleString("en"),
+    last_error && /* @__PURE__ */ a3("span", { class: "cluster-small cluster-error", children: [
+      "Last ",
+      /* @__PURE__ */ a3(Time, { at: last_error.time }),
+      ": ",
+      /* @__PURE__ */ a3(Name, { children: last_error.message })
+    ] })
+  ] });
+}
+function ProvidersCard({ cluster: { plugins, report, seal } }) {
+  const server = report.data?.nodes.find(({ role }) => role === "active")?.version || seal?.version || "";
+  const columns = [
+    {
+      title: "Provider",
+      cell: ({ name, kind }) => /* @__PURE__ */ a3($, { children: [
+        /* @__PURE__ */ a3(Name, { children: name }),
+        " ",
+        /* @__PURE__ */ a3("span", { class: "cluster-small", children: KINDS2[kind] ?? kind })
+      ] })
+    },
+    { title: "Form", cell: ({ loader }) => FORMS[loader] ?? loader },
+    {
+      title: "Version",
+      kind: "optional",
+      cell: ({ manifest }) => /* @__PURE__ */ a3(Name, { children: manifest?.version ?? releaseOf(server) })
+    },
+    { title: "Latency (median / p99)", cell: (plugin) => /* @__PURE__ */ a3(Latencies, { plugin }) },
+    { title: "Errors", kind: "optional", cell: (plugin) => /* @__PURE__ */ a3(Errors, { plugin }) }
+  ];
+  return /* @__PURE__ */ a3(Section2, { title: "Storage, lock and plugins", what: "the plugins", sudo: true, hint: "On the active node", reading: plugins, children: (data) => /* @__PURE__ */ a3(
+    Table,
+    {
+      label: "Providers",
+      columns,
+      rows: data.plugins.flatMap(rowsOf),
+      rowKey: (it) => it.kind + it.name
+    }
+  ) });
+}
+
+// web/cluster/index.tsx
+function ClusterPage() {
+  const cluster = useCluster();
+  const snapshot = useAction(() => saveSnapshot(cluster));
+  const { cluster_name, storage_type } = cluster.seal ?? {};
+  const hasReport = cluster.leader.data?.ha_enabled !== false && !cluster.report.isDenied;
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: "Cluster",
+      intro: /* @__PURE__ */ a3(Name, { children: [cluster_name, `${storage_type} storage`].filter(Boolean).join(" · ") }),
+      actions: /* @__PURE__ */ a3(Actions5, { cluster, snapshot }),
+      command: rootCommand(hasReport ? "operator connectivity" : "status"),
+      children: [
+        /* @__PURE__ */ a3(ErrorNotice, { error: snapshot.error }),
+        /* @__PURE__ */ a3(Overview2, { cluster }),
+        /* @__PURE__ */ a3(Changes, { report: cluster.report.data }),
+        /* @__PURE__ */ a3("div", { class: "columns", children: [
+          /* @__PURE__ */ a3(SealsCard, { cluster }),
+          /* @__PURE__ */ a3(SnapshotsCard, { cluster })
+        ] }),
+        /* @__PURE__ */ a3(ProvidersCard, { cluster }),
+        /* @__PURE__ */ a3(ReplicationCard, { cluster })
+      ]
+    }
+  );
+}
+
+// web/forms/draft.ts
+var UNITS = [
+  ["d", 86400],
+  ["h", 3600],
+  ["m", 60]
+];
+function kindOf({ name, schema }, value) {
+  const text = schema.description ?? "";
+  if (schema.format === "duration") return "duration";
+  switch (schema.type) {
+    case "boolean":
+      return "flag";
+    case "integer":
+    case "number":
+      return "number";
+    case "array":
+      if (schema.items?.type === "object") return "json";
+      return /PEM|statements/.test(name + text) ? "blocks" : "list";
+    case "object":
+      return isTextMap(schema, value) ? "map" : "json";
+    case "string":
+      if (/^(plaintext|input|context|associated_data)$/.test(name) && text.includes("base64")) return "data";
+      return /\b(in|as) PEM/.test(text) || typeof value === "string" && value.includes("\n") ? "pem" : "text";
+    default:
+      return "json";
+  }
+}
+function isTextMap({ additionalProperties: values }, value) {
+  const isDeclared = typeof values === "object" && values.type === "string";
+  return isDeclared && Object.values(isObject(value) ? value : {}).every((it) => typeof it === "string");
+}
+function choicesOf2(schema) {
+  return (schema.enum ?? schema.oneOf?.flatMap((it) => it.enum ?? []) ?? []).filter((it) => it !== null).map(String);
+}
+function suggestionsOf({ description = "" }) {
+  const words = [...description.matchAll(/"([\w-]+)"|`([a-z\d-]+)`/g)].map((match) => match[1] ?? match[2] ?? "");
+  return words.length > 1 ? [...new Set(words)] : [];
+}
+function durationText(value) {
+  const seconds = Number(toText(value));
+  if (!Number.isSafeInteger(seconds) || seconds <= 0) return toText(value);
+  const [unit, size2] = UNITS.find(([, size3]) => seconds % size3 === 0) ?? ["s", 1];
+  return `${seconds / size2}${unit}`;
+}
+function isEmpty(value) {
+  if (Array.isArray(value)) return value.length === 0;
+  return isObject(value) ? Object.keys(value).length === 0 : (value ?? "") === "";
+}
+function isDefault(schema, value) {
+  if (value === void 0 || value === null) return true;
+  if (schema?.default === void 0) return isEmpty(value) || value === 0 || value === false;
+  return toText(schema.default) === toText(value);
+}
+function draftOf(kind, value) {
+  if (kind === "map") return Object.entries(isObject(value) ? value : {}).map(([key, it]) => [key, toText(it)]);
+  if (kind === "blocks") return [value ?? []].flat().map((it) => [toText(it)]);
+  if (value === void 0 || isEmpty(value)) return "";
+  if (kind === "duration") return durationText(value);
+  if (kind !== "list") return toText(value);
+  return (Array.isArray(value) ? value.map(toText) : toText(value).split(",")).join("\n");
+}
+function valueOfDraft(kind, schema, draft) {
+  if (typeof draft !== "string") return kind === "map" ? mapOf(draft) : draft.flat().filter((it) => it.trim());
+  const text = draft.trim();
+  switch (kind) {
+    case "flag":
+      return text === "true";
+    case "list":
+      return text.split("\n").flatMap((line) => line.trim() || []);
+    case "data":
+      return btoa(Array.from(new TextEncoder().encode(draft), (byte) => String.fromCharCode(byte)).join(""));
+    case "duration":
+      if (/^(|system|-?\d+|-?(\d+(\.\d+)?(ns|us|ms|s|m|h|d))+)$/.test(text)) return text || fallback(schema, "0");
+      throw new Error("Enter a duration such as 90s, 15m, 12h or 30d.");
+    case "number":
+      if (/^(|-?(0|[1-9]\d*)(\.\d+)?)$/.test(text)) return text ? parseJson(text) : fallback(schema, 0);
+      throw new Error("Enter a number.");
+    case "json":
+      return text ? jsonOf2(text) : schema.type === "array" ? [] : {};
+    default:
+      return draft;
+  }
+}
+function fallback(schema, otherwise) {
+  return schema.default ?? otherwise;
+}
+function mapOf(rows) {
+  const pairs = rows.filter((row) => row.some(Boolean)).map(([key = "", value = ""]) => [key, value]);
+  if (pairs.some(([key]) => key === "")) throw new Error("Give each value a key.");
+  if (new Map(pairs).size < pairs.length) throw new Error("Use each key only once.");
+  return Object.fromEntries(pairs);
+}
+function jsonOf2(text) {
+  try {
+    return parseJson(text);
+  } catch {
+    throw new Error("Enter valid JSON.");
+  }
+}
+function decodedText(base64) {
+  try {
+    const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+    const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+    return /[^\P{Cc}\t\r\n]/u.test(text) ? void 0 : text;
+  } catch {
+    return void 0;
+  }
+}
+
+// web/forms/openapi.ts
+function endpointsOf(document2) {
+  const endpoints = /* @__PURE__ */ new Map();
+  for (const [path, item] of Object.entries(document2.paths)) {
+    const template = path.replace(/^\/|\/$/g, "");
+    const endpoint2 = endpoints.get(template) ?? {
+      template,
+      description: item.description ?? "",
+      parameters: (item.parameters ?? []).map(fromParameter),
+      needsSudo: item["x-vault-sudo"] === true,
+      needsNoToken: item["x-vault-unauthenticated"] === true,
+      distinguishesCreate: item["x-vault-createSupported"] === true
+    };
+    const verbs = [
+      [path.endsWith("/") ? "list" : "read", item.get],
+      ["write", item.post],
+      ["patch", item.patch],
+      ["delete", item.delete]
+    ];
+    for (const [verb, object] of verbs) {
+      if (object) endpoint2[verb] = operationOf(document2, object);
+    }
+    endpoints.set(template, endpoint2);
+  }
+  return [...endpoints.values()];
+}
+function operationOf(document2, object) {
+  const query = (object.parameters ?? []).filter(({ name }) => name !== "list" && name !== "scan");
+  return {
+    input: propertiesOf(document2, object.requestBody) ?? query.map(fromParameter),
+    output: propertiesOf(document2, object.responses?.["200"])
+  };
+}
+function propertiesOf(document2, body) {
+  const reference = Object.values(body?.content ?? {})[0]?.schema;
+  const name = reference?.$ref?.split("/").pop();
+  const object = name === void 0 ? reference : document2.components?.schemas?.[name];
+  if (!object) return void 0;
+  return Object.entries(object.properties ?? {}).map(([name2, schema]) => ({
+    name: name2,
+    schema,
+    isRequired: object.required?.includes(name2) ?? false
+  }));
+}
+function fromParameter({ name, description = "", required = false, schema }) {
+  return { name, schema: { ...schema, description }, isRequired: required };
+}
+function isParameter(segment) {
+  return segment.startsWith("{");
+}
+function fill(template, value) {
+  return template.replace(/\{(\w+)\}/g, (_3, name) => value(name));
+}
+
+// web/forms/words.ts
+var ACRONYMS = /\b(acme|aia|ami|api|arn|aws|byok|ca|cidr|cn|crl|json|kms|csr|dn|dns|eab|ec2|hmac|iam|id|ip|jwks|jwt|ldap|ocsp|oid|oidc|otp|ou|pem|pss|qr|san|sts|tls|ttl|upn|uri|url)(s?)\b/g;
+var COMMON = `common_name alt_names type key_type plugin_name role_type db_name issuer_name key_name
+  plaintext ciphertext input signature hmac csr pem_bundle serial_number certificate public_key
+  connection_url url kubernetes_host oidc_discovery_url oidc_client_id oidc_client_secret default_role
+  tenant_id resource client_id client_secret access_key secret_key binddn bindpass userdn groupdn
+  username password generate issuer account_name user_claim bound_audiences allowed_redirect_uris
+  bound_service_account_names bound_service_account_namespaces bound_iam_principal_arn allowed_roles
+  creation_statements rotation_period allowed_domains allow_subdomains allow_user_certificates
+  allowed_users default_user valid_principals backup bytes enabled description listing_visibility
+  policies allowed_policies token_policies token_ttl token_max_ttl ttl default_ttl max_ttl
+  default_lease_ttl max_lease_ttl`.split(/\s+/);
+var SECRET = /(^|_)(password|private_key|secret|secret_id|token|plaintext|backup|otp|jwt)$/;
+var SECRET_RESULT = /^(key|keys|code|url|barcode|random_bytes|id)$/;
+var CREDENTIAL_IN_TEXT = /PRIVATE KEY|:\/\/[^/\s]*:[^@{]+@|^[^/\s:]+:[^@{/]+@|password=[^{]/i;
+function titleOf(name) {
+  const segments = name.split("/").filter((segment) => !isParameter(segment));
+  const words = segments.join(" ").replace(/[-_]/g, " ");
+  const text = words.replace(ACRONYMS, (_3, word, end) => word.toUpperCase() + end);
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+function lowered(title) {
+  return /^.[A-Z]/.test(title) ? title : title.charAt(0).toLowerCase() + title.slice(1);
+}
+function commonRank(name) {
+  return COMMON.indexOf(name);
+}
+function isCommon(name, description = "") {
+  return COMMON.includes(name) && !/if this request|counts only|(is|This is) not the/.test(description);
+}
+function isObsolete({ name, schema }) {
+  const text = schema.description ?? "";
+  return schema.deprecated === true || name.startsWith("managed_key_") || /has no effect|^Older name|as part of the path/i.test(text);
+}
+function isSecret(name, value) {
+  if (typeof value === "boolean") return false;
+  return SECRET.test(name) || typeof value === "string" && CREDENTIAL_IN_TEXT.test(value);
+}
+function isSecretResult(name, value) {
+  return isSecret(name, value) || SECRET_RESULT.test(name);
+}
+function isDestructive(template) {
+  return /\b(revoke|destroy|delete|trim|tidy|rotate|replace|restore|role-id)\b/.test(template);
+}
+var DAILY = "encrypt decrypt issue creds static-creds code sign verify role-id secret-id password".split(" ");
+function dailyRank(template) {
+  return DAILY.indexOf(template.split("/").findLast((segment) => !isParameter(segment)) ?? "");
+}
+function byRank(items, rank) {
+  const position = (item) => rank(item) < 0 ? Number.MAX_SAFE_INTEGER : rank(item);
+  return items.toSorted((a4, b2) => position(a4) - position(b2));
+}
+
+// web/forms/commands.ts
+var VALUE_SHOWN_MAX2 = 200;
+function holdsSecret(name, value) {
+  if (isSecret(name.toLowerCase(), value)) return true;
+  if (Array.isArray(value)) return value.some((it) => holdsSecret(name, it));
+  return isObject(value) && Object.entries(value).some(([key, it]) => holdsSecret(key, it));
+}
+function fileOf2(name, value, property) {
+  const kind = property && kindOf(property, value);
+  const text = [value].flat().map((it) => typeof it === "string" ? it : JSON.stringify(it));
+  if (kind === "data") return `${name}.base64`;
+  if (kind === "json" || kind === "map") return void 0;
+  const isLong = text.join().length > VALUE_SHOWN_MAX2 || text.join().includes("\n");
+  if (!isLong && !property?.schema.writeOnly && !holdsSecret(name, value)) return void 0;
+  return text.join().includes("-----BEGIN") ? `${name}.pem` : `${name}.txt`;
+}
+function isPlain(value) {
+  const entries = [value].flat();
+  const isSplit = Array.isArray(value) && entries.some((it) => toText(it).includes(","));
+  return !isSplit && entries.every((it) => it !== null && !isObject(it) && !/^(@|\\@|-$)/.test(toText(it)));
+}
+function requestCommand(verb, path, body = {}, input = []) {
+  const words = [];
+  const piped = [];
+  const isHidden = ([name, value]) => holdsSecret(name, value) || input.some((it) => it.name === name && it.schema.writeOnly);
+  for (const [name, value] of Object.entries(body)) {
+    const property = input.find((it) => it.name === name);
+    const file = fileOf2(name, value, property);
+    if (file) words.push(`${name}=@${file}`);
+    else if (!isPlain(value) || isHidden([name, value])) piped.push([name, value]);
+    else if (Array.isArray(value) && value.length === 0) words.push(`${name}=`);
+    else words.push(...[value].flat().map((it) => `${name}=${toText(it)}`));
+  }
+  if (piped.length === 0) return command(verb, verb === "write" && words.length === 0 && "-f", path, ...words);
+  const json = JSON.stringify(Object.fromEntries(piped));
+  const isBatch = piped.some(([, it]) => Array.isArray(it) && it.some(isObject));
+  const isPrivate = json.length > VALUE_SHOWN_MAX2 || isBatch || piped.some(isHidden);
+  if (isPrivate) return command(verb, path, `@${piped.map(([name]) => name).join("+")}.json`, ...words);
+  return `printf %s ${quote(json)} | ${command(verb, path, "-", ...words)}`;
+}
+
+// web/forms/inputs.tsx
+var NOTES2 = { list: "One per line.", json: "As JSON." };
+function Description({ text = "" }) {
+  return /* @__PURE__ */ a3($, { children: text.split("`").map((part, index) => index % 2 ? /* @__PURE__ */ a3("code", { children: part }, part) : part) });
+}
+function Input(props) {
+  const { property, kind, draft, error, onChange } = props;
+  const label = property.schema.title ?? titleOf(property.name);
+  const help = /* @__PURE__ */ a3(Description, { text: `${property.schema.description ?? ""} ${NOTES2[kind] ?? ""}`.trim() });
+  const labelled = { label, help, error };
+  if (typeof draft !== "string") return /* @__PURE__ */ a3(Rows, { ...labelled, rows: draft, isMap: kind === "map", onChange });
+  if (kind === "flag" && draft !== "") {
+    return /* @__PURE__ */ a3(CheckField, { label, help, value: draft === "true", onChange: (on) => onChange(String(on)) });
+  }
+  const choices = choicesOf2(property.schema);
+  if (choices.length === 0) return /* @__PURE__ */ a3(Field, { ...labelled, children: (control) => /* @__PURE__ */ a3(Text, { ...props, control }) });
+  const options = [.../* @__PURE__ */ new Set([draft, ...choices])].sort().map((it) => [it, it || "Default"]);
+  return /* @__PURE__ */ a3(SelectField, { ...labelled, value: draft, options, onChange });
+}
+function OptionalFlag({ property, draft, isUnknown, onChange }) {
+  const options = [
+    ["", isUnknown ? "Unchanged" : "Default"],
+    ["true", "Yes"],
+    ["false", "No"]
+  ];
+  const help = /* @__PURE__ */ a3(Description, { text: property.schema.description });
+  const label = titleOf(property.name);
+  return /* @__PURE__ */ a3(SelectField, { label, help, value: String(draft), options, onChange });
+}
+function placeholderOf({ property: { schema }, kind, isUnknown }) {
+  const value = schema.default;
+  if (isUnknown) return "Not shown";
+  if (kind === "duration" && (value ?? "0") === "0") return "Such as 90s, 12h or 30d";
+  if (isEmpty(value) || kind === "json") return void 0;
+  return `Default: ${kind === "duration" ? durationText(value) : [value].flat().map(toText).join(", ")}`;
+}
+function Text(props) {
+  const { property, kind, control, onChange } = props;
+  const [isShown, setShown] = s2(false);
+  const draft = String(props.draft);
+  const isMasked = property.schema.writeOnly === true || isSecret(property.name);
+  const hides = isMasked && !isShown;
+  const suggestions = props.suggestions ?? (kind === "text" && !isMasked ? suggestionsOf(property.schema) : []);
+  const common = {
+    ...PRIVATE_INPUT,
+    ...control,
+    value: draft,
+    required: property.isRequired,
+    placeholder: placeholderOf(props),
+    onInput: (event) => onChange(event.currentTarget.value)
+  };
+  const rows = Math.min(10, Math.max(kind === "list" ? 2 : 3, draft.split("\n", 10).length));
+  const toggle = `${isShown ? "Hide" : "Show"} ${lowered(titleOf(property.name))}`;
+  return /* @__PURE__ */ a3("div", { class: "input-row", children: [
+    ["pem", "data", "list", "json"].includes(kind) ? /* @__PURE__ */ a3("textarea", { ...common, rows, class: hides && draft ? "concealed" : void 0 }) : hides ? /* @__PURE__ */ a3("input", { ...common, type: "password", autocomplete: "new-password" }) : /* @__PURE__ */ a3("input", { ...common, type: "text", list: suggestions.length > 0 ? `${control.id}-list` : void 0 }),
+    suggestions.length > 0 && /* @__PURE__ */ a3("datalist", { id: `${control.id}-list`, children: suggestions.map((it) => /* @__PURE__ */ a3("option", { value: it }, it)) }),
+    isMasked && /* @__PURE__ */ a3(Button, { icon: isShown ? "eyeOff" : "eye", label: toggle, onClick: () => setShown(!isShown) })
+  ] });
+}
+function Rows({ label, help, error, rows: given, isMap, onChange }) {
+  const blank = isMap ? ["", ""] : [""];
+  const rows = given.length > 0 ? given : [blank];
+  const cell = (row, index, column, name) => ({
+    ...PRIVATE_INPUT,
+    "aria-label": `${label}: ${name} ${index + 1}`,
+    value: row[column],
+    onInput: (event) => onChange(rows.with(index, row.with(column, event.currentTarget.value)))
+  });
+  return /* @__PURE__ */ a3("fieldset", { class: "field", children: [
+    /* @__PURE__ */ a3("legend", { children: label }),
+    rows.map((row, index) => /* @__PURE__ */ a3("div", { class: "input-row", children: [
+      isMap && /* @__PURE__ */ a3("input", { ...cell(row, index, 0, "key"), placeholder: "Key" }),
+      isMap && /* @__PURE__ */ a3("input", { ...cell(row, index, 1, "value"), placeholder: "Value" }),
+      !isMap && /* @__PURE__ */ a3("textarea", { ...cell(row, index, 0, "entry"), rows: 4 }),
+      /* @__PURE__ */ a3(
+        Button,
+        {
+          icon: "close",
+          label: `${label}: remove ${index + 1}`,
+          onClick: () => onChange(rows.toSpliced(index, 1))
+        }
+      ),
+      index === rows.length - 1 && /* @__PURE__ */ a3(Button, { icon: "plus", label: `${label}: add`, onClick: () => onChange([...rows, blank]) })
+    ] }, index)),
+    /* @__PURE__ */ a3("div", { class: "field-note", children: [
+      error && /* @__PURE__ */ a3("div", { class: "field-error", role: "alert", children: error }),
+      help
+    ] })
+  ] });
+}
+
+// web/forms/fields.tsx
+var SHORT_FORM = 6;
+function entryOf(property, stored, typed, isEncoded) {
+  const { schema } = property;
+  const kind = kindOf(property, stored);
+  const showsDefault = kind === "flag" || schema.oneOf || schema.enum;
+  const initial = draftOf(kind, stored ?? (showsDefault ? schema.default : void 0));
+  const entry = { property, kind, initial, draft: typed ?? initial };
+  if (JSON.stringify(entry.draft) === JSON.stringify(initial)) return entry;
+  try {
+    return { ...entry, value: valueOfDraft(isEncoded ? "text" : kind, schema, entry.draft) };
+  } catch (error) {
+    return { ...entry, error: messageOf(error) };
+  }
+}
+function useFields(properties, stored) {
+  const [typed, setTyped] = s2(/* @__PURE__ */ new Map());
+  const [encoded, setEncoded] = s2([]);
+  const [isChecked, setChecked] = s2(false);
+  const usable = properties.filter((it) => !isObsolete(it));
+  const entries = byRank(usable, (it) => it.isRequired ? 0 : commonRank(it.name)).map(
+    (it) => entryOf(it, stored?.[it.name], typed.get(it.name), encoded.includes(it.name))
+  );
+  const changes2 = Object.fromEntries(
+    entries.flatMap((it) => it.value === void 0 ? [] : [[it.property.name, it.value]])
+  );
+  const wrong = entries.filter((it) => it.error).map((it) => lowered(titleOf(it.property.name)));
+  const input = ({ property, kind, initial, draft, error }) => {
+    const { name } = property;
+    const Control = kind === "flag" && initial === "" ? OptionalFlag : Input;
+    const mark = (on) => setEncoded(on ? [...encoded, name] : encoded.filter((it) => it !== name));
+    const description = property.schema.description?.replace(/, (encoded )?in base64/, "");
+    return /* @__PURE__ */ a3("div", { class: "generated-field", children: [
+      /* @__PURE__ */ a3(
+        Control,
+        {
+          ...{ kind, draft },
+          property: kind === "data" ? { ...property, schema: { ...property.schema, description } } : property,
+          error: isChecked ? error : void 0,
+          isUnknown: stored !== void 0 && !Object.hasOwn(stored, name),
+          onChange: (next) => setTyped((last) => new Map(last).set(name, next))
+        }
+      ),
+      kind === "data" && /* @__PURE__ */ a3(CheckField, { label: "Already in base64", value: encoded.includes(name), onChange: mark })
+    ] }, name);
+  };
+  const isMain = ({ property: { name, schema, isRequired } }) => isRequired || isCommon(name, schema.description) || !isDefault(schema, stored?.[name]);
+  const folds = entries.length > SHORT_FORM && entries.some(isMain);
+  const more = folds ? entries.filter((it) => !isMain(it)) : [];
+  const view = /* @__PURE__ */ a3($, { children: [
+    entries.filter((it) => !more.includes(it)).map(input),
+    more.length > 0 && /* @__PURE__ */ a3("details", { children: [
+      /* @__PURE__ */ a3("summary", { children: count(more.length, "more option") }),
+      /* @__PURE__ */ a3("div", { class: "stack", children: more.map(input) })
+    ] })
+  ] });
+  const check2 = () => {
+    setChecked(true);
+    if (wrong.length > 0) throw new Error(`Correct these fields: ${wrong.join(", ")}.`);
+  };
+  return { changes: changes2, isChanged: wrong.length > 0 || Object.keys(changes2).length > 0, check: check2, view };
+}
+
+// web/forms/model.ts
+function modelOf(help, document2) {
+  const endpoints = endpointsOf(document2);
+  const collections = collectionsOf(endpoints);
+  const lists = endpoints.filter((it) => it.list && itemOf(it, endpoints));
+  const taken = /* @__PURE__ */ new Set([...lists, ...collections.flatMap((it) => [it.item, it.editor])]);
+  const rest = endpoints.filter((it) => !taken.has(it) && isForPeople(it));
+  const sources = sourcesOf(rest, collections);
+  const actions = rest.filter((it) => !isSetting(it) && !isVariant(it, endpoints, sources)).filter((it) => !collections.some((collection) => repeatsField(it, collection.item))).map((endpoint2) => ({ title: titleOf(endpoint2.template), endpoint: endpoint2 }));
+  for (const collection of collections) attach(collection, actions, sources);
+  return {
+    summary: help.split("\n\n")[1]?.split(/(?<=\.) /)[0] ?? "",
+    collections,
+    settings: rest.filter(isSetting).map((endpoint2) => ({ title: settingTitle(endpoint2), endpoint: endpoint2 })),
+    actions,
+    sources
+  };
+}
+function collectionsOf(endpoints) {
+  const collections = [];
+  for (const list2 of endpoints.filter((it) => it.list)) {
+    const item = itemOf(list2, endpoints);
+    if (!item || collections.some((it) => it.item === item)) continue;
+    const title = listTitle(list2);
+    const config = endpoints.find((it) => it.template === `${item.template}/config` && it.write);
+    collections.push({
+      title,
+      noun: lowered(title).replace(/s$/, ""),
+      list: list2,
+      item,
+      editor: config ?? item,
+      isCreatable: item.template.startsWith(`${list2.template}/`) && !!item.write && !!item.delete,
+      actions: [],
+      itemActions: []
+    });
+  }
+  const rank = (it) => it.isCreatable ? 0 : it.item.write && it.item.delete ? 1 : 2;
+  return collections.sort((a4, b2) => rank(a4) - rank(b2));
+}
+function itemOf(list2, endpoints) {
+  if (list2.parameters.length > 0) return void 0;
+  const find = (base) => endpoints.find((it) => it.template === `${base}/{${it.parameters[0]?.name}}`);
+  return find(list2.template) ?? find(list2.template.replace(/s$/, ""));
+}
+function listTitle(list2) {
+  const words = /^Lists the (\w+(?: \w+)?)(?:\.| of this)/.exec(list2.description)?.[1];
+  if (words && words !== "names") return titleOf(words);
+  return titleOf(list2.template.replace(/^config\//, "").replace(/^role$/, "roles"));
+}
+function settingTitle({ template }) {
+  return template === "config" ? "Configuration" : titleOf(template.replace(/^config\//, ""));
+}
+function isForPeople(endpoint2) {
+  if (/has no effect|^Does nothing/i.test(endpoint2.description)) return false;
+  if (!endpoint2.needsNoToken) return true;
+  return !endpoint2.write && !!endpoint2.read?.output && !/\/(der|pem)$/.test(endpoint2.template);
+}
+function isSetting({ read: read2, write: write3, parameters }) {
+  return !!write3 && read2?.input.length === 0 && parameters.length === 0;
+}
+function isVariant(endpoint2, all, sources) {
+  return all.some((base) => {
+    if (!endpoint2.template.startsWith(`${base.template}/`) || base.list) return false;
+    const added = endpoint2.template.slice(base.template.length + 1).split("/");
+    const fields = (base.write ?? base.read)?.input ?? [];
+    const last = endpoint2.parameters.at(-1);
+    if (last?.name.startsWith("role") && sources.has(last)) return false;
+    return added.every((segment) => fields.some(({ name }) => segment === `{${name}}`));
+  });
+}
+function repeatsField(endpoint2, item) {
+  const { template, read: read2, write: write3 } = endpoint2;
+  if (!template.startsWith(`${item.template}/`) || !read2 || !write3 || !endpoint2.delete) return false;
+  return write3.input.every(({ name }) => item.write?.input.some((it) => it.name === name));
+}
+function sourcesOf(endpoints, collections) {
+  const sources = /* @__PURE__ */ new Map();
+  for (const endpoint2 of endpoints) {
+    for (const parameter of endpoint2.parameters) {
+      const source = sourceOf(endpoint2, parameter, collections);
+      if (source) sources.set(parameter, source);
+    }
+  }
+  return sources;
+}
+function sourceOf(endpoint2, parameter, all) {
+  const before = endpoint2.template.split(`{${parameter.name}}`)[0];
+  const parent = all.find((it) => it.item.template.split("{")[0] === before);
+  const text = parameter.schema.description?.split(".")[0] ?? "";
+  if (parent || !/^(Name|ID)\b/.test(text)) return parent;
+  const mentioned = (sentence) => all.filter((it) => sentence.includes(` ${it.noun}`)).sort((a4, b2) => b2.noun.length - a4.noun.length);
+  const candidates = mentioned(text);
+  if (candidates.length < 2) return candidates[0];
+  return mentioned(endpoint2.description)[0] ?? candidates.find((it) => text.endsWith(it.noun));
+}
+function attach(collection, actions, sources) {
+  for (const { endpoint: endpoint2, title } of actions) {
+    const subject = endpoint2.parameters.findLast((it) => sources.get(it) === collection);
+    const segments = endpoint2.template.split("/");
+    const after = (base) => segments.slice(base.template.split("/").length).join("/");
+    if (!subject) {
+      if (!endpoint2.template.startsWith(`${collection.list.template}/`)) continue;
+      collection.actions.push({ endpoint: endpoint2, title: titleOf(after(collection.list)) });
+    } else if (endpoint2.template.startsWith(`${collection.item.template.split("{")[0]}{`)) {
+      const own = titleOf(after(collection.item));
+      collection.itemActions.push({ endpoint: endpoint2, title: own, subject: subject.name });
+    } else if (endpoint2.parameters.every((it) => (sources.get(it) ?? collection) === collection)) {
+      collection.itemActions.push({ endpoint: endpoint2, title, subject: subject.name });
+    }
+  }
+}
+
+// web/forms/place.ts
+var NEEDED = {
+  read: ["read"],
+  list: ["list"],
+  write: ["create", "update"],
+  patch: ["patch"],
+  delete: ["delete"]
+};
+function pageLink(path, query) {
+  return link(path.startsWith("auth/") ? path : `engines/${path}`, query);
+}
+async function loadPlace(path, trail) {
+  const [{ help, openapi }, acl] = await Promise.all([
+    api.call("GET", path, { query: { help: 1 } }),
+    api.read("sys/internal/ui/resultant-acl").catch(() => void 0)
+  ]);
+  const probe = ({ template }, verb) => `${path}${fill(template, () => "-")}${verb === "list" ? "/" : ""}`;
+  const guarded = endpointsOf(openapi).filter((it) => !it.needsNoToken);
+  const can = await loadCapabilities(
+    guarded.flatMap((it) => [probe(it, "read"), ...it.list ? [probe(it, "list")] : []])
+  );
+  const rules2 = [
+    ...Object.entries({ ...acl?.exact_paths, ...acl?.wildcard_paths }),
+    ...Object.entries(acl?.glob_paths ?? {}).map(([prefix, rule]) => [`${prefix}*`, rule])
+  ];
+  const allows2 = (endpoint2, verb, needed) => {
+    if (can(probe(endpoint2, verb), needed, ...endpoint2.needsSudo ? ["sudo"] : [])) return true;
+    const granting = rules2.filter(([, { capabilities }]) => capabilities.includes(needed));
+    return endpoint2.parameters.length > 0 && granting.some(([rule]) => fits(rule, path + endpoint2.template));
+  };
+  const may = (endpoint2, ...verbs) => verbs.some(
+    (verb) => endpoint2[verb] && (endpoint2.needsNoToken || NEEDED[verb].some((it) => allows2(endpoint2, verb, it)))
+  );
+  return { path, model: modelOf(help, openapi), trail, may };
+}
+function fits(rule, template) {
+  const isPrefix = rule.endsWith("*");
+  const [given, wanted] = [rule.replace(/\*$/, "").split("/"), template.split("/")];
+  if (isPrefix ? given.length > wanted.length : given.length !== wanted.length) return false;
+  return given.every((segment, index) => {
+    const other = wanted[index] ?? "";
+    if (segment === "+" || isParameter(other)) return true;
+    return isPrefix && index === given.length - 1 ? other.startsWith(segment) : other === segment;
+  });
+}
+
+// web/forms/values.tsx
+var SHORT_RECORD = 10;
+var PNG_IN_BASE64 = "iVBORw0KGgo";
+function Shown({ name, value, schema, isResult }) {
+  const what = lowered(titleOf(name));
+  if (isEmpty(value)) return /* @__PURE__ */ a3("span", { class: "muted", children: "–" });
+  if (typeof value === "boolean") return /* @__PURE__ */ a3($, { children: value ? "Yes" : "No" });
+  if (typeof value === "string" && value.startsWith(PNG_IN_BASE64)) {
+    return /* @__PURE__ */ a3("details", { children: [
+      /* @__PURE__ */ a3("summary", { children: [
+        "Show ",
+        what
+      ] }),
+      /* @__PURE__ */ a3("img", { class: "result-image", src: `data:image/png;base64,${value}`, alt: what })
+    ] });
+  }
+  if (isResult ? isSecretResult(name, value) : isSecret(name, value))
+    return /* @__PURE__ */ a3(Masked, { value: toText(value), what });
+  if (isObject(value)) return /* @__PURE__ */ a3(Facts, { facts: factsOf2(Object.entries(value), schema, isResult) });
+  if (Array.isArray(value)) return /* @__PURE__ */ a3(List2, { ...{ name, value, isResult } });
+  if (schema?.format === "duration") return /* @__PURE__ */ a3($, { children: durationText(value) });
+  const isSeconds = typeof value === "number" && value > 1e9 && /^(\d+|expiration|not_before|.*_time)$/.test(name);
+  if (isSeconds || typeof value === "string" && /^2\d{3}-\d\d-\d\dT[\d:.]+Z$/.test(value)) return /* @__PURE__ */ a3(Time, { at: value });
+  const text = toText(value);
+  const isLong = text.length > 60 || text.includes("\n");
+  return isLong || isResult && typeof value === "string" ? /* @__PURE__ */ a3(Copyable, { value: text, what }) : /* @__PURE__ */ a3(Name, { children: text });
+}
+function List2({ name, value, isResult }) {
+  const texts = value.map(toText);
+  const isShort = texts.length <= 20 && texts.every((it) => it.length < 40 && !it.includes("\n"));
+  if (isShort) return /* @__PURE__ */ a3(Value, { children: texts.join(", ") });
+  const holdsSecret2 = value.some((it) => isObject(it) && Object.entries(it).some(([key, it2]) => isSecret(key, it2)));
+  const Text2 = isResult && holdsSecret2 ? Masked : Copyable;
+  return /* @__PURE__ */ a3(Text2, { value: texts.join("\n"), what: lowered(titleOf(name)) });
+}
+function factsOf2(entries, parent, isResult) {
+  return entries.map(([name, value]) => {
+    const isDeclared = Object.hasOwn(parent?.properties ?? {}, name);
+    const schema = isDeclared ? parent?.properties?.[name] : void 0;
+    return [isDeclared ? titleOf(name) : name, /* @__PURE__ */ a3(Shown, { ...{ name, value, schema, isResult } }, name)];
+  });
+}
+function schemaOf(properties) {
+  return { properties: Object.fromEntries(properties.map((it) => [it.name, it.schema])) };
+}
+function Stored({ data, properties }) {
+  const parent = schemaOf(properties);
+  const current = Object.entries(data).filter(([name]) => !properties.some((it) => it.name === name && isObsolete(it)));
+  const entries = byRank(current, ([name]) => commonRank(name));
+  const usual = entries.filter(([name, value]) => isDefault(parent.properties?.[name], value));
+  const folded = entries.length > SHORT_RECORD && usual.length < entries.length ? usual : [];
+  return /* @__PURE__ */ a3(Card, { children: [
+    /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: factsOf2(
+          entries.filter((it) => !folded.includes(it)),
+          parent
+        )
+      }
+    ),
+    folded.length > 0 && /* @__PURE__ */ a3("details", { children: [
+      /* @__PURE__ */ a3("summary", { children: count(folded.length, "default value") }),
+      /* @__PURE__ */ a3(Facts, { facts: factsOf2(folded, parent) })
+    ] })
+  ] });
+}
+function Result3({ answer, properties = [] }) {
+  const data = Object.entries({ ...answer.data, ...answer.auth }).filter(([, value]) => !isEmpty(value));
+  const ordered = byRank(data, ([name, value]) => isSecretResult(name, value) ? 0 : commonRank(name));
+  const facts = factsOf2(ordered, schemaOf(properties), true);
+  const text = typeof answer.data?.plaintext === "string" ? decodedText(answer.data.plaintext) : void 0;
+  if (text) facts.push(["As text", /* @__PURE__ */ a3(Masked, { value: text, what: "text" }, "text")]);
+  if (answer.lease_id) {
+    facts.push(["Lease ID", /* @__PURE__ */ a3(Copyable, { value: answer.lease_id, what: "lease ID" }, "lease")]);
+    facts.push(["Lease duration", /* @__PURE__ */ a3("span", { children: duration(answer.lease_duration ?? 0) }, "time")]);
+  }
+  return /* @__PURE__ */ a3($, { children: [
+    answer.warnings?.map((warning) => /* @__PURE__ */ a3(Notice, { tone: "warning", children: /* @__PURE__ */ a3("span", { class: "message", children: warning }) }, warning)),
+    facts.length === 0 ? /* @__PURE__ */ a3(Notice, { tone: "good", children: "Done." }) : /* @__PURE__ */ a3(Card, { title: "Result", children: /* @__PURE__ */ a3(Facts, { facts }) })
+  ] });
+}
+
+// web/forms/actions.tsx
+var VERBS = ["write", "read", "list", "delete"];
+var LABELS = { read: "Get", list: "List", delete: "Delete" };
+var SUGGESTIONS_MAX2 = 200;
+function actionLink(path, action) {
+  return pageLink(path, { action: action.endpoint.template });
+}
+function mayRun(place, action) {
+  return place.may(action.endpoint, ...VERBS);
+}
+function allows(can, endpoint2, path, verb) {
+  if (!endpoint2[verb]) return false;
+  if (endpoint2.needsNoToken) return true;
+  if (verb === "write") return can(path, "update") || endpoint2.distinguishesCreate && can(path, "create");
+  return can(verb === "list" ? `${path}/` : path, verb);
+}
+function useAllowed(place, actions, item) {
+  const pathOf = ({ endpoint: endpoint2 }) => place.path + fill(endpoint2.template, () => item);
+  const can = useCan(actions.flatMap((it) => [pathOf(it), `${pathOf(it)}/`]));
+  return actions.filter(
+    (it) => it.endpoint.parameters.length > 1 ? can.isKnown && mayRun(place, it) : VERBS.some((verb) => allows(can, it.endpoint, pathOf(it), verb))
+  );
+}
+function ActionList({ actions, href }) {
+  const isAmbiguous = (action) => actions.some((it) => it !== action && it.title === action.title);
+  const titled = (it) => isAmbiguous(it) && it.endpoint.template.includes("{role") ? `${it.title} with a role` : it.title;
+  return /* @__PURE__ */ a3("ul", { class: "action-list", children: actions.map((it) => /* @__PURE__ */ a3("li", { children: [
+    /* @__PURE__ */ a3("a", { href: href(it), children: titled(it) }),
+    /* @__PURE__ */ a3("span", { class: "muted", children: /* @__PURE__ */ a3(Description, { text: it.endpoint.description }) })
+  ] }, it.endpoint.template)) });
+}
+function send2(verb, path, body) {
+  if (verb === "write") return api.write(path, body);
+  const query = Object.fromEntries(Object.entries(body).map(([name, value]) => [name, toText(value)]));
+  if (verb === "list") return api.list(path).then(({ keys }) => ({ data: { entries: keys.length ? keys : "None" } }));
+  return api.call(verb === "read" ? "GET" : "DELETE", path, { query });
+}
+function verbsOf(endpoint2) {
+  const isAlias = (verb) => (verb === "read" || verb === "delete") && endpoint2.write && endpoint2[verb]?.input.length;
+  return VERBS.filter((verb) => endpoint2[verb] && !isAlias(verb));
+}
+function ActionPage({ place, action: { endpoint: endpoint2, title, subject }, trail, item }) {
+  const [names2, setNames] = s2(subject && item ? { [subject]: item } : {});
+  const [result, setResult] = s2();
+  const [asked, setAsked] = s2();
+  const path = place.path + fill(endpoint2.template, (name) => names2[name] || name.toUpperCase());
+  const open2 = endpoint2.parameters.filter((it) => it.name !== subject);
+  const can = useCan(open2.length === 0 ? [path, `${path}/`] : []);
+  const isOffered = (verb) => open2.length > 0 || !can.isKnown ? place.may(endpoint2, verb) : allows(can, endpoint2, path, verb);
+  const [main, ...others] = verbsOf(endpoint2).filter(isOffered);
+  const input = main && main !== "list" ? endpoint2[main]?.input ?? [] : [];
+  const fields = useFields(input);
+  const execute = async (verb) => {
+    setResult(void 0);
+    setResult({ verb, answer: await send2(verb, path, verb === main ? fields.changes : {}) });
+  };
+  const start = useAction(async (verb) => {
+    if (verb === main) fields.check();
+    if (open2.some((it) => !names2[it.name])) throw new Error("Fill in the required fields first.");
+    const hasEffect = verb === "write" || endpoint2.write === void 0;
+    if (verb === "delete" || verb !== "list" && hasEffect && isDestructive(endpoint2.template)) setAsked(verb);
+    else await execute(verb);
+  });
+  const label = (verb) => LABELS[verb] ?? (others.length > 0 ? "Submit" : title);
+  const buttons = others.map((verb) => /* @__PURE__ */ a3(Button, { onClick: () => start.run(verb), children: label(verb) }, verb));
+  const intro = /* @__PURE__ */ a3(Description, { text: endpoint2.description });
+  return /* @__PURE__ */ a3(Page, { ...{ title, trail, intro }, command: requestCommand(main ?? "read", path, fields.changes, input), children: [
+    !main && /* @__PURE__ */ a3(Notice, { children: "The policies of your token do not allow this action." }),
+    main && /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: { ...start, run: () => start.run(main) }, submit: label(main), actions: buttons, children: [
+      open2.map((it) => /* @__PURE__ */ a3(PathInput, { ...{ place, names: names2, setNames }, property: it }, it.name)),
+      fields.view
+    ] }) }) }),
+    result && /* @__PURE__ */ a3(Outcome, { answer: result.answer, properties: endpoint2[result.verb]?.output }),
+    asked && /* @__PURE__ */ a3(
+      ConfirmDialog,
+      {
+        title: `${title}?`,
+        verb: "Confirm",
+        onConfirm: () => execute(asked),
+        onClose: () => setAsked(void 0),
+        children: [
+          intro,
+          " This acts on ",
+          /* @__PURE__ */ a3(Name, { children: path }),
+          "."
+        ]
+      }
+    )
+  ] });
+}
+function Outcome(props) {
+  const element = _2(null);
+  y2(() => element.current?.focus(), []);
+  return /* @__PURE__ */ a3("section", { ref: element, class: "stack outcome", tabIndex: -1, "aria-label": "Result", children: /* @__PURE__ */ a3(Result3, { ...props }) });
+}
+function PathInput({ place, property, names: names2, setNames }) {
+  const source = place.model.sources.get(property);
+  const list2 = source && place.may(source.list, "list") ? place.path + source.list.template : void 0;
+  const items = useLoad(async () => list2 && api.list(list2, { query: { limit: SUGGESTIONS_MAX2 } }), [list2]);
+  const title = source && property.name === "name" ? titleOf(source.noun) : void 0;
+  return /* @__PURE__ */ a3(
+    Input,
+    {
+      property: { ...property, schema: { ...property.schema, title } },
+      kind: "text",
+      draft: names2[property.name] ?? "",
+      suggestions: items.data ? items.data.keys : void 0,
+      onChange: (draft) => setNames({ ...names2, [property.name]: String(draft) })
+    }
+  );
+}
+
+// web/forms/collection.tsx
+var COLUMN = /(name|type|not_after|is_default|created_on)$/;
+var COLUMNS_MAX = 4;
+function CollectionView({ place, collection }) {
+  const { title, noun, list: list2, item } = collection;
+  const path = place.path + list2.template;
+  const loaded = useLoad(() => api.list(path), [path]);
+  const actions = collection.actions.filter((it) => mayRun(place, it));
+  const create2 = collection.isCreatable && place.may(item, "write") && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: pageLink(path, { new: 1 }), children: [
+    "New ",
+    noun
+  ] });
+  const next = actions.length > 0 ? "Add one with an action below." : "They appear here once they exist.";
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Await, { loaded, children: ({ keys, key_info }) => keys.length > 0 ? /* @__PURE__ */ a3(Items, { ...{ place, collection, keys, create: create2 }, details: key_info ?? {} }) : /* @__PURE__ */ a3(Empty, { icon: "layers", title: `No ${lowered(title)} yet`, actions: create2, children: create2 ? `Create the first ${noun}.` : next }) }),
+    actions.length > 0 && /* @__PURE__ */ a3(Card, { title: "Actions", flush: true, children: /* @__PURE__ */ a3(ActionList, { actions, href: (it) => actionLink(path, it) }) })
+  ] });
+}
+function Items({ place, collection, keys, details, create: create2 }) {
+  const filter = useRoute().query.get("q") ?? "";
+  const names2 = Object.keys(Object.values(details)[0] ?? {}).filter((name) => COLUMN.test(name));
+  const rows = A2(() => {
+    const text = (key) => [key, ...names2.map((name) => details[key]?.[name])].join(" ").toLowerCase();
+    return keys.filter((key) => text(key).includes(filter.toLowerCase()));
+  }, [keys, filter]);
+  const itemLink = (key) => /* @__PURE__ */ a3("a", { href: pageLink(place.path + fill(collection.item.template, () => key)), children: /* @__PURE__ */ a3(Name, { children: key }) });
+  const columns = names2.slice(0, COLUMNS_MAX).map(
+    (name, index) => ({
+      title: titleOf(name),
+      kind: index > 0 ? "optional" : void 0,
+      cell: (key) => /* @__PURE__ */ a3(Shown, { name, value: details[key]?.[name] ?? null })
+    })
+  );
+  const first = { title: /^[\da-f-]{36}$/.test(keys[0] ?? "") ? "ID" : "Name", cell: itemLink };
+  const search = (q) => go(pageLink(place.path + collection.list.template, { q }), { replace: true });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("div", { class: "list-bar", children: [
+      /* @__PURE__ */ a3(SearchField, { label: `Filter ${lowered(collection.title)}`, value: filter, onChange: search }),
+      create2
+    ] }),
+    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "Nothing matches", children: "Shorten the filter." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+      Table,
+      {
+        label: collection.title,
+        columns: [first, ...columns],
+        rows,
+        rowKey: (key) => key
+      },
+      filter
+    ) })
+  ] });
+}
+
+// web/forms/save.ts
+function methodOf(editor, mayPatch) {
+  if (editor.patch && mayPatch) return "patch";
+  return editor.distinguishesCreate || !editor.read ? "merge" : "resend";
+}
+async function readRecord(path) {
+  try {
+    return await api.read(path) ?? null;
+  } catch (error) {
+    if (hasStatus(error, 400, 404)) return null;
+    throw error;
+  }
+}
+async function exists(path, list2, name) {
+  const unlessDenied2 = (error) => hasStatus(error, 403) ? void 0 : Promise.reject(error);
+  const record = await readRecord(path).catch(unlessDenied2);
+  if (record !== void 0) return record !== null;
+  return (await api.list(list2).catch(unlessDenied2))?.keys.some((key) => key === name || key === name.toLowerCase());
+}
+function storedValues(input, record) {
+  const nested = Object.entries(record).filter(([key]) => !input.some(({ name }) => name === key));
+  const sources = [record, ...nested.map(([, value]) => value).filter(isObject)];
+  const entries = input.flatMap(({ name }) => {
+    const value = sources.find((source) => Object.hasOwn(source, name))?.[name];
+    return value === void 0 ? [] : [[name, value]];
+  });
+  return Object.fromEntries(entries);
+}
+function unreadable(editor) {
+  const isReturned = ({ name }) => editor.read?.output?.some((it) => it.name === name) ?? true;
+  return (editor.write?.input ?? []).filter((it) => !isObsolete(it) && !isReturned(it));
+}
+function isReplacedWhole(editor) {
+  const fields = (editor.write?.input ?? []).filter((it) => !isObsolete(it));
+  return methodOf(editor, true) === "resend" && unreadable(editor).length * 2 > fields.length;
+}
+function bodyOf(method, input, stored, changes2) {
+  if (method === "merge") return changes2;
+  if (method === "resend") {
+    const isKept = (name) => stored[name] !== null && !input.find((it) => it.name === name)?.schema.deprecated;
+    return { ...Object.fromEntries(Object.entries(stored).filter(([name]) => isKept(name))), ...changes2 };
+  }
+  const entries = Object.entries(changes2).map(([name, value]) => {
+    const before = stored[name];
+    if (!isObject(value) || !isObject(before)) return [name, value];
+    return [name, { ...Object.fromEntries(Object.keys(before).map((key) => [key, null])), ...value }];
+  });
+  return Object.fromEntries(entries);
+}
+function sendRecord(method, path, body) {
+  return api.call(method === "patch" ? "PATCH" : "POST", path, { body });
+}
+
+// web/forms/editor.tsx
+function useEnding(endpoint2, message) {
+  const [ending, setEnding] = s2();
+  const end = (answer, next) => {
+    const later = endpoint2.read?.output ?? endpoint2.write?.output ?? [];
+    const once = Object.entries(answer.data ?? {}).filter(([name]) => !later.some((it) => it.name === name));
+    toast(message);
+    if (once.length === 0 && !answer.warnings?.length) go(next);
+    else setEnding({ answer: { ...answer, data: Object.fromEntries(once) }, next });
+  };
+  const view = ending && /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Result3, { answer: ending.answer, properties: endpoint2.write?.output }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { kind: "primary", href: ending.next, children: "Continue" }) })
+  ] });
+  return { end, view };
+}
+function CreatePage({ place, collection }) {
+  const { item, noun, list: list2 } = collection;
+  const input = item.write?.input ?? [];
+  const [name, setName] = s2("");
+  const fields = useFields(input);
+  const ending = useEnding(item, `Created the ${noun} ${name}`);
+  useUnsaved(!ending.view && (fields.isChanged || name !== ""));
+  const path = place.path + fill(item.template, () => name || "NAME");
+  const [isAsking, setAsking] = s2(false);
+  const write3 = async () => ending.end(await sendRecord("merge", path, fields.changes), pageLink(path));
+  const create2 = useAction(async () => {
+    fields.check();
+    if (name.includes("/")) throw new Error("The name cannot contain a slash.");
+    const found = await exists(path, place.path + list2.template, name);
+    if (found) throw new Error(`This ${noun} exists already. Choose another name, or edit it.`);
+    if (found === void 0) setAsking(true);
+    else await write3();
+  });
+  const back = pageLink(place.path + list2.template);
+  const help = /* @__PURE__ */ a3(Description, { text: item.parameters[0]?.schema.description });
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: `New ${noun}`,
+      trail: [...place.trail, { label: collection.title, href: back }],
+      command: requestCommand("write", path, fields.changes, input),
+      children: [
+        ending.view || /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: create2, submit: "Create", actions: /* @__PURE__ */ a3(Button, { href: back, children: "Cancel" }), children: [
+          /* @__PURE__ */ a3(TextField, { label: "Name", required: true, value: name, onChange: setName, help }),
+          fields.view
+        ] }) }) }),
+        isAsking && /* @__PURE__ */ a3(ConfirmDialog, { title: "Create anyway?", verb: "Create anyway", onConfirm: write3, onClose: () => setAsking(false), children: [
+          "Your token cannot check whether this ",
+          noun,
+          " exists. If it does, this can overwrite it."
+        ] })
+      ]
+    }
+  );
+}
+function EditPage({ title, trail, editor, method, path, target, ...props }) {
+  const [record] = s2(props.record);
+  const input = editor.write?.input ?? [];
+  const replaces = isReplacedWhole(editor);
+  const stored = record && !replaces ? storedValues(input, record) : void 0;
+  const fields = useFields(input, stored);
+  const ending = useEnding(editor, "Saved");
+  const [isAsking, setAsking] = s2(false);
+  useUnsaved(!ending.view && fields.isChanged);
+  const atRisk = method === "resend" ? unreadable(editor).filter((it) => !(it.name in fields.changes)) : [];
+  const save3 = async (isConfirmed) => {
+    const latest2 = await readRecord(path);
+    if (record && !latest2) throw new Error("This entry was deleted while you edited it. Nothing was saved.");
+    if (latest2 && !isConfirmed && (replaces || atRisk.length > 0)) return setAsking(true);
+    const base = method === "resend" && latest2 && !replaces ? storedValues(input, latest2) : stored ?? {};
+    ending.end(await sendRecord(method, target, bodyOf(method, input, base, fields.changes)), pageLink(path));
+  };
+  const submit = useAction(async () => {
+    fields.check();
+    await save3(false);
+  });
+  const needed = Object.entries(bodyOf(method, input, stored ?? {}, fields.changes)).filter(
+    ([name, value]) => name in fields.changes || !isDefault(input.find((it) => it.name === name)?.schema, value)
+  );
+  const command2 = requestCommand(method === "patch" ? "patch" : "write", target, Object.fromEntries(needed), input);
+  const cancel = /* @__PURE__ */ a3(Button, { href: pageLink(path), children: "Cancel" });
+  return /* @__PURE__ */ a3(Page, { title, trail, command: command2, children: [
+    ending.view || /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: submit, submit: "Save", disabled: stored && !fields.isChanged, actions: cancel, children: fields.view }) }) }),
+    isAsking && /* @__PURE__ */ a3(
+      ConfirmDialog,
+      {
+        title: "Save anyway?",
+        verb: "Save anyway",
+        onConfirm: () => save3(true),
+        onClose: () => setAsking(false),
+        children: replaces ? "This replaces all that is stored here. It cannot be undone." : `The server never returns these fields, so saving can erase them: ${atRisk.map((it) => lowered(titleOf(it.name))).join(", ")}. If you use one, cancel and enter it again.`
+      }
+    )
+  ] });
+}
+
+// web/forms/record.tsx
+function RecordPage(props) {
+  const { place, endpoint: endpoint2, name, parent, collection } = props;
+  const { query } = useRoute();
+  const action = collection?.itemActions.find((it) => it.endpoint.template === query.get("action"));
+  const href = pageLink(place.path + fill(endpoint2.template, () => name));
+  const trail = [...place.trail, parent, { label: name, href }];
+  if (action) return /* @__PURE__ */ a3(ActionPage, { ...{ place, action, trail }, item: name }, action.endpoint.template);
+  return /* @__PURE__ */ a3(Details2, { ...props, trail, isEditing: query.has("edit") }, query.has("edit"));
+}
+function Details2(props) {
+  const { place, endpoint: endpoint2, name, parent, collection, trail } = props;
+  const editor = collection?.editor ?? endpoint2;
+  const [path = "", target = ""] = [endpoint2, editor].map((it) => place.path + fill(it.template, () => name));
+  const can = useCan([path, target]);
+  const loaded = useLoad(async () => endpoint2.read ? readRecord(path) : {}, [path]);
+  const record = loaded.data;
+  const method = methodOf(editor, can(target, "patch"));
+  const verb = !record ? "Configure" : isReplacedWhole(editor) ? "Replace" : "Edit";
+  const mayWrite = method === "patch" || can(target, record || !editor.distinguishesCreate ? "update" : "create");
+  const mayEdit = editor.write && mayWrite && record !== void 0 && (record !== null || !collection);
+  if (props.isEditing && record !== void 0 && can.isKnown) {
+    return /* @__PURE__ */ a3(EditPage, { title: verb, ...{ trail, editor, method, path, target, record } });
+  }
+  const remove2 = async () => {
+    await api.remove(path);
+    toast(`Deleted ${name}`);
+    go(parent.href);
+  };
+  const edit = mayEdit && /* @__PURE__ */ a3(Button, { kind: collection ? void 0 : "primary", icon: "edit", href: pageLink(path, { edit: 1 }), children: verb });
+  const buttons = record && /* @__PURE__ */ a3($, { children: [
+    edit,
+    endpoint2.delete && can(path, "delete") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", icon: "trash", title: `Delete ${name}?`, onConfirm: remove2, children: [
+      collection ? `Whatever uses this ${collection.noun} stops working.` : endpoint2.description,
+      " This cannot be undone."
+    ] })
+  ] });
+  const intro = collection ? void 0 : endpoint2.description;
+  const properties = [...endpoint2.read?.output ?? [], ...editor.write?.input ?? []];
+  const line = command(endpoint2.read ? "read" : "delete", path);
+  return /* @__PURE__ */ a3(Page, { title: name, trail: trail.slice(0, -1), intro, actions: buttons, command: line, children: [
+    /* @__PURE__ */ a3(Await, { loaded, children: (data) => {
+      if (!endpoint2.read) return /* @__PURE__ */ a3(Notice, { children: "The server shows no details of this entry." });
+      if (data) return /* @__PURE__ */ a3(Stored, { data, properties });
+      return collection ? /* @__PURE__ */ a3(Empty, { icon: "search", title: `This ${collection.noun} does not exist`, children: [
+        "Choose another one from ",
+        /* @__PURE__ */ a3("a", { href: parent.href, children: "the list" }),
+        "."
+      ] }) : /* @__PURE__ */ a3(Empty, { icon: "engine", title: "Not configured yet", actions: edit, children: mayEdit ? "Configure it to begin." : "Ask an administrator to configure it." });
+    } }),
+    collection && record !== null && /* @__PURE__ */ a3(ItemActions, { ...{ place, path, name }, actions: collection.itemActions })
+  ] });
+}
+function ItemActions(props) {
+  const allowed = useAllowed(props.place, props.actions, props.name);
+  const actions = byRank(allowed, (it) => dailyRank(it.endpoint.template));
+  if (actions.length === 0) return null;
+  return /* @__PURE__ */ a3(Card, { title: "Actions", flush: true, children: /* @__PURE__ */ a3(ActionList, { actions, href: (it) => actionLink(props.path, it) }) });
+}
+
+// web/forms/index.tsx
+function MountPages(props) {
+  const { place, rest, own } = props;
+  const { query } = useRoute();
+  const { collections, settings, actions } = place.model;
+  const listed = collections.find((it) => it.list.template === rest);
+  const action = (listed?.actions ?? (rest ? [] : actions)).find((it) => it.endpoint.template === query.get("action"));
+  const tabLink = (label) => ({ label, href: pageLink(place.path, { tab: label.toLowerCase() }) });
+  if (action) {
+    const trail = [...place.trail, listed ? listLink(props, listed) : tabLink("Actions")];
+    return /* @__PURE__ */ a3(ActionPage, { ...{ place, action, trail } }, action.endpoint.template);
+  }
+  if (listed?.isCreatable && query.has("new")) return /* @__PURE__ */ a3(CreatePage, { place, collection: listed }, rest);
+  if (listed || rest === "") return /* @__PURE__ */ a3(Overview3, { ...props });
+  const setting = settings.find((it) => it.endpoint.template === rest);
+  if (setting) {
+    return /* @__PURE__ */ a3(
+      RecordPage,
+      {
+        place,
+        endpoint: setting.endpoint,
+        name: setting.title,
+        parent: tabLink("Settings")
+      },
+      rest
+    );
+  }
+  for (const collection of collections) {
+    const prefix = collection.item.template.split("{")[0] ?? "";
+    const [name, parent] = [rest.slice(prefix.length), listLink(props, collection)];
+    if (!rest.startsWith(prefix) || name.includes("/")) continue;
+    if (own?.template === collection.list.template) return /* @__PURE__ */ a3(own.Item, { ...{ place, name, parent } }, rest);
+    return /* @__PURE__ */ a3(RecordPage, { ...{ place, name, parent, collection }, endpoint: collection.item }, rest);
+  }
+  return /* @__PURE__ */ a3(Page, { title: rest, trail: place.trail, command: command("path-help", place.path), children: /* @__PURE__ */ a3(Empty, { icon: "search", title: "This page does not exist", children: [
+    "Go back to ",
+    /* @__PURE__ */ a3("a", { href: pageLink(place.path), children: "the mount" }),
+    "."
+  ] }) });
+}
+function listLink({ place, own }, { list: list2, title }) {
+  return { label: own?.template === list2.template ? own.title : title, href: pageLink(place.path + list2.template) };
+}
+function tabsOf(props, wanted) {
+  const { place, rest, own } = props;
+  const isOwn = (it) => own?.template === it.list.template;
+  const mayList = (it) => place.may(it.list, "list") || isOwn(it) && it.actions.some((action) => mayRun(place, action));
+  const lists = place.model.collections.filter((it) => mayList(it) || it.list.template === rest);
+  const tabs = byRank(lists, (it) => isOwn(it) ? 0 : -1).map((collection) => {
+    const pages = isOwn(collection) ? own : void 0;
+    const List3 = pages?.List ?? CollectionView;
+    return {
+      ...listLink(props, collection),
+      isCurrent: collection.list.template === rest,
+      command: pages?.command(place) ?? command("list", place.path + collection.list.template),
+      view: /* @__PURE__ */ a3(List3, { ...{ place, collection } }, collection.list.template)
+    };
+  });
+  const add = (label, actions2, href) => {
+    if (actions2.length === 0) return;
+    const tab = label.toLowerCase();
+    tabs.push({
+      label,
+      href: pageLink(place.path, { tab }),
+      isCurrent: wanted === tab,
+      command: command("path-help", place.path),
+      view: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(ActionList, { actions: actions2, href }) })
+    });
+  };
+  const settings = place.model.settings.filter((it) => place.may(it.endpoint, "read"));
+  add("Settings", settings, (it) => pageLink(place.path + it.endpoint.template));
+  const actions = place.model.actions.filter((it) => mayRun(place, it));
+  const rank = ({ endpoint: endpoint2 }) => endpoint2.parameters.length > 1 ? -1 : dailyRank(endpoint2.template);
+  add("Actions", byRank(actions, rank), (it) => actionLink(place.path, it));
+  return tabs;
+}
+function Overview3(props) {
+  const { place, intro, actions } = props;
+  const tabs = tabsOf(props, useRoute().query.get("tab"));
+  const current = tabs.find((it) => it.isCurrent) ?? tabs[0];
+  const line = current?.command ?? command("path-help", place.path);
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: place.trail.at(-1)?.label ?? "",
+      trail: place.trail.slice(0, -1),
+      ...{ intro, actions },
+      command: line,
+      children: [
+        current && /* @__PURE__ */ a3(Tabs, { tabs, current: current.label }),
+        current?.view ?? /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Nothing to show", children: "Your policies allow nothing that has a page here. Ask an administrator for access." })
+      ]
+    }
+  );
+}
+
+// web/engines/enable.tsx
+var PURPOSES = /* @__PURE__ */ new Map([
+  ["kv", "Passwords and other secrets that you store"],
+  ["database", "Short-lived users of databases"],
+  ["pki", "X.509 certificates"],
+  ["ssh", "SSH certificates and one-time passwords"],
+  ["totp", "Time-based one-time codes"],
+  ["transit", "Encryption and signatures as a service"],
+  ["approle", "Programs, with a role ID and a secret ID"],
+  ["aws", "IAM users and roles"],
+  ["azure", "Managed identities and service principals"],
+  ["cert", "Clients with a TLS certificate"],
+  ["jwt", "Programs with a JSON web token"],
+  ["kubernetes", "Pods, with their service account"],
+  ["ldap", "People in a directory"],
+  ["oidc", "People, with single sign-on"],
+  ["userpass", "People, with a name and a password"]
+]);
+var FOR_PEOPLE = ["ldap", "oidc", "userpass"];
+function EnablePage({ kind }) {
+  const types = useLoad(() => api.read("sys/internal/ui/mount-types"), []);
+  const [form, setForm] = s2({
+    type: "",
+    path: "",
+    description: "",
+    maxTtl: "",
+    hasVersions: true,
+    isShown: true
+  });
+  const set = (change) => setForm((last) => ({ ...last, ...change }));
+  const { type, description, maxTtl } = form;
+  const path = form.path.replace(/^\/+|\/+$/g, "") || type;
+  const version = type === "kv" ? form.hasVersions ? "2" : "1" : void 0;
+  const visibility = FOR_PEOPLE.includes(type) && form.isShown ? "unauth" : void 0;
+  const enable = useAction(async () => {
+    const config = { max_lease_ttl: maxTtl || void 0, listing_visibility: visibility };
+    await api.write(`${kind.table}/${path}`, { type, description, config, options: version && { version } });
+    toast(`Enabled ${path}/`);
+    go(version ? link(`secrets/${path}/`) : pageLink(`${kind.prefix}${path}/`));
+  });
+  const line = command(
+    `${kind.program} enable`,
+    path !== type && `-path=${path}`,
+    description && `-description=${description}`,
+    version && `-version=${version}`,
+    maxTtl && `-max-lease-ttl=${maxTtl}`,
+    visibility && `-listing-visibility=${visibility}`,
+    type || "TYPE"
+  );
+  const back = link(kind.section);
+  return /* @__PURE__ */ a3(Page, { title: `Enable ${kind.noun}`, trail: [{ label: kind.title, href: back }], command: line, children: /* @__PURE__ */ a3(Await, { loaded: types, children: (all) => /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: enable, submit: "Enable", disabled: !type, actions: /* @__PURE__ */ a3(Button, { href: back, children: "Cancel" }), children: [
+    /* @__PURE__ */ a3(Types, { types: all[kind.member] ?? [], value: type, onChange: (type2) => set({ type: type2 }) }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Path",
+        placeholder: type,
+        value: form.path,
+        onChange: (path2) => set({ path: path2 }),
+        help: "Policies and clients use it. The default is the type."
+      }
+    ),
+    /* @__PURE__ */ a3(TextField, { label: "Description", value: description, onChange: (description2) => set({ description: description2 }) }),
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Max lease TTL",
+        placeholder: "Such as 12h or 365d",
+        value: maxTtl,
+        onChange: (maxTtl2) => set({ maxTtl: maxTtl2 }),
+        help: "The longest lifetime of what it issues. The default is the server's maximum."
+      }
+    ),
+    version && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Keep earlier versions",
+        value: form.hasVersions,
+        onChange: (hasVersions) => set({ hasVersions })
+      }
+    ),
+    FOR_PEOPLE.includes(type) && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Show on the login page",
+        value: form.isShown,
+        onChange: (isShown) => set({ isShown })
+      }
+    )
+  ] }) }) }) }) });
+}
+function Types({ types, value, onChange }) {
+  return /* @__PURE__ */ a3("fieldset", { class: "mount-types", children: [
+    /* @__PURE__ */ a3("legend", { children: "Type" }),
+    types.map((type) => /* @__PURE__ */ a3("label", { children: [
+      /* @__PURE__ */ a3("input", { type: "radio", name: "type", value: type, checked: type === value, onChange: () => onChange(type) }),
+      /* @__PURE__ */ a3("strong", { children: type }),
+      /* @__PURE__ */ a3("span", { class: "muted", children: PURPOSES.get(type) })
+    ] }, type))
+  ] });
+}
+
+// web/engines/mounts.ts
+var ENGINES = {
+  section: "engines",
+  title: "Engines",
+  noun: "engine",
+  member: "secret",
+  prefix: "",
+  table: "sys/mounts",
+  program: "secrets",
+  needs: [],
+  loss: "This deletes all its secrets, keys and settings, and revokes its leases."
+};
+var AUTH_METHODS = {
+  section: "auth",
+  title: "Auth methods",
+  noun: "auth method",
+  member: "auth",
+  prefix: "auth/",
+  table: "sys/auth",
+  program: "auth",
+  needs: ["sudo"],
+  loss: "This deletes all its users, roles and settings, and revokes the tokens that it has issued."
+};
+async function loadMounts({ member, table }) {
+  const mounts = (await loadCapabilities([table]))(table, "read") ? await api.read(table).catch((error) => hasStatus(error, 403) ? void 0 : Promise.reject(error)) : void 0;
+  return Object.entries(mounts ?? (await api.read("sys/internal/ui/mounts"))[member] ?? {}).map(([name, mount]) => ({ ...mount, name })).filter(({ type }) => !/^(ns_)?(system|identity)$/.test(type));
+}
+function entryPath(kind, { name }) {
+  return `${kind.table}/${name.slice(0, -1)}`;
+}
+function holdsSecrets({ type }) {
+  return /^(kv|generic|(ns_)?cubbyhole)$/.test(type);
+}
+function isBuiltIn({ type }) {
+  return /^(ns_)?(cubbyhole|token)$/.test(type);
+}
+function isTunable({ type }) {
+  return !type.endsWith("cubbyhole");
+}
+function typeText({ type, options }) {
+  return type === "kv" ? `kv ${options?.version ?? 1}` : type.replace(/^ns_/, "");
+}
+
+// web/engines/tune.tsx
+var field = (name, schema) => ({ name, schema, isRequired: false });
+var time = (name, description) => field(name, { format: "duration", description });
+var names = (name, description) => field(name, { type: "array", description });
+var FIELDS = [
+  field("description", { type: "string" }),
+  time("default_lease_ttl", "0 selects the server's default."),
+  time("max_lease_ttl", "0 selects the server's maximum."),
+  names("audit_non_hmac_request_keys", "Request fields that audit entries contain in clear text."),
+  names("audit_non_hmac_response_keys", "Response fields that audit entries contain in clear text."),
+  names("passthrough_request_headers", "Request headers that the mount receives."),
+  names("allowed_response_headers", "Response headers that the mount may set.")
+];
+var LOGIN_FIELDS = [
+  field("listing_visibility", {
+    type: "boolean",
+    title: "Show on the login page",
+    description: "Everybody can then see its path and description."
+  }),
+  field("token_type", { type: "string", enum: ["default-service", "default-batch", "service", "batch"] })
+];
+var LOCKOUT_FIELDS = [
+  field("user_lockout_threshold", { type: "integer", description: "Failed logins after which a user is locked out." }),
+  time("user_lockout_duration", "Time for which a user is locked out."),
+  time("user_lockout_counter_reset_duration", "Time after which failed logins no longer count."),
+  field("user_lockout_disable", { type: "boolean", description: "Never locks users out." })
+];
+function fieldsOf({ kind, mount }) {
+  if (kind.member !== "auth" || isBuiltIn(mount)) return FIELDS;
+  return [...FIELDS, ...LOGIN_FIELDS, .../^(approle|ldap|userpass)$/.test(mount.type) ? LOCKOUT_FIELDS : []];
+}
+function storedOf({ config = {}, description }) {
+  return {
+    ...Object.fromEntries([...FIELDS, ...LOCKOUT_FIELDS].map(({ name }) => [name, null])),
+    ...config,
+    ...isObject(config.user_lockout_config) ? config.user_lockout_config : {},
+    description,
+    listing_visibility: config.listing_visibility === "unauth"
+  };
+}
+function bodyOf2(flags) {
+  const entries = Object.entries(flags);
+  const lockout = entries.filter(([name]) => name.startsWith("user_lockout_"));
+  const body = Object.fromEntries(entries.filter((it) => !lockout.includes(it)));
+  const config = Object.fromEntries(lockout.map(([name, value]) => [name.slice("user_".length), value]));
+  return lockout.length > 0 ? { ...body, user_lockout_config: config } : body;
+}
+function useRights({ kind, mount }) {
+  const entry = entryPath(kind, mount);
+  const other = `sys/mounts/${kind.prefix}${mount.name}tune`;
+  const can = useCan([entry, `${entry}/tune`, other]);
+  const target = can(`${entry}/tune`, "update", ...kind.needs) ? `${entry}/tune` : can(other, "update") && other;
+  return { target: isTunable(mount) && target, mayDisable: !isBuiltIn(mount) && can(entry, "delete", ...kind.needs) };
+}
+function TuneButton({ quiet, ...props }) {
+  const { target, mayDisable } = useRights(props);
+  if (!target && !mayDisable) return null;
+  const { kind, mount } = props;
+  const href = pageLink(kind.prefix + mount.name, { tune: 1 });
+  return /* @__PURE__ */ a3(Button, { kind: quiet ? "quiet" : void 0, icon: "edit", label: `Tune ${mount.name}`, href, children: "Tune" });
+}
+function TunePage({ trail, ...props }) {
+  const { kind, mount } = props;
+  const { target, mayDisable } = useRights(props);
+  const [isDisabling, setDisabling] = s2(false);
+  const fields = useFields(fieldsOf(props), storedOf(mount));
+  useUnsaved(fields.isChanged);
+  const flags = { ...fields.changes };
+  if ("listing_visibility" in flags) flags.listing_visibility = flags.listing_visibility ? "unauth" : "hidden";
+  const save3 = useAction(async () => {
+    fields.check();
+    const { warnings } = await api.write(target || "", bodyOf2(flags));
+    toast(["Saved", ...warnings ?? []].join(". "));
+    go(link(kind.section));
+  });
+  const words = Object.entries(flags).map(([name, it]) => `-${name.replaceAll("_", "-")}=${[it].flat().map(toText)}`);
+  const intro = /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Badge, { children: typeText(mount) }),
+    " Accessor ",
+    /* @__PURE__ */ a3("code", { children: mount.accessor })
+  ] });
+  const disable = mayDisable && /* @__PURE__ */ a3(Button, { icon: "trash", onClick: () => setDisabling(true), children: "Disable" });
+  const cancel = /* @__PURE__ */ a3(Button, { href: link(kind.section), children: "Cancel" });
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: "Tune",
+      ...{ trail, intro },
+      actions: disable,
+      command: command(`${kind.program} tune`, ...words, mount.name),
+      children: [
+        /* @__PURE__ */ a3("div", { class: "generated", children: /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: save3, submit: "Save", disabled: !target || !fields.isChanged, actions: cancel, children: fields.view }) }) }),
+        isDisabling && /* @__PURE__ */ a3(DisableDialog, { ...props, onClose: () => setDisabling(false) })
+      ]
+    }
+  );
+}
+function DisableDialog({ kind, mount, onClose }) {
+  const [typed, setTyped] = s2("");
+  const disable = useAction(async () => {
+    await api.remove(entryPath(kind, mount));
+    toast(`Disabled ${mount.name}`);
+    go(link(kind.section));
+  });
+  const isConfirmed = typed === mount.name || `${typed}/` === mount.name;
+  return /* @__PURE__ */ a3(Dialog, { title: `Disable ${mount.name}?`, onClose, children: /* @__PURE__ */ a3(
+    Form,
+    {
+      action: disable,
+      submit: "Disable",
+      danger: true,
+      disabled: !isConfirmed,
+      actions: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" }),
+      children: [
+        /* @__PURE__ */ a3("p", { children: [
+          kind.loss,
+          " It cannot be undone."
+        ] }),
+        /* @__PURE__ */ a3(TextField, { label: "Type the path to confirm", value: typed, onChange: setTyped })
+      ]
+    }
+  ) });
+}
+
+// web/engines/list.tsx
+var SHORT_LIST = 10;
+function MountList({ kind }) {
+  const loaded = useLoad(() => loadMounts(kind), []);
+  const anyMount = `${kind.table}/-`;
+  const can = useCan([anyMount]);
+  const enable = can(anyMount, "update", ...kind.needs) && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: link(kind.section, { new: 1 }), children: [
+    "Enable ",
+    kind.noun
+  ] });
+  return /* @__PURE__ */ a3(Page, { title: kind.title, actions: enable, command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: (mounts) => mounts.length > 0 ? /* @__PURE__ */ a3(Mounts, { kind, mounts }) : /* @__PURE__ */ a3(Empty, { icon: "lock", title: `No ${kind.title.toLowerCase()} to show`, children: "Your policies give no access to any. Ask an administrator for access." }) }) });
+}
+function Mounts({ kind, mounts }) {
+  const filter = useRoute().query.get("q") ?? "";
+  const rows = mounts.filter(
+    (it) => `${it.name} ${it.type} ${it.description}`.toLowerCase().includes(filter.toLowerCase())
+  );
+  const name = (mount) => /* @__PURE__ */ a3("a", { href: holdsSecrets(mount) ? link(`secrets/${mount.name}`) : pageLink(kind.prefix + mount.name), children: /* @__PURE__ */ a3(Name, { children: mount.name }) });
+  const visibility = ({ config }) => config?.listing_visibility === "unauth" ? /* @__PURE__ */ a3(Badge, { tone: "good", children: "Shown" }) : /* @__PURE__ */ a3("span", { class: "muted", children: "Hidden" });
+  const search = (q) => go(link(kind.section, { q }), { replace: true });
+  return /* @__PURE__ */ a3($, { children: [
+    (mounts.length > SHORT_LIST || filter) && /* @__PURE__ */ a3(SearchField, { label: "Filter", value: filter, onChange: search }),
+    /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+      Table,
+      {
+        label: kind.title,
+        rows,
+        rowKey: (it) => it.name,
+        columns: [
+          { title: "Path", cell: name },
+          { title: "Type", cell: (it) => /* @__PURE__ */ a3(Badge, { children: typeText(it) }) },
+          { title: "Description", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.description }) },
+          kind.member === "auth" && { title: "At login", kind: "optional", cell: visibility },
+          { title: "Actions", kind: "actions", cell: (it) => /* @__PURE__ */ a3(TuneButton, { kind, mount: it, quiet: true }) }
+        ]
+      }
+    ) })
+  ] });
+}
+
+// web/engines/certificates.ts
+var PAGE_SIZE2 = 1e3;
+var WARNING_MS = 30 * 864e5;
+async function revokedSerials(mount, signal) {
+  try {
+    return new Set((await api.list(`${mount}certs/revoked`, { signal })).keys);
+  } catch (error) {
+    if (hasStatus(error, 403)) return void 0;
+    throw error;
+  }
+}
+async function loadCertificates(mount, signal, progress) {
+  const revoked = await revokedSerials(mount, signal);
+  let all = [];
+  for (; ; ) {
+    const query = { limit: PAGE_SIZE2, after: all.at(-1)?.serial };
+    const { keys, key_info } = await api.list(`${mount}certs/detailed`, { query, signal });
+    const page = keys.flatMap((serial) => {
+      const details = key_info?.[serial];
+      return details ? [{ ...details, serial, isRevoked: revoked?.has(serial) }] : [];
+    });
+    if (page.length === 0) return all;
+    all = all.concat(page);
+    if (all.length >= PAGE_SIZE2) progress(all);
+  }
+}
+async function loadDetails(mount, serial) {
+  const query = { after: serial.slice(0, -1), limit: 16 };
+  return (await api.list(`${mount}certs/detailed`, { query }).catch(() => void 0))?.key_info?.[serial];
+}
+function nameOf2(certificate) {
+  return certificate.common_name || certificate.dns_names[0] || certificate.serial;
+}
+function stateOf2({ isRevoked, not_before, not_after }) {
+  const end = Date.parse(not_after);
+  const left = end - Date.now();
+  if (isRevoked) return "revoked";
+  if (left <= 0) return "expired";
+  if (left < Math.min(WARNING_MS, (end - Date.parse(not_before)) / 3)) return "expiring";
+  return isRevoked === void 0 ? "unchecked" : "valid";
+}
+function sorted(certificates, order) {
+  const collator = new Intl.Collator("en", { numeric: true });
+  if (order === "name") return certificates.toSorted((a4, b2) => collator.compare(nameOf2(a4), nameOf2(b2)));
+  const key = (it) => {
+    if (order === "newest") return -Date.parse(it.not_before);
+    const end = Date.parse(it.not_after);
+    return it.isRevoked || end <= Date.now() ? Number.MAX_SAFE_INTEGER - end : end;
+  };
+  const keyed = certificates.map((it) => [key(it), it]);
+  return keyed.sort((a4, b2) => a4[0] - b2[0]).map(([, it]) => it);
+}
+function matching(certificates, filter, state) {
+  const text = filter.trim().toLowerCase();
+  const hasText = (it) => `${it.common_name} ${it.dns_names} ${it.serial}`.toLowerCase().includes(text);
+  const hasState = (it) => state === "valid" ? !/expired|revoked/.test(stateOf2(it)) : stateOf2(it) === state;
+  return certificates.filter((it) => hasText(it) && (!state || hasState(it)));
+}
+
+// web/engines/pki.tsx
+var CERTIFICATE_PAGES = {
+  template: "certs",
+  title: "Certificates",
+  command: (place) => command("list", "-detailed", `${place.path}certs/detailed`),
+  List: CertificateList,
+  Item: CertificatePage
+};
+var STATES = {
+  valid: ["Valid", "good"],
+  expiring: ["Expires soon", "warning"],
+  expired: ["Expired"],
+  revoked: ["Revoked", "bad"],
+  unchecked: ["Not expired"]
+};
+var FILTERS = { "": "All states", valid: "Valid", expiring: "Expires soon", expired: "Expired", revoked: "Revoked" };
+var ORDERS = { "": "Next to expire", name: "By name", newest: "Newest first" };
+function StateBadge({ certificate }) {
+  const [text, tone] = STATES[stateOf2(certificate)];
+  return /* @__PURE__ */ a3(Badge, { tone, children: text });
+}
+function CertificateList({ place }) {
+  const [partial, setPartial] = s2();
+  const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
+  const button = (template, text) => {
+    const action = place.model.actions.find((it) => it.endpoint.template === template && mayRun(place, it));
+    return action && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: actionLink(place.path, action), children: text });
+  };
+  const issuers = /* @__PURE__ */ a3(Button, { href: pageLink(`${place.path}issuers`), children: "Go to issuers" });
+  return /* @__PURE__ */ a3(Await, { loaded: { ...loaded, data: loaded.data ?? partial }, children: (all) => all.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No certificates yet", actions: issuers, children: "Generate or import an issuer, and create a role. Then issue the first certificate." }) : /* @__PURE__ */ a3(Certificates, { ...{ place, all }, isWhole: all === loaded.data, issue: button("issue/{role}", "Issue") }) });
+}
+function Certificates(props) {
+  const { place, all } = props;
+  const { query } = useRoute();
+  const view = { q: query.get("q") ?? "", state: query.get("state") ?? "", order: query.get("order") ?? "" };
+  const ordered = A2(() => sorted(all, view.order), [all, view.order]);
+  const rows = A2(() => matching(ordered, view.q, view.state), [ordered, view.q, view.state]);
+  const show2 = (change) => go(pageLink(`${place.path}certs`, { ...view, ...change }), { replace: true });
+  const select = (label, name2, options) => /* @__PURE__ */ a3("select", { "aria-label": label, value: view[name2], onChange: (event) => show2({ [name2]: event.currentTarget.value }), children: Object.entries(options).map(([value, text]) => /* @__PURE__ */ a3("option", { value, children: text }, value)) });
+  const name = (it) => /* @__PURE__ */ a3("a", { href: pageLink(`${place.path}cert/${it.serial}`), children: /* @__PURE__ */ a3(Name, { children: nameOf2(it) }) });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("div", { class: "list-bar", children: [
+      /* @__PURE__ */ a3(SearchField, { label: "Filter by name or serial number", value: view.q, onChange: (q) => show2({ q }) }),
+      select("State", "state", FILTERS),
+      select("Order", "order", ORDERS),
+      props.issue
+    ] }),
+    !props.isWhole && /* @__PURE__ */ a3(Notice, { children: [
+      "The list is not complete yet: ",
+      count(all.length, "certificate"),
+      " so far."
+    ] }),
+    all[0]?.isRevoked === void 0 && /* @__PURE__ */ a3(Notice, { children: "Your token may not list revocations, so they are not marked." }),
+    rows.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No certificate matches", children: "Shorten the filter, or choose all states." }) : /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+      Table,
+      {
+        label: "Certificates",
+        rows,
+        rowKey: (it) => it.serial,
+        columns: [
+          { title: "Name", cell: name },
+          { title: "Expiry", cell: (it) => /* @__PURE__ */ a3(Time, { at: it.not_after }) },
+          { title: "State", cell: (it) => /* @__PURE__ */ a3(StateBadge, { certificate: it }) },
+          { title: "Issuer", kind: "optional", cell: (it) => /* @__PURE__ */ a3(Name, { children: it.issuer }) },
+          {
+            title: "Serial number",
+            kind: "optional",
+            cell: (it) => /* @__PURE__ */ a3("code", { class: "muted", children: [
+              it.serial.slice(0, 11),
+              "…"
+            ] })
+          }
+        ]
+      },
+      JSON.stringify(view)
+    ) })
+  ] });
+}
+function CertificatePage({ place, name: serial, parent }) {
+  const [path, revokePath] = [`${place.path}cert/${serial}`, `${place.path}revoke`];
+  const loaded = useLoad(async () => {
+    const read2 = api.read(path);
+    const [stored, details] = await Promise.all([read2, loadDetails(place.path, serial)]);
+    return { ...stored, details: details && { ...details, serial, isRevoked: Boolean(stored.revocation_time) } };
+  }, [path]);
+  const can = useCan([revokePath]);
+  const { data } = loaded;
+  const title = data?.details ? nameOf2(data.details) : serial;
+  const revoke = async () => {
+    const { warnings } = await api.write(revokePath, { serial_number: serial });
+    toast(warnings?.join(" ") || `Revoked ${title}`);
+    loaded.reload();
+  };
+  const actions = data && /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { icon: "download", onClick: () => download(`${title}.pem`, `${data.certificate}
+`), children: "Download" }),
+    !data.revocation_time && can(revokePath, "update") && /* @__PURE__ */ a3(ConfirmButton, { verb: "Revoke", title: `Revoke ${title}?`, onConfirm: revoke, children: "Clients that check revocations will refuse this certificate. This cannot be undone." })
+  ] });
+  const moment = (at) => /* @__PURE__ */ a3($, { children: [
+    new Date(typeof at === "number" ? at * 1e3 : at).toLocaleString(),
+    " (",
+    /* @__PURE__ */ a3(Time, { at }),
+    ")"
+  ] });
+  return /* @__PURE__ */ a3(Page, { ...{ title, actions }, trail: [...place.trail, parent], command: command("read", path), children: /* @__PURE__ */ a3(Await, { loaded, children: ({ details, certificate, revocation_time }) => /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+    Facts,
+    {
+      facts: [
+        !!details && ["State", /* @__PURE__ */ a3(StateBadge, { certificate: details }, "state")],
+        !!revocation_time && ["Revoked at", moment(revocation_time)],
+        !!details && ["Valid from", moment(details.not_before)],
+        !!details && ["Valid until", moment(details.not_after)],
+        !!details?.dns_names.length && ["First DNS names", details.dns_names.join(", ")],
+        !!details && ["Issuer", /* @__PURE__ */ a3(Name, { children: details.issuer }, "issuer")],
+        !!details && ["Key", `${details.key_type} ${details.key_bits || ""}`],
+        ["Serial number", /* @__PURE__ */ a3(Copyable, { value: serial, what: "serial number" }, "serial")],
+        ["Certificate", /* @__PURE__ */ a3(Copyable, { value: certificate, what: "certificate" }, "pem")]
+      ]
+    }
+  ) }) }) });
+}
+
+// web/engines/index.tsx
+var EnginesPage = () => /* @__PURE__ */ a3(Section3, { kind: ENGINES });
+var AuthPage = () => /* @__PURE__ */ a3(Section3, { kind: AUTH_METHODS });
+function Section3({ kind }) {
+  const { path, query, namespace } = useRoute();
+  if (path) return /* @__PURE__ */ a3(MountPage, { kind, path }, `${namespace} ${path.split("/")[0]}`);
+  return query.has("new") ? /* @__PURE__ */ a3(EnablePage, { kind }, namespace) : /* @__PURE__ */ a3(MountList, { kind }, namespace);
+}
+function MountPage({ kind, path }) {
+  const { query } = useRoute();
+  const loaded = useLoad(() => loadMounts(kind), []);
+  const mount = loaded.data?.find((it) => `${path}/`.startsWith(it.name));
+  const top = { label: kind.title, href: link(kind.section) };
+  if (!mount) {
+    return /* @__PURE__ */ a3(Page, { title: path, trail: [top], command: command(`${kind.program} list`), children: /* @__PURE__ */ a3(Await, { loaded, children: () => /* @__PURE__ */ a3(Empty, { icon: "search", title: `No ${kind.noun} is at this path`, children: [
+      "It does not exist, or your policies give no access to it. Choose one from ",
+      /* @__PURE__ */ a3("a", { href: top.href, children: "the list" }),
+      "."
+    ] }) }) });
+  }
+  const href = holdsSecrets(mount) ? link(`secrets/${mount.name}`) : pageLink(kind.prefix + mount.name);
+  const trail = [top, { label: mount.name.slice(0, -1), href }];
+  if (query.has("tune") || holdsSecrets(mount)) return /* @__PURE__ */ a3(TunePage, { ...{ kind, mount, trail } }, mount.name);
+  const rest = path.slice(mount.name.length).replace(/\/$/, "");
+  return /* @__PURE__ */ a3(Generated, { ...{ kind, mount, trail, rest } }, mount.name);
+}
+function Generated(props) {
+  const { kind, mount, trail, rest } = props;
+  const loaded = useLoad(() => loadPlace(kind.prefix + mount.name, trail), []);
+  const place = loaded.data;
+  if (!place) {
+    return /* @__PURE__ */ a3(Page, { title: mount.name.slice(0, -1), trail: trail.slice(0, -1), children: /* @__PURE__ */ a3(Await, { loaded, children: () => null }) });
+  }
+  const intro = /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Badge, { children: typeText(mount) }),
+    " ",
+    /* @__PURE__ */ a3(Name, { children: mount.description || place.model.summary })
+  ] });
+  const own = mount.type === "pki" ? CERTIFICATE_PAGES : void 0;
+  return /* @__PURE__ */ a3(MountPages, { ...{ place, rest, intro, own }, actions: /* @__PURE__ */ a3(TuneButton, { kind, mount }) });
+}
+
+// web/kv/mount.ts
+function apiPath(mount, endpoint2, path) {
+  return mount.version === 2 ? `${mount.path}${endpoint2}/${path}` : mount.path + path;
+}
+function isFolder(path) {
+  return path === "" || path.endsWith("/");
+}
+function folderOf(path) {
+  return path.slice(0, path.lastIndexOf("/", path.length - 2) + 1);
+}
+function nameOf3(path) {
+  return path.slice(folderOf(path).length).replace(/\/$/, "");
+}
+function pathProblem(path) {
+  if (path === "") return "Enter a name.";
+  if (path.endsWith("/")) return "The name of a secret cannot end in a slash.";
+  if (path.split("/").some((part) => part === "" || part === "." || part === "..")) {
+    return 'A part between slashes cannot be empty, "." or "..".';
+  }
+  return void 0;
+}
+
+// web/kv/link.tsx
+function secretLink(mount, path, query) {
+  return link(`secrets/${mount.path}${path}`, query);
+}
+function openSecret(mount, path, query) {
+  go(secretLink(mount, path, query));
+}
+function crumbsOf(mount, path) {
+  const home = { label: "Secrets", href: link("secrets") };
+  if (path === "") return [home];
+  const names2 = path.replace(/\/$/, "").split("/").slice(0, -1);
+  const folders = names2.map((label, at) => ({
+    label,
+    href: secretLink(mount, `${names2.slice(0, at + 1).join("/")}/`)
+  }));
+  return [home, { label: mount.path.slice(0, -1), href: secretLink(mount, "") }, ...folders];
+}
+
+// web/secret/values.tsx
+var FILTER_ABOVE = 12;
+function matches(key, filter) {
+  return key.toLowerCase().includes(filter.toLowerCase());
+}
+function typeOf(value) {
+  if (value === null) return "null";
+  if (JSON.isRawJSON(value)) return "number";
+  if (Array.isArray(value)) return "list";
+  return typeof value === "string" ? "text" : typeof value;
+}
+function Key({ name, value }) {
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Name, { children: name }),
+    " ",
+    typeof value !== "string" && /* @__PURE__ */ a3(Badge, { children: typeOf(value) })
+  ] });
+}
+function SecretValues({ data }) {
+  const [filter, setFilter] = s2("");
+  const entries = Object.entries(data);
+  const hasFilter = entries.length > FILTER_ABOVE;
+  const rows = hasFilter ? entries.filter(([key]) => matches(key, filter)) : entries;
+  return /* @__PURE__ */ a3("div", { class: "secret-values", children: [
+    hasFilter && /* @__PURE__ */ a3("div", { class: "card-body", children: /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }) }),
+    /* @__PURE__ */ a3(
+      Table,
+      {
+        label: "Values",
+        rows,
+        rowKey: ([key]) => key,
+        columns: [
+          { title: "Key", cell: ([key, value]) => /* @__PURE__ */ a3(Key, { name: key, value }) },
+          { title: "Value", cell: ([key, value]) => /* @__PURE__ */ a3(Masked, { value: toText(value), what: key }) }
+        ]
+      }
+    ),
+    rows.length === 0 && /* @__PURE__ */ a3("p", { class: "card-body muted", children: hasFilter ? "No key matches." : "There are no keys." })
+  ] });
+}
+
+// web/secret/changes.tsx
+var KEYS_PER_STEP = 50;
+function textsOf({ before, after }) {
+  const isPlain2 = (value) => value === void 0 || typeof value === "string" && (value.includes("\n") || /^\S(.*\S)?$/.test(value));
+  const asJson2 = !isPlain2(before) || !isPlain2(after);
+  const text = (value) => value === void 0 ? "" : asJson2 ? JSON.stringify(value, null, 2) : String(value);
+  return { before: text(before), after: text(after) };
+}
+function Kind({ before, after }) {
+  if (before === void 0) return /* @__PURE__ */ a3(Badge, { tone: "good", children: "added" });
+  if (after === void 0) return /* @__PURE__ */ a3(Badge, { tone: "bad", children: "removed" });
+  const [from, to] = [typeOf(before), typeOf(after)];
+  return /* @__PURE__ */ a3(Badge, { tone: "warning", children: from === to ? "changed" : `${from} to ${to}` });
+}
+function Item3({ change, control }) {
+  const [isShown, setShown] = s2(false);
+  const label = `${isShown ? "Hide" : "Show"} the difference in ${visible(change.key)}`;
+  return /* @__PURE__ */ a3("li", { children: [
+    /* @__PURE__ */ a3("div", { class: "change-head", children: [
+      /* @__PURE__ */ a3("span", { children: [
+        /* @__PURE__ */ a3(Name, { children: change.key }),
+        " ",
+        !control && /* @__PURE__ */ a3(Kind, { before: change.before, after: change.after })
+      ] }),
+      control,
+      /* @__PURE__ */ a3(Button, { kind: "quiet", icon: isShown ? "eyeOff" : "eye", label, onClick: () => setShown(!isShown) })
+    ] }),
+    isShown && /* @__PURE__ */ a3(Diff, { ...textsOf(change) })
+  ] });
+}
+function Changes2({ label, changes: changes2, control }) {
+  const [limit, setLimit] = s2(KEYS_PER_STEP);
+  if (changes2.length === 0) return /* @__PURE__ */ a3("p", { class: "muted", children: "No differences." });
+  return /* @__PURE__ */ a3("ul", { class: "changes", "aria-label": label, children: [
+    changes2.slice(0, limit).map((change) => /* @__PURE__ */ a3(Item3, { change, control: control?.(change) }, change.key)),
+    changes2.length > limit && /* @__PURE__ */ a3("li", { class: "row", children: [
+      /* @__PURE__ */ a3(Button, { onClick: () => setLimit(limit + 4 * KEYS_PER_STEP), children: "Show more" }),
+      /* @__PURE__ */ a3("span", { class: "muted", children: count(changes2.length - limit, "more key") })
+    ] })
+  ] });
+}
+
+// web/secret/compare.ts
+var mapOf2 = (data) => new Map(Object.entries(data));
+function isSame(a4, b2) {
+  if (a4 === b2) return true;
+  if (isObject(a4) && isObject(b2)) return changesOf(a4, b2).length === 0;
+  if (Array.isArray(a4) && Array.isArray(b2)) return a4.length === b2.length && a4.every((item, i3) => isSame(item, b2[i3]));
+  return JSON.isRawJSON(a4) && JSON.isRawJSON(b2) && a4.rawJSON === b2.rawJSON;
+}
+function changesOf(before, after) {
+  const [old, next] = [mapOf2(before), mapOf2(after)];
+  return [.../* @__PURE__ */ new Set([...old.keys(), ...next.keys()])].map((key) => ({ key, before: old.get(key), after: next.get(key) })).filter((change) => !isSame(change.before, change.after));
+}
+function clashesOf(base, theirs, mine) {
+  const old = mapOf2(base);
+  return changesOf(theirs, mine).filter(
+    ({ key, before, after }) => !isSame(old.get(key), before) && !isSame(old.get(key), after)
+  );
+}
+function combine(base, theirs, mine, choices = /* @__PURE__ */ new Map()) {
+  const result = mapOf2(theirs);
+  for (const { key, after } of changesOf(base, mine)) {
+    const choice = choices.get(key) ?? "mine";
+    if (choice === "theirs") continue;
+    let name = key;
+    while (choice === "both" && (result.has(name) || Object.hasOwn(mine, name))) name += "_mine";
+    if (after === void 0) result.delete(name);
+    else result.set(name, after);
+  }
+  return Object.fromEntries(result);
+}
+function mergePatch(before, after) {
+  const entry = ({ key, before: old, after: next }) => {
+    if (next === null) throw new Error("A patch cannot set a value to null. Use another value, or remove the key.");
+    return [key, isObject(next) ? mergePatch(isObject(old) ? old : {}, next) : next ?? null];
+  };
+  return Object.fromEntries(changesOf(before, after).map(entry));
+}
+
+// web/secret/conflict.tsx
+function explain({ state, version }) {
+  if (state === "unreadable") return "Your token may not read what it has now. If you go on, you write over it.";
+  if (state !== "live") return "It is deleted now. If you go on, you write it again with your values.";
+  return version ? `It has version ${version} now.` : "It has other values now.";
+}
+function Chooser(props) {
+  const { key, before, after } = props.clash;
+  return /* @__PURE__ */ a3(
+    "select",
+    {
+      "aria-label": `What to keep of ${visible(key)}`,
+      value: props.choice ?? "mine",
+      onChange: (event) => props.onChange(event.currentTarget.value),
+      children: [
+        /* @__PURE__ */ a3("option", { value: "mine", children: after === void 0 ? "Remove, as I did" : "Keep mine" }),
+        /* @__PURE__ */ a3("option", { value: "theirs", children: before === void 0 ? "Remove, as they did" : "Keep theirs" }),
+        before !== void 0 && after !== void 0 && /* @__PURE__ */ a3("option", { value: "both", children: "Keep both" })
+      ]
+    }
+  );
+}
+function ConflictDialog({ base, theirs, mine, onResolve, onClose }) {
+  const [choices, setChoices] = s2(/* @__PURE__ */ new Map());
+  const { data } = theirs;
+  const clashes = data ? clashesOf(base, data, mine) : [];
+  const action = useAction(async () => onResolve(data ? combine(base, data, mine, choices) : mine));
+  const chooser = (clash) => /* @__PURE__ */ a3(
+    Chooser,
+    {
+      clash,
+      choice: choices.get(clash.key),
+      onChange: (choice) => setChoices(new Map(choices).set(clash.key, choice))
+    }
+  );
+  const back = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Back to editing" });
+  return /* @__PURE__ */ a3(Dialog, { title: "The secret has changed meanwhile", wide: true, onClose, children: /* @__PURE__ */ a3(Form, { action, submit: data ? "Combine and review" : "Go on and review", actions: back, children: [
+    /* @__PURE__ */ a3("p", { children: [
+      explain(theirs),
+      " Your changes are not saved yet."
+    ] }),
+    data && /* @__PURE__ */ a3("section", { class: "change-group", children: [
+      /* @__PURE__ */ a3("h3", { children: "Their changes" }),
+      /* @__PURE__ */ a3(Changes2, { label: "Their changes", changes: changesOf(base, data) })
+    ] }),
+    clashes.length > 0 && /* @__PURE__ */ a3("section", { class: "change-group", children: [
+      /* @__PURE__ */ a3("h3", { children: "Changed by both" }),
+      /* @__PURE__ */ a3("p", { class: "muted", children: "Their value has the sign −, and yours has +. “Keep both” adds _mine to your key." }),
+      /* @__PURE__ */ a3(Changes2, { label: "Changed by both", changes: clashes, control: chooser })
+    ] })
+  ] }) });
+}
+
+// web/secret/syntax.ts
+var DEPTH_MAX = 128;
+var SPACE = /[ \t\r\n]*/y;
+var LITERAL = /true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
+var PLAIN_CHARACTERS = /[ !#-[\]-\uffff]*/y;
+var ESCAPE = /\\(["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
+var Scanner = class {
+  constructor(text) {
+    this.text = text;
+  }
+  text;
+  offset = 0;
+  /** Skips a match of the pattern, and reports whether there is one. */
+  skip(pattern) {
+    pattern.lastIndex = this.offset;
+    const isFound = pattern.test(this.text);
+    if (isFound) this.offset = pattern.lastIndex;
+    return isFound;
+  }
+  /** Skips white space, and then the character if it is next. */
+  take(character) {
+    this.skip(SPACE);
+    const isFound = this.text[this.offset] === character;
+    if (isFound) this.offset++;
+    return isFound;
+  }
+  value(depth) {
+    if (depth > DEPTH_MAX) throw new SyntaxError("The value is nested too deeply.");
+    const keys = /* @__PURE__ */ new Set();
+    if (this.take('"')) this.restOfString();
+    else if (this.take("[")) this.items("]", () => this.value(depth + 1));
+    else if (this.take("{")) this.items("}", () => this.member(keys, depth + 1));
+    else if (!this.skip(LITERAL)) throw new SyntaxError("Expected a value. Text needs double quotes.");
+  }
+  items(end, item) {
+    if (this.take(end)) return;
+    do
+      item();
+    while (this.take(","));
+    if (!this.take(end)) throw new SyntaxError(`Expected a comma or ${end}.`);
+  }
+  member(keys, depth) {
+    if (!this.take('"')) throw new SyntaxError("Expected a key in double quotes.");
+    const start = this.offset - 1;
+    this.restOfString();
+    const key = JSON.parse(this.text.slice(start, this.offset));
+    if (keys.has(key)) {
+      this.offset = start;
+      throw new SyntaxError(`The key "${visible(key)}" occurs twice.`);
+    }
+    keys.add(key);
+    if (!this.take(":")) throw new SyntaxError("Expected a colon.");
+    this.value(depth);
+  }
+  restOfString() {
+    do
+      this.skip(PLAIN_CHARACTERS);
+    while (this.skip(ESCAPE));
+    const next = this.text[this.offset];
+    if (next === "\\") throw new SyntaxError("This escape does not exist. Write a backslash as \\\\.");
+    if (next !== '"') throw new SyntaxError("Expected a closing quote. Write a line break as \\n, and a tab as \\t.");
+    this.offset++;
+  }
+};
+function findMistake(text) {
+  const scanner = new Scanner(text);
+  try {
+    scanner.value(0);
+    scanner.skip(SPACE);
+    if (scanner.offset < text.length) throw new SyntaxError("Expected the end of the text.");
+    return void 0;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const lines = text.slice(0, scanner.offset).split("\n");
+    const position = `Line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`;
+    return { message: `${position}: ${error.message}`, offset: scanner.offset };
+  }
+}
+
+// web/secret/draft.ts
+var lastId = 0;
+function emptyRow() {
+  return { id: ++lastId, key: "", text: "", type: "text", isMasked: false };
+}
+function typedText(value) {
+  if (typeof value === "string") {
+    if (!value.includes("\r")) return { type: "text", text: value };
+    if (!/[\r\n]/.test(value.replaceAll("\r\n", ""))) return { type: "crlf", text: value.replaceAll("\r\n", "\n") };
+  }
+  return { type: "json", text: JSON.stringify(value, null, 2) };
+}
+function rowsOf2(data, isMasked = true) {
+  const rows = Object.entries(data).map(
+    ([key, value]) => ({ ...emptyRow(), ...typedText(value), key, loadedKey: key, isMasked })
+  );
+  return rows.length > 0 ? rows : [emptyRow()];
+}
+function jsonOf3(data) {
+  return { json: JSON.stringify(data, null, 2) };
+}
+function rowValue({ type, text }) {
+  if (type === "json") return parseJson(text);
+  return type === "crlf" ? text.replaceAll("\n", "\r\n") : text;
+}
+function checkRows(rows) {
+  const problems = /* @__PURE__ */ new Map();
+  const keys = /* @__PURE__ */ new Set();
+  const used = rows.filter((row) => row.key !== "" || row.text !== "" || row.loadedKey === "");
+  for (const row of used) {
+    const lacksKey = row.key === "" && row.loadedKey !== "";
+    const key = lacksKey ? "Enter a key." : keys.has(row.key) ? "This key occurs twice." : void 0;
+    const value = row.type === "json" ? findMistake(row.text)?.message : void 0;
+    if (key || value) problems.set(row.id, { key, value });
+    keys.add(row.key);
+  }
+  if (problems.size > 0) return { problems };
+  return { problems, data: Object.fromEntries(used.map((row) => [row.key, rowValue(row)])) };
+}
+function check(draft) {
+  if ("rows" in draft) return checkRows(draft.rows);
+  const problems = /* @__PURE__ */ new Map();
+  const mistake = findMistake(draft.json);
+  if (mistake) return { problems, mistake };
+  const data = parseJson(draft.json);
+  if (isObject(data)) return { problems, data };
+  return { problems, mistake: { message: 'A secret is an object, such as {"key": "value"}.', offset: 0 } };
+}
+
+// web/secret/rows.tsx
+var ROWS_PER_STEP2 = 50;
+var LINES_MAX = 10;
+function TypeAndMask({ row, name, onChange }) {
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      "select",
+      {
+        "aria-label": `Type of ${name}`,
+        value: row.type,
+        onChange: (event) => onChange({ type: event.currentTarget.value }),
+        children: [
+          /* @__PURE__ */ a3("option", { value: "text", children: "Text" }),
+          /* @__PURE__ */ a3("option", { value: "crlf", children: "Text, CRLF" }),
+          /* @__PURE__ */ a3("option", { value: "json", children: "JSON" })
+        ]
+      }
+    ),
+    /* @__PURE__ */ a3(
+      Button,
+      {
+        kind: "quiet",
+        icon: row.isMasked ? "eye" : "eyeOff",
+        label: `${row.isMasked ? "Show" : "Hide"} ${name}`,
+        onClick: () => onChange({ isMasked: !row.isMasked })
+      }
+    )
+  ] });
+}
+function RowFields({ row, position, problem, isPlain: isPlain2, onChange, onRemove }) {
+  const note = j2();
+  const name = visible(row.key) || `key ${position}`;
+  const text = row.isMasked ? "" : row.text;
+  const common = { ...PRIVATE_INPUT, "aria-describedby": note, dir: "auto" };
+  return /* @__PURE__ */ a3("div", { class: "pair", "data-row": row.id, children: [
+    /* @__PURE__ */ a3(
+      "input",
+      {
+        ...common,
+        "aria-label": `Key ${position}`,
+        "aria-invalid": Boolean(problem?.key),
+        placeholder: "Key",
+        value: row.key,
+        onInput: (event) => onChange({ key: event.currentTarget.value })
+      }
+    ),
+    /* @__PURE__ */ a3(
+      "textarea",
+      {
+        ...common,
+        "aria-label": `Value of ${name}`,
+        "aria-invalid": Boolean(problem?.value),
+        placeholder: row.isMasked ? "••••••••  Type to replace" : "Value",
+        rows: Math.max(text.split("\n", LINES_MAX).length, text.length > 50 ? 3 : 1),
+        value: text,
+        onInput: (event) => onChange({ text: event.currentTarget.value, isMasked: false })
+      }
+    ),
+    /* @__PURE__ */ a3("div", { class: "pair-tools", children: [
+      !isPlain2 && /* @__PURE__ */ a3(TypeAndMask, { row, name, onChange }),
+      /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "trash", label: `Remove ${name}`, onClick: onRemove })
+    ] }),
+    /* @__PURE__ */ a3("div", { id: note, class: "field-note field-error", role: "alert", children: problem && [problem.key, problem.value].filter(Boolean).join(" ") })
+  ] });
+}
+function Rows2({ rows, problems, isPlain: isPlain2, onChange }) {
+  const [filter, setFilter] = s2("");
+  const [limit, setLimit] = s2(ROWS_PER_STEP2);
+  const [added, setAdded] = s2();
+  const list2 = _2(null);
+  const pinned = _2(/* @__PURE__ */ new Set()).current;
+  for (const id of [...problems?.keys() ?? []].slice(0, ROWS_PER_STEP2)) pinned.add(id);
+  d2(() => list2.current?.querySelector(`[data-row="${added}"] input`)?.focus(), [added]);
+  const found = rows.filter(({ loadedKey }) => loadedKey !== void 0 && matches(loadedKey, filter));
+  const page = new Set(found.slice(0, limit));
+  const isShown = (row) => page.has(row) || row.loadedKey === void 0 || pinned.has(row.id);
+  const add = () => {
+    const row = emptyRow();
+    onChange([...rows, row]);
+    setAdded(row.id);
+  };
+  const remove2 = (row) => {
+    onChange(rows.filter((other) => other !== row));
+    list2.current?.querySelector(":scope > .row button")?.focus({ preventScroll: true });
+  };
+  const fields = (row, index) => /* @__PURE__ */ a3(
+    RowFields,
+    {
+      ...{ row, isPlain: isPlain2, position: index + 1, problem: problems?.get(row.id) },
+      onChange: (change) => onChange(rows.with(index, { ...row, ...change })),
+      onRemove: () => remove2(row)
+    },
+    row.id
+  );
+  return /* @__PURE__ */ a3("div", { class: "pairs", ref: list2, children: [
+    (found.length > FILTER_ABOVE || filter) && /* @__PURE__ */ a3(SearchField, { label: "Filter keys", value: filter, onChange: setFilter }),
+    rows.flatMap((row, index) => isShown(row) ? [fields(row, index)] : []),
+    /* @__PURE__ */ a3("div", { class: "row", children: [
+      /* @__PURE__ */ a3(Button, { icon: "plus", onClick: add, children: "Add key" }),
+      found.length > limit && /* @__PURE__ */ a3(Button, { onClick: () => setLimit(limit + ROWS_PER_STEP2), children: "Show more" }),
+      found.length > limit && /* @__PURE__ */ a3("span", { class: "muted", children: count(found.length - limit, "more key") })
+    ] })
+  ] });
+}
+
+// web/secret/editor.tsx
+function useDraft2(initial) {
+  const [draft, set] = s2(initial);
+  const [failure, setFailure] = s2();
+  const element = _2(null);
+  const checked = A2(() => check(draft), [draft]);
+  d2(() => {
+    const field2 = failure && element.current?.querySelector('[aria-invalid="true"]');
+    if (failure?.offset !== void 0) field2?.setSelectionRange(failure.offset, failure.offset);
+    field2?.focus();
+  }, [failure]);
+  const validate = () => {
+    setFailure(checked.data ? void 0 : { offset: checked.mistake?.offset });
+    return checked.data;
+  };
+  return { draft, checked, showsProblems: failure !== void 0, element, set, validate };
+}
+function Editor2({ state }) {
+  const { draft, set, element } = state;
+  const shown = state.showsProblems ? state.checked : void 0;
+  const convert = () => {
+    const data = state.validate();
+    if (data) set("rows" in draft ? jsonOf3(data) : { rows: rowsOf2(data) });
+  };
+  const reveals = "rows" in draft && draft.rows.some(({ isMasked }) => isMasked);
+  const other = reveals ? "Show all as JSON" : "rows" in draft ? "Edit as JSON" : "Edit as fields";
+  const toggle = /* @__PURE__ */ a3(Button, { onClick: convert, children: other });
+  return /* @__PURE__ */ a3(Card, { title: "Values", actions: toggle, children: /* @__PURE__ */ a3("div", { ref: element, children: "rows" in draft ? /* @__PURE__ */ a3(Rows2, { rows: draft.rows, problems: shown?.problems, onChange: (rows) => set({ rows }) }) : /* @__PURE__ */ a3(
+    TextField,
+    {
+      label: "JSON",
+      rows: 16,
+      value: draft.json,
+      error: shown?.mistake?.message,
+      onChange: (json) => set({ json })
+    }
+  ) }) });
+}
+
+// web/secret/layout.tsx
+function fullPath({ mount, path }) {
+  return mount.path + path;
+}
+function Layout({ secret: { mount, path }, ...page }) {
+  return /* @__PURE__ */ a3(Page, { title: path.slice(folderOf(path).length), trail: crumbsOf(mount, path), ...page });
+}
+
+// web/secret/read.ts
+function isForbidden(error) {
+  return hasStatus(error, 403) && !session.value?.isExpired;
+}
+async function readMetadata({ mount, path }) {
+  const response = await api.raw("GET", apiPath(mount, "metadata", path));
+  const { versions, ...settings } = (await jsonOf(response)).data;
+  const now = (Date.parse(response.headers.get("Date") ?? "") || Date.now()) + 2e3;
+  const history2 = Object.entries(versions).map(([number, stored]) => {
+    const state = stored.destroyed ? "destroyed" : Date.parse(stored.deletion_time) <= now ? "deleted" : "live";
+    return { ...stored, version: Number(number), state };
+  });
+  return { ...settings, history: history2.sort((a4, b2) => b2.version - a4.version) };
+}
+async function findMetadata(secret) {
+  if (secret.mount.version === 1) return void 0;
+  return readMetadata(secret).catch(
+    (error) => hasStatus(error, 404) || isForbidden(error) ? void 0 : Promise.reject(error)
+  );
+}
+async function readSecret(secret, version) {
+  const path = apiPath(secret.mount, "data", secret.path);
+  try {
+    if (secret.mount.version === 1) return { state: "live", data: await api.read(path) };
+    const { data, metadata } = await api.read(path, { query: { version } });
+    return { ...metadata, state: "live", data: data ?? {} };
+  } catch (error) {
+    if (isForbidden(error)) {
+      return { state: "unreadable", version: version ?? (await findMetadata(secret))?.current_version };
+    }
+    if (!hasStatus(error, 404)) throw error;
+    const metadata = isObject(error.body) ? error.body.data?.metadata : void 0;
+    if (!metadata) return { state: "missing", version: version ?? 0 };
+    return { ...metadata, state: metadata.destroyed ? "destroyed" : "deleted" };
+  }
+}
+
+// web/secret/rights.ts
+var ENDPOINTS = ["data", "metadata", "delete", "undelete", "destroy"];
+var WRAP_PATH = "sys/wrapping/wrap";
+function useRights2({ mount, path }) {
+  const endpoints = mount.version === 2 ? ENDPOINTS : ENDPOINTS.slice(0, 1);
+  const can = useCan([...endpoints.map((endpoint2) => apiPath(mount, endpoint2, path)), WRAP_PATH]);
+  return {
+    isKnown: can.isKnown,
+    may: (capability, endpoint2 = "data") => endpoints.includes(endpoint2) && can(apiPath(mount, endpoint2, path), capability),
+    mayShare: can(WRAP_PATH, "update")
+  };
+}
+function waysToWrite({ mount }, { may }, { state }) {
+  return {
+    put: state === "missing" ? may("create") : may("update") || state === "unreadable" && may("create"),
+    patch: mount.version === 2 && (state === "live" || state === "unreadable") && may("patch")
+  };
+}
+
+// web/secret/save.ts
+function isCasMismatch(error) {
+  return hasStatus(error, 400) && /check-and-set parameter (did|does) not match/.test(error.message);
+}
+function saved({ mount }, version) {
+  return { saved: mount.version === 2 ? `Saved version ${version}` : "Saved the secret" };
+}
+async function send3(secret, { base, data, isPatch }, cas) {
+  const content = isPatch ? mergePatch(base.data ?? {}, data) : data;
+  const body = secret.mount.version === 2 ? { data: content, options: { cas } } : content;
+  const path = apiPath(secret.mount, "data", secret.path);
+  const answer = await api.call(isPatch ? "PATCH" : "POST", path, { body });
+  return saved(secret, answer.data?.version);
+}
+async function verify(secret, { base, data }, reason) {
+  const current = await readSecret(secret).catch(() => void 0);
+  if (isSame(current?.data, data)) return saved(secret, current?.version);
+  const advice = base.state === "unreadable" ? "If you save again, the same data may be written twice." : "You can save again: this page first checks what the server has.";
+  throw new Error(`It is not known whether the secret was saved. ${advice}
+${reason}`);
+}
+async function save2(secret, write3) {
+  const { base, data } = write3;
+  const { namespace } = route.value;
+  const current = base.state === "unreadable" ? base : await readSecret(secret);
+  if (route.value.namespace !== namespace) throw new Error("The secret was not saved, because you left its namespace.");
+  if (isSame(current.data, data)) return { saved: "The secret has these values now" };
+  const isCompared = current.state !== "unreadable";
+  if (isCompared && !isSame(current.data, base.data)) return { theirs: current };
+  if (!isCompared && current !== base && secret.mount.version === 1) return { theirs: current };
+  try {
+    return await send3(secret, write3, isCompared ? current.version : base.version);
+  } catch (error) {
+    if (isCasMismatch(error)) return { theirs: await readSecret(secret) };
+    if (hasStatus(error, 0, 409, 502, 504)) return verify(secret, write3, error.message);
+    throw error;
+  }
+}
+
+// web/secret/edit.tsx
+function EditPage2({ secret }) {
+  const loaded = useLoad(() => readSecret(secret), [fullPath(secret)]);
+  const version = secret.mount.version === 2 ? loaded.data?.version : void 0;
+  const line = command("kv put", version !== void 0 && `-cas=${version}`, fullPath(secret), "@data.json");
+  return /* @__PURE__ */ a3(Layout, { secret, intro: "Edit the values. You see the differences before you save.", command: line, children: /* @__PURE__ */ a3(Await, { loaded, children: (first) => /* @__PURE__ */ a3(EditForm, { secret, first, onRebase: loaded.reload }) }) });
+}
+function EditForm({ secret, first, onRebase }) {
+  const [base, setBase] = s2(first);
+  const [step, setStep] = s2();
+  const [keepsOthers, setKeepsOthers] = s2(true);
+  const state = useDraft2(() => ({ rows: rowsOf2(first.data ?? {}) }));
+  const rights = useRights2(secret);
+  const { put, patch } = waysToWrite(secret, rights, base);
+  const isBlind = base.state === "unreadable";
+  const isPatch = patch && (!put || isBlind && keepsOthers);
+  useUnsaved(!isSame(state.checked.data, base.data ?? {}));
+  y2(() => {
+    const stored = base.data;
+    if (first.state !== "unreadable" || !stored || !state.checked.data) return;
+    const typed = Object.entries(state.checked.data).filter(
+      ([key, value]) => !isSame({ value }, { value: stored[key] ?? null })
+    );
+    state.set({ rows: rowsOf2(Object.fromEntries(typed)) });
+    setBase(first);
+    setStep(void 0);
+  }, [first]);
+  const review = useAction(async () => {
+    const data = state.validate();
+    if (data) setStep({ data });
+  });
+  const resolve = (theirs2, data) => {
+    state.set("rows" in state.draft ? { rows: rowsOf2(data) } : jsonOf3(data));
+    setBase(theirs2);
+    setStep({ data });
+    onRebase();
+  };
+  const close2 = () => setStep(void 0);
+  const theirs = step?.theirs;
+  const cancel = /* @__PURE__ */ a3(Button, { href: secretLink(secret.mount, secret.path), children: "Cancel" });
+  return /* @__PURE__ */ a3($, { children: [
+    rights.isKnown && !put && !patch && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "Your token may not write this secret." }),
+    isBlind && /* @__PURE__ */ a3(BlindNotice, { isPatch }),
+    /* @__PURE__ */ a3(Form, { action: review, submit: "Review changes", disabled: !put && !patch, actions: cancel, children: [
+      /* @__PURE__ */ a3(Editor2, { state }),
+      isBlind && put && patch && /* @__PURE__ */ a3(CheckField, { label: "Keep the other keys", value: keepsOthers, onChange: setKeepsOthers })
+    ] }),
+    step && !theirs && /* @__PURE__ */ a3(
+      ReviewDialog,
+      {
+        secret,
+        write: { base, data: step.data, isPatch },
+        onConflict: (found) => setStep({ ...step, theirs: found }),
+        onClose: close2
+      }
+    ),
+    step && theirs && /* @__PURE__ */ a3(
+      ConflictDialog,
+      {
+        ...{ base: base.data ?? {}, theirs, mine: step.data },
+        onResolve: (data) => resolve(theirs, data),
+        onClose: close2
+      }
+    )
+  ] });
+}
+function BlindNotice({ isPatch }) {
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "Your token may not read this secret", children: isPatch ? "Saving sets the keys below, and keeps the others." : "Saving replaces all its keys with those below." });
+}
+function protection({ mount }, { base, isPatch }) {
+  if (base.state === "unreadable") {
+    return isPatch ? "Existing keys with these names get the new values." : "All other keys of the secret are removed.";
+  }
+  if (mount.version === 2) return "The write succeeds only if nobody else has changed the secret.";
+  return "This mount has no versions and no check-and-set. The page compares the secret just before it writes, but can miss a change at the same moment.";
+}
+function ReviewDialog({ secret, write: write3, onConflict, onClose }) {
+  const [expected, setExpected] = s2("");
+  const changes2 = changesOf(write3.base.data ?? {}, write3.data);
+  const asksVersion = secret.mount.version === 2 && write3.base.version === void 0;
+  const action = useAction(async () => {
+    const base = expected === "" ? write3.base : { ...write3.base, version: Number(expected) };
+    const page = route.value;
+    const outcome = await save2(secret, { ...write3, base });
+    if ("theirs" in outcome) return onConflict(outcome.theirs);
+    toast(outcome.saved);
+    if (route.value === page) openSecret(secret.mount, secret.path);
+  });
+  const close2 = () => action.isBusy ? void 0 : onClose();
+  const back = /* @__PURE__ */ a3(Button, { onClick: close2, children: "Back to editing" });
+  return /* @__PURE__ */ a3(Dialog, { title: "Review changes", wide: true, onClose: close2, children: /* @__PURE__ */ a3(Form, { action, submit: "Save", disabled: changes2.length === 0, actions: back, children: [
+    /* @__PURE__ */ a3(Changes2, { label: "Your changes", changes: changes2 }),
+    /* @__PURE__ */ a3("p", { class: "muted", children: protection(secret, write3) }),
+    asksVersion && /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Current version",
+        type: "number",
+        help: "Optional, unless the secret requires check-and-set. The write fails if the secret has another version.",
+        value: expected,
+        onChange: setExpected
+      }
+    )
+  ] }) });
+}
+
+// web/secret/metadata.tsx
+var AS_MOUNT = "Default of the mount";
+function settingsOf(metadata) {
+  const { max_versions, delete_version_after, cas_required, metadata_cas_required } = metadata;
+  return {
+    max_versions: max_versions === 0 ? "" : String(max_versions),
+    delete_version_after: delete_version_after === "0s" ? "" : delete_version_after,
+    cas_required,
+    metadata_cas_required
+  };
+}
+var customOf = (metadata) => metadata.custom_metadata ?? {};
+function MetadataView({ context, metadata }) {
+  const { mount, path } = context.secret;
+  const settings = settingsOf(metadata);
+  const custom = Object.entries(customOf(metadata));
+  const edit = context.rights.may("update", "metadata") && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { tab: "metadata", edit: 1 }), children: "Edit metadata" });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Card, { title: "Custom metadata", actions: edit, children: custom.length === 0 ? /* @__PURE__ */ a3("p", { class: "muted", children: "None. Custom metadata holds notes that are not secret, such as the owner." }) : /* @__PURE__ */ a3(Facts, { facts: custom.map(([key, value]) => [key, /* @__PURE__ */ a3(Value, { children: value }, key)]) }) }),
+    /* @__PURE__ */ a3(Card, { title: "Settings", children: /* @__PURE__ */ a3(
+      Facts,
+      {
+        facts: [
+          ["Versions to keep", settings.max_versions || AS_MOUNT],
+          ["Delete versions after", settings.delete_version_after || AS_MOUNT],
+          ["Check-and-set for values", settings.cas_required ? "Required" : AS_MOUNT],
+          ["Check-and-set for metadata", settings.metadata_cas_required ? "Required" : AS_MOUNT],
+          ["Created", /* @__PURE__ */ a3(Time, { at: metadata.created_time }, "created")],
+          ["Updated", /* @__PURE__ */ a3(Time, { at: metadata.updated_time }, "updated")]
+        ]
+      }
+    ) })
+  ] });
+}
+function MetadataEditPage({ secret }) {
+  const loaded = useLoad(() => readMetadata(secret), [fullPath(secret)]);
+  const line = command("kv metadata patch", "-custom-metadata=KEY=VALUE", fullPath(secret));
+  return /* @__PURE__ */ a3(Layout, { secret, intro: "Edit the metadata. It applies to all versions.", command: line, children: /* @__PURE__ */ a3(Await, { loaded, children: (first) => /* @__PURE__ */ a3(MetadataForm, { secret, first }) }) });
+}
+async function write2(secret, base, form, custom) {
+  if (!/^\d{0,9}$/.test(form.max_versions)) throw new Error("The number of versions must be a whole number from 0 on.");
+  try {
+    await api.write(apiPath(secret.mount, "metadata", secret.path), {
+      ...form,
+      max_versions: Number(form.max_versions),
+      delete_version_after: form.delete_version_after.trim() || "0s",
+      custom_metadata: custom,
+      metadata_cas: base.current_metadata_version
+    });
+    return void 0;
+  } catch (error) {
+    if (isCasMismatch(error)) return readMetadata(secret);
+    throw error;
+  }
+}
+function MetadataForm({ secret, first }) {
+  const [{ base, replaced }, setBase] = s2({ base: first });
+  const [settings, setSettings] = s2(settingsOf(first));
+  const state = useDraft2(() => ({ rows: rowsOf2(customOf(first), false) }));
+  useUnsaved(!isSame(settings, settingsOf(base)) || !isSame(state.checked.data, customOf(base)));
+  const action = useAction(async () => {
+    const custom = state.validate();
+    if (!custom) return;
+    const page = route.value;
+    const theirs = await write2(secret, base, settings, custom);
+    if (!theirs) {
+      toast("Saved the metadata");
+      if (route.value === page) openSecret(secret.mount, secret.path, { tab: "metadata" });
+      return;
+    }
+    setSettings(combine(settingsOf(base), settingsOf(theirs), settings));
+    state.set({ rows: rowsOf2(combine(customOf(base), customOf(theirs), custom), false) });
+    setBase({ base: theirs, replaced: base });
+  });
+  const cancel = /* @__PURE__ */ a3(Button, { href: secretLink(secret.mount, secret.path, { tab: "metadata" }), children: "Cancel" });
+  return /* @__PURE__ */ a3(Form, { action, submit: "Save metadata", actions: cancel, children: [
+    /* @__PURE__ */ a3(Card, { title: "Custom metadata", children: [
+      /* @__PURE__ */ a3("p", { class: "muted", children: "These values are not secret. Everyone who may read the secret or its metadata sees them." }),
+      /* @__PURE__ */ a3("div", { ref: state.element, children: /* @__PURE__ */ a3(
+        Rows2,
+        {
+          isPlain: true,
+          rows: "rows" in state.draft ? state.draft.rows : [],
+          problems: state.showsProblems ? state.checked.problems : void 0,
+          onChange: (rows) => state.set({ rows })
+        }
+      ) })
+    ] }),
+    /* @__PURE__ */ a3(SettingsFields, { settings, onChange: (change) => setSettings({ ...settings, ...change }) }),
+    replaced && /* @__PURE__ */ a3(MetadataConflict, { before: replaced, after: base })
+  ] });
+}
+function MetadataConflict({ before, after }) {
+  const text = (metadata) => [...Object.entries(customOf(metadata)), ...Object.entries(settingsOf(metadata))].map(([key, value]) => `${key}: ${value === "" ? AS_MOUNT : value}`).join("\n");
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Notice, { tone: "bad", title: "The metadata has changed meanwhile", children: "The form now has the changes below, together with yours. Where both differ, it has yours. Check it, and save again." }),
+    /* @__PURE__ */ a3(Diff, { before: text(before), after: text(after) })
+  ] });
+}
+function SettingsFields(props) {
+  const bind = (key) => ({
+    value: props.settings[key],
+    onChange: (value) => props.onChange({ [key]: value })
+  });
+  return /* @__PURE__ */ a3(Card, { title: "Settings", children: [
+    /* @__PURE__ */ a3("div", { class: "columns", children: [
+      /* @__PURE__ */ a3(
+        TextField,
+        {
+          ...bind("max_versions"),
+          label: "Versions to keep",
+          placeholder: AS_MOUNT,
+          help: "The next write removes older versions permanently."
+        }
+      ),
+      /* @__PURE__ */ a3(
+        TextField,
+        {
+          ...bind("delete_version_after"),
+          label: "Delete versions after",
+          placeholder: AS_MOUNT,
+          help: "A duration such as 720h. It applies to new versions."
+        }
+      )
+    ] }),
+    /* @__PURE__ */ a3(CheckField, { ...bind("cas_required"), label: "Require check-and-set for values" }),
+    /* @__PURE__ */ a3(CheckField, { ...bind("metadata_cas_required"), label: "Require check-and-set for metadata" })
+  ] });
+}
+
+// web/kv/move.tsx
+var WORDS = { move: ["Move", "Moved"], copy: ["Copy", "Copied"] };
+function send4(transfer, rest, namespace = route.value.namespace) {
+  const { verb, source, destination, overwrite, onlyNewest, inSteps } = transfer;
+  const body = { source, destination, overwrite, newest: onlyNewest ? 1 : 0, in_steps: inSteps, ...rest };
+  return api.write(`sys/kv/${verb}`, body, { namespace });
+}
+function commandOf3({ verb, source, destination, overwrite, onlyNewest, inSteps }) {
+  const flags = [overwrite && "-overwrite", onlyNewest && "-newest=1", inSteps && "-in-steps"];
+  return command(`kv ${verb}`, ...flags, source, destination);
+}
+function MoveDialog({ mount, path, onClose }) {
+  const source = mount.path + path;
+  const flags = { overwrite: false, onlyNewest: false, inSteps: false };
+  const [wanted, setWanted] = s2({ verb: "move", source, destination: source, ...flags });
+  const [plan, setPlan] = s2();
+  const deleted = apiPath(mount, "metadata", isFolder(path) ? `${path}*` : path);
+  const can = useCan([deleted]);
+  const mayMove = !can.isKnown || can(deleted, "delete");
+  const transfer = mayMove ? wanted : { ...wanted, verb: "copy" };
+  const preview = useAction(async () => setPlan((await send4(transfer, { dry_run: true })).data));
+  const set = (change) => setWanted({ ...wanted, ...change });
+  if (plan) {
+    const planned = { ...transfer, inSteps: transfer.inSteps || !plan.atomic };
+    return /* @__PURE__ */ a3(PlanDialog, { transfer: planned, plan, onBack: () => setPlan(void 0), onClose });
+  }
+  const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
+  return /* @__PURE__ */ a3(Dialog, { title: `${mayMove ? "Move or copy" : "Copy"} ${source}`, onClose, children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", disabled: transfer.destination === source, actions: cancel, children: [
+    /* @__PURE__ */ a3(
+      TextField,
+      {
+        label: "Destination",
+        help: `The new path with its mount.${isFolder(path) ? "" : " With a slash at the end, the secret keeps its name."}`,
+        value: transfer.destination,
+        onChange: (destination) => set({ destination }),
+        required: true
+      }
+    ),
+    mayMove && /* @__PURE__ */ a3(
+      SelectField,
+      {
+        label: "Action",
+        value: transfer.verb,
+        onChange: (verb) => set({ verb }),
+        options: [
+          ["move", "Move"],
+          ["copy", "Copy"]
+        ]
+      }
+    ),
+    /* @__PURE__ */ a3(Options, { mount, transfer, set })
+  ] }) });
+}
+function Options(props) {
+  const { mount, transfer, set } = props;
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Replace existing secrets",
+        value: transfer.overwrite,
+        onChange: (overwrite) => set({ overwrite })
+      }
+    ),
+    mount.version === 2 && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Only the newest version",
+        help: "A mount of KV version 1 cannot take a history.",
+        value: transfer.onlyNewest,
+        onChange: (onlyNewest) => set({ onlyNewest })
+      }
+    ),
+    isFolder(transfer.source) && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Use several commits",
+        help: "For secrets that are too large for one commit.",
+        value: transfer.inSteps,
+        onChange: (inSteps) => set({ inSteps })
+      }
+    )
+  ] });
+}
+function linkToResult({ source, destination }, plan) {
+  const folder = `${destination.replace(/^\/+|\/$/g, "")}/`;
+  return link(`secrets/${isFolder(source) ? folder : plan.secrets[0]?.destination}`);
+}
+function PlanDialog(props) {
+  const { transfer, plan, onBack, onClose } = props;
+  const [progress, setProgress] = s2({ done: 0, after: "" });
+  const [verb, past] = WORDS[transfer.verb];
+  const all = count(plan.secrets.length, "secret");
+  const action = useAction(async () => {
+    const origin = route.value;
+    let { done, after } = progress;
+    const warnings = /* @__PURE__ */ new Set();
+    do {
+      const answer = await send4(transfer, { after }, origin.namespace);
+      for (const warning of answer.warnings ?? []) warnings.add(warning);
+      done += answer.data.secrets.length;
+      after = answer.data.next ?? "";
+      setProgress({ done, after });
+    } while (after !== "");
+    toast([`${past} ${count(done, "secret")}.`, ...warnings].join(" "));
+    onClose();
+    if (route.value === origin) go(linkToResult(transfer, plan));
+  });
+  useUnsaved(action.isBusy);
+  const replaced = plan.secrets.filter((secret) => secret.replaced).length;
+  const losesVersions = transfer.onlyNewest && transfer.verb === "move";
+  const hasBegun = progress.done > 0;
+  const back = !hasBegun && !action.isBusy && /* @__PURE__ */ a3(Button, { onClick: onBack, children: "Back" });
+  return /* @__PURE__ */ a3(Dialog, { wide: true, title: `${verb} ${all}?`, onClose: () => action.isBusy || onClose(), children: /* @__PURE__ */ a3(Form, { action, submit: hasBegun ? "Continue" : verb, danger: replaced > 0 || losesVersions, actions: back, children: [
+    /* @__PURE__ */ a3(PlanTable, { plan }),
+    replaced > 0 && /* @__PURE__ */ a3(Notice, { tone: "warning", children: [
+      "This replaces ",
+      count(replaced, "secret"),
+      ", with all versions."
+    ] }),
+    losesVersions && /* @__PURE__ */ a3(Notice, { tone: "warning", children: "This destroys all versions but the newest." }),
+    transfer.inSteps && /* @__PURE__ */ a3(Notice, { children: "This takes several commits, so clients can see a part of the folder meanwhile. Keep this page open." }),
+    /* @__PURE__ */ a3(Command, { text: commandOf3(transfer) }),
+    hasBegun && /* @__PURE__ */ a3("p", { role: "status", children: `${past} ${progress.done} of ${all}.` })
+  ] }) });
+}
+function PlanTable({ plan }) {
+  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+    Table,
+    {
+      label: "Planned changes",
+      rows: plan.secrets,
+      rowKey: ({ source }) => source,
+      pageSize: 6,
+      columns: [
+        { title: "From", cell: ({ source }) => /* @__PURE__ */ a3(Name, { children: source }) },
+        {
+          title: "To",
+          cell: ({ destination, replaced }) => /* @__PURE__ */ a3($, { children: [
+            /* @__PURE__ */ a3(Name, { children: destination }),
+            " ",
+            replaced && /* @__PURE__ */ a3(Badge, { tone: "warning", children: "Replaced" })
+          ] })
+        }
+      ]
+    }
+  ) });
+}
+
+// web/secret/actions.tsx
+var ACTIONS = {
+  delete: { verb: "Delete", done: "Deleted", effect: "Nobody can read this version until it is undeleted." },
+  undelete: { verb: "Undelete", done: "Undeleted", effect: "Clients can read this version again." },
+  destroy: { verb: "Destroy", done: "Destroyed", effect: "The values of this version are removed permanently." }
+};
+async function changeVersion({ secret, reload }, action, version) {
+  await api.write(apiPath(secret.mount, action, secret.path), { versions: [version] });
+  toast(`${ACTIONS[action].done} version ${version}`);
+  reload();
+}
+function VersionButton(props) {
+  const { context, action, version, kind } = props;
+  const { verb, effect: effect2 } = ACTIONS[action];
+  if (!context.rights.may("update", action)) return null;
+  return /* @__PURE__ */ a3(
+    ConfirmButton,
+    {
+      ...{ verb, kind, label: `${verb} version ${version}`, title: `${verb} version ${version}?` },
+      harmless: action === "undelete",
+      onConfirm: () => changeVersion(context, action, version),
+      children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+        /* @__PURE__ */ a3("p", { children: effect2 }),
+        /* @__PURE__ */ a3(Command, { text: command(`kv ${action}`, `-versions=${version}`, fullPath(context.secret)) })
+      ] })
+    }
+  );
+}
+function DeleteButton({ context }) {
+  const { secret, rights, current } = context;
+  const { mount, path } = secret;
+  const [wantsAll, setWantsAll] = s2(false);
+  const version = rights.may("update", "delete") ? current.version : void 0;
+  const mayDeleteOne = ["live", "unreadable"].includes(current.state) && (Boolean(version) || rights.may("delete"));
+  const mayDeleteAll = rights.may("delete", "metadata");
+  if (!mayDeleteOne && !mayDeleteAll) return null;
+  const isPermanent = mount.version === 1 || !mayDeleteOne || wantsAll;
+  const remove2 = async () => {
+    if (!isPermanent && version) return changeVersion(context, "delete", version);
+    await api.remove(apiPath(mount, isPermanent ? "metadata" : "data", path));
+    toast(isPermanent ? "Deleted the secret" : "Deleted the current version");
+    if (isPermanent) openSecret(mount, folderOf(path));
+    else context.reload();
+  };
+  const everything = mount.version === 1 ? "The secret is" : "All versions and the metadata are";
+  return /* @__PURE__ */ a3(ConfirmButton, { verb: "Delete", title: `Delete ${fullPath(secret)}?`, onConfirm: remove2, children: /* @__PURE__ */ a3("div", { class: "stack", children: [
+    /* @__PURE__ */ a3("p", { children: isPermanent ? `${everything} removed permanently.` : "The current version is deleted. It can be undeleted." }),
+    mayDeleteOne && mayDeleteAll && /* @__PURE__ */ a3(CheckField, { label: "Destroy all versions and the metadata", value: wantsAll, onChange: setWantsAll }),
+    /* @__PURE__ */ a3(
+      Command,
+      {
+        text: command(isPermanent && mount.version === 2 ? "kv metadata delete" : "kv delete", fullPath(secret))
+      }
+    )
+  ] }) });
+}
+function RollbackButton({ context, version, kind }) {
+  const [isOpen, setOpen] = s2(false);
+  const { rights, current } = context;
+  if (version === current.version || !rights.may("read") || !rights.may("update")) return null;
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Button, { kind, label: `Roll back to version ${version}`, onClick: () => setOpen(true), children: "Roll back" }),
+    isOpen && /* @__PURE__ */ a3(RollbackDialog, { context, version, onClose: () => setOpen(false) })
+  ] });
+}
+function RollbackDialog({ context, version, onClose }) {
+  const { secret } = context;
+  const loaded = useLoad(async () => {
+    const [base, { data }] = await Promise.all([readSecret(secret), readSecret(secret, version)]);
+    if (!data) throw new Error(`Version ${version} can no longer be read. Choose another version.`);
+    return { base, data };
+  }, [version]);
+  const action = useAction(async () => {
+    if (!loaded.data) return;
+    const outcome = await save2(secret, loaded.data);
+    if ("theirs" in outcome) {
+      loaded.reload();
+      throw new Error("The secret has changed meanwhile. Check the differences again, and then roll back.");
+    }
+    toast(outcome.saved);
+    onClose();
+    context.reload();
+    openSecret(secret.mount, secret.path);
+  });
+  const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
+  return /* @__PURE__ */ a3(Dialog, { title: `Roll back to version ${version}?`, wide: true, onClose, children: /* @__PURE__ */ a3(Form, { action, submit: "Roll back", disabled: !loaded.data, actions: cancel, children: [
+    /* @__PURE__ */ a3("p", { children: [
+      "The values of version ",
+      version,
+      " become a new version, with these changes."
+    ] }),
+    /* @__PURE__ */ a3(Await, { loaded, children: ({ base, data }) => /* @__PURE__ */ a3(Changes2, { label: "Changes", changes: changesOf(base.data ?? {}, data) }) }),
+    /* @__PURE__ */ a3(Command, { text: command("kv rollback", `-version=${version}`, fullPath(secret)) })
+  ] }) });
+}
+
+// web/kv/share.tsx
+var LIFETIMES = [
+  ["10m", "10 minutes"],
+  ["1h", "1 hour"],
+  ["24h", "1 day"],
+  ["168h", "7 days"]
+];
+var CHOICES_MAX = 30;
+async function wrap(data, lifetime) {
+  const { wrap_info } = await api.write("sys/wrapping/wrap", data, { headers: { "X-Vault-Wrap-TTL": lifetime } });
+  if (!wrap_info) throw new Error("The server returned no wrapping token. Check that the proxy passes all headers.");
+  const url = uiUrl.href + link(`unwrap/${wrap_info.token}`);
+  return { url, expires: Date.parse(wrap_info.creation_time) / 1e3 + wrap_info.ttl };
+}
+function ShareDialog({ data, onClose }) {
+  const [lifetime, setLifetime] = s2("1h");
+  const [omitted, setOmitted] = s2([]);
+  const [shared, setShared] = s2();
+  const keys = Object.keys(data);
+  const chosen = Object.entries(data).filter(([key]) => !omitted.includes(key));
+  const action = useAction(async () => setShared(await wrap(Object.fromEntries(chosen), lifetime)));
+  const choose = (key) => (isChosen) => setOmitted(isChosen ? omitted.filter((other) => other !== key) : [...omitted, key]);
+  const cancel = /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Cancel" });
+  return /* @__PURE__ */ a3(Dialog, { title: shared ? "The link is ready" : "Share by a one-time link", onClose, children: shared ? /* @__PURE__ */ a3(SharedLink, { ...shared, onClose }) : /* @__PURE__ */ a3(Form, { action, submit: "Create link", disabled: chosen.length === 0, actions: cancel, children: [
+    /* @__PURE__ */ a3("p", { class: "muted", children: "Whoever has the link can see a copy of the values once, without a login." }),
+    keys.length > 1 && keys.length <= CHOICES_MAX && /* @__PURE__ */ a3("fieldset", { class: "share-keys", children: [
+      /* @__PURE__ */ a3("legend", { children: "Values to share" }),
+      keys.map((key) => /* @__PURE__ */ a3(
+        CheckField,
+        {
+          label: visible(key) || '""',
+          value: !omitted.includes(key),
+          onChange: choose(key)
+        },
+        key
+      ))
+    ] }),
+    /* @__PURE__ */ a3(SelectField, { label: "Expires after", value: lifetime, onChange: setLifetime, options: LIFETIMES }),
+    /* @__PURE__ */ a3(Command, { text: command("write", `-wrap-ttl=${lifetime}`, "sys/wrapping/wrap", "@values.json") })
+  ] }) }, shared?.url);
+}
+function SharedLink({ url, expires, onClose }) {
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3("div", { class: "share-link", children: /* @__PURE__ */ a3(Copyable, { value: url, what: "link" }) }),
+    /* @__PURE__ */ a3("p", { class: "muted", children: [
+      "Copy it now, because it is not shown again. It works once, and expires ",
+      /* @__PURE__ */ a3(Time, { at: expires }),
+      "."
+    ] }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { onClick: onClose, children: "Done" }) })
+  ] });
+}
+
+// web/secret/versions.tsx
+function StateBadges({ shown, current }) {
+  return /* @__PURE__ */ a3("span", { class: "row", children: [
+    shown.version === current && /* @__PURE__ */ a3(Badge, { tone: shown.state === "live" ? "good" : void 0, children: "current" }),
+    shown.state === "deleted" && /* @__PURE__ */ a3(Badge, { tone: "warning", children: "deleted" }),
+    shown.state === "destroyed" && /* @__PURE__ */ a3(Badge, { tone: "bad", children: "destroyed" }),
+    shown.state === "live" && shown.deletion_time && /* @__PURE__ */ a3(Badge, { tone: "warning", children: [
+      "expires ",
+      /* @__PURE__ */ a3(Time, { at: shown.deletion_time })
+    ] })
+  ] });
+}
+function RowActions({ context, row: { version, state } }) {
+  const common = { context, version, kind: "quiet" };
+  return /* @__PURE__ */ a3("div", { class: "version-actions", children: [
+    state === "live" && /* @__PURE__ */ a3(RollbackButton, { ...common }),
+    state !== "destroyed" && /* @__PURE__ */ a3(VersionButton, { ...common, action: state === "live" ? "delete" : "undelete" }),
+    state !== "destroyed" && /* @__PURE__ */ a3(VersionButton, { ...common, action: "destroy" })
+  ] });
+}
+function Versions({ context, history: history2 }) {
+  const { mount, path } = context.secret;
+  if (history2.length === 0) {
+    return /* @__PURE__ */ a3(Empty, { icon: "clock", title: "No versions yet", children: "This secret has only metadata. Each write of values adds a version." });
+  }
+  const number = (row) => /* @__PURE__ */ a3("span", { class: "row", children: [
+    /* @__PURE__ */ a3("a", { href: secretLink(mount, path, { version: row.version }), children: [
+      "Version ",
+      row.version
+    ] }),
+    /* @__PURE__ */ a3(StateBadges, { shown: row, current: history2[0]?.version })
+  ] });
+  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(
+    Table,
+    {
+      label: "Versions",
+      rows: history2,
+      rowKey: ({ version }) => String(version),
+      columns: [
+        { title: "Version", cell: number },
+        { title: "Written", kind: "optional", cell: (row) => /* @__PURE__ */ a3(Time, { at: row.created_time }) },
+        { title: "Actions", kind: "actions", cell: (row) => /* @__PURE__ */ a3(RowActions, { context, row }) }
+      ]
+    }
+  ) });
+}
+function choicesOf3({ current }, pair, history2) {
+  const newest = current.version ?? 0;
+  const known = history2?.map(({ version }) => version) ?? Array.from({ length: 100 }, (_3, age) => newest - age);
+  const numbers = [.../* @__PURE__ */ new Set([...known, pair.from, pair.to])].filter((number) => number > 0);
+  return numbers.sort((a4, b2) => b2 - a4).map((number) => [String(number), `Version ${number}`]);
+}
+function Comparison({ context, pair, history: history2 }) {
+  const { secret } = context;
+  const loaded = useLoad(() => Promise.all([readSecret(secret, pair.from), readSecret(secret, pair.to)]), [pair]);
+  const options = choicesOf3(context, pair, history2);
+  const choose = (change) => go(secretLink(secret.mount, secret.path, { tab: "compare", ...pair, ...change }), { replace: true });
+  const result = ([from, to]) => {
+    if (from.data && to.data) return /* @__PURE__ */ a3(Changes2, { label: "Differences", changes: changesOf(from.data, to.data) });
+    const { version, state } = from.data ? to : from;
+    return /* @__PURE__ */ a3("p", { class: "muted", children: `Version ${version} is ${state}. Choose another version.` });
+  };
+  return /* @__PURE__ */ a3(Card, { children: [
+    /* @__PURE__ */ a3("div", { class: "version-pair", children: [
+      /* @__PURE__ */ a3(SelectField, { label: "From", options, value: `${pair.from}`, onChange: (n2) => choose({ from: +n2 }) }),
+      /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "move", label: "Swap", onClick: () => choose({ from: pair.to, to: pair.from }) }),
+      /* @__PURE__ */ a3(SelectField, { label: "To", options, value: `${pair.to}`, onChange: (n2) => choose({ to: +n2 }) })
+    ] }),
+    /* @__PURE__ */ a3(Await, { loaded, children: result })
+  ] });
+}
+
+// web/secret/version.tsx
+function VersionView({ context, version }) {
+  const { current } = context;
+  if (version === void 0 || version === current.version) {
+    return /* @__PURE__ */ a3(VersionCard, { context, shown: current }, current.version);
+  }
+  return /* @__PURE__ */ a3(OlderVersion, { context, version }, version);
+}
+function OlderVersion({ context, version }) {
+  const loaded = useLoad(() => readSecret(context.secret, version), [version]);
+  const reload = () => {
+    loaded.reload();
+    context.reload();
+  };
+  return /* @__PURE__ */ a3(Await, { loaded, children: (shown) => /* @__PURE__ */ a3(VersionCard, { context: { ...context, reload }, shown }) });
+}
+function VersionCard({ context, shown }) {
+  const { data, version } = shown;
+  if (!data && !version) return /* @__PURE__ */ a3(NoValues, { context, shown });
+  const title = /* @__PURE__ */ a3("span", { class: "row", children: [
+    version ? `Version ${version}` : "Values",
+    version && /* @__PURE__ */ a3(StateBadges, { shown, current: context.current.version }),
+    shown.created_time && /* @__PURE__ */ a3("span", { class: "version-time", children: [
+      "written ",
+      /* @__PURE__ */ a3(Time, { at: shown.created_time })
+    ] })
+  ] });
+  return /* @__PURE__ */ a3(Card, { flush: true, title, actions: /* @__PURE__ */ a3(VersionTools, { context, shown }), children: data ? /* @__PURE__ */ a3(SecretValues, { data }) : /* @__PURE__ */ a3(NoValues, { context, shown }) });
+}
+function VersionTools({ context, shown: { data, version = 0 } }) {
+  const [isSharing, setSharing] = s2(false);
+  const { secret, current, rights } = context;
+  const newest = current.version ?? 0;
+  const step = (icon, label, target) => {
+    const exists2 = target >= 1 && target <= newest;
+    const href = exists2 ? secretLink(secret.mount, secret.path, { version: target }) : void 0;
+    return /* @__PURE__ */ a3(Button, { kind: "quiet", icon, label, href, disabled: !exists2 });
+  };
+  return /* @__PURE__ */ a3($, { children: [
+    data && version > 0 && /* @__PURE__ */ a3(RollbackButton, { context, version, kind: "quiet" }),
+    data && rights.mayShare && /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "link", onClick: () => setSharing(true), children: "Share" }),
+    data && /* @__PURE__ */ a3(CopyButton, { text: JSON.stringify(data, null, 2), what: "all as JSON" }),
+    newest > 1 && step("back", "Older version", version - 1),
+    newest > 1 && step("next", "Newer version", version + 1),
+    data && isSharing && /* @__PURE__ */ a3(ShareDialog, { data, onClose: () => setSharing(false) })
+  ] });
+}
+function NoValues({ context, shown: { state, version } }) {
+  const { put, patch } = waysToWrite(context.secret, context.rights, context.current);
+  if (state === "unreadable") {
+    return /* @__PURE__ */ a3(Empty, { icon: "lock", title: "Your token may not read the values", children: put || patch ? "It may write new values." : "Ask for a policy that permits reading, or use another token." });
+  }
+  if (!version) {
+    return /* @__PURE__ */ a3(Empty, { icon: "key", title: "No values at this path", children: put ? "Check the path, or write the first values." : "Check the path and the namespace." });
+  }
+  if (state === "deleted") {
+    const undelete = /* @__PURE__ */ a3(VersionButton, { context, action: "undelete", version });
+    return /* @__PURE__ */ a3(Empty, { icon: "trash", title: "This version is deleted", actions: undelete, children: "Its values are still stored, and can be undeleted." });
+  }
+  return /* @__PURE__ */ a3(Empty, { icon: "trash", title: state === "destroyed" ? "This version is destroyed" : "This version does not exist", children: [
+    "Its values cannot be restored. Open another version",
+    put && ", or write new values",
+    "."
+  ] });
+}
+
+// web/secret/view.tsx
+var TABS = ["Values", "Versions", "Compare", "Metadata"];
+function viewOf({ mount }, query, newest = 1) {
+  const text = (name) => mount.version === 2 && query.get(name) || "";
+  const number = (name) => /^[1-9]\d{0,14}$/.test(text(name)) ? +text(name) : void 0;
+  const to = number("to") ?? Math.max(newest, 1);
+  return {
+    tab: TABS.find((tab) => tab.toLowerCase() === text("tab")) ?? "Values",
+    version: number("version"),
+    pair: { from: number("from") ?? Math.max(to - 1, 1), to }
+  };
+}
+function commandOf4(secret, { tab, version, pair }) {
+  const get = (number) => command("kv get", number !== void 0 && `-version=${number}`, fullPath(secret));
+  if (tab === "Compare") return `diff <(${get(pair.from)}) <(${get(pair.to)})`;
+  return tab === "Values" ? get(version) : command("kv metadata get", fullPath(secret));
+}
+function ViewPage({ secret }) {
+  const rights = useRights2(secret);
+  const loaded = useLoad(() => Promise.all([readSecret(secret), findMetadata(secret)]), [fullPath(secret)]);
+  const [current, metadata] = loaded.data ?? [];
+  const view = viewOf(secret, useRoute().query, current?.version);
+  const context = current && { secret, rights, current, reload: loaded.reload };
+  const actions = context && /* @__PURE__ */ a3(SecretActions, { context, hasMetadata: metadata !== void 0 });
+  return /* @__PURE__ */ a3(Layout, { secret, actions, command: commandOf4(secret, view), children: /* @__PURE__ */ a3(Await, { loaded, children: () => context && /* @__PURE__ */ a3(Content2, { context, metadata, view }) }) });
+}
+function Content2({ context, metadata, view }) {
+  const { secret, current } = context;
+  const mayCompare = current.state !== "unreadable" && (current.version ?? 0) > 1;
+  const tabs = TABS.filter((tab) => tab === "Values" || (tab === "Compare" ? mayCompare : metadata)).map((label) => ({
+    label,
+    href: secretLink(secret.mount, secret.path, { tab: label === "Values" ? void 0 : label.toLowerCase() })
+  }));
+  return /* @__PURE__ */ a3($, { children: [
+    (tabs.length > 1 || view.tab !== "Values") && /* @__PURE__ */ a3(Tabs, { tabs, current: view.tab }),
+    view.tab === "Values" && /* @__PURE__ */ a3(VersionView, { context, version: view.version }),
+    view.tab === "Compare" && /* @__PURE__ */ a3(Comparison, { context, pair: view.pair, history: metadata?.history }),
+    view.tab === "Versions" && metadata && /* @__PURE__ */ a3(Versions, { context, history: metadata.history }),
+    view.tab === "Metadata" && metadata && /* @__PURE__ */ a3(MetadataView, { context, metadata }),
+    (view.tab === "Versions" || view.tab === "Metadata") && !metadata && /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No metadata to show", children: "The secret does not exist, or your token may not read its metadata." })
+  ] });
+}
+function SecretActions({ context, hasMetadata }) {
+  const [isMoving, setMoving] = s2(false);
+  const { secret, rights, current } = context;
+  const { mount, path } = secret;
+  const { put, patch } = waysToWrite(secret, rights, current);
+  const isReadable = current.state !== "unreadable";
+  const mayCopy = !mount.isCubbyhole && isReadable && (mount.version === 2 ? hasMetadata : current.state === "live");
+  const mayMove = rights.may("delete", mount.version === 2 ? "metadata" : "data");
+  return /* @__PURE__ */ a3($, { children: [
+    (current.state !== "missing" || hasMetadata) && /* @__PURE__ */ a3(DeleteButton, { context }, current.state),
+    mayCopy && /* @__PURE__ */ a3(Button, { onClick: () => setMoving(true), children: mayMove ? "Move or copy" : "Copy to…" }),
+    put && isReadable && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { import: 1 }), children: "Import" }),
+    (put || patch) && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "edit", href: secretLink(mount, path, { edit: 1 }), children: current.data ? "Edit" : "Write values" }),
+    isMoving && /* @__PURE__ */ a3(MoveDialog, { mount, path, onClose: () => setMoving(false) })
+  ] });
+}
+
+// web/secret/create.tsx
+function NewSecretPage({ mount, folder }) {
+  const [name, setName] = s2("");
+  const [problem, setProblem] = s2();
+  const [isAsking, setAsking] = s2(false);
+  const state = useDraft2(() => ({ rows: rowsOf2({}) }));
+  const path = folder + name;
+  useUnsaved(name !== "" || !isSame(state.checked.data, {}));
+  const create2 = async (base) => {
+    const data = state.validate();
+    setProblem(pathProblem(name));
+    if (!data || pathProblem(name)) return;
+    if (isSame(data, {})) throw new Error("Enter at least one key.");
+    const page = route.value;
+    const outcome = await save2({ mount, path }, { base, data });
+    if ("saved" in outcome) {
+      toast(outcome.saved);
+      if (route.value === page) openSecret(mount, path);
+    } else if (mount.version === 1 && outcome.theirs.state === "unreadable") setAsking(true);
+    else setProblem("A secret with this name exists. Choose another name.");
+  };
+  const action = useAction(() => create2({ state: "missing", version: 0 }));
+  const line = command("kv put", mount.version === 2 && "-cas=0", mount.path + folder + (name || "NAME"), "@data.json");
+  return /* @__PURE__ */ a3(Page, { title: "New secret", trail: crumbsOf(mount, `${folder}new`), command: line, children: [
+    /* @__PURE__ */ a3(Form, { action, submit: "Create secret", actions: /* @__PURE__ */ a3(Button, { href: secretLink(mount, folder), children: "Cancel" }), children: [
+      /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(
+        TextField,
+        {
+          label: "Name",
+          help: "A slash creates a folder, as in team/database.",
+          error: problem,
+          value: name,
+          onChange: setName
+        }
+      ) }),
+      /* @__PURE__ */ a3(Editor2, { state })
+    ] }),
+    isAsking && /* @__PURE__ */ a3(
+      ConfirmDialog,
+      {
+        title: "Write without checking?",
+        verb: "Write",
+        onConfirm: () => create2({ state: "unreadable" }),
+        onClose: () => setAsking(false),
+        children: "Your token may not read this path. If a secret exists there, your values replace it permanently."
+      }
+    )
+  ] });
+}
+
+// web/secret/index.tsx
+function SecretPage({ mount, path }) {
+  const { query } = useRoute();
+  const secret = { mount, path };
+  if (!query.has("edit")) return /* @__PURE__ */ a3(ViewPage, { secret });
+  const isMetadata = mount.version === 2 && query.get("tab") === "metadata";
+  return isMetadata ? /* @__PURE__ */ a3(MetadataEditPage, { secret }) : /* @__PURE__ */ a3(EditPage2, { secret });
+}
+
+// web/secrets/rules.ts
+function parsePattern(text) {
+  const isGlob = text.endsWith("*");
+  return { parts: (isGlob ? text.slice(0, -1) : text).split("/"), isGlob };
+}
+function below(patterns, folder) {
+  const names2 = folder.split("/").slice(0, -1);
+  return patterns.flatMap((pattern) => {
+    const { parts, isGlob } = pattern;
+    for (const [at, name] of names2.entries()) {
+      const part = parts[at];
+      if (part === void 0) return [];
+      if (isGlob && at === parts.length - 1) {
+        return part === "+" || name.startsWith(part) ? [{ ...pattern, parts: [""] }] : [];
+      }
+      if (part !== "+" && part !== name) return [];
+    }
+    return [{ ...pattern, parts: parts.slice(names2.length) }];
+  });
+}
+function rulesOfListing({ mount, rules: rules2 = [] }, folder) {
+  const path = apiPath(mount, "metadata", folder).slice(mount.path.length);
+  return below(rules2, path).filter(({ parts }) => ["", "+"].includes(parts.join("/")));
+}
+function mayTry(reach, capability, folder) {
+  if (capability === "scan" && reach.mount.isCubbyhole) return false;
+  if (!reach.rules) return true;
+  return rulesOfListing(reach, folder).some((rule) => rule.capabilities.includes(capability));
+}
+function pageLimit(reach, folder) {
+  return Math.min(...rulesOfListing(reach, folder).map((rule) => rule.pageLimit ?? Infinity));
+}
+function patternsIn({ mount, rules: rules2 = [] }, folder) {
+  const endpoints = mount.version === 2 ? ["data/", "metadata/"] : [""];
+  const found = endpoints.flatMap((endpoint2) => below(rules2, endpoint2 + folder));
+  return found.flatMap(({ parts, isGlob, capabilities }) => {
+    const lists = (name) => name === "list" || name === "scan";
+    const namesFolder = !isGlob && parts.at(-1) !== "" && capabilities.every(lists);
+    return parts.length === 0 ? [] : [{ parts: namesFolder ? [...parts, ""] : parts, isGlob }];
+  });
+}
+function hintsIn(reach, folder) {
+  const [names2, patterns] = [/* @__PURE__ */ new Set(), /* @__PURE__ */ new Set()];
+  for (const { parts, isGlob } of patternsIn(reach, folder)) {
+    const [first = "", ...rest] = parts;
+    if (first === "+" || isGlob && rest.length === 0) {
+      patterns.add(parts.join("/") + (isGlob ? "*" : ""));
+    } else if (first !== "") {
+      names2.add(rest.length > 0 ? `${first}/` : first);
+    }
+  }
+  return { names: [...names2].sort(), patterns: [...patterns].sort() };
+}
+function startingPoints(reach, folder = "") {
+  const { names: names2, patterns } = hintsIn(reach, folder);
+  if (mayTry(reach, "list", folder) || patterns.length > 0 || names2.length === 0) return [folder];
+  return names2.flatMap((name) => isFolder(name) ? startingPoints(reach, folder + name) : [folder + name]);
+}
+function mayCreateSome({ mount, rules: rules2 = [] }, folder) {
+  return below(rules2, (mount.version === 2 ? "data/" : "") + folder).some(
+    ({ parts, capabilities }) => parts.length === 1 && !["", "+"].includes(parts.join()) && capabilities.includes("create")
+  );
+}
+
+// web/secrets/listing.ts
+async function nextNames({ reach, path }, { kind, after, size: size2, signal }) {
+  const request2 = async (paging) => {
+    const query = { list: void 0, [kind]: "true", ...paging };
+    return (await api.list(apiPath(reach.mount, "metadata", path), { query, signal })).keys;
+  };
+  if (reach.mount.version === 1) {
+    const all = await request2({});
+    const at = all.indexOf(after);
+    return { names: at < 0 ? all.filter((name) => name > after) : all.slice(at + 1), mayContinue: false };
+  }
+  const allowed = pageLimit(reach, path);
+  const names2 = await request2({ after, limit: Math.min(size2, allowed) });
+  if (names2.length >= Math.min(size2, allowed)) return { names: names2, mayContinue: true };
+  if (reach.isRoot) return { names: names2, mayContinue: false };
+  const rest = await request2({ after: names2.at(-1) ?? after, limit: "max" });
+  return { names: names2.concat(rest), mayContinue: rest.length > 0 && allowed < Infinity };
+}
+async function loadFolder(place, after, size2, signal) {
+  const hinted = () => ({ ...hintsIn(place.reach, place.path), hasMore: false });
+  if (!mayTry(place.reach, "list", place.path)) return hinted();
+  try {
+    let names2 = [];
+    for (let mayContinue = true; mayContinue && names2.length <= size2; ) {
+      const page = await nextNames(place, { kind: "list", after: names2.at(-1) ?? after, size: size2 + 1, signal });
+      names2 = names2.concat(page.names);
+      mayContinue = page.mayContinue;
+    }
+    return { names: names2.slice(0, size2), hasMore: names2.length > size2 };
+  } catch (error) {
+    if (hasStatus(error, 403)) return hinted();
+    throw error;
+  }
+}
+
+// web/secrets/collect.ts
+var PAGES_MAX = 300;
+var PATHS_MAX = 5e5;
+var PAGE_SIZE3 = 5e4;
+var CONCURRENT_FOLDERS = 4;
+var Collector = class {
+  constructor(queue, signal) {
+    this.queue = queue;
+    this.signal = signal;
+  }
+  queue;
+  signal;
+  found = { paths: [], denied: [], failed: [], isCut: false };
+  #pages = 0;
+  async visit(place) {
+    const { reach, path } = place;
+    for (const kind of ["scan", "list"]) {
+      try {
+        if (mayTry(reach, kind, path)) return await this.#read(place, kind);
+      } catch (error) {
+        if (hasStatus(error, 403)) continue;
+        if (hasStatus(error, 0, 503)) throw error;
+        return void this.found.failed.push(`${reach.mount.path}${path}: ${messageOf(error)}`);
+      }
+    }
+    const { names: names2, patterns } = hintsIn(reach, path);
+    this.#add(place, names2);
+    if (patterns.length > 0 || !reach.rules) this.found.denied.push(reach.mount.path + path);
+  }
+  async #read(place, kind) {
+    let after = "";
+    while (this.#pages++ < PAGES_MAX && this.found.paths.length < PATHS_MAX) {
+      const { names: names2, mayContinue } = await nextNames(place, { kind, after, size: PAGE_SIZE3, signal: this.signal });
+      this.#add(place, names2);
+      if (!mayContinue) return;
+      after = names2.at(-1) ?? after;
+    }
+    this.found.isCut = true;
+  }
+  #add({ reach, path }, names2) {
+    for (const name of names2) {
+      if (isFolder(name)) this.queue.push({ reach, path: path + name });
+      else this.found.paths.push(reach.mount.path + path + name);
+    }
+  }
+};
+async function collect(folders, signal) {
+  const collector = new Collector([...folders], signal);
+  const { queue, found } = collector;
+  while (queue.length > 0 && !found.isCut) {
+    await Promise.all(queue.splice(0, CONCURRENT_FOLDERS).map((place) => collector.visit(place)));
+  }
+  return { ...found, paths: [...new Set(found.paths)].sort() };
+}
+
+// web/secrets/search.tsx
+var GAPS_SHOWN_MAX = 3;
+function useSearchText() {
+  return useRoute().query.get("q")?.trim() ?? "";
+}
+function SearchBox({ label }) {
+  const { path, query } = useRoute();
+  const change = (q) => go(link(`secrets/${path}`, { q }), { replace: query.has("q") });
+  return /* @__PURE__ */ a3("div", { class: "secret-search", children: [
+    /* @__PURE__ */ a3(Icon, { name: "search" }),
+    /* @__PURE__ */ a3(SearchField, { label, value: query.get("q") ?? "", onChange: change })
+  ] });
+}
+function SearchResults({ folders }) {
+  const loaded = useLoad((signal) => collect(folders, signal), [folders]);
+  return /* @__PURE__ */ a3(Await, { loaded, children: (collection) => /* @__PURE__ */ a3(Matches, { collection }) });
+}
+function fold2(text) {
+  return text.normalize().toLowerCase();
+}
+function Matches({ collection }) {
+  const text = useSearchText();
+  const { paths } = collection;
+  const folded = A2(() => paths.map(fold2), [paths]);
+  const matches2 = A2(() => {
+    const words = fold2(text).split(/\s+/);
+    return paths.filter((_3, at) => words.every((word) => folded[at]?.includes(word)));
+  }, [paths, folded, text]);
+  const widen = useRoute().path !== "" && /* @__PURE__ */ a3(Button, { href: link("secrets", { q: text }), children: "Search all mounts" });
+  const title = /* @__PURE__ */ a3("span", { role: "status", children: `${matches2.length.toLocaleString("en")} of ${count(paths.length, "secret")}` });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Gaps, { collection }),
+    /* @__PURE__ */ a3(Card, { flush: true, title, actions: widen, children: matches2.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "search", title: "No path matches", children: "Try fewer words. The search reads paths, not keys or values." }) : /* @__PURE__ */ a3(
+      Table,
+      {
+        label: "Matches",
+        rows: matches2,
+        rowKey: (path) => path,
+        columns: [
+          {
+            title: "Path",
+            cell: (path) => /* @__PURE__ */ a3("a", { href: link(`secrets/${path}`), children: /* @__PURE__ */ a3(Name, { children: path }) })
+          }
+        ]
+      },
+      text
+    ) })
+  ] });
+}
+function Gaps({ collection: { denied, failed, isCut } }) {
+  const gaps = [...denied.map((folder) => `You may not list ${folder}`), ...failed];
+  if (gaps.length === 0 && !isCut) return null;
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", title: "The result may be incomplete", children: [
+    isCut && /* @__PURE__ */ a3("p", { children: "There is too much to search. Search in a folder, or ask for the capability “scan”." }),
+    gaps.slice(0, GAPS_SHOWN_MAX).map((gap) => /* @__PURE__ */ a3("p", { children: /* @__PURE__ */ a3(Name, { children: gap }) }, gap)),
+    gaps.length > GAPS_SHOWN_MAX && /* @__PURE__ */ a3("p", { children: [
+      "The search also left out ",
+      count(gaps.length - GAPS_SHOWN_MAX, "more folder"),
+      "."
+    ] })
+  ] });
+}
+
+// web/secrets/tree.tsx
+var BRANCH_SIZE = 20;
+function TreeNode({ place, label, startsOpen = false, children }) {
+  const hasChildren = isFolder(place.path);
+  const [isOpen, setOpen] = s2(startsOpen && hasChildren);
+  return /* @__PURE__ */ a3("li", { children: [
+    /* @__PURE__ */ a3("div", { class: "tree-row", children: [
+      hasChildren && /* @__PURE__ */ a3(
+        "button",
+        {
+          type: "button",
+          class: "button quiet square",
+          "aria-label": `Contents of ${visible(label)}`,
+          "aria-expanded": isOpen,
+          onClick: () => setOpen(!isOpen),
+          children: /* @__PURE__ */ a3(Icon, { name: isOpen ? "down" : "next" })
+        }
+      ),
+      /* @__PURE__ */ a3("a", { href: secretLink(place.reach.mount, place.path), children: [
+        /* @__PURE__ */ a3(Icon, { name: hasChildren ? "folder" : "key" }),
+        /* @__PURE__ */ a3(Name, { children: label })
+      ] }),
+      children
+    ] }),
+    isOpen && /* @__PURE__ */ a3(Branch, { place })
+  ] });
+}
+function TreeLevel({ place: { reach, path }, names: names2 }) {
+  return /* @__PURE__ */ a3("ul", { class: "tree", children: names2.map((name) => /* @__PURE__ */ a3(TreeNode, { place: { reach, path: path + name }, label: name }, name)) });
+}
+function Branch({ place }) {
+  const loaded = useLoad((signal) => loadFolder(place, "", BRANCH_SIZE, signal), [place]);
+  return /* @__PURE__ */ a3("div", { class: "tree-branch", children: /* @__PURE__ */ a3(Await, { loaded, children: (page) => /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(TreeLevel, { place, names: page.names }),
+    /* @__PURE__ */ a3(BranchNote, { place, page })
+  ] }) }) });
+}
+function BranchNote({ place, page: { names: names2, hasMore, patterns } }) {
+  const note = (text, action) => /* @__PURE__ */ a3("p", { class: "tree-note", children: [
+    text,
+    " ",
+    /* @__PURE__ */ a3("a", { href: secretLink(place.reach.mount, place.path), children: action })
+  ] });
+  if (hasMore) return note("There is more.", "Open the folder");
+  if (patterns && (patterns.length > 0 || names2.length === 0))
+    return note("You may not list this folder.", "Enter a name");
+  return names2.length === 0 ? note("No secrets yet.", "Open the folder") : null;
+}
+
+// web/secrets/folder.tsx
+var PAGE_SIZE4 = 100;
+function FolderPage({ place }) {
+  const { reach, path } = place;
+  const { mount } = reach;
+  const after = useRoute().query.get("after") ?? "";
+  const isSearch = useSearchText() !== "";
+  const loaded = useLoad((signal) => loadFolder(place, after, PAGE_SIZE4, signal), [place, after]);
+  const [isMoving, setMoving] = s2(false);
+  const probe = apiPath(mount, "data", `${path}*`);
+  const can = useCan([probe]);
+  const mayCreate = can(probe, "create") || mayCreateSome(reach, path);
+  const isListed = loaded.data?.patterns === void 0 && Boolean(loaded.data?.names.length);
+  const actions = /* @__PURE__ */ a3($, { children: [
+    isListed && !mount.isCubbyhole && can(probe, "read") && /* @__PURE__ */ a3(Button, { onClick: () => setMoving(true), children: "Move or copy" }),
+    mayCreate && /* @__PURE__ */ a3(Button, { href: secretLink(mount, path, { import: 1 }), children: "Import .env" }),
+    mayCreate && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: secretLink(mount, path, { new: 1 }), children: "New secret" })
+  ] });
+  const closeDialog = () => {
+    setMoving(false);
+    loaded.reload();
+  };
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: path === "" ? mount.path : path.slice(folderOf(path).length),
+      trail: crumbsOf(mount, path),
+      intro: mount.isCubbyhole && "Only this token can read these secrets, and they end with it.",
+      actions,
+      command: command(isSearch && mayTry(reach, "scan", path) ? "kv scan" : "kv list", mount.path + path),
+      children: [
+        /* @__PURE__ */ a3(SearchBox, { label: "Search in this folder and below" }),
+        isSearch ? /* @__PURE__ */ a3(SearchResults, { folders: [place] }) : /* @__PURE__ */ a3($, { children: [
+          (after !== "" || loaded.data?.hasMore) && /* @__PURE__ */ a3(Pager, { place, after, page: loaded.data }),
+          /* @__PURE__ */ a3(Await, { loaded, children: (page) => /* @__PURE__ */ a3(Names, { place, page, after, mayCreate }) })
+        ] }),
+        isMoving && /* @__PURE__ */ a3(MoveDialog, { mount, path, onClose: closeDialog })
+      ]
+    }
+  );
+}
+function Names(props) {
+  const { place, page, after, mayCreate } = props;
+  const { names: names2, patterns } = page;
+  const list2 = names2.length > 0 && /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(TreeLevel, { place, names: names2 }) });
+  if (list2 || patterns) {
+    return /* @__PURE__ */ a3($, { children: [
+      list2,
+      patterns && (patterns.length > 0 || !list2) && /* @__PURE__ */ a3(OpenByName, { place, patterns })
+    ] });
+  }
+  if (after !== "")
+    return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "folder", title: "No more names", children: "Go back to an earlier page." }) });
+  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "folder", title: "No secrets here yet", children: mayCreate ? "Create a secret, or import a .env file." : "Your policies do not let you create one here." }) });
+}
+function Pager({ place, after, page }) {
+  const earlier = _2(/* @__PURE__ */ new Map());
+  const [start, setStart] = s2("");
+  const show2 = (next) => openSecret(place.reach.mount, place.path, { after: next });
+  const forward = (next) => {
+    if (next === void 0 || next === after) return;
+    earlier.current.set(next, after);
+    show2(next);
+  };
+  const jump = (event) => {
+    event.preventDefault();
+    forward(start);
+  };
+  return /* @__PURE__ */ a3("div", { class: "folder-pager", children: [
+    /* @__PURE__ */ a3("form", { class: "row", onSubmit: jump, children: [
+      /* @__PURE__ */ a3(
+        "input",
+        {
+          ...PRIVATE_INPUT,
+          "aria-label": "Show names after",
+          placeholder: "Show names after…",
+          value: start,
+          onInput: (event) => setStart(event.currentTarget.value)
+        }
+      ),
+      /* @__PURE__ */ a3(Button, { submit: true, children: "Go" })
+    ] }),
+    /* @__PURE__ */ a3(
+      Button,
+      {
+        icon: "back",
+        label: "Previous page",
+        disabled: after === "",
+        onClick: () => show2(earlier.current.get(after))
+      }
+    ),
+    /* @__PURE__ */ a3(
+      Button,
+      {
+        icon: "next",
+        label: "Next page",
+        disabled: page?.hasMore === false,
+        onClick: () => forward(page?.names.at(-1))
+      }
+    )
+  ] });
+}
+function OpenByName({ place, patterns }) {
+  const [name, setName] = s2("");
+  const [problem, setProblem] = s2();
+  const open2 = (event) => {
+    event.preventDefault();
+    const found = pathProblem(name.replace(/\/$/, ""));
+    setProblem(found);
+    if (!found) openSecret(place.reach.mount, place.path + name);
+  };
+  const allowed = patterns.map(visible).join(", ");
+  const help = allowed && `Your policies allow ${allowed} here.${allowed.includes("+") ? " A + stands for any one name." : ""}`;
+  return /* @__PURE__ */ a3(Card, { title: "You may not list this folder", children: /* @__PURE__ */ a3("form", { class: "stack", onSubmit: open2, children: [
+    /* @__PURE__ */ a3(TextField, { label: "Name of a secret", help, error: problem, value: name, onChange: setName }),
+    /* @__PURE__ */ a3("div", { class: "row", children: /* @__PURE__ */ a3(Button, { submit: true, children: "Open" }) })
+  ] }) });
+}
+
+// web/secrets/home.tsx
+var EXPANDED_MAX = 3;
+function describeMount(mount) {
+  return mount.isCubbyhole ? "Only for this token" : `KV ${mount.version}`;
+}
+function commandOf5(first, isSearch) {
+  if (!first) return command("read", "sys/internal/ui/mounts");
+  const { reach, path } = first;
+  if (isSearch && mayTry(reach, "scan", path)) return command("kv scan", reach.mount.path + path);
+  if (mayTry(reach, "list", path)) return command("kv list", reach.mount.path + path);
+  return command("read", "sys/internal/ui/resultant-acl");
+}
+function HomePage({ reaches }) {
+  const isSearch = useSearchText() !== "";
+  const usable = reaches.filter(({ rules: rules2 }) => rules2?.length !== 0);
+  const starts = usable.flatMap((reach) => startingPoints(reach).map((path) => ({ reach, path })));
+  const shared = starts.filter(({ reach }) => !reach.mount.isCubbyhole);
+  return /* @__PURE__ */ a3(Page, { title: "Secrets", command: commandOf5(starts[0], isSearch), children: [
+    starts.length > 0 && /* @__PURE__ */ a3(SearchBox, { label: "Search all secrets" }),
+    isSearch && /* @__PURE__ */ a3(SearchResults, { folders: usable.map((reach) => ({ reach, path: "" })) }),
+    !isSearch && shared.length === 0 && /* @__PURE__ */ a3(NoMounts, {}),
+    !isSearch && starts.length > 0 && /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3("ul", { class: "tree tree-roots", children: starts.map((place) => {
+      const { mount } = place.reach;
+      const label = mount.path + place.path;
+      const startsOpen = !mount.isCubbyhole && shared.length <= EXPANDED_MAX;
+      return /* @__PURE__ */ a3(TreeNode, { place, label, startsOpen, children: [
+        /* @__PURE__ */ a3("span", { class: "tree-description", children: !mount.isCubbyhole && /* @__PURE__ */ a3(Name, { children: mount.description }) }),
+        /* @__PURE__ */ a3(Badge, { children: describeMount(mount) })
+      ] }, label);
+    }) }) })
+  ] });
+}
+function NoMounts() {
+  const can = useCan(["sys/mounts/secret"]);
+  if (!can.isKnown) return null;
+  if (!can("sys/mounts/secret", "update")) {
+    return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "lock", title: "No shared secrets for you", children: "Your policies allow no key-value engine in this namespace. Ask an administrator for access." }) });
+  }
+  const enable = /* @__PURE__ */ a3(Button, { kind: "primary", href: link("engines"), children: "Open engines" });
+  return /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "key", title: "No place for secrets yet", actions: enable, children: "Enable a key-value engine to store passwords, keys and settings." }) });
+}
+
+// web/secrets/dotenv.ts
+var JSON_COMMENT = "# type: json";
+var QUOTES = ["'", '"', "`"];
+var BLANK = /[^\P{White_Space}\n]|[\ufeff\u200b]/u;
+var NAME = /^[\p{Alphabetic}\p{N}_.-]+$/u;
+var ESCAPES = /* @__PURE__ */ new Map([
+  ["n", "\n"],
+  ["r", "\r"],
+  ["t", "	"],
+  ['"', '"'],
+  ["\\", "\\"],
+  ["$", "$"],
+  ["`", "`"],
+  ["\n", ""]
+]);
+function parseDotenv(file) {
+  if (file.includes("\0")) throw new Error("The file contains NUL bytes. Save it as UTF-8.");
+  let rest = file.includes("\n") ? file.replaceAll("\r\n", "\n") : file.replaceAll("\r", "\n");
+  const variables = { data: /* @__PURE__ */ new Map(), warnings: [] };
+  for (let line = 1; rest !== ""; ) {
+    const before = rest;
+    try {
+      rest = readEntry(variables, rest, line);
+    } catch (error) {
+      throw new Error(`Line ${line}: ${error.message}.`);
+    }
+    line += before.slice(0, before.length - rest.length).split("\n").length - 1;
+  }
+  return variables;
+}
+function readEntry({ data, warnings }, text, line) {
+  const [first, after] = firstLine(text);
+  const start = trim(first);
+  if (start === "" || start.startsWith("#") || data.has(withoutPrefix(start))) return after;
+  const equals = first.indexOf("=");
+  if (equals < 0) throw new Error("expected NAME=value; a value with several lines needs quotes");
+  const name = withoutPrefix(trim(first.slice(0, equals)));
+  if (!NAME.test(name)) {
+    throw new Error('a name before "=" may have only letters, digits, "_", "." and "-"');
+  }
+  const right = text.slice(equals + 1);
+  const opening = trimStart(right).charAt(0);
+  const found = QUOTES.includes(opening) ? quoted(trimStart(right)) : unquoted(right);
+  const warn = (note) => warnings.push(`Line ${line}: ${name} ${note}.`);
+  if (opening !== "'" && /\$[{(]/.test(found.text)) {
+    warn("is stored as it is written; variables and commands are not expanded");
+  }
+  if (/[“„‘]/.test(opening)) warn("begins with a typographic quote, which is stored as part of the value");
+  const value = found.comment === JSON_COMMENT ? asJson(name, found.text) : found.text;
+  const earlier = data.get(name);
+  if (earlier !== void 0 && JSON.stringify(earlier) !== JSON.stringify(value)) {
+    warn("is set again; the last value counts");
+  }
+  data.set(name, value);
+  return found.rest;
+}
+function asJson(name, text) {
+  try {
+    return parseJson(text);
+  } catch {
+    throw new Error(`${name} is not JSON; remove the comment "${JSON_COMMENT}"`);
+  }
+}
+function trimStart(text) {
+  let start = 0;
+  while (BLANK.test(text.charAt(start))) start += 1;
+  return text.slice(start);
+}
+function trim(text) {
+  let end = text.length;
+  while (BLANK.test(text.charAt(end - 1))) end -= 1;
+  return trimStart(text.slice(0, end));
+}
+function firstLine(text) {
+  const end = text.indexOf("\n");
+  return end < 0 ? [text, ""] : [text.slice(0, end), text.slice(end + 1)];
+}
+function withoutPrefix(name) {
+  const word = ["export", "declare -x"].find((it) => name.startsWith(it) && BLANK.test(name.charAt(it.length)));
+  return word ? trimStart(name.slice(word.length)) : name;
+}
+function unquoted(text) {
+  const [line, rest] = firstLine(text);
+  const blank = line.search(/[ \t]#/);
+  const end = blank < 0 ? line.length : blank;
+  return { text: trim(line.slice(0, end)), comment: trim(line.slice(end)), rest };
+}
+function quoted(text) {
+  let [value, at] = ["", 0];
+  while (QUOTES.includes(text.charAt(at)) || text.startsWith("\\'", at)) {
+    const quote2 = text.charAt(at++);
+    if (quote2 === "\\") {
+      value += text.charAt(at++);
+      continue;
+    }
+    for (let next = text.charAt(at++); next !== quote2; next = text.charAt(at++)) {
+      if (next === "") throw new Error(`the quote ${quote2} is not closed`);
+      const escaped = next === "\\" && quote2 === '"' ? text.charAt(at++) : void 0;
+      value += escaped === void 0 ? next : ESCAPES.get(escaped) ?? next + escaped;
+    }
+  }
+  const [line, rest] = firstLine(text.slice(at));
+  const comment = trim(line);
+  if (comment !== "" && comment !== ";" && !comment.startsWith("#")) {
+    throw new Error("text follows the closing quote; put the value in the other kind of quotes");
+  }
+  return { text: value, comment, rest };
+}
+
+// web/secrets/stored.ts
+async function readStored(mount, path, namespace) {
+  try {
+    const target = apiPath(mount, "data", path);
+    if (mount.version === 1) return { data: await api.read(target, { namespace }), version: 0, isReadable: true };
+    const { data, metadata } = await api.read(target, { namespace });
+    return { data: data ?? void 0, version: metadata.version, isReadable: true };
+  } catch (error) {
+    if (isForbidden(error)) return { version: 0, isReadable: false };
+    if (!hasStatus(error, 404)) throw error;
+    const body = error.body;
+    return { version: body?.data?.metadata.version ?? 0, isReadable: true };
+  }
+}
+function isSame2(one, other) {
+  const sorted2 = (_key, value) => isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a4], [b2]) => a4 < b2 ? -1 : 1)) : value;
+  return JSON.stringify(one, sorted2) === JSON.stringify(other, sorted2);
+}
+function changesOf2(stored, variables, replaces) {
+  const before = new Map(Object.entries(stored.data ?? {}));
+  const given = [...variables].map(([key, value]) => {
+    if (!before.has(key)) return { key, value, kind: "Added" };
+    return { key, value, kind: isSame2(before.get(key), value) ? "Unchanged" : "Changed" };
+  });
+  const removed = replaces ? [...before].filter(([key]) => !variables.has(key)) : [];
+  return [...removed.map(([key, value]) => ({ key, value, kind: "Removed" })), ...given];
+}
+async function writeVariables({ mount, path, namespace, stored }, variables, replaces) {
+  const data = Object.fromEntries([...Object.entries(!replaces && stored.data || {}), ...variables]);
+  const target = apiPath(mount, "data", path);
+  const latest2 = await readStored(mount, path, namespace);
+  if (!isSame2(latest2, stored)) return latest2;
+  if (mount.version === 1) return void await api.write(target, data, { namespace });
+  try {
+    const options = stored.isReadable || !replaces ? { cas: stored.version } : {};
+    return void await api.write(target, { data, options }, { namespace });
+  } catch (error) {
+    const current = hasStatus(error, 400) ? await readStored(mount, path, namespace) : stored;
+    if (current.version === stored.version) throw error;
+    return current;
+  }
+}
+
+// web/secrets/text.ts
+function decodeText(bytes) {
+  const mark = (bytes[0] ?? 0) << 8 | (bytes[1] ?? 0);
+  const encoding = mark === 65534 ? "utf-16le" : mark === 65279 ? "utf-16be" : "utf-8";
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    const [valid = ""] = new TextDecoder(encoding).decode(bytes).split("�", 1);
+    const name = encoding === "utf-8" ? "UTF-8" : "UTF-16";
+    throw new Error(`Line ${valid.split("\n").length} is not valid ${name} text. Save the file as UTF-8.`);
+  }
+}
+
+// web/secrets/import.tsx
+var FILE_BYTES_MAX2 = 32 << 20;
+var WARNINGS_SHOWN_MAX = 10;
+var TONES = { Added: "good", Changed: "warning", Removed: "bad", Unchanged: void 0 };
+async function readVariables(source) {
+  if (source instanceof File && source.size > FILE_BYTES_MAX2) throw new Error("The file is larger than 32 MiB.");
+  const text = source instanceof File ? decodeText(new Uint8Array(await source.arrayBuffer())) : source;
+  if (text.trimStart().startsWith("{")) throw new Error("This is JSON. Paste it into the JSON editor of the secret.");
+  const variables = parseDotenv(text);
+  if (variables.data.size === 0)
+    throw new Error("There are no variables. Choose a file, or paste lines such as NAME=value.");
+  return variables;
+}
+function ImportPage({ mount, path }) {
+  const [name, setName] = s2("");
+  const [file, setFile] = s2();
+  const [text, setText] = s2("");
+  const [replaces, setReplaces] = s2(false);
+  const [plan, setPlan] = s2();
+  useUnsaved(text !== "");
+  const target = path + name;
+  const preview = useAction(async () => {
+    const problem = pathProblem(isFolder(path) ? name : path);
+    if (problem) throw new Error(problem);
+    const { namespace } = route.value;
+    const variables = await readVariables(file ?? text);
+    setReplaces(false);
+    setPlan({ mount, path: target, namespace, variables, stored: await readStored(mount, target, namespace) });
+  });
+  const flag = replaces ? "-overwrite" : plan?.stored.data && "-merge";
+  const shown = mount.path + (isFolder(target) ? `${target}NAME` : target);
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: "Import a .env file",
+      trail: [...crumbsOf(mount, path), { label: nameOf3(mount.path + path), href: secretLink(mount, path) }],
+      command: command("kv import", "-type=env", flag, shown, file?.name ?? ".env"),
+      children: plan ? /* @__PURE__ */ a3(Preview, { plan, setPlan, replaces, setReplaces }) : /* @__PURE__ */ a3(Card, { children: /* @__PURE__ */ a3(Form, { action: preview, submit: "Preview", actions: /* @__PURE__ */ a3(Button, { href: secretLink(mount, path), children: "Cancel" }), children: [
+        isFolder(path) && /* @__PURE__ */ a3(
+          TextField,
+          {
+            label: "Name of the secret",
+            help: "A new or an existing secret.",
+            value: name,
+            onChange: setName,
+            required: true
+          }
+        ),
+        /* @__PURE__ */ a3(FileField2, { file, onChange: setFile }),
+        !file && /* @__PURE__ */ a3(TextField, { label: "Or paste its text", rows: 8, placeholder: "NAME=value", value: text, onChange: setText })
+      ] }) })
+    }
+  );
+}
+function FileField2({ file, onChange }) {
+  return /* @__PURE__ */ a3(Field, { label: "File", children: (control) => file ? /* @__PURE__ */ a3("div", { class: "row", children: [
+    /* @__PURE__ */ a3(Name, { children: file.name }),
+    /* @__PURE__ */ a3(Button, { onClick: () => onChange(), children: "Choose another" })
+  ] }) : /* @__PURE__ */ a3("input", { ...control, type: "file", onChange: (event) => onChange(event.currentTarget.files?.[0]) }) });
+}
+function Preview({ plan, setPlan, replaces, setReplaces }) {
+  const { mount, path, stored, variables } = plan;
+  const changes2 = changesOf2(stored, variables.data, replaces);
+  const action = useAction(async () => {
+    const origin = route.value;
+    const newer = await writeVariables(plan, variables.data, replaces);
+    if (newer) {
+      setPlan({ ...plan, stored: newer });
+      throw new Error(
+        "The secret has changed meanwhile, so nothing was written. Check the new preview, and import again."
+      );
+    }
+    toast(`Imported ${count(variables.data.size, "variable")}`);
+    if (route.value === origin) openSecret(mount, path);
+  });
+  useUnsaved(action.isBusy);
+  const isNeeded = changes2.some(({ kind }) => kind !== "Unchanged");
+  const needsConsent = !stored.isReadable && mount.version === 1 && !replaces;
+  const back = /* @__PURE__ */ a3(Button, { onClick: () => setPlan(), children: "Back" });
+  return /* @__PURE__ */ a3(Form, { action, submit: "Import", disabled: !isNeeded || needsConsent, actions: back, children: [
+    /* @__PURE__ */ a3(Warnings, { warnings: variables.warnings }),
+    stored.data && /* @__PURE__ */ a3(
+      SelectField,
+      {
+        label: "The secret exists",
+        help: mount.version === 2 ? "The current data stays as an older version." : "This mount keeps no older version.",
+        value: replaces ? "replace" : "merge",
+        onChange: (mode) => setReplaces(mode === "replace"),
+        options: [
+          ["merge", "Keep the keys that the file lacks"],
+          ["replace", "Remove the keys that the file lacks"]
+        ]
+      }
+    ),
+    !stored.isReadable && /* @__PURE__ */ a3(
+      CheckField,
+      {
+        label: "Replace the secret if it exists",
+        help: "You may not read it, so the preview shows only the file.",
+        value: replaces,
+        onChange: setReplaces
+      }
+    ),
+    /* @__PURE__ */ a3(Card, { flush: true, title: /* @__PURE__ */ a3(Name, { children: mount.path + path }), children: /* @__PURE__ */ a3(ChangeTable, { changes: changes2 }) }),
+    !isNeeded && /* @__PURE__ */ a3(Notice, { children: "The secret has these values already." })
+  ] });
+}
+function Warnings({ warnings }) {
+  if (warnings.length === 0) return null;
+  return /* @__PURE__ */ a3(Notice, { tone: "warning", title: count(warnings.length, "warning"), children: warnings.slice(0, WARNINGS_SHOWN_MAX).map((warning) => /* @__PURE__ */ a3("p", { children: warning }, warning)) });
+}
+function ChangeTable({ changes: changes2 }) {
+  return /* @__PURE__ */ a3("div", { class: "import-changes", children: /* @__PURE__ */ a3(
+    Table,
+    {
+      label: "Changes",
+      rows: changes2,
+      rowKey: ({ key }) => key,
+      columns: [
+        { title: "Key", cell: ({ key }) => /* @__PURE__ */ a3(Name, { children: key }) },
+        { title: "Change", cell: ({ kind }) => /* @__PURE__ */ a3(Badge, { tone: TONES[kind], children: kind }) },
+        { title: "Value", cell: ({ key, value }) => /* @__PURE__ */ a3(Masked, { value: toText(value), what: key }) }
+      ]
+    }
+  ) });
+}
+
+// web/secrets/reach.ts
+function unlessDenied(error) {
+  if (!hasStatus(error, 403)) throw error;
+  return void 0;
+}
+async function tokenNamespace() {
+  if (route.value.namespace === "") return "";
+  const token = await api.read("auth/token/lookup-self").catch(unlessDenied);
+  return (token ? token.namespace_path ?? "" : session.value?.namespace ?? "").replace(/\/$/, "");
+}
+function rulesOf(acl) {
+  const read2 = (paths = {}, end = "") => Object.entries(paths).map(([path, { capabilities, pagination_limit }]) => ({
+    ...parsePattern(path + end),
+    capabilities,
+    pageLimit: pagination_limit
+  }));
+  const all = [...read2(acl.exact_paths), ...read2(acl.glob_paths, "*"), ...read2(acl.wildcard_paths)];
+  return all.filter(({ capabilities }) => capabilities.length > 0 && !capabilities.includes("deny"));
+}
+function kvMounts(mounts) {
+  return Object.entries(mounts).flatMap(([path, { type, description = "", options }]) => {
+    const isCubbyhole = type.endsWith("cubbyhole");
+    if (!isCubbyhole && type !== "kv" && type !== "generic") return [];
+    return [{ path, version: options?.version === "2" ? 2 : 1, isCubbyhole, description }];
+  });
+}
+async function loadReach() {
+  const namespace = await tokenNamespace();
+  const prefix = `${route.value.namespace}/`.slice(namespace.length).replace(/^\//, "");
+  const [{ secret }, acl] = await Promise.all([
+    api.read("sys/internal/ui/mounts"),
+    api.read("sys/internal/ui/resultant-acl", { namespace }).catch(unlessDenied)
+  ]);
+  const rules2 = acl && !acl.root ? rulesOf(acl) : void 0;
+  return kvMounts(secret).sort((one, other) => Number(one.isCubbyhole) - Number(other.isCubbyhole)).map((mount) => ({ mount, rules: rules2 && below(rules2, prefix + mount.path), isRoot: acl?.root === true }));
+}
+
+// web/secrets/unwrap.tsx
+var received = new Store(void 0);
+function takeToken() {
+  const { section, path, namespace } = route.value;
+  if (section !== "unwrap" || path === "") return;
+  received.set({ token: path, namespace });
+  go(link("unwrap"), { replace: true });
+}
+takeToken();
+route.watch(takeToken);
+function UnwrapPage() {
+  const wrapping = useStore(received);
+  if (wrapping) return /* @__PURE__ */ a3(SharedSecret, { ...wrapping }, wrapping.token);
+  return /* @__PURE__ */ a3(Panel, { title: "Open the link again", command: command("unwrap", "TOKEN"), children: /* @__PURE__ */ a3("p", { children: "This page forgets the link when you reload it. If you have not opened the secret yet, the link still works." }) });
+}
+async function lookUp({ token, namespace }) {
+  const { data } = await sendJson("POST", "sys/wrapping/lookup", { namespace, body: { token } });
+  return Date.parse(data.creation_time) / 1e3 + data.creation_ttl;
+}
+function SharedSecret(wrapping) {
+  const [values, setValues] = s2();
+  const expiry = useLoad(() => lookUp(wrapping), []);
+  const action = useAction(async () => {
+    const answer = await sendJson("POST", "sys/wrapping/unwrap", wrapping);
+    setValues(answer.data ?? answer.auth ?? {});
+  });
+  if (values) return /* @__PURE__ */ a3(Values, { values });
+  if ([expiry.error, action.error].some((error) => hasStatus(error, 400, 403))) {
+    return /* @__PURE__ */ a3(Panel, { title: "This link no longer works", children: [
+      /* @__PURE__ */ a3("p", { children: "It was opened before, it has expired, or it is incomplete. Ask the sender for a new link." }),
+      /* @__PURE__ */ a3("p", { class: "muted", children: "If you have not opened it, tell the sender: somebody else may have seen the secret." })
+    ] });
+  }
+  return /* @__PURE__ */ a3(Panel, { title: "A secret for you", command: command("unwrap", "TOKEN"), children: [
+    /* @__PURE__ */ a3(ErrorNotice, { error: expiry.error, retry: expiry.reload }),
+    expiry.data === void 0 && expiry.error === void 0 && /* @__PURE__ */ a3(Loading, {}),
+    expiry.data !== void 0 && /* @__PURE__ */ a3(Form, { action, submit: "Open the secret", children: /* @__PURE__ */ a3("p", { children: [
+      "You can open it only once. The link expires ",
+      /* @__PURE__ */ a3(Time, { at: expiry.data }),
+      "."
+    ] }) })
+  ] });
+}
+function Values({ values }) {
+  return /* @__PURE__ */ a3(Panel, { title: "A secret for you", intro: "The link is used up. Copy what you need before you leave this page.", children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(SecretValues, { data: values }) }) });
+}
+
+// web/secrets/index.tsx
+function SecretsPage() {
+  const { path: address, query } = useRoute();
+  const loaded = useLoad(loadReach, []);
+  const last = _2({ address });
+  const kept = last.current.address === address ? last.current.reach : void 0;
+  const reach = loaded.data?.find(({ mount: mount2 }) => `${address}/`.startsWith(mount2.path)) ?? kept;
+  last.current = { address, reach };
+  if (!loaded.data) {
+    return /* @__PURE__ */ a3(Page, { title: "Secrets", children: /* @__PURE__ */ a3(Await, { loaded, children: () => null }) });
+  }
+  if (address === "") return /* @__PURE__ */ a3(HomePage, { reaches: loaded.data });
+  if (!reach) return /* @__PURE__ */ a3(NoMount, { address });
+  const { mount } = reach;
+  const path = address.slice(mount.path.length);
+  if (query.has("import")) return /* @__PURE__ */ a3(ImportPage, { mount, path }, address);
+  if (!isFolder(path)) return /* @__PURE__ */ a3(SecretPage, { mount, path }, address);
+  if (query.has("new")) return /* @__PURE__ */ a3(NewSecretPage, { mount, folder: path }, address);
+  return /* @__PURE__ */ a3(FolderPage, { place: { reach, path } }, address);
+}
+function NoMount({ address }) {
+  const home = link("secrets");
+  return /* @__PURE__ */ a3(
+    Page,
+    {
+      title: address,
+      trail: [{ label: "Secrets", href: home }],
+      command: command("read", "sys/internal/ui/mounts"),
+      children: /* @__PURE__ */ a3(Card, { flush: true, children: /* @__PURE__ */ a3(Empty, { icon: "search", title: "No secrets at this path", actions: /* @__PURE__ */ a3(Button, { href: home, children: "Show all secrets" }), children: "It is in no key-value engine that your policies allow. Check the path and the namespace." }) })
+    }
+  );
+}
+
+// web/frame/sections.ts
+var SECTIONS = [
+  { id: "secrets", label: "Secrets", icon: "key", page: SecretsPage },
+  { id: "engines", label: "Engines", icon: "engine", page: EnginesPage },
+  { id: "cluster", label: "Cluster", icon: "cluster", page: ClusterPage },
+  { id: "policies", label: "Policies", icon: "policy", page: PoliciesPage, group: "Access" },
+  { id: "tokens", label: "Tokens", icon: "token", page: TokensPage },
+  { id: "auth", label: "Auth methods", icon: "login", page: AuthPage },
+  { id: "entities", label: "Entities", icon: "user", page: EntitiesPage, lists: "identity/entity/id/" },
+  { id: "groups", label: "Groups", icon: "group", page: GroupsPage, lists: "identity/group/id/" },
+  { id: "leases", label: "Leases", icon: "clock", page: LeasesPage, lists: "sys/leases/lookup/" }
+];
+
+// web/frame/navigation.tsx
+function Navigation({ user, current }) {
+  const route2 = useRoute();
+  const [isOpen, setOpen] = s2(false);
+  const can = useCan(
+    SECTIONS.flatMap(({ lists }) => lists ?? []),
+    route2.namespace
+  );
+  const offered = SECTIONS.filter(({ id, lists }) => !lists || id === current || can(lists, "list"));
+  y2(() => setOpen(false), [route2]);
+  const mark = (id) => id === current ? "page" : void 0;
+  return /* @__PURE__ */ a3("header", { class: "side", children: [
+    /* @__PURE__ */ a3("div", { class: "side-head", children: [
+      /* @__PURE__ */ a3(Brand, {}),
+      /* @__PURE__ */ a3(
+        "button",
+        {
+          type: "button",
+          class: "button square",
+          "aria-label": "Menu",
+          "aria-expanded": isOpen,
+          onClick: () => setOpen(!isOpen),
+          children: /* @__PURE__ */ a3(Icon, { name: "menu" })
+        }
+      )
+    ] }),
+    /* @__PURE__ */ a3("nav", { "aria-label": "Main", class: isOpen ? "open" : void 0, children: [
+      /* @__PURE__ */ a3("a", { class: "namespace", href: link("namespaces"), "aria-current": mark("namespaces"), children: [
+        /* @__PURE__ */ a3(Icon, { name: "layers" }),
+        /* @__PURE__ */ a3("span", { children: [
+          /* @__PURE__ */ a3("small", { children: "Namespace" }),
+          " ",
+          /* @__PURE__ */ a3(Name, { children: route2.namespace || "root" })
+        ] })
+      ] }),
+      offered.map(({ id, label, icon, group }) => [
+        group && /* @__PURE__ */ a3("span", { class: "side-group", children: group }, group),
+        /* @__PURE__ */ a3("a", { href: link(id), "aria-current": mark(id), children: [
+          /* @__PURE__ */ a3(Icon, { name: icon }),
+          label
+        ] }, id)
+      ]),
+      /* @__PURE__ */ a3("span", { class: "side-space" }),
+      /* @__PURE__ */ a3("div", { class: "side-user", children: [
+        /* @__PURE__ */ a3(Name, { children: user.name }),
+        /* @__PURE__ */ a3(Button, { kind: "quiet", icon: "logout", onClick: () => mayLeave() && logOut(), children: "Log out" })
+      ] })
+    ] })
+  ] });
+}
+
+// web/frame/frame.tsx
+function Frame({ user }) {
+  const { section, path, namespace } = useRoute();
+  const { isReachable } = useStore(nodeStatus);
+  const current = section || "secrets";
+  const Content3 = current === "namespaces" ? Namespaces : SECTIONS.find(({ id }) => id === current)?.page ?? NotFound;
+  const main = _2(null);
+  y2(() => {
+    scrollTo(0, 0);
+    if (document.activeElement === document.body) main.current?.focus({ preventScroll: true });
+  }, [current, path]);
+  return /* @__PURE__ */ a3("div", { class: "frame", children: [
+    /* @__PURE__ */ a3("span", { class: "skip", children: /* @__PURE__ */ a3(Button, { onClick: () => main.current?.focus(), children: "Skip to the page" }) }),
+    /* @__PURE__ */ a3(Navigation, { user, current }),
+    /* @__PURE__ */ a3("main", { ref: main, tabIndex: -1, children: [
+      !isReachable && /* @__PURE__ */ a3(Notice, { tone: "warning", title: "This node does not answer", children: "What you see may be old. Your text stays here, and the page continues when the node is back." }),
+      /* @__PURE__ */ a3(Boundary, { children: /* @__PURE__ */ a3(Content3, {}) }, `${namespace} ${current}`)
+    ] })
+  ] });
+}
+function Boundary({ children }) {
+  const [error, reset] = b((fault) => console.error(fault));
+  y2(() => error ? route.watch(reset) : void 0, [error, reset]);
+  if (!error) return /* @__PURE__ */ a3($, { children });
+  return /* @__PURE__ */ a3(Page, { title: "This page has failed", children: /* @__PURE__ */ a3(Notice, { tone: "bad", children: [
+    messageOf(error),
+    ". Please report this. The command line can do the same."
+  ] }) });
+}
+function NotFound() {
+  return /* @__PURE__ */ a3(Page, { title: "Not found", children: /* @__PURE__ */ a3(
+    Empty,
+    {
+      icon: "search",
+      title: "This page does not exist",
+      actions: /* @__PURE__ */ a3(Button, { href: link("secrets"), children: "Open secrets" }),
+      children: "Check the address."
+    }
+  ) });
+}
+
+// web/app.tsx
+function App() {
+  const { section } = useRoute();
+  const { seal, isReachable } = useStore(nodeStatus);
+  const user = useStore(session);
+  const isHeld = useStore(setupIsHeld);
+  const hadPage = _2(false);
+  const needsSetup = !seal?.initialized || seal.sealed || isHeld;
+  hadPage.current = user !== void 0 && (hadPage.current || !needsSetup);
+  if (!browserKeepsDigits)
+    return /* @__PURE__ */ a3("main", { children: /* @__PURE__ */ a3(OldBrowser, {}) });
+  if (/\/oidc\/callback\/?$/.test(location.pathname))
+    return /* @__PURE__ */ a3("main", { children: /* @__PURE__ */ a3(Callback, {}) });
+  if (!seal) return /* @__PURE__ */ a3("main", { children: isReachable ? /* @__PURE__ */ a3(Loading, {}) : /* @__PURE__ */ a3(NoAnswer, {}) });
+  if (section === "unwrap")
+    return /* @__PURE__ */ a3("main", { children: /* @__PURE__ */ a3(UnwrapPage, {}) });
+  if (!user || !hadPage.current) return /* @__PURE__ */ a3("main", { children: needsSetup ? /* @__PURE__ */ a3(Setup, {}) : /* @__PURE__ */ a3(Login, {}) });
+  return /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(Frame, { user }),
+    needsSetup && /* @__PURE__ */ a3(Dialog, { title: "Unseal", children: /* @__PURE__ */ a3(Setup, {}) }),
+    !needsSetup && user.isExpired && /* @__PURE__ */ a3(Dialog, { title: "Log in again", children: /* @__PURE__ */ a3(Login, {}) })
+  ] });
+}
+function OldBrowser() {
+  return /* @__PURE__ */ a3(Panel, { title: "This browser is too old", children: /* @__PURE__ */ a3("p", { children: "It would round long numbers in your secrets. Update it, or use the command line." }) });
+}
+function NoAnswer() {
+  return /* @__PURE__ */ a3(Panel, { title: "The server does not answer", command: "strongroom status", children: /* @__PURE__ */ a3("p", { children: "Check that it runs, and that a proxy passes both /ui/ and /v1/ to it. This page continues by itself." }) });
+}
+
+// web/main.tsx
+if (browserKeepsDigits) void watchStatus();
+J(
+  /* @__PURE__ */ a3($, { children: [
+    /* @__PURE__ */ a3(App, {}),
+    /* @__PURE__ */ a3(Toasts, {})
+  ] }),
+  document.body.appendChild(document.createElement("div"))
+);
