@@ -4176,8 +4176,8 @@ var OVERDUE_INTERVALS = 1.5;
 var LAG_SECONDS_MAX = 60;
 function ofNodes({ report, leader }) {
   if (!report.data || !leader.data) return [];
-  const { nodes } = report.data;
-  const { problems, notes } = leader.data.ha_enabled ? report.data : { problems: [], notes: [] };
+  const { problems, notes } = report.data;
+  const nodes = leader.data.ha_enabled ? report.data.nodes : [];
   return [
     ...problems.map((text) => ({ tone: "bad", text })),
     ...nodes.flatMap(

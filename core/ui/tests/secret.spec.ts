@@ -319,6 +319,28 @@ test("an expired token and a seal lose no typed text", async ({ page, servers })
   expect(await get(server, "app")).toEqual({ password: "typed before", later: "typed between" });
 });
 
+test("the next user keeps the typed text, but does not see what only the former user may read", async ({
+  page,
+  servers,
+}) => {
+  const server = await servers.dev();
+  await put(server, "app", { password: "of the former user" });
+  const token = await server.tokenWith('path "secret/*" { capabilities = ["read", "update"] }');
+  await open(page, server, "secrets/secret/app?edit=1", token);
+  await addKey(page, "note", "typed");
+  await button(page, "Review changes").click();
+  const revoke = () => server.write("auth/token/revoke", { token });
+  await onNext(page, "GET", "secret/data/app", (route) => revoke().then(() => route.continue()));
+  await button(page, "Save").click();
+  const login = page.getByRole("dialog", { name: "Log in again" });
+  const writer = await server.tokenWith('path "secret/*" { capabilities = ["update"] }');
+  await login.locator("input[type=password]").fill(writer);
+  await button(login, "Log in").click();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  await page.getByRole("button", { name: /as JSON/ }).click();
+  expect(JSON.parse(await field(page, "JSON").inputValue())).toEqual({ note: "typed" });
+});
+
 test("a failover loses no typed text", { tag: "@slow" }, async ({ page, servers }) => {
   const [active, standby] = await servers.cluster();
   await active.write("sys/mounts/secret", { type: "kv", options: { version: "2" } });

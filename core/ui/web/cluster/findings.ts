@@ -26,10 +26,10 @@ const OVERDUE_INTERVALS = 1.5;
 const LAG_SECONDS_MAX = 60;
 
 function ofNodes({ report, leader }: Cluster): Finding[] {
-  // The report calls it a problem that a server has no HA lock. For a single server that is intended.
   if (!report.data || !leader.data) return [];
-  const { nodes } = report.data;
-  const { problems, notes } = leader.data.ha_enabled ? report.data : { problems: [], notes: [] };
+  const { problems, notes } = report.data;
+  // The report calls it a problem of the node that it has no HA lock. For a single server that is intended.
+  const nodes = leader.data.ha_enabled ? report.data.nodes : [];
   return [
     ...problems.map((text): Finding => ({ tone: "bad", text })),
     ...nodes.flatMap((node) =>
