@@ -176,6 +176,14 @@ impl Policies {
         Ok(())
     }
 
+    /// Checks and stores a policy of an import, which keeps its version. No server may run on the
+    /// storage.
+    pub fn import(view: &dyn View, record: &PolicyRecord) -> Result<()> {
+        let key = checked_key(&record.name)?;
+        Policy::parse_new(&record.name, &record.text).map_err(Error::from)?;
+        json::put(view, &key, record)
+    }
+
     /// Deletes a policy, if it exists.
     pub async fn delete(&self, view: &dyn View, name: &str) -> Result<()> {
         let name = name.to_lowercase();

@@ -14,6 +14,7 @@ pub mod device;
 mod entry;
 pub mod file;
 pub mod headers;
+pub mod import;
 pub mod info;
 mod json;
 pub mod record;

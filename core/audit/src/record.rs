@@ -119,7 +119,10 @@ impl DeviceRecord {
     }
 
     /// Checks the options. Returns where a `file` device writes, and the mode of its file.
-    fn destination(&self, limits: Option<&DeviceRestrictions>) -> Result<(Location, Option<u32>)> {
+    pub(crate) fn destination(
+        &self,
+        limits: Option<&DeviceRestrictions>,
+    ) -> Result<(Location, Option<u32>)> {
         let path = self.file_path();
         if path.is_empty() {
             return Err(Error::invalid("file_path is required"));

@@ -27,7 +27,7 @@ pub(crate) const RECORDS: &str = "core/audit/";
 
 /// Prefix of the storage keys that map audit device names to UUIDs. Two requests that enable the
 /// same name conflict on this key.
-const NAMES: &str = "core/audit-names/";
+pub(crate) const NAMES: &str = "core/audit-names/";
 
 impl Broker {
     /// Loads the audit devices from the store and the configuration when the node becomes active.
@@ -233,6 +233,6 @@ async fn salt(view: &dyn View, uuid: &str) -> Result<String> {
     Ok(salt)
 }
 
-fn salt_key(uuid: &str) -> String {
+pub(crate) fn salt_key(uuid: &str) -> String {
     format!("audit/{uuid}/salt")
 }

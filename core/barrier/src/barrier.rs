@@ -116,6 +116,12 @@ impl Barrier {
         self.with_keyring(|keyring| keyring.decrypt_blob(&blob_aad(aad), blob).ok_or(Error::Blob))
     }
 
+    /// Decrypts an entry of another storage that has the same keyring, such as the source of an
+    /// import.
+    pub fn decrypt_entry(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
+        self.with_keyring(|keyring| keyring.decrypt(key, stored))
+    }
+
     /// Creates a barrier. `stored` is the encrypted keyring as the storage has it now.
     pub(crate) fn from_parts(store: Store, keyring: Keyring, stored: Entry) -> Self {
         let keyring = ArcSwapOption::from_pointee(keyring);

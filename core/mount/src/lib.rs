@@ -16,6 +16,7 @@ pub mod class;
 mod closing;
 pub mod disable;
 pub mod enable;
+pub mod import;
 pub mod keys;
 pub mod lockout;
 pub mod mount;

@@ -18,7 +18,7 @@ pub(crate) mod tests;
 
 /// Storage key of the counter of changes to the mount table. Each change reads and writes this
 /// entry, so concurrent changes conflict, even if they concern different paths.
-const GENERATION: &str = "core/mount-generation";
+pub(crate) const GENERATION: &str = "core/mount-generation";
 
 /// The mount table of an active node.
 pub struct MountTable {
@@ -103,6 +103,18 @@ impl MountTable {
     /// Returns all secrets engines or all auth methods, sorted by path.
     pub fn list(&self, class: MountClass) -> Vec<Arc<Mount>> {
         self.routes.load().class(class).cloned().collect()
+    }
+
+    /// Fails if the backend of a mount cannot be opened. Loading keeps such a mount, so that an
+    /// operator can disable it.
+    pub fn check_backends(&self) -> Result<()> {
+        let catalog = self.catalog()?;
+        for mount in self.routes().with_hidden() {
+            let opened = self.open(&catalog, mount.class, mount.record.clone());
+            let why = |error| format!("the mount {} cannot be used: {error}", mount.path());
+            opened.map_err(|error| Error::invalid(why(error)))?;
+        }
+        Ok(())
     }
 
     /// Returns the mount with this accessor.

@@ -140,16 +140,30 @@ async fn read(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Shown>>
 }
 
 async fn write(_: &Services, cx: Context<'_>, input: Settings) -> Result<Reply> {
-    let Settings { mut cors, enable } = input;
+    let Settings { cors, enable } = input;
     if enable == Some(false) {
         return Err(Error::invalid("enable must be true; delete sys/config/cors to disable CORS"));
     }
+    store(cx.view, cors)?;
+    Ok(Reply::none())
+}
+
+/// Enables CORS in the view of the root namespace.
+pub fn import(
+    view: &dyn View,
+    allowed_origins: Vec<String>,
+    allowed_headers: Vec<String>,
+    allow_credentials: bool,
+) -> Result<()> {
+    store(view, Cors { allowed_origins, allowed_headers, allow_credentials })
+}
+
+fn store(view: &dyn View, mut cors: Cors) -> Result<()> {
     // A client may write back what it has read.
     let is_standard = |name: &str| STANDARD_HEADERS.iter().any(|it| it.eq_ignore_ascii_case(name));
     cors.allowed_headers.retain(|name| !is_standard(name));
     cors.check()?;
-    cx.view.put(KEY, encode(KEY, &cors)?)?;
-    Ok(Reply::none())
+    view.put(KEY, encode(KEY, &cors)?)
 }
 
 async fn delete(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {

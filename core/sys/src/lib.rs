@@ -21,6 +21,7 @@ mod events;
 mod explain;
 mod help;
 mod host_info;
+pub mod import;
 mod in_flight;
 mod internal;
 mod introspection;

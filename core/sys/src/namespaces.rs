@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::{NAMESPACE_RECORDS, NamespaceRecord, Services};
 
+pub(crate) mod import;
 pub(crate) mod lock;
 mod name;
 pub(crate) mod record;

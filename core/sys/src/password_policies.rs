@@ -3,7 +3,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 use sdk::{
     Code, Collection, Context, Error, JsonSchema, Keys, Paging, PasswordPolicy, Reply, Result,
-    Routes,
+    Routes, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -72,11 +72,7 @@ async fn write(_: &Services, cx: Context<'_>, input: Write) -> Result<Reply> {
     if stored.policy.is_empty() {
         return Err(Error::listed(Code::InvalidRequest, "missing policy"));
     }
-    if !matches!(stored.entropy_source.as_str(), "" | "platform") {
-        return Err(Error::invalid(
-            "unsupported entropy source; entropy_source must be \"platform\"",
-        ));
-    }
+    check_entropy_source(&stored.entropy_source)?;
     let decoded = STANDARD.decode(&stored.policy).ok().and_then(|it| String::from_utf8(it).ok());
     stored.policy = decoded.unwrap_or(stored.policy);
     let policy = PasswordPolicy::parse(&stored.policy)?;
@@ -87,6 +83,20 @@ async fn write(_: &Services, cx: Context<'_>, input: Write) -> Result<Reply> {
              and min-chars."
         ))
     }))
+}
+
+/// Checks and stores a password policy in the view of its namespace.
+pub fn import(view: &dyn View, name: &str, policy: String, entropy_source: String) -> Result<()> {
+    check_entropy_source(&entropy_source)?;
+    PasswordPolicy::parse(&policy)?;
+    POLICIES.put(view, name, &Stored { policy, entropy_source })
+}
+
+fn check_entropy_source(source: &str) -> Result<()> {
+    match source {
+        "" | "platform" => Ok(()),
+        _ => Err(Error::invalid("unsupported entropy source; entropy_source must be \"platform\"")),
+    }
 }
 
 async fn delete(_: &Services, cx: Context<'_>, input: Named) -> Result<Reply> {

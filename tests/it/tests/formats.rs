@@ -4,8 +4,8 @@
 //! it into etcd and PostgreSQL.
 
 mod content;
-mod databases;
-mod fixture;
+pub(crate) mod databases;
+pub(crate) mod fixture;
 mod foreign;
 mod migrations;
 mod newer;

@@ -100,6 +100,6 @@ async fn find(sys: &Services, root: &dyn View, path: &str) -> Result<Arc<Namespa
     NamespaceRecord::by_uuid(root, &uuid).await?.ok_or_else(not_found)
 }
 
-fn hash(key: &str) -> String {
+pub(super) fn hash(key: &str) -> String {
     hex::encode(crypto::sha256(key.as_bytes()))
 }

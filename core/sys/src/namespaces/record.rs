@@ -58,7 +58,7 @@ impl NamespaceRecord {
 
     /// Returns the record of the namespace with this ID. `id` may be any text.
     pub async fn by_id(root: &dyn View, id: &str) -> Result<Option<Arc<Self>>> {
-        match id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        match is_id(id) {
             true => Self::by_index(root, &format!("{NAMESPACE_IDS}{id}")).await,
             false => Ok(None),
         }
@@ -105,7 +105,17 @@ impl NamespaceRecord {
             // The next attempt of the request draws another ID.
             return Err(mount::conflict());
         }
-        let uuid = crypto::random::uuid();
+        Self::index(root, parent, name, id, crypto::random::uuid())
+    }
+
+    /// Returns the record of a new namespace with these IDs, and stores its index entries.
+    pub(super) fn index(
+        root: &dyn View,
+        parent: &Namespace,
+        name: &str,
+        id: String,
+        uuid: String,
+    ) -> Result<Self> {
         let parent_uuid = &parent.uuid;
         for key in [
             format!("{NAMESPACE_IDS}{id}"),
@@ -163,6 +173,11 @@ impl Parse for Uuid {
     fn parse(_: &str, value: Bytes) -> Result<Self> {
         Ok(Self(String::from_utf8_lossy(&value).into_owned()))
     }
+}
+
+/// Reports whether a text has the form of a namespace ID.
+pub(super) fn is_id(id: &str) -> bool {
+    id.len() == ID_LENGTH && id.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
 fn name_key(parent: &str, name: &str) -> String {

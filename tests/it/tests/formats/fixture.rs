@@ -20,15 +20,15 @@ pub(super) const FORCE: &str = "sys/storage/raft/snapshot-force";
 pub(super) type Tree = BTreeMap<String, Option<Vec<u8>>>;
 
 /// A copy of a store from `tests/golden` in a temporary folder.
-pub(super) struct Fixture {
+pub(crate) struct Fixture {
     folder: TempDir,
     /// Content of `facts.json`: keys, tokens and recorded responses.
-    pub(super) facts: Value,
+    pub(crate) facts: Value,
 }
 
 impl Fixture {
     /// Unpacks an archive or copies a folder. `name` is its path in `tests/golden`.
-    pub(super) fn new(name: &str) -> Self {
+    pub(crate) fn new(name: &str) -> Self {
         let (source, folder) = (golden(name), TempDir::new().unwrap());
         match source.is_dir() {
             true => copy(&source, folder.path()),
@@ -38,17 +38,17 @@ impl Fixture {
         Self { folder, facts: serde_json::from_slice(&facts).unwrap() }
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
     /// Returns the stanza of the storage `file` on the data of this fixture.
-    pub(super) fn file_stanza(&self) -> String {
+    pub(crate) fn file_stanza(&self) -> String {
         format!("storage \"file\" {{ path = {:?} }}\n", self.path("data"))
     }
 
     /// Returns a list of texts from `facts.json`.
-    pub(super) fn texts(&self, name: &str) -> Vec<&str> {
+    pub(crate) fn texts(&self, name: &str) -> Vec<&str> {
         self.facts[name].as_array().unwrap().iter().map(|text| text.as_str().unwrap()).collect()
     }
 

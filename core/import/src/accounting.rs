@@ -1,0 +1,119 @@
+//! The two passes over all keys of the source, which ensure that no entry is dropped silently.
+//!
+//! The first pass finds damaged entries before any converter reads them. The second pass finds the
+//! entries for which no converter has accounted. `-skip` names both kinds by their storage keys.
+
+use std::{collections::HashMap, rc::Rc};
+
+use logical::{NAMESPACES, Namespace};
+use mount::MountClass;
+
+use crate::{Error, Result, run::Run, tables::Tenant};
+
+/// The API paths of all namespaces and mounts, by their folders in the source.
+struct Owners<'t>(HashMap<&'t str, &'t str>);
+
+/// The innermost namespace or mount in whose folder a key lies.
+struct Owner<'k, 't> {
+    folder: &'k str,
+    /// The API path, or `None` if no such mount or namespace exists in the result.
+    path: Option<&'t str>,
+}
+
+impl<'t> Owners<'t> {
+    fn new(tenants: &'t [Rc<Tenant<'_>>]) -> Self {
+        let mut paths = HashMap::new();
+        for tenant in tenants {
+            for part in tenant.mounts.iter().map(|mount| &mount.part).chain([&tenant.system]) {
+                paths.insert(part.from.as_str(), part.path.as_str());
+            }
+        }
+        Self(paths)
+    }
+
+    fn find<'k>(&self, key: &'k str) -> Owner<'k, 't> {
+        let (_, inner) = Namespace::split_key(key);
+        let above = |rest: &str| key.strip_suffix(rest).unwrap_or_default();
+        let in_mount = [MountClass::Secret, MountClass::Auth]
+            .into_iter()
+            .find_map(|class| inner.strip_prefix(class.data())?.split_once('/'));
+        let folder = match in_mount {
+            Some((_, rest)) if self.0.contains_key(above(inner)) => above(rest),
+            Some(_) | None => above(inner),
+        };
+        Owner { folder, path: self.0.get(folder).copied() }
+    }
+}
+
+/// Decrypts each entry that is not accounted for yet. Reports and hides the damaged ones, and
+/// accounts for the data that belongs to no mount.
+pub(crate) fn find_damaged(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result {
+    let owners = Owners::new(tenants);
+    for (count, key) in run.old.keys(String::new()).enumerate() {
+        let key = key?;
+        run.show_progress(|| format!("checked {count} entries"));
+        if run.is_covered(&key) {
+            continue;
+        }
+        let owner = owners.find(&key);
+        let Some(part) = owner.path else {
+            leave_orphan(run, owner.folder);
+            continue;
+        };
+        match run.old.get(&key) {
+            Ok(_) => {}
+            Err(Error::Item(reason)) => {
+                run.old.hide(key.clone(), &reason)?;
+                match run.skips(&key) {
+                    true => run.report().add_skipped(part, "damaged entries"),
+                    false => run.report().add_problem(part, key, reason),
+                }
+            }
+            Err(fatal) => return Err(fatal),
+        }
+    }
+    Ok(())
+}
+
+fn leave_orphan(run: &Run<'_>, folder: &str) {
+    let is_namespace = folder.starts_with(NAMESPACES) && Namespace::split_key(folder).1.is_empty();
+    let note = match is_namespace {
+        true => "The data of namespaces that are deleted or that do not move stays behind.",
+        false => "The remaining data of disabled mounts stays behind; no client could reach it.",
+    };
+    run.report().add_note("", note);
+    run.cover(folder.to_owned());
+}
+
+/// Reports each entry that is not accounted for. The entries of one folder are one problem.
+pub(crate) fn find_unknown(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result {
+    let owners = Owners::new(tenants);
+    let mut reported = String::new();
+    for key in run.old.keys(String::new()) {
+        let key = key?;
+        if run.is_covered(&key) {
+            continue;
+        }
+        let owner = owners.find(&key);
+        let part = owner.path.unwrap_or_default();
+        if run.skips(&key) {
+            run.report().add_skipped(part, "unknown entries");
+            continue;
+        }
+        let path = unknown_path(run, &key, owner.folder);
+        if path != reported {
+            path.clone_into(&mut reported);
+            let reason = "Strongroom does not know this stored data; it may belong to a feature \
+                          that Strongroom lacks, or to a newer version";
+            run.report().add_problem(part, path.to_owned(), reason.to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Returns the highest folder of a key within its owner that has only unknown entries, or else the
+/// key. A wider `-skip` could also name items that can move.
+fn unknown_path<'k>(run: &Run<'_>, key: &'k str, owner: &str) -> &'k str {
+    let mut folders = key.match_indices('/').filter_map(|(at, _)| key.get(..=at));
+    folders.find(|it| it.len() > owner.len() && !run.covers_part_of(it)).unwrap_or(key)
+}

@@ -1,0 +1,79 @@
+//! The conversion of a whole storage.
+
+use crypto::RootKey;
+use mount::MountClass;
+
+use crate::{
+    Error, Result, accounting, identity, keys,
+    part::Part,
+    report::Report,
+    run::{Options, Run},
+    scratch::Scratch,
+    system,
+    tables::{self, MountState, Tenant},
+    tokens,
+};
+
+/// Converts the copy of a source into `result`, which must be empty. The keys of the source open the
+/// result. If the report [has problems](Report::has_problems), the result must not be used.
+pub async fn convert(
+    source: &Scratch,
+    result: &Scratch,
+    root_key: &RootKey,
+    options: Options<'_>,
+) -> Result<Report> {
+    let barrier = keys::copy_seals(source, result, root_key).await?;
+    let run = Run::new(source, result, barrier.clone(), options);
+    let converted = convert_all(&run, source).await;
+    barrier.seal();
+    // An error of an item that arrives here concerns an entry without which nothing can move.
+    converted.map_err(|error| Error::fatal(error.to_string()))?;
+    Ok(run.finish())
+}
+
+async fn convert_all(run: &Run<'_>, source: &Scratch) -> Result {
+    system::origin::check(run)?;
+    keys::copy_inner_keys(run, source).await?;
+    let tenants = tables::convert(run).await?;
+    for tenant in &tenants {
+        system::leave_behind(tenant)?;
+    }
+    accounting::find_damaged(run, &tenants)?;
+    for tenant in &tenants {
+        system::convert(tenant, &tenants).await?;
+        convert_mounts(tenant).await?;
+    }
+    // Tokens and leases refer to the roles and entities of all namespaces above them.
+    for tenant in &tenants {
+        tokens::convert(tenant).await?;
+    }
+    accounting::find_unknown(run, &tenants)?;
+    keys::save_encryption_count(run).await?;
+    run.check_scratch()
+}
+
+async fn convert_mounts(tenant: &Tenant<'_>) -> Result {
+    for mount in tenant.mounts.iter().filter(|mount| mount.state == MountState::Moved) {
+        if let Some(converter) = mount.converter {
+            stop_part_on_error(&mount.part, converter.convert(&mount.part).await)?;
+        }
+    }
+    let part = &tenant.builtin("identity")?.part;
+    if part.run.skips(&part.path) {
+        part.run.report().add_skipped(&part.path, "mounts");
+        part.covered(&[""]);
+        return Ok(());
+    }
+    let moved = tenant.mounts.iter().filter(|mount| mount.state == MountState::Moved);
+    let methods = moved.filter(|mount| mount.class == MountClass::Auth);
+    let accessors = methods.map(|mount| mount.record.accessor.clone()).collect();
+    stop_part_on_error(part, identity::convert(part, &accessors).await)
+}
+
+/// Reports an error that belongs to no single item as a problem of the whole mount.
+fn stop_part_on_error(part: &Part<'_>, converted: Result) -> Result {
+    let Err(Error::Item(reason)) = converted else { return converted };
+    part.run.report().add_problem(&part.path, part.path.clone(), reason);
+    part.covered(&[""]);
+    Ok(())
+}

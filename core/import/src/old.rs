@@ -1,0 +1,110 @@
+//! The decrypted entries of the source.
+
+use std::{cell::RefCell, collections::BTreeSet, io::Read};
+
+use barrier::{Barrier, Corruption};
+use bytes::Bytes;
+use flate2::read::GzDecoder;
+
+use crate::{Error, Result, scratch::Scratch, shown};
+
+/// Maximum size of an entry after decompression, in bytes.
+const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
+/// Maximum number of entries that cannot be decrypted. With more, the whole source is in doubt.
+const HIDDEN_MAX: usize = 1000;
+
+/// Reason why an entry of Vault Enterprise cannot move.
+pub(crate) const SEAL_WRAPPED: &str = "is seal-wrapped by Vault Enterprise, and Strongroom cannot \
+     unwrap it; migrate the source to a Shamir seal first";
+
+/// The copy of the source, with the keys that decrypt it.
+pub(crate) struct Old {
+    scratch: Scratch,
+    barrier: Barrier,
+    /// Keys of damaged entries. The report names them once, and converters do not see them.
+    hidden: RefCell<BTreeSet<String>>,
+}
+
+impl Old {
+    /// `barrier` must have the keyring of the source.
+    pub(crate) fn new(scratch: Scratch, barrier: Barrier) -> Self {
+        Self { scratch, barrier, hidden: RefCell::default() }
+    }
+
+    /// Returns the decrypted value of a key. Some values also need [`decompress`].
+    pub(crate) fn get(&self, key: &str) -> Result<Option<Bytes>> {
+        if self.hidden.borrow().contains(key) {
+            return Ok(None);
+        }
+        self.scratch.get(key)?.map(|stored| self.decrypt(key, &stored)).transpose()
+    }
+
+    /// Returns all whole keys that begin with `prefix`, in byte order.
+    pub(crate) fn keys(&self, prefix: String) -> impl Iterator<Item = Result<String>> {
+        let is_hidden = |key: &String| self.hidden.borrow().contains(key);
+        self.scratch.keys(prefix).filter(move |key| !key.as_ref().is_ok_and(is_hidden))
+    }
+
+    /// Reports whether any key begins with `prefix`.
+    pub(crate) fn has_any(&self, prefix: &str) -> Result<bool> {
+        Ok(self.keys(prefix.to_owned()).next().transpose()?.is_some())
+    }
+
+    /// Decrypts a value that the source has encrypted for this key.
+    pub(crate) fn decrypt(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
+        // Some storages drop a final slash of the key with which the value was encrypted.
+        let with_slash = |_| self.barrier.decrypt_entry(&format!("{key}/"), stored);
+        self.barrier.decrypt_entry(key, stored).or_else(with_slash).map_err(|error| {
+            let problem = match error {
+                _ if is_seal_wrapped(stored) => SEAL_WRAPPED.to_owned(),
+                barrier::Error::Corrupt { reason: Corruption::Version(version), .. } => format!(
+                    "has the unknown format version {version}; it is damaged, or a newer server \
+                     has written it"
+                ),
+                _ => "is damaged: its decryption fails; restore it from a backup".to_owned(),
+            };
+            Error::item(format!("the entry {} {problem}", shown(key)))
+        })
+    }
+
+    /// Hides a damaged entry from all later calls.
+    pub(crate) fn hide(&self, key: String, reason: &str) -> Result {
+        let mut hidden = self.hidden.borrow_mut();
+        if hidden.len() == HIDDEN_MAX {
+            return Err(Error::fatal(format!(
+                "more than {HIDDEN_MAX} entries of the source cannot be read; for example, {reason}"
+            )));
+        }
+        hidden.insert(key);
+        Ok(())
+    }
+
+    /// Fails if the temporary file has had an I/O error.
+    pub(crate) fn check(&self) -> Result {
+        self.scratch.check()
+    }
+}
+
+/// Reports whether a stored value is a protobuf message of a seal, which ends in the mark `s`. An
+/// entry of the barrier begins with a zero byte instead.
+pub(crate) fn is_seal_wrapped(stored: &[u8]) -> bool {
+    stored.ends_with(b"s") && (stored.starts_with(b"\n") || stored.starts_with(b"multiwrapvalue"))
+}
+
+/// Decompresses a value that begins with `G` (gzip) or `S` (snappy). Returns other values unchanged.
+pub(crate) fn decompress(value: Bytes) -> Result<Bytes> {
+    let reader: Box<dyn Read + '_> = match value.split_first() {
+        Some((b'G', rest)) => Box::new(GzDecoder::new(rest)),
+        Some((b'S', rest)) => Box::new(snap::read::FrameDecoder::new(rest)),
+        _ => return Ok(value.clone()),
+    };
+    let mut plain = Vec::new();
+    match reader.take(DECOMPRESSED_BYTES_MAX + 1).read_to_end(&mut plain) {
+        Ok(length) if length as u64 <= DECOMPRESSED_BYTES_MAX => Ok(plain.into()),
+        Ok(_) => Err(Error::item(format!(
+            "it has more than {} MiB after decompression",
+            DECOMPRESSED_BYTES_MAX >> 20
+        ))),
+        Err(_) => Err(Error::item("its compressed content is damaged")),
+    }
+}

@@ -1,0 +1,219 @@
+//! The report of a conversion: what moves, what is skipped, and what cannot move.
+//!
+//! Its size does not grow with the number of items: it counts them, and keeps only the first problems.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::{self, Display, Formatter},
+};
+
+use crate::shown;
+
+/// Maximum number of problems whose paths and reasons the report keeps.
+const PROBLEMS_MAX: usize = 1000;
+/// Maximum number of different notes of one part.
+const NOTES_MAX: usize = 20;
+
+/// The result of a conversion for the operator. Its text ends with the flags that skip all problems.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// The mounts and the areas of the server, by their API paths.
+    parts: BTreeMap<String, PartReport>,
+    moved: u64,
+    problems: usize,
+    unused_skips: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+struct PartReport {
+    /// Type of the mount, or empty.
+    kind: String,
+    /// Numbers of items, by their name in the plural.
+    moved: BTreeMap<&'static str, u64>,
+    skipped: BTreeMap<&'static str, u64>,
+    notes: Vec<String>,
+    has_more_notes: bool,
+    problems: Vec<Problem>,
+    /// Number of problems beyond [`PROBLEMS_MAX`].
+    unlisted_problems: u64,
+}
+
+#[derive(Debug)]
+struct Problem {
+    path: String,
+    reason: String,
+}
+
+// === impl Report ===
+
+impl Report {
+    /// Reports whether the result must not be used: something cannot move and is not skipped, or a
+    /// `-skip` names nothing.
+    pub const fn has_problems(&self) -> bool {
+        self.problems > 0 || !self.unused_skips.is_empty()
+    }
+
+    /// Returns the number of items that have moved.
+    pub const fn moved(&self) -> u64 {
+        self.moved
+    }
+
+    /// Adds a line for a mount, even if the mount is empty.
+    pub(crate) fn add_part(&mut self, part: &str, kind: &str) {
+        kind.clone_into(&mut self.part(part).kind);
+    }
+
+    pub(crate) fn add_moved(&mut self, part: &str, what: &'static str) {
+        self.moved += 1;
+        *self.part(part).moved.entry(what).or_default() += 1;
+    }
+
+    pub(crate) fn add_skipped(&mut self, part: &str, what: &'static str) {
+        *self.part(part).skipped.entry(what).or_default() += 1;
+    }
+
+    /// Adds an item that cannot move. `-skip` must accept `path`.
+    pub(crate) fn add_problem(&mut self, part: &str, path: String, reason: String) {
+        self.problems += 1;
+        match self.problems <= PROBLEMS_MAX {
+            true => self.part(part).problems.push(Problem { path, reason }),
+            false => self.part(part).unlisted_problems += 1,
+        }
+    }
+
+    /// Adds a sentence, unless the part has it already.
+    pub(crate) fn add_note(&mut self, part: &str, text: &str) {
+        let part = self.part(part);
+        if part.notes.iter().all(|note| note != text) {
+            match part.notes.len() < NOTES_MAX {
+                true => part.notes.push(text.to_owned()),
+                false => part.has_more_notes = true,
+            }
+        }
+    }
+
+    pub(crate) fn add_unused_skip(&mut self, path: &str) {
+        self.unused_skips.push(path.to_owned());
+    }
+
+    fn part(&mut self, path: &str) -> &mut PartReport {
+        self.parts.entry(path.to_owned()).or_default()
+    }
+
+    fn write_flags(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let (count, them) = match self.problems {
+            1 => ("1 item".to_owned(), "it"),
+            count => (format!("{count} items"), "them"),
+        };
+        writeln!(f, "\n{count} cannot move. Change {them} in the source, or leave {them} behind.")?;
+        if self.problems > PROBLEMS_MAX {
+            writeln!(
+                f,
+                "Only the first {PROBLEMS_MAX} are listed. A flag can name a whole folder."
+            )?;
+        }
+        writeln!(f, "To leave {them} behind, add:\n")?;
+        let problems = self.parts.values().flat_map(|part| &part.problems);
+        let paths: BTreeSet<&str> = problems.map(|it| it.path.as_str()).collect();
+        let flags: Vec<_> = paths.iter().map(|path| format!("  -skip={}", quoted(path))).collect();
+        writeln!(f, "{}", flags.join(" \\\n"))
+    }
+}
+
+impl Display for Report {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        for (path, part) in &self.parts {
+            match path.as_str() {
+                "" => write!(f, "the server{part}")?,
+                path => write!(f, "{}{part}", shown(path))?,
+            }
+        }
+        for path in &self.unused_skips {
+            writeln!(
+                f,
+                "\n-skip={} names nothing in the source; correct or remove it.",
+                quoted(path)
+            )?;
+        }
+        if self.problems > 0 { self.write_flags(f) } else { Ok(()) }
+    }
+}
+
+// === impl PartReport ===
+
+impl Display for PartReport {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self.kind.as_str() {
+            "" => writeln!(f)?,
+            kind => writeln!(f, " ({})", shown(kind))?,
+        }
+        for (label, counts) in [("moves", &self.moved), ("skipped", &self.skipped)] {
+            let counts: Vec<_> = counts.iter().map(|(what, n)| format!("{what}: {n}")).collect();
+            if !counts.is_empty() {
+                writeln!(f, "  {label:<12} {}", counts.join(", "))?;
+            }
+        }
+        for note in &self.notes {
+            writeln!(f, "  {:<12} {}", "note", printable(note))?;
+        }
+        if self.has_more_notes {
+            writeln!(f, "  {:<12} only the first {NOTES_MAX} notes are listed", "note")?;
+        }
+        for Problem { path, reason } in &self.problems {
+            writeln!(f, "  {:<12} {}: {}", "CANNOT MOVE", shown(path), printable(reason))?;
+        }
+        if self.unlisted_problems > 0 {
+            writeln!(f, "  {:<12} {} more items", "CANNOT MOVE", self.unlisted_problems)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns a sentence on one line. A backend may have quoted a stored name in it.
+fn printable(text: &str) -> String {
+    text.trim().replace(char::is_control, " ")
+}
+
+/// Returns a path as one word for a shell.
+fn quoted(path: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-_.@:+=,".contains(&byte);
+    if !path.is_empty() && path.bytes().all(is_plain) {
+        return path.to_owned();
+    }
+    if !path.contains(char::is_control) {
+        return format!("'{}'", path.replace('\'', r"'\''"));
+    }
+    let escaped = path.bytes().map(|byte| match is_plain(byte) {
+        true => char::from(byte).to_string(),
+        false => format!("\\x{byte:02x}"),
+    });
+    format!("$'{}'", escaped.collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{PROBLEMS_MAX, Report};
+
+    #[test]
+    fn text_ends_with_flags_that_a_shell_reads_as_the_paths() {
+        let mut report = Report::default();
+        for path in ["kv/a", "kv/it's $HOME", "kv/\x1b[2J"] {
+            report.add_problem("kv/", path.to_owned(), "it is\nodd".to_owned());
+        }
+        let text = report.to_string();
+        let flags = "  -skip=$'kv/\\x1b\\x5b2J' \\\n  -skip=kv/a \\\n  -skip='kv/it'\\''s $HOME'\n";
+        assert!(text.ends_with(flags), "{text}");
+        assert!(text.contains("kv/a: it is odd\n") && !text.contains('\x1b'), "{text}");
+    }
+
+    #[test]
+    fn problems_beyond_the_limit_are_only_counted() {
+        let mut report = Report::default();
+        for number in 0..PROBLEMS_MAX + 7 {
+            report.add_problem("kv/", format!("kv/{number}"), "it is odd".to_owned());
+        }
+        let text = report.to_string();
+        assert_eq!(text.matches("-skip=").count(), PROBLEMS_MAX);
+        assert!(text.contains(" 7 more items\n"));
+    }
+}

@@ -1,0 +1,128 @@
+//! The settings below `sys/`, and the entries with which the old server has managed itself.
+
+use std::rc::Rc;
+
+use prost::Message;
+use serde_json::json;
+
+use crate::{Error, Result, part::Part, tables::Tenant};
+
+mod audit;
+pub(crate) mod origin;
+mod policies;
+mod quotas;
+
+/// Entries about the nodes and the past of the old server. No client depends on them.
+const OF_OLD_SERVER: &[&str] = &[
+    "autopilot/",
+    "core/activation-flags/",
+    "core/canary-keyring",
+    "core/cluster/feature-flags",
+    "core/cluster/local/name",
+    "core/initialize-lock",
+    "core/leader/",
+    "core/lock",
+    "core/migration",
+    "core/raft/",
+    "core/status/",
+    "core/upgrade/",
+    "core/versions/",
+    "diagnose/",
+    "sys/billing/",
+    "sys/counters/",
+    "sys/uiconfig_plaintext",
+];
+
+/// Entries that stay behind although an operator may miss them, each with its note.
+const NOTED: &[(&str, &str)] = &[
+    ("core/plugin-catalog/", "The catalog of external plugins stays behind."),
+    ("core/plugin-runtime-catalog/", "The catalog of plugin runtimes stays behind."),
+    (
+        "core/raft/autopilot/configuration",
+        "The settings of autopilot stay behind; set them again for the new cluster.",
+    ),
+    ("core/recovery-keys-backup", "The encrypted backup of the recovery keys stays behind."),
+    ("core/unseal-keys-backup", "The encrypted backup of the unseal keys stays behind."),
+    ("sys/counters/activity/log/", "The counts of clients stay behind; Strongroom counts none."),
+    (
+        "sys/uiconfig",
+        "The headers of sys/config/ui stay behind; set custom_response_headers in the listener.",
+    ),
+];
+
+const CLUSTER: &str = "core/cluster/local/info";
+/// The converters of the auth methods read this folder. The rest belongs to disabled mounts.
+const LOCKED_USERS: &str = "core/login/lockedUsers/";
+
+/// The first field of the message `MFAEnforcementConfig`.
+#[derive(Message)]
+struct Enforcement {
+    #[prost(string, tag = "1")]
+    name: String,
+}
+
+/// Accounts for the entries of a namespace that never move. Some of them are not encrypted.
+pub(crate) fn leave_behind(tenant: &Tenant<'_>) -> Result {
+    let part = tenant.area("sys/", "", "");
+    part.covered(OF_OLD_SERVER);
+    NOTED.iter().try_for_each(|(key, note)| part.left_behind(key, note))
+}
+
+/// Converts the settings of a namespace. Those of the whole server are in the root namespace.
+pub(crate) async fn convert(tenant: &Tenant<'_>, all: &[Rc<Tenant<'_>>]) -> Result {
+    let part = &tenant.area("sys/", "", "");
+    part.covered(&[LOCKED_USERS]);
+    policies::convert(part).await?;
+    login_mfa(&tenant.area("identity/", "", "")).await?;
+    part.refuse("sys/workflows/", "workflows/manage/", "workflows", "Strongroom lacks workflows")
+        .await?;
+    if tenant.parent.is_none() {
+        audit::convert(part).await?;
+        quotas::convert(part, all).await?;
+        cluster(part).await?;
+        cors(part).await?;
+    }
+    Ok(())
+}
+
+async fn cluster(part: &Part<'_>) -> Result {
+    part.each(CLUSTER, "health", "settings", async |entry, target| {
+        let mut record = entry.record()?;
+        let (name, id): (String, String) = (record.take("name")?, record.take("id")?);
+        record.finish()?;
+        Ok(target.view.put(CLUSTER, json!({"name": name, "id": id}).to_string().into())?)
+    })
+    .await
+}
+
+async fn cors(part: &Part<'_>) -> Result {
+    part.each("sys/config/cors", "config/cors", "settings", async |entry, target| {
+        let mut record = entry.record()?;
+        if record.take::<u32>("enabled")? == 0 {
+            return Ok(());
+        }
+        let (origins, headers) = (record.take("allowed_origins")?, record.take("allowed_headers")?);
+        let allow_credentials = record.take("allow_credentials")?;
+        record.finish()?;
+        Ok(sys::import::cors(target.view, origins, headers, allow_credentials)?)
+    })
+    .await
+}
+
+async fn login_mfa(identity: &Part<'_>) -> Result {
+    const ENFORCEMENTS: &str = "sys/login-mfa/enforcement/";
+    // The second folder has the TOTP keys of the methods.
+    identity.covered(&[ENFORCEMENTS, "sys/mfa/"]);
+    for id in identity.names(ENFORCEMENTS) {
+        let id = id?;
+        let value = identity.get(&format!("{ENFORCEMENTS}{id}"))?.unwrap_or_default();
+        let at = format!(
+            "mfa/login-enforcement/{}",
+            Enforcement::decode(value).map_or(id, |it| it.name)
+        );
+        let reason = "Strongroom lacks login MFA, so these logins would need no second factor";
+        identity.item::<()>(&at, "MFA enforcements", async |_| Err(Error::item(reason))).await?;
+    }
+    let reason = "Strongroom lacks login MFA";
+    identity.refuse("sys/login-mfa/method/", "mfa/method/", "MFA methods", reason).await
+}

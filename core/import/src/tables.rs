@@ -1,0 +1,206 @@
+//! The namespaces and the mounts of the source, and their records in the result.
+
+use std::{collections::HashSet, rc::Rc};
+
+use logical::{MountInfo, Namespace};
+use mount::{MountClass, MountRecord, NamespaceView, enable::MOUNTS_MAX, translate};
+
+use self::entry::TableEntry;
+use crate::{
+    Error, Result,
+    kinds::{self, Converter},
+    part::Part,
+    run::Run,
+    shown,
+};
+
+pub(crate) mod entry;
+mod namespaces;
+
+/// The types of the mounts that each namespace has.
+const BUILT_IN: [&str; 4] = ["cubbyhole", "identity", "system", "token"];
+/// A mount that Vault 2 creates by itself, and that Strongroom lacks.
+const AGENT_REGISTRY: &str = "agent_registry";
+
+/// The storage keys of the mount tables within a namespace.
+const TABLES: [(MountClass, &str); 4] = [
+    (MountClass::Secret, "core/mounts"),
+    (MountClass::Secret, "core/local-mounts"),
+    (MountClass::Auth, "core/auth"),
+    (MountClass::Auth, "core/local-auth"),
+];
+
+/// A namespace that moves, with all mounts that it has in the source.
+pub(crate) struct Tenant<'a> {
+    /// The whole namespace, without a backend.
+    pub(crate) system: Part<'a>,
+    pub(crate) mounts: Vec<Mounted<'a>>,
+    pub(crate) parent: Option<Rc<Self>>,
+}
+
+/// A mount of the source.
+pub(crate) struct Mounted<'a> {
+    pub(crate) class: MountClass,
+    pub(crate) record: MountRecord,
+    /// The data of the mount. It has a backend if the mount has a converter and moves.
+    pub(crate) part: Part<'a>,
+    /// `None` for a built-in mount, and for a type that Strongroom lacks.
+    pub(crate) converter: Option<&'static dyn Converter>,
+    pub(crate) state: MountState,
+}
+
+/// Whether the result has a mount.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum MountState {
+    Moved,
+    /// `-skip` names the mount, or it is an empty mount that only Vault has.
+    Skipped,
+    /// The report has a problem for the mount.
+    Refused,
+}
+
+impl<'a> Tenant<'a> {
+    /// Returns an area of the namespace without a backend. All arguments are relative to the
+    /// namespace: the API path, and the prefixes of the keys in the source and in the result.
+    pub(crate) fn area(&self, path: &str, from: &str, to: &str) -> Part<'a> {
+        area(&self.system, path, from, to)
+    }
+
+    /// Returns the mount that handles a path within the namespace.
+    pub(crate) fn mount_of(&self, path: &str) -> Option<&Mounted<'a>> {
+        // The mounts are sorted by path, and none lies below another.
+        let after = self.mounts.partition_point(|mount| mount.part.mount.path.as_str() <= path);
+        let mount = self.mounts.get(after.checked_sub(1)?)?;
+        path.starts_with(&mount.part.mount.path).then_some(mount)
+    }
+
+    /// Returns the built-in mount of this type.
+    pub(crate) fn builtin(&self, kind: &str) -> Result<&Mounted<'a>> {
+        self.mounts.iter().find(|mount| mount.record.kind == kind).ok_or_else(|| {
+            let path = shown(&self.system.path);
+            Error::fatal(format!("the mount table of the source lacks the mount {path}{kind}"))
+        })
+    }
+}
+
+/// Stores the records of all namespaces and mounts. Returns the namespaces that move, each after its
+/// parent.
+pub(crate) async fn convert<'a>(run: &'a Run<'a>) -> Result<Vec<Rc<Tenant<'a>>>> {
+    let namespaces = namespaces::convert(run).await?;
+    // Some releases of OpenBao keep the mounts of all namespaces in the tables of the root.
+    let (mut entries, mut uuids) = (Vec::new(), HashSet::new());
+    for (namespace, _) in &namespaces {
+        let system = whole(run, namespace);
+        for (class, key) in TABLES {
+            let found = entry::read_table(&system, key)?.into_iter();
+            entries.extend(found.filter(|it| uuids.insert(it.uuid.clone())).map(|it| (class, it)));
+        }
+    }
+    let mut tenants: Vec<Rc<Tenant<'a>>> = Vec::new();
+    for (namespace, parent) in namespaces {
+        let system = whole(run, &namespace);
+        let own: Vec<_> =
+            entries.extract_if(.., |(_, it)| it.namespace_id == *namespace.id).collect();
+        if own.len() > MOUNTS_MAX {
+            return Err(Error::fatal(format!("a namespace has more than {MOUNTS_MAX} mounts")));
+        }
+        let mut mounts = Vec::new();
+        for (class, entry) in own {
+            mounts.push(convert_mount(&system, class, entry).await?);
+        }
+        mounts.sort_by(|a, b| a.part.mount.path.cmp(&b.part.mount.path));
+        let parent = parent.and_then(|index| tenants.get(index)).cloned();
+        tenants.push(Rc::new(Tenant { system, mounts, parent }));
+    }
+    Ok(tenants)
+}
+
+/// Returns the part that is a whole namespace.
+fn whole<'a>(run: &'a Run<'a>, namespace: &Namespace) -> Part<'a> {
+    let (default_ttl, max_ttl) = (run.ttls.default, run.ttls.max);
+    Part {
+        run,
+        namespace: namespace.clone(),
+        path: namespace.path.to_string(),
+        from: namespace.storage_prefix(),
+        to: String::new(),
+        mount: MountInfo { default_ttl, max_ttl, ..MountInfo::default() },
+        backend: None,
+    }
+}
+
+fn area<'a>(system: &Part<'a>, path: &str, from: &str, to: &str) -> Part<'a> {
+    let (path, from) = (format!("{}{path}", system.path), format!("{}{from}", system.from));
+    Part { path, from, to: to.to_owned(), ..system.clone() }
+}
+
+/// Stores the record of a mount and opens its backend, unless the mount stays behind.
+async fn convert_mount<'a>(
+    system: &Part<'a>,
+    class: MountClass,
+    entry: TableEntry,
+) -> Result<Mounted<'a>> {
+    let run = system.run;
+    let (record, obstacle) = entry.into_mount(class)?;
+    let info = mount::import::info(class, &record, run.ttls);
+    let folder = format!("{}{}/", class.data(), record.uuid);
+    let part = area(system, &info.path, &folder, &folder);
+    let part = Part { mount: info, ..part };
+    let converter = kinds::converter(class, &record.kind);
+    let mut mount = Mounted { class, record, part, converter, state: MountState::Skipped };
+    let path = mount.part.path.clone();
+    if mount.record.kind == AGENT_REGISTRY && !run.old.has_any(&mount.part.from)? {
+        run.report()
+            .add_note(&path, "This empty mount of Vault stays behind; Strongroom lacks it.");
+        return Ok(mount);
+    }
+    run.report().add_part(&path, &mount.record.kind);
+    if BUILT_IN.contains(&mount.record.kind.as_str()) {
+        if let Some(reason) = obstacle {
+            mount.part.note(&format!("The mount moves without some of its settings: {reason}."));
+        }
+        store(&mount).await?;
+        mount.state = MountState::Moved;
+    } else if run.skips(&path) {
+        run.report().add_skipped(&path, "mounts");
+    } else {
+        mount.state = match enable(&mut mount, obstacle).await {
+            Ok(()) => MountState::Moved,
+            Err(Error::Item(reason)) => {
+                run.report().add_problem(&path, path.clone(), reason);
+                MountState::Refused
+            }
+            Err(fatal) => return Err(fatal),
+        };
+    }
+    if mount.state != MountState::Moved {
+        mount.part.covered(&[""]);
+    }
+    Ok(mount)
+}
+
+async fn enable(mount: &mut Mounted<'_>, obstacle: Option<Error>) -> Result {
+    let Some(converter) = mount.converter else {
+        let class = match mount.class {
+            MountClass::Secret => "secrets engine",
+            MountClass::Auth => "auth method",
+        };
+        return Err(Error::item(format!(
+            "Strongroom lacks the {class} {}",
+            shown(&mount.record.kind)
+        )));
+    };
+    obstacle.map_or(Ok(()), Err)?;
+    let backend = converter.open(&mount.record)?;
+    store(mount).await?;
+    mount.part.backend = Some(backend);
+    mount.part.run.report().add_moved(&mount.part.path, "mounts");
+    Ok(())
+}
+
+async fn store(mount: &Mounted<'_>) -> Result {
+    let transaction = mount.part.run.new.begin();
+    let view = NamespaceView::new(&transaction, mount.part.namespace.storage_prefix());
+    mount::import::store(&view, mount.class, &mount.record)?;
+    Ok(transaction.commit().await.map_err(translate)?)
+}

@@ -1,0 +1,80 @@
+//! The namespaces of OpenBao. Each one has the records of its children.
+
+use logical::Namespace;
+use zeroize::Zeroizing;
+
+use crate::{
+    Error, Result,
+    part::Part,
+    record::Record,
+    run::Run,
+    shown,
+    tables::{entry::is_uuid, whole},
+};
+
+const RECORDS: &str = "core/namespaces/";
+/// Entry that only a namespace with a seal of its own has.
+const SEAL_CONFIG: &str = "core/seal-config";
+/// Maximum number of namespaces of a server.
+const NAMESPACES_MAX: usize = 10_000;
+
+/// Stores the records of the namespaces. Returns those that move, the root first, each with the index
+/// of its parent.
+pub(super) async fn convert<'a>(run: &'a Run<'a>) -> Result<Vec<(Namespace, Option<usize>)>> {
+    let mut moved = vec![(Namespace::root(), None)];
+    let mut index = 0;
+    while let Some((parent, _)) = moved.get(index) {
+        let parent = whole(run, parent);
+        parent.covered(&[RECORDS]);
+        for name in parent.names(RECORDS) {
+            let key = format!("{RECORDS}{}", name?);
+            let child = convert_child(&parent, &key).await.map_err(|error| {
+                let key = shown(&format!("{}{key}", parent.from));
+                Error::fatal(format!("cannot read the namespace {key} of the source: {error}"))
+            })?;
+            moved.extend(child.map(|child| (child, Some(index))));
+            if moved.len() > NAMESPACES_MAX + 1 {
+                return Err(Error::fatal(format!(
+                    "the source has more than {NAMESPACES_MAX} namespaces"
+                )));
+            }
+        }
+        index += 1;
+    }
+    Ok(moved)
+}
+
+async fn convert_child(parent: &Part<'_>, key: &str) -> Result<Option<Namespace>> {
+    let Some(mut record) = parent.record(key)? else { return Ok(None) };
+    let mut text = |name| record.take::<String>(name).map(Into::into);
+    let namespace = Namespace { id: text("id")?, path: text("path")?, uuid: text("uuid")? };
+    if !is_uuid(&namespace.uuid) || namespace.is_root() {
+        return Err(Error::item("its record has an unknown format"));
+    }
+    let child = whole(parent.run, &namespace);
+    parent.run.report().add_part(&child.path, "namespace");
+    let stored = child.item("", "namespaces", async |target| {
+        check_state(&child, &mut record)?;
+        let unlock_key = Zeroizing::new(record.take::<String>("unlock_key")?);
+        let metadata = record.take("custom_metadata")?;
+        record.finish()?;
+        let root = target.namespace.in_namespace("")?;
+        Ok(sys::import::namespace(&*root, &parent.namespace, &namespace, metadata, &unlock_key)?)
+    });
+    Ok(stored.await?.map(|()| namespace))
+}
+
+fn check_state(child: &Part<'_>, record: &mut Record) -> Result {
+    if record.take("tainted")? {
+        return Err(Error::item(
+            "the server was creating or deleting this namespace when it stopped; finish that in the source",
+        ));
+    }
+    if record.take("manually_sealed")? || child.names(SEAL_CONFIG).next().transpose()?.is_some() {
+        return Err(Error::item(
+            "the namespace has a seal of its own, which Strongroom lacks; the namespaces below it \
+             cannot move either",
+        ));
+    }
+    Ok(())
+}
