@@ -69,11 +69,15 @@ impl<E: Engine> Routes<E> {
 impl<T> Reply<T> {
     /// Gives the data a lease. The endpoint must declare `Writes::Local`.
     pub fn with_lease<L: Leased>(self, leased: &L, terms: LeaseTerms) -> Result<Self> {
-        let record = serde_json::to_value(leased).map_err(Error::internal)?;
-        let internal = Data::from_iter([(KIND.into(), L::KIND.into()), (RECORD.into(), record)]);
-        let lease = LeaseTerms { internal: Some(internal), ..terms };
+        let lease = LeaseTerms { internal: Some(lease_data(leased)?), ..terms };
         Ok(self.edit(|response| response.lease = Some(lease)))
     }
+}
+
+/// Returns the data that a lease stores, so that its renewal and revocation get this record.
+pub fn lease_data<L: Leased>(leased: &L) -> Result<Data> {
+    let record = serde_json::to_value(leased).map_err(Error::internal)?;
+    Ok(Data::from_iter([(KIND.into(), L::KIND.into()), (RECORD.into(), record)]))
 }
 
 fn record<L: Leased>(call: LeaseCall<'_>) -> Result<L> {

@@ -41,9 +41,10 @@ pub use crate::{
     context::{Context, Renewal},
     engine::{Engine, add_task},
     help::Help,
-    lease::Leased,
+    lease::{Leased, lease_data},
     login::{
         Accepted, AuthMethod, Lockout, OldTokenParams, Subject, TokenChoice, TokenParams, Verdict,
+        session_data,
     },
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,

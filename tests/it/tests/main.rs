@@ -39,6 +39,8 @@ mod faults;
 #[cfg(test)]
 mod formats;
 #[cfg(test)]
+mod import;
+#[cfg(test)]
 mod jwt;
 #[cfg(test)]
 mod kubernetes;

@@ -7,6 +7,7 @@
 mod address;
 mod connection;
 mod connections;
+pub mod import;
 mod mysql;
 mod password;
 mod pool;

@@ -126,12 +126,23 @@ impl StaticRole {
 pub(crate) async fn start(
     view: &dyn View,
     name: &str,
-    mut role: StaticRole,
+    role: StaticRole,
     connection: &Connection,
 ) -> Result<String> {
     role.settings.check_user(connection)?;
     let policy = role.settings.credential.policy(connection);
-    role.next_password = Some(password::generate(view, policy).await?);
+    let password = password::generate(view, policy).await?;
+    start_with(view, name, role, password)
+}
+
+/// Stores a role with this new password and its task, and returns the name of the task.
+pub(crate) fn start_with(
+    view: &dyn View,
+    name: &str,
+    mut role: StaticRole,
+    password: Sensitive,
+) -> Result<String> {
+    role.next_password = Some(password);
     role.set_due(view, name, None)?;
     STATIC_ROLES.put(view, name, &role)?;
     let task = format!("role-{name}");

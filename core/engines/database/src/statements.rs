@@ -16,7 +16,7 @@ const STATEMENTS_BYTES_MAX: usize = 64 << 10;
 /// SQL texts with placeholders. Unlike other lists, a single text is not split at its commas.
 #[derive(Clone, Default, Serialize)]
 #[serde(transparent)]
-pub(crate) struct Statements(Vec<String>);
+pub(crate) struct Statements(pub(crate) Vec<String>);
 
 impl Statements {
     pub(crate) fn is_empty(&self) -> bool {

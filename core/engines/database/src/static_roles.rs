@@ -119,21 +119,26 @@ fn changed(before: &Settings, changes: Changes<Settings>) -> Result<Settings> {
         kept.timing.rotation_period = Seconds(0);
     }
     let mut settings = changes.apply(Some(&kept))?;
+    validate(&mut settings, &before.username)?;
+    Ok(settings)
+}
+
+/// Checks the settings of a role, and adds defaults. `former_user` is empty for a new role.
+pub(crate) fn validate(settings: &mut Settings, former_user: &str) -> Result<()> {
     if settings.db_name.is_empty() {
         return Err(Error::invalid("database name is a required field"));
     }
     if settings.username.is_empty() {
         return Err(Error::invalid("username is a required field to create a static account"));
     }
-    if !before.username.is_empty() && settings.username != before.username {
+    if !former_user.is_empty() && settings.username != former_user {
         return Err(Error::invalid("cannot update static account username"));
     }
     username::check(&settings.username)
         .map_err(|why| Error::invalid(format!("username: {why}")))?;
     settings.credential.validate()?;
     settings.rotation_statements.check("rotation_statements")?;
-    check_timing(&settings.timing)?;
-    Ok(settings)
+    check_timing(&settings.timing)
 }
 
 fn check_timing(timing: &Timing) -> Result<()> {

@@ -35,11 +35,11 @@ const GRACE_TIME: Duration = Duration::from_secs(5);
 /// The record of a lease.
 #[derive(Clone, Deserialize, Serialize)]
 pub(crate) struct User {
-    username: String,
-    role: String,
-    db_name: String,
+    pub(crate) username: String,
+    pub(crate) role: String,
+    pub(crate) db_name: String,
     /// The statements that drop the user if its role is deleted.
-    revocation_statements: Statements,
+    pub(crate) revocation_statements: Statements,
 }
 
 /// The task that creates a user.

@@ -111,10 +111,14 @@ fn read(text: &str) -> Result<(String, Record)> {
     let invalid = |why: Error| {
         Error::invalid(format!("backup is invalid: {why}; send the text that \"backup\" returned"))
     };
-    let json = batch::decode(text).map_err(invalid)?;
+    batch::decode(text).and_then(|json| parse(&json)).map_err(invalid)
+}
+
+/// Returns the name and the key in the JSON document of a backup.
+pub(crate) fn parse(json: &[u8]) -> Result<(String, Record)> {
     // The text of a JSON error may quote a key, so only the position is reported.
-    let document = serde_json::from_slice::<Document>(&json).map_err(|error| {
+    let document = serde_json::from_slice::<Document>(json).map_err(|error| {
         Error::invalid(format!("its JSON has an error at column {}", error.column()))
     });
-    document.and_then(Document::into_key).map_err(invalid)
+    document.and_then(Document::into_key)
 }

@@ -17,9 +17,9 @@ use crate::{
     },
 };
 
-const WRAPPING_KEY: Item<Version> = Item::new("wrapping_key");
+pub(crate) const WRAPPING_KEY: Item<Version> = Item::new("wrapping_key");
 /// Clients rely on this size.
-const WRAPPING_KIND: KeyKind = KeyKind::Rsa(4096);
+pub(crate) const WRAPPING_KIND: KeyKind = KeyKind::Rsa(4096);
 /// Maximum length of `ciphertext` and `public_key`. A wrapped RSA key has about 4000 bytes.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 

@@ -16,6 +16,7 @@ mod import;
 mod key;
 mod keys;
 mod kind;
+pub mod migration;
 mod record;
 mod rotation;
 mod signing;

@@ -178,6 +178,7 @@ impl Policy {
         key.min_encryption_version = self.min_encryption_version;
         key.min_available_version = self.min_available_version;
         key.backup_info = self.backup_info;
+        key.restore_info = self.restore_info;
         Ok(key)
     }
 }

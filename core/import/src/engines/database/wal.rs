@@ -1,0 +1,82 @@
+//! The write-ahead log of the engine `database`: passwords that a database may have received.
+
+use std::{cell::RefCell, collections::BTreeMap};
+
+use jiff::Timestamp;
+use sdk::Sensitive;
+
+use super::time;
+use crate::{Error, Result, part::Part, record::Record};
+
+/// Maximum number of passwords that are kept for one connection or role. The newest are kept.
+const PASSWORDS_MAX: usize = 16;
+
+/// The rotations that the source has begun and not finished, the oldest first.
+#[derive(Default)]
+pub(super) struct Unfinished(BTreeMap<Owner, Vec<Rotation>>);
+
+#[derive(Eq, Ord, PartialEq, PartialOrd)]
+enum Owner {
+    Connection { name: String, user: String },
+    Role(String),
+}
+
+struct Rotation {
+    /// Unix time at which the rotation began.
+    created: i64,
+    /// For a role, the time of the last rotation before this one.
+    previous: Option<Timestamp>,
+    password: Sensitive,
+}
+
+impl Unfinished {
+    pub(super) async fn read(part: &Part<'_>) -> Result<Self> {
+        let all = RefCell::new(Self::default());
+        part.each("wal/", "wal/", "unfinished rotations", async |entry, _| {
+            let (owner, rotation) = parse(entry.record()?)?;
+            let mut all = all.borrow_mut();
+            let rotations = all.0.entry(owner).or_default();
+            rotations.push(rotation);
+            rotations.sort_by_key(|it| it.created);
+            rotations.drain(..rotations.len().saturating_sub(PASSWORDS_MAX));
+            Ok(())
+        })
+        .await?;
+        Ok(all.into_inner())
+    }
+
+    /// Returns the passwords that the user of a connection may have, the newest last.
+    pub(super) fn root_passwords(&self, name: &str, user: &str) -> Vec<Sensitive> {
+        let owner = Owner::Connection { name: name.to_owned(), user: user.to_owned() };
+        self.0.get(&owner).into_iter().flatten().map(|it| it.password.clone()).collect()
+    }
+
+    /// Returns the new password of a role, unless a later rotation has succeeded.
+    pub(super) fn role_password(&self, name: &str, last_rotation: Timestamp) -> Option<Sensitive> {
+        let rotations = self.0.get(&Owner::Role(name.to_owned()))?;
+        let open = rotations.iter().rfind(|it| it.previous >= Some(last_rotation))?;
+        Some(open.password.clone())
+    }
+}
+
+fn parse(mut entry: Record) -> Result<(Owner, Rotation)> {
+    let (kind, created): (String, _) = (entry.take("type")?, entry.take("created_at")?);
+    let mut data = entry.take_record("data")?;
+    let (owner, password, previous) = match kind.as_str() {
+        "rotateRootWALKey" => {
+            let (name, user) = (data.take("ConnectionName")?, data.take("UserName")?);
+            // The connection has the old password.
+            data.ignore(&["OldPassword"]);
+            (Owner::Connection { name, user }, data.take::<String>("NewPassword")?, None)
+        }
+        "staticRotationKey" => {
+            let previous = time(&data.take::<String>("last_vault_rotation")?)?;
+            data.ignore(&["username"]);
+            (Owner::Role(data.take("role_name")?), data.take("new_password")?, previous)
+        }
+        _ => return Err(Error::item("it is an unfinished change of an unknown kind")),
+    };
+    data.finish()?;
+    entry.finish()?;
+    Ok((owner, Rotation { created, previous, password: password.into() }))
+}

@@ -1,0 +1,33 @@
+//! Converts the engine `totp`. The source keeps used codes only in memory, so only keys move.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use logical::Backend;
+use mount::MountRecord;
+
+use crate::{Error, Result, kinds::Converter, part::Part};
+
+/// The hash algorithms, by their stored numbers.
+const ALGORITHMS: [&str; 3] = ["SHA1", "SHA256", "SHA512"];
+
+pub(crate) struct Totp;
+
+#[async_trait(?Send)]
+impl Converter for Totp {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(engine_totp::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.each("key/", "keys/", "keys", async |entry, target| {
+            let mut key = entry.record()?;
+            let algorithm = ALGORITHMS.get(key.take::<usize>("algorithm")?);
+            let algorithm = algorithm.ok_or_else(|| Error::item("its algorithm is unknown"))?;
+            key.set("algorithm", *algorithm);
+            key.keep(&["key", "issuer", "account_name", "period", "digits", "skew"]);
+            target.write(&format!("keys/{}", entry.name), key.finish()?).await.map(drop)
+        })
+        .await
+    }
+}

@@ -1,0 +1,105 @@
+//! Converts the engine `transit`.
+//!
+//! The source stores a key as `policy/<name>` and `archive/<name>`. Together they are the document
+//! of a backup, which the engine can read.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use engine_transit::migration;
+use logical::Backend;
+use mount::MountRecord;
+use serde_json::json;
+use zeroize::Zeroizing;
+
+use crate::{Error, Result, kinds::Converter, part::Part, record::Record};
+
+/// Name under which the source stores the wrapping key among the other keys.
+const WRAPPING_KEY: &str = "import/wrapping-key";
+
+/// The fields of a key that the engine reads from a backup.
+const FIELDS: [&str; 23] = [
+    "name",
+    "type",
+    "key_size",
+    "keys",
+    "derived",
+    "kdf",
+    "convergent_encryption",
+    "convergent_version",
+    "exportable",
+    "allow_plaintext_backup",
+    "deletion_allowed",
+    "min_decryption_version",
+    "min_encryption_version",
+    "min_available_version",
+    "latest_version",
+    "archive_version",
+    "archive_min_version",
+    "backup_info",
+    "restore_info",
+    "version_template",
+    "auto_rotate_period",
+    "Imported",
+    "AllowImportedKeyRotation",
+];
+
+pub(crate) struct Transit;
+
+#[async_trait(?Send)]
+impl Converter for Transit {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(engine_transit::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        // An archive without its key is the remainder of a deletion.
+        part.covered(&["policy/", "archive/"]);
+        for name in part.names("policy/") {
+            convert_key(part, &name?).await?;
+        }
+        for (key, path, field) in [
+            ("config/keys", "config/keys", "disable_upsert"),
+            ("config/cache", "cache-config", "size"),
+        ] {
+            part.each(key, path, "settings", async |entry, target| {
+                let mut record = entry.record()?;
+                record.keep(&[field]);
+                target.write(path, record.finish()?).await.map(drop)
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}
+
+async fn convert_key(part: &Part<'_>, name: &str) -> Result {
+    let is_wrapping_key = name == WRAPPING_KEY;
+    let (path, what) = match is_wrapping_key {
+        true => ("wrapping_key".to_owned(), "wrapping keys"),
+        false => (format!("keys/{name}"), "keys"),
+    };
+    part.item(&path, what, async |target| {
+        let mut key = Record::parse(&part.get(&format!("policy/{name}"))?.unwrap_or_default())?;
+        let soft_deleted = key.take("soft_deleted")?;
+        let backup = backup(key, part.record(&format!("archive/{name}"))?)?;
+        Ok(match is_wrapping_key {
+            true => migration::store_wrapping_key(target.view, &backup),
+            false => migration::store_key(target.view, name, &backup, soft_deleted),
+        }?)
+    })
+    .await
+    .map(drop)
+}
+
+/// Returns the JSON document of a backup.
+fn backup(mut key: Record, archive: Option<Record>) -> Result<Zeroizing<Vec<u8>>> {
+    key.keep(&FIELDS);
+    let archive = archive.map(|mut archive| {
+        archive.keep(&["keys"]);
+        archive.finish()
+    });
+    let document = json!({ "policy": key.finish()?, "archived_keys": archive.transpose()? });
+    let json = serde_json::to_vec(&document).map_err(|_| Error::item("it cannot be encoded"))?;
+    Ok(Zeroizing::new(json))
+}
