@@ -20,7 +20,12 @@ use std::sync::Arc;
 pub use object_store;
 use plugin_api::EnvironmentLookup;
 
-pub use crate::{bucket::Bucket, cloud::Cloud, provider::ObjectProvider};
+pub use crate::{
+    bucket::Bucket,
+    cloud::Cloud,
+    provider::ObjectProvider,
+    storage::reader::{Listed, Reader},
+};
 
 /// Returns the function that reads the environment variables of this process.
 pub fn process_environment() -> EnvironmentLookup {

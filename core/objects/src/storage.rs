@@ -7,6 +7,7 @@ mod conditions;
 mod lease;
 mod list;
 mod names;
+pub(crate) mod reader;
 mod remote;
 mod unconfirmed;
 

@@ -16,7 +16,15 @@ pub enum Error {
     Io(io::Error),
 }
 
+/// Reason of the error for an archive that ends too early.
+pub(crate) const INCOMPLETE: &str = "it is incomplete";
+
 impl Error {
+    /// Reports whether the archive ends too early.
+    pub fn is_incomplete(&self) -> bool {
+        matches!(self, Self::Invalid(reason) if reason == INCOMPLETE)
+    }
+
     pub(crate) fn invalid(reason: impl Into<String>) -> Self {
         Self::Invalid(reason.into())
     }
@@ -26,7 +34,7 @@ impl From<io::Error> for Error {
     /// Converts a decompression or file error to a snapshot error.
     fn from(error: io::Error) -> Self {
         match error.kind() {
-            io::ErrorKind::UnexpectedEof => Self::invalid("it is incomplete"),
+            io::ErrorKind::UnexpectedEof => Self::invalid(INCOMPLETE),
             io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData => {
                 Self::Invalid(format!("it is not a gzip archive, or it is damaged ({error})"))
             }

@@ -27,7 +27,7 @@ mod writer;
 
 pub use crate::{
     error::{Error, Result},
-    reader::{Summary, read},
+    reader::{Summary, read, read_any_keys},
     writer::{PendingArchive, Writer},
 };
 

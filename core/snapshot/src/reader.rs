@@ -13,7 +13,8 @@ use prost::Message;
 use serde::Deserialize;
 
 use crate::{
-    CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION, checksums, tar,
+    CHECKSUMS, Error, META, Result, SEALED_CHECKSUMS, STATE, StoredEntry, VERSION, checksums,
+    error::INCOMPLETE, tar,
 };
 
 /// Maximum size of a storage entry in a snapshot, in bytes.
@@ -57,7 +58,15 @@ struct HashingReader<R> {
 
 /// Reads a snapshot archive from its beginning to its end, and passes each entry to `take`. The
 /// entries are valid only if this succeeds, because the checksums are at the end.
-pub fn read(
+pub fn read(archive: &File, mut take: impl FnMut(String, Bytes) -> Result<()>) -> Result<Summary> {
+    read_any_keys(archive, |key, value| {
+        check_key(&key).map_err(|error| Error::Invalid(error.to_string()))?;
+        take(key, value)
+    })
+}
+
+/// Works like [`read`], but also accepts keys that only Vault can store, such as `a//b`.
+pub fn read_any_keys(
     mut archive: &File,
     mut take: impl FnMut(String, Bytes) -> Result<()>,
 ) -> Result<Summary> {
@@ -75,7 +84,6 @@ pub fn read(
     let (mut entries, mut last) = (0, String::new());
     while state.input.limit() > 0 {
         let StoredEntry { key, value } = read_entry(&mut state)?;
-        check_key(&key).map_err(|error| Error::Invalid(error.to_string()))?;
         if key <= last {
             return Err(Error::invalid("its storage entries are not in key order"));
         }
@@ -184,7 +192,7 @@ fn read_varint(input: &mut impl Read) -> Result<u64> {
 fn read_bytes(input: &mut impl Read, size: u64) -> Result<Vec<u8>> {
     let mut content = Vec::new();
     input.take(size).read_to_end(&mut content)?;
-    if content.len() as u64 == size { Ok(content) } else { Err(Error::invalid("it is incomplete")) }
+    if content.len() as u64 == size { Ok(content) } else { Err(Error::invalid(INCOMPLETE)) }
 }
 
 fn skip(input: &mut impl Read, size: u64) -> Result<()> {

@@ -10,10 +10,14 @@ mod connection;
 mod list;
 mod lock;
 mod provider;
+mod reader;
 mod storage;
 mod transaction;
 
-pub use crate::provider::ConsulProvider;
+pub use crate::{
+    provider::ConsulProvider,
+    reader::{Reader, Stored},
+};
 
 plugin_api::export! {
     provider = ConsulProvider::new(std::sync::Arc::new(|name: &str| std::env::var(name).ok())),

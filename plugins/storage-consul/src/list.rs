@@ -27,7 +27,28 @@ pub(crate) async fn list(
     after: &str,
     limit: usize,
 ) -> Result<Page> {
-    let mut response = keys(agent, op, &folder, "/").await?;
+    let body = fetch(agent, op, &folder).await?;
+    let (is_small, after) = (body.len() <= INLINE_BYTES_MAX, after.to_owned());
+    let parse = move || page(&body, &folder, &after, limit);
+    let page = if is_small { parse() } else { spawn_blocking(parse).await.ok().flatten() };
+    page.ok_or_else(no_list)
+}
+
+/// Returns all names in `folder`. A key that is equal to the folder has the empty name.
+pub(crate) async fn all_names(agent: &Agent, op: Op, folder: &str) -> Result<Vec<String>> {
+    let body = fetch(agent, op, folder).await?;
+    let keys: Vec<Key<'_>> = serde_json::from_slice(&body).map_err(|_| no_list())?;
+    let rests = keys.iter().filter_map(|Key(key)| key.strip_prefix(folder));
+    let mut names: Vec<&str> =
+        rests.map(|rest| rest.split_inclusive('/').next().unwrap_or_default()).collect();
+    names.sort_unstable();
+    names.dedup();
+    Ok(names.into_iter().map(str::to_owned).collect())
+}
+
+/// Returns a JSON list of keys that includes the children of `folder`.
+async fn fetch(agent: &Agent, op: Op, folder: &str) -> Result<Vec<u8>> {
+    let mut response = keys(agent, op, folder, "/").await?;
     // Consul refuses characters such as a tab in a URL. All keys that begin like the folder
     // include those of the folder.
     let is_unusual = |c: char| !c.is_ascii_alphanumeric() && !"/-_.".contains(c);
@@ -35,17 +56,15 @@ pub(crate) async fn list(
         response = keys(agent, op, start.trim_end_matches('.'), "").await?;
     }
     match response.status {
-        _ if response.is_filtered => return Err(agent.denied()),
-        404 if response.body.is_empty() => return Ok(Page::default()),
-        200 => {}
-        _ => return Err(agent.refusal(&response)),
+        _ if response.is_filtered => Err(agent.denied()),
+        404 if response.body.is_empty() => Ok(b"[]".to_vec()),
+        200 => Ok(response.body),
+        _ => Err(agent.refusal(&response)),
     }
-    let (is_small, after) = (response.body.len() <= INLINE_BYTES_MAX, after.to_owned());
-    let parse = move || page(&response.body, &folder, &after, limit);
-    let page = if is_small { parse() } else { spawn_blocking(parse).await.ok().flatten() };
-    page.ok_or_else(|| {
-        Error::new(ErrorKind::Corrupt, "Consul's response is no list of keys; check the address")
-    })
+}
+
+fn no_list() -> Error {
+    Error::new(ErrorKind::Corrupt, "Consul's response is no list of keys; check the address")
 }
 
 async fn keys(agent: &Agent, op: Op, prefix: &str, separator: &str) -> Result<Response> {

@@ -7,7 +7,10 @@ use plugin_api::{Error, ErrorKind, Op, Result};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 
-use crate::agent::{Agent, quote};
+use crate::{
+    Stored,
+    agent::{Agent, quote},
+};
 
 /// An operation on a key of Consul.
 #[derive(Serialize)]
@@ -35,6 +38,8 @@ struct State {
     /// The value in base64. Only a read returns it.
     value: Option<String>,
     modify_index: u64,
+    /// ID of the session that holds the key as a lock.
+    session: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -74,16 +79,35 @@ impl Operation {
 
 /// Returns the value of a key, and the index of its last write.
 pub(crate) async fn get(agent: &Agent, op: Op, key: String) -> Result<Option<(Vec<u8>, u64)>> {
-    let state = match run(agent, op, &[Operation::new("get", key)]).await {
+    let found = get_all(agent, op, vec![key]).await?.and_then(|mut found| found.pop());
+    Ok(found.map(|stored| (stored.value, stored.index)))
+}
+
+/// Reads several keys at one instant. Returns `None` if one of the keys is missing.
+pub(crate) async fn get_all(
+    agent: &Agent,
+    op: Op,
+    keys: Vec<String>,
+) -> Result<Option<Vec<Stored>>> {
+    let operations: Vec<_> = keys.into_iter().map(|key| Operation::new("get", key)).collect();
+    let states = match run(agent, op, &operations).await {
+        Ok(states) if states.len() == operations.len() => states,
         // Consul leaves out a key that the token must not read.
-        Ok(mut states) => states.pop().ok_or_else(|| agent.denied())?,
+        Ok(_) => return Err(agent.denied()),
         Err(error) if error.failed_check.is_some() => return Ok(None),
         Err(error) => return Err(Error { maybe_applied: false, ..error }),
     };
-    let value = STANDARD.decode(state.value.unwrap_or_default()).map_err(|_| {
-        Error::new(ErrorKind::Corrupt, "a value from Consul is not in base64; check the address")
-    })?;
-    Ok(Some((value, state.modify_index)))
+    let decode = |state: State| {
+        let value = STANDARD.decode(state.value.unwrap_or_default()).map_err(|_| {
+            Error::new(
+                ErrorKind::Corrupt,
+                "a value from Consul is not in base64; check the address",
+            )
+        })?;
+        let is_locked = state.session.is_some_and(|session| !session.is_empty());
+        Ok(Stored { value, index: state.modify_index, is_locked })
+    };
+    states.into_iter().map(decode).collect::<Result<_>>().map(Some)
 }
 
 /// Carries out all operations or none. The checks must come first. Returns the new index for each

@@ -15,12 +15,16 @@ mod keys;
 mod list;
 mod lock;
 mod provider;
+mod reader;
 mod status;
 mod storage;
 mod transaction;
 mod version;
 
-pub use crate::provider::EtcdProvider;
+pub use crate::{
+    provider::EtcdProvider,
+    reader::{Range, RangePage, Reader, Stored},
+};
 
 plugin_api::export! {
     provider = EtcdProvider,

@@ -81,7 +81,8 @@ impl Connector {
         Ok(connection)
     }
 
-    async fn options(&self) -> Result<Opts> {
+    /// Returns the options for a connection: address, login and TLS.
+    pub(crate) async fn options(&self) -> Result<Opts> {
         let cached = self.options.lock().clone();
         if let Some(options) = cached {
             return Ok(options);

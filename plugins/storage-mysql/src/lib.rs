@@ -12,12 +12,16 @@ mod error;
 mod list;
 mod lock;
 mod pool;
+mod reader;
 mod schema;
 mod sql;
 mod storage;
 mod unconfirmed;
 
-pub use crate::storage::MysqlProvider;
+pub use crate::{
+    reader::Reader,
+    storage::{CAPABILITIES, MysqlProvider},
+};
 
 plugin_api::export! {
     provider = MysqlProvider,

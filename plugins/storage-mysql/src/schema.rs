@@ -114,7 +114,8 @@ impl Table {
             };
             return Err(invalid(format!(
                 "the table {name} {problem}, which this server cannot use; nothing was changed. To \
-                 start with an empty storage, set \"database\" or \"{setting}\" to a new name"
+                 start with an empty storage, set \"database\" or \"{setting}\" to a new name. \
+                 \"strongroom operator import\" moves the data of Vault there"
             )));
         }
         let exists = |(name, kind, rest): &Column| {

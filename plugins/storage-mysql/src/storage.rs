@@ -38,7 +38,8 @@ const PAGE_MAX: usize = 10_000;
 /// Maximum time for the first connection, and for checking and creating the tables.
 const OPEN_TIME: Duration = Duration::from_secs(20);
 
-const CAPABILITIES: Capabilities = Capabilities::basic()
+/// The features and limits of this storage.
+pub const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_batches(BATCH_OPS_MAX, BATCH_BYTES_MAX)
     .with_checks()
     .with_entry_limits(key::KEY_BYTES_MAX, VALUE_BYTES_MAX);

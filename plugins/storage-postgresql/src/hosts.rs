@@ -28,6 +28,16 @@ pub(crate) struct Hosts {
     preferred: Mutex<(usize, Option<IpAddr>)>,
 }
 
+/// The use of a new connection.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Purpose {
+    /// The first connection of the storage, which also looks for a pooler.
+    First,
+    Further,
+    /// The connection of a [`Reader`](crate::Reader), which also works with old servers.
+    Reading,
+}
+
 impl Hosts {
     /// Parses `connection_url` and logs its warnings, without connecting.
     pub(crate) async fn new(url: Secret<String>, environment: Environment) -> Result<Self> {
@@ -40,13 +50,18 @@ impl Hosts {
 
     /// Opens the first connection. Also checks that no pooler shares its session with others.
     pub(crate) async fn connect_first(&self) -> Result<Connection> {
-        self.try_hosts(true).await
+        self.try_hosts(Purpose::First).await
+    }
+
+    /// Opens a connection without the checks and session settings of the storage.
+    pub(crate) async fn connect_for_reading(&self) -> Result<Connection> {
+        self.try_hosts(Purpose::Reading).await
     }
 
     /// Opens a connection. After a failure, reads the certificates and the password file again,
     /// because they may have been renewed.
     pub(crate) async fn connect(&self) -> Result<Connection> {
-        let error = match self.try_hosts(false).await {
+        let error = match self.try_hosts(Purpose::Further).await {
             Err(error) if is_about_credentials(&error) => error,
             result => return result,
         };
@@ -56,10 +71,10 @@ impl Hosts {
                 return Err(Error { message: format!("{error}; {unusable}"), ..error });
             }
         }
-        self.try_hosts(false).await
+        self.try_hosts(Purpose::Further).await
     }
 
-    async fn try_hosts(&self, is_first: bool) -> Result<Connection> {
+    async fn try_hosts(&self, purpose: Purpose) -> Result<Connection> {
         let address = self.address.lock().clone();
         let (first, preferred_ip) = *self.preferred.lock();
         let mut errors = Vec::new();
@@ -75,7 +90,7 @@ impl Hosts {
             let mut ips = resolve(&address, host).await.map_err(&mut failed).unwrap_or_default();
             ips.sort_by_key(|ip| *ip != preferred_ip);
             for ip in ips {
-                match connect(&address, &settings(&address, host, ip), is_first).await {
+                match connect(&address, &settings(&address, host, ip), purpose).await {
                     Ok(connection) => {
                         *self.preferred.lock() = (index, ip);
                         return Ok(connection);
@@ -132,7 +147,7 @@ fn settings(address: &Address, host: &Host, ip: Option<IpAddr>) -> tokio_postgre
 async fn connect(
     address: &Address,
     config: &tokio_postgres::Config,
-    is_first: bool,
+    purpose: Purpose,
 ) -> Result<Connection> {
     let (time, tls) = (address.connect_time, &address.encryption.connector);
     let no_answer = |advice: &str| {
@@ -146,7 +161,13 @@ async fn connect(
         connection.abort();
         no_answer("if this is a pooler, raise its pool size or lower the setting \"max_parallel\"")
     };
-    if is_first {
+    if purpose == Purpose::Reading {
+        timeout(time, session::set_parameters(&connection, address))
+            .await
+            .map_err(pool_is_full)??;
+        return Ok(connection);
+    }
+    if purpose == Purpose::First {
         let process =
             timeout(time, session::process(&connection)).await.map_err(pool_is_full)??;
         session::check_not_shared(&connection, process, Connection::open(config, tls)).await?;

@@ -19,11 +19,15 @@ mod lock;
 mod parameters;
 mod pool;
 mod query;
+mod reader;
 mod schema;
 mod session;
 mod storage;
 
-pub use crate::storage::PostgresqlProvider;
+pub use crate::{
+    reader::Reader,
+    storage::{CAPABILITIES, PostgresqlProvider},
+};
 
 plugin_api::export! {
     provider = PostgresqlProvider,

@@ -114,7 +114,7 @@ fn foreign(table: &str) -> Error {
     invalid(format!(
         "the table {table} contains data of Vault or OpenBao, which this server cannot use; \
          nothing was changed. To start with an empty storage, use another database, or set \
-         \"table\" and \"ha_table\" to new names"
+         \"table\" and \"ha_table\" to new names. \"strongroom operator import\" moves the data there"
     ))
 }
 

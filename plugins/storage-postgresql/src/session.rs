@@ -60,6 +60,12 @@ pub(crate) async fn prepare(connection: &Connection, address: &Address) -> Resul
         Some("standby") => return Err(Error::new(ErrorKind::Unavailable, STANDBY)),
         Some(reason) => return Err(invalid(format!("the database cannot be used: {reason}"))),
     }
+    set_parameters(connection, address).await?;
+    value(connection, PREPARE).await.map(drop)
+}
+
+/// Applies the settings of the session that `connection_url` has, such as `search_path`.
+pub(crate) async fn set_parameters(connection: &Connection, address: &Address) -> Result<()> {
     if !address.session.is_empty() {
         let (names, values): (Vec<String>, Vec<String>) = address.session.iter().cloned().unzip();
         let client = connection.client();
@@ -68,7 +74,7 @@ pub(crate) async fn prepare(connection: &Connection, address: &Address) -> Resul
             .await;
         set.map_err(|error| refused_parameter(&error, address))?;
     }
-    value(connection, PREPARE).await.map(drop)
+    Ok(())
 }
 
 /// Converts the error of the statement that sets the parameters of `connection_url`.

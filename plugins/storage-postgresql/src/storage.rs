@@ -35,7 +35,8 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of names in a page of a listing.
 const PAGE_MAX: usize = 10_000;
 
-const CAPABILITIES: Capabilities = Capabilities::basic()
+/// The features and limits of this storage.
+pub const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_batches(BATCH_OPS_MAX, BATCH_BYTES_MAX)
     .with_checks()
     .with_entry_limits(KEY_BYTES_MAX, VALUE_BYTES_MAX);

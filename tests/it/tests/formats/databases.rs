@@ -19,7 +19,7 @@ pub(super) fn etcd_put(etcd: &Store, entry: &Value) {
 }
 
 /// Returns all entries of etcd, and its revision, which counts all writes.
-pub(super) fn etcd_dump(etcd: &Store) -> Value {
+pub(crate) fn etcd_dump(etcd: &Store) -> Value {
     let all = etcd_call(etcd, "range", &json!({"key": "AA==", "range_end": "AA=="}));
     json!([all["kvs"], all["header"]["revision"]])
 }
@@ -35,21 +35,21 @@ fn etcd_call(etcd: &Store, method: &str, body: &Value) -> Value {
 }
 
 /// Runs the SQL statements of a file.
-pub(super) fn postgresql_load(database: &Store, file: &Path) {
+pub(crate) fn postgresql_load(database: &Store, file: &Path) {
     let mut psql = postgresql_client(database, "psql");
     postgresql::run(psql.args(["--no-psqlrc", "--set=ON_ERROR_STOP=1", "--file"]).arg(file))
         .unwrap();
 }
 
 /// Returns the tables and rows of a database as SQL statements.
-pub(super) fn postgresql_dump(database: &Store) -> String {
+pub(crate) fn postgresql_dump(database: &Store) -> String {
     let dump = postgresql::run(&mut postgresql_client(database, "pg_dump")).unwrap();
     // The commands `\restrict` and `\unrestrict` contain a random key.
     dump.lines().filter(|line| !line.contains("restrict ")).collect::<Vec<_>>().join("\n")
 }
 
 /// Runs the SQL statements of a file, and returns their output.
-pub(super) fn mysql_load(database: &Store, file: &Path) -> String {
+pub(crate) fn mysql_load(database: &Store, file: &Path) -> String {
     let port = address(database).rsplit_once(':').unwrap().1.parse().unwrap();
     postgresql::run(mysql::client(port).stdin(File::open(file).unwrap())).unwrap()
 }

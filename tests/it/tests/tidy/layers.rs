@@ -44,17 +44,18 @@ const LAYERS: [(&str, &[&str]); 6] = [
             "replication",
         ],
     ),
-    ("node", &["node", "sys"]),
+    ("node", &["node", "sys", "import"]),
     ("interfaces", &["cli", "server", "plugin-tools", "api", "ui", "client", "enrollment"]),
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 21] = [
+const SAME_LAYER: [(&str, &[&str]); 22] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client", "enrollment"]),
     ("api", &["ui"]),
     ("enrollment", &["client"]),
     ("node", &["sys"]),
+    ("import", &["sys"]),
     ("engines", &["sdk", "jose"]),
     ("auth", &["sdk", "jose"]),
     ("access", &["sdk", "jose", "identity"]),
@@ -75,7 +76,7 @@ const SAME_LAYER: [(&str, &[&str]); 21] = [
 
 /// Forbidden dependencies on lower layers: the first crate must not use the others.
 const FORBIDDEN: [(&str, &[&str]); 9] = [
-    ("cli", &["node", "sys", "storage", "barrier", "seal", "plugin-host", "logical"]),
+    ("cli", &["node", "sys", "import", "storage", "barrier", "seal", "plugin-host", "logical"]),
     ("plugin-tools", &["node", "sys", "barrier", "logical"]),
     ("api", &["storage", "barrier", "engines", "plugin-host", "seal", "mount", "access", "audit"]),
     ("client", &["node", "sys", "storage", "barrier", "logical"]),
@@ -218,6 +219,8 @@ fn complaint(dependency: &Dependency) -> Option<String> {
             .then(|| format!("{crate_name} may use {FOR_PROVIDERS:?}, not {name}")),
         // `plugin test` runs the conformance suite.
         _ if name == "conformance" => only("plugin-tools"),
+        // `import` reads the storages of Vault with the clients of the providers.
+        _ if name.starts_with("storage-") && crate_name == "import" => None,
         // `server` has the list of bundled providers.
         _ if name.starts_with("storage-") || name.starts_with("seal-") => only("server"),
         _ => complaint_in_core(crate_name, name),

@@ -1,0 +1,82 @@
+//! Reads a snapshot of a Raft storage.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    path::Path,
+};
+
+use flate2::read::MultiGzDecoder;
+use snapshot::Summary;
+
+use super::{
+    pass::{Found, Pass},
+    stanza::RAFT_REMEDY,
+};
+use crate::{Error, Result};
+
+/// The first bytes of a gzip file.
+const GZIP: [u8; 2] = [0x1f, 0x8b];
+/// The first bytes of a snapshot after decompression: the name of its first file.
+const FIRST_NAME: [u8; 10] = *b"meta.json\0";
+const SAVE: &str = "with \"vault operator raft snapshot save\"";
+
+/// Reports whether a path is meant as a snapshot, and not as a configuration.
+pub fn is_snapshot(path: &Path) -> bool {
+    // Reading from a pipe would take the bytes away from the parser of the configuration.
+    let is_gzip = || File::open(path).and_then(first_bytes).is_ok_and(|start| start == GZIP);
+    path.extension().is_some_and(|extension| extension == "snap") || path.is_file() && is_gzip()
+}
+
+/// Adds all entries of a snapshot to `pass`, and checks the checksums at its end.
+pub(super) async fn read(path: &Path, pass: &mut Pass<'_>) -> Result<Summary> {
+    let path = path.to_owned();
+    pass.add_from_thread(move |add| {
+        let file = open(&path)?;
+        let read = snapshot::read_any_keys(&file, |key, value| {
+            let found = Found { key, version: Vec::new(), value };
+            add(found).map_err(|error| snapshot::Error::Io(io::Error::other(error)))
+        });
+        read.map_err(explain)
+    })
+    .await
+}
+
+/// Opens a file, and fails if it does not begin like a snapshot.
+fn open(path: &Path) -> Result<File> {
+    let failed = |error: io::Error| Error::fatal(format!("{error}; check the path of the file"));
+    if path.join("vault.db").exists() {
+        return Err(Error::fatal(RAFT_REMEDY));
+    }
+    if !path.metadata().map_err(failed)?.is_file() {
+        return Err(Error::fatal("it is not a regular file; save the snapshot in a file first"));
+    }
+    let file = File::open(path).map_err(failed)?;
+    // A file that is too short or too damaged for these tests gets its error when it is read.
+    let is_other_format = first_bytes(&file).is_ok_and(|start| start != GZIP);
+    let content = MultiGzDecoder::new(File::open(path).map_err(failed)?);
+    if is_other_format || first_bytes(content).is_ok_and(|start| start != FIRST_NAME) {
+        return Err(Error::fatal(format!(
+            "the file is not a snapshot of Vault or OpenBao; save one {SAVE}"
+        )));
+    }
+    Ok(file)
+}
+
+fn first_bytes<const N: usize>(mut input: impl Read) -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    input.read_exact(&mut bytes)?;
+    Ok(bytes)
+}
+
+fn explain(error: snapshot::Error) -> Error {
+    let remedy = format!("copy it again, or save a new snapshot {SAVE}");
+    Error::fatal(match error {
+        _ if error.is_incomplete() => format!("the file is truncated; {remedy}"),
+        snapshot::Error::Invalid(reason) if reason.contains("format version") => {
+            "the file has an unknown format version; use a newer release of Strongroom".to_owned()
+        }
+        snapshot::Error::Invalid(reason) => format!("the file is damaged ({reason}); {remedy}"),
+        snapshot::Error::Io(error) => error.to_string(),
+    })
+}

@@ -1,0 +1,107 @@
+//! Reads the storages `s3`, `azure` and `gcs`. Each entry is an object with the name of its key.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use objects::{Bucket, Cloud, Listed, Reader};
+use plugin_api::{EnvironmentLookup, Settings};
+
+use super::{
+    Backend, LOCK, SourceStanza, changed,
+    pass::{Found, Pass},
+    request::{failed, retried},
+};
+use crate::Result;
+
+/// Maximum number of concurrent requests.
+const REQUESTS_MAX: usize = 64;
+/// Time for which Vault's lock in GCS is valid after its last renewal.
+const LOCK_TIME: Duration = Duration::from_secs(15);
+
+pub(super) struct Objects {
+    cloud: Cloud,
+    settings: Settings,
+    environment: EnvironmentLookup,
+    /// Prefix of all objects. It is empty or ends in `/`.
+    root: String,
+    has_lock: bool,
+}
+
+impl Objects {
+    pub(super) fn new(cloud: Cloud, stanza: SourceStanza, environment: EnvironmentLookup) -> Self {
+        // Vault ignores `path` for the other clouds.
+        let path = stanza.get("path").filter(|_| cloud == Cloud::S3).unwrap_or_default();
+        let segments = path.split('/').filter(|segment| !matches!(*segment, "" | "."));
+        let root = segments.fold(String::new(), |root, segment| root + segment + "/");
+        let has_lock = cloud == Cloud::Gcs && stanza.is_ha_enabled();
+        // Vault reaches an emulator of Azure with the setting `testHost`.
+        let emulator = stanza.get("testHost").zip(stanza.get("accountName"));
+        let endpoint = emulator.map(|(host, account)| format!("http://{host}/{account}"));
+        // The client takes the settings that it knows, and leaves the others.
+        let mut settings = stanza.settings;
+        settings.extend(endpoint.map(|endpoint| ("endpoint".to_owned(), endpoint)));
+        Self { cloud, settings: Settings::new(settings), environment, root, has_lock }
+    }
+
+    async fn reader(&self) -> Result<Reader> {
+        let mut settings = self.settings.clone();
+        let bucket = Bucket::open(self.cloud, &mut settings, self.environment.clone()).await;
+        bucket.map(|bucket| Reader::new(self.cloud, bucket)).map_err(failed)
+    }
+
+    async fn read(&self, reader: &Reader, object: Listed, needs_value: bool) -> Result<Found> {
+        let mut value = Bytes::new();
+        if needs_value {
+            let found = retried(|op| reader.get(op, &object)).await.map_err(failed)?;
+            value = found.ok_or_else(changed)?;
+        }
+        let key = object.name().strip_prefix(&self.root).unwrap_or(object.name()).to_owned();
+        Ok(Found { key, version: object.version().into_bytes(), value })
+    }
+}
+
+#[async_trait]
+impl Backend for Objects {
+    fn name(&self) -> String {
+        format!("the storage \"{}\" of the source", self.cloud.name())
+    }
+
+    async fn is_locked(&self) -> Result<bool> {
+        if !self.has_lock {
+            return Ok(false);
+        }
+        let reader = self.reader().await?;
+        let age = retried(|op| reader.age(op, LOCK)).await.map_err(failed)?;
+        Ok(age.is_some_and(|age| age <= LOCK_TIME))
+    }
+
+    async fn scan(&self, pass: &mut Pass<'_>) -> Result {
+        let reader = self.reader().await?;
+        let mut token = None;
+        loop {
+            let page = retried(|op| reader.list(op, &self.root, token.clone())).await;
+            let (objects, next) = page.map_err(failed)?;
+            let mut running = FuturesUnordered::new();
+            for object in objects {
+                // No entry is empty, but web consoles create an empty object for a folder.
+                if !object.is_empty() {
+                    running.push(self.read(&reader, object, pass.needs_values()));
+                }
+                if running.len() == REQUESTS_MAX
+                    && let Some(found) = running.next().await
+                {
+                    pass.add(found?)?;
+                }
+            }
+            while let Some(found) = running.next().await {
+                pass.add(found?)?;
+            }
+            if next.is_none() {
+                return Ok(());
+            }
+            token = next;
+        }
+    }
+}

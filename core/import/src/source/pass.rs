@@ -1,0 +1,110 @@
+//! One pass over all entries of the source, which copies them or only takes their fingerprint.
+
+use bytes::Bytes;
+use crypto::hash::Sha256;
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use super::LOCK;
+use crate::{Error, Result, scratch::Scratch};
+
+/// Number of bytes at the start of a value that tell two writes apart. They include the random
+/// nonce of the encryption.
+pub(super) const HEAD_BYTES: usize = 64;
+/// Maximum number of entries that a reading thread is ahead.
+const QUEUED_MAX: usize = 32;
+
+/// The amount of data that a copy has read so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SourceProgress {
+    /// Number of entries.
+    pub entries: u64,
+    /// Size of the keys and values, in bytes.
+    pub bytes: u64,
+}
+
+/// An entry of the source.
+pub(super) struct Found {
+    pub(super) key: String,
+    /// Bytes that change with each write to the entry, such as a revision.
+    pub(super) version: Vec<u8>,
+    /// The value. It may be empty or incomplete unless [`Pass::needs_values`] is true.
+    pub(super) value: Bytes,
+}
+
+/// The receiver of all entries of a source.
+pub(super) struct Pass<'a> {
+    copy: Option<(&'a Scratch, &'a (dyn Fn(SourceProgress) + Sync))>,
+    read: SourceProgress,
+    /// Sum of the digests of all keys with their versions. It does not depend on their order.
+    fingerprint: u128,
+}
+
+impl Found {
+    /// Returns an entry of a storage that has no versions. A key that is not UTF-8 changes, so the
+    /// conversion reports its entry as damaged.
+    pub(super) fn unversioned(key: &[u8], value: Vec<u8>) -> Self {
+        let version = value.get(..HEAD_BYTES).unwrap_or(&value).to_vec();
+        Self { key: String::from_utf8_lossy(key).into_owned(), version, value: value.into() }
+    }
+}
+
+impl<'a> Pass<'a> {
+    pub(super) fn copying(
+        scratch: &'a Scratch,
+        progress: &'a (dyn Fn(SourceProgress) + Sync),
+    ) -> Self {
+        Self { copy: Some((scratch, progress)), ..Self::comparing() }
+    }
+
+    pub(super) fn comparing() -> Self {
+        Self { copy: None, read: SourceProgress::default(), fingerprint: 0 }
+    }
+
+    pub(super) fn needs_values(&self) -> bool {
+        self.copy.is_some()
+    }
+
+    pub(super) fn add(&mut self, Found { key, version, value }: Found) -> Result {
+        // In etcd, a lock is a folder with one key for each node.
+        let is_below =
+            |lock| key.strip_prefix(lock).is_some_and(|it| it.is_empty() || it.starts_with('/'));
+        if is_below(LOCK) || is_below("core/initialize-lock") {
+            return Ok(());
+        }
+        let mut hash = Sha256::new();
+        for part in [&key.len().to_be_bytes()[..], key.as_bytes(), &version] {
+            hash.update(part);
+        }
+        let digest = hash.finish().first_chunk().copied().unwrap_or_default();
+        self.fingerprint = self.fingerprint.wrapping_add(u128::from_be_bytes(digest));
+        self.read.entries += 1;
+        self.read.bytes += (key.len() + value.len()) as u64;
+        if let Some((scratch, progress)) = self.copy {
+            scratch.insert(key, value)?;
+            progress(self.read);
+        }
+        Ok(())
+    }
+
+    /// Runs `read` on a thread that may block, and adds the entries that it passes to its argument.
+    /// That function fails when the pass has ended.
+    pub(super) async fn add_from_thread<T: Send + 'static>(
+        &mut self,
+        read: impl FnOnce(&dyn Fn(Found) -> Result) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (sender, mut receiver) = mpsc::channel(QUEUED_MAX);
+        let send = move |found| {
+            sender.blocking_send(found).map_err(|_| Error::fatal("the import has ended"))
+        };
+        let thread = spawn_blocking(move || read(&send));
+        while let Some(found) = receiver.recv().await {
+            self.add(found)?;
+        }
+        thread.await.map_err(|error| Error::fatal(error.to_string()))?
+    }
+
+    /// Returns the amount of data and its fingerprint.
+    pub(super) fn finish(self) -> (SourceProgress, u128) {
+        (self.read, self.fingerprint)
+    }
+}

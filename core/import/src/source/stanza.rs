@@ -1,0 +1,110 @@
+//! The stanza `storage` of Vault and OpenBao: its types, and its environment variables.
+
+use std::collections::BTreeMap;
+
+use objects::Cloud;
+use plugin_api::{EnvironmentLookup, Settings, units};
+
+use super::{Backend, bucket, consul, etcd, folder, mysql, postgresql};
+use crate::{Error, Result, shown};
+
+/// Variables that override a setting: type of storage, variable and setting. Of two variables for
+/// one setting, the later one counts.
+const VARIABLES: [(&str, &str, &str); 19] = [
+    ("postgresql", "VAULT_PG_CONNECTION_URL", "connection_url"),
+    ("postgresql", "BAO_PG_CONNECTION_URL", "connection_url"),
+    ("mysql", "VAULT_MYSQL_USERNAME", "username"),
+    ("mysql", "VAULT_MYSQL_PASSWORD", "password"),
+    ("etcd", "ETCD_ADDR", "address"),
+    ("etcd", "ETCD_DISCOVERY_SRV", "discovery_srv"),
+    ("etcd", "ETCD_USERNAME", "username"),
+    ("etcd", "ETCD_PASSWORD", "password"),
+    ("s3", "AWS_S3_BUCKET", "bucket"),
+    ("s3", "AWS_S3_ENDPOINT", "endpoint"),
+    ("s3", "AWS_DEFAULT_REGION", "region"),
+    ("s3", "AWS_REGION", "region"),
+    ("azure", "AZURE_BLOB_CONTAINER", "container"),
+    ("azure", "AZURE_ACCOUNT_NAME", "accountName"),
+    ("azure", "AZURE_ACCOUNT_KEY", "accountKey"),
+    ("azure", "AZURE_ENVIRONMENT", "environment"),
+    ("azure", "AZURE_ARM_ENDPOINT", "arm_endpoint"),
+    ("gcs", "GOOGLE_STORAGE_BUCKET", "bucket"),
+    ("gcs", "GOOGLE_STORAGE_HA_ENABLED", "ha_enabled"),
+];
+
+/// Says how to import the data of a Raft storage.
+pub(super) const RAFT_REMEDY: &str = "the folder of a Raft storage cannot be imported, because \
+     one node may lack the newest writes; save a snapshot with \"vault operator raft snapshot save \
+     backup.snap\" (or \"bao …\"), stop all nodes, and import with -from=backup.snap";
+
+/// A stanza `storage` or `ha_storage` in the configuration of Vault or OpenBao.
+#[derive(Clone)]
+pub struct SourceStanza {
+    /// The label of the stanza, such as `consul`.
+    pub kind: String,
+    /// The settings of the stanza, as text.
+    pub settings: BTreeMap<String, String>,
+}
+
+impl SourceStanza {
+    pub(super) fn has_readable_lock(&self) -> bool {
+        ["consul", "etcd", "gcs", "mysql", "postgresql"].contains(&self.kind.as_str())
+    }
+
+    pub(super) fn into_backend(
+        mut self,
+        environment: &EnvironmentLookup,
+    ) -> Result<Box<dyn Backend>> {
+        for (kind, variable, setting) in VARIABLES {
+            if kind == self.kind
+                && let Some(value) = environment(variable).filter(|value| !value.is_empty())
+            {
+                self.settings.insert(setting.to_owned(), value);
+            }
+        }
+        let environment = environment.clone();
+        Ok(match self.kind.as_str() {
+            "file" | "file_transactional" => Box::new(folder::Folder::new(&self)?),
+            "postgresql" => Box::new(postgresql::Postgresql::new(self, environment)?),
+            "mysql" => Box::new(mysql::Mysql::new(&self)),
+            "etcd" => Box::new(etcd::Etcd::new(&self)),
+            "consul" => Box::new(consul::Consul::new(&self, environment)),
+            "s3" => Box::new(bucket::Objects::new(Cloud::S3, self, environment)),
+            "azure" => Box::new(bucket::Objects::new(Cloud::Azure, self, environment)),
+            "gcs" => Box::new(bucket::Objects::new(Cloud::Gcs, self, environment)),
+            "raft" => return Err(Error::fatal(RAFT_REMEDY)),
+            kind if kind.starts_with("inmem") => {
+                return Err(Error::fatal(
+                    "the storage \"inmem\" exists only in the memory of its server, so it cannot be \
+                     imported; copy the secrets through the API",
+                ));
+            }
+            kind => {
+                return Err(Error::fatal(format!(
+                    "the import cannot read the storage \"{}\"; stop the old server, copy its data \
+                     to a storage \"file\" with \"vault operator migrate\", and import from a \
+                     configuration with that storage",
+                    shown(kind)
+                )));
+            }
+        })
+    }
+
+    /// Returns a setting, unless it is empty.
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        self.settings.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn is_ha_enabled(&self) -> bool {
+        self.get("ha_enabled").and_then(units::boolean) == Some(true)
+    }
+
+    /// Returns the settings for the client of a provider: those in `names`, and the `fixed` ones.
+    /// The other settings of Vault concern only a running server.
+    pub(super) fn select(&self, names: &[&str], fixed: &[(&str, &str)]) -> Settings {
+        let mut values = self.settings.clone();
+        values.retain(|name, _| names.contains(&name.as_str()));
+        values.extend(fixed.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())));
+        Settings::new(values)
+    }
+}
