@@ -42,7 +42,8 @@ pub enum Error {
     /// The store contains data of Vault or OpenBao. The value is the storage key that proves it.
     #[error(
         "the storage contains data of Vault or OpenBao (found {0:?}), which this server cannot \
-         use; nothing was changed; give this server an empty storage"
+         use; nothing was changed; give this server an empty storage, and move the data there with \
+         \"strongroom operator import\""
     )]
     Foreign(&'static str),
     /// The store is the destination of a migration that has not verified its copy.
@@ -51,6 +52,12 @@ pub enum Error {
          migrate\" again to finish the copy, or with -reset to delete it"
     )]
     UnfinishedMigration,
+    /// The store is the destination of an import that has not verified its copy.
+    #[error(
+        "the storage contains an incomplete import; run \"strongroom operator import\" again, which \
+         replaces it"
+    )]
+    UnfinishedImport,
     /// The root key does not decrypt the keyring. Either of them may be wrong.
     #[error(
         "the root key does not open the keyring: \"core/keyring\" is corrupt or of another store; \

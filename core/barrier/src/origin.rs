@@ -3,6 +3,8 @@
 //! The unseal keys of such data would open the barrier, because seal and keyring have the same
 //! formats. But the records inside the barrier differ, so the server must not write to it.
 
+use serde::Deserialize;
+
 use crate::{Error, Result, Store};
 
 /// Folder that contains all keys which tell the origin of the data.
@@ -25,8 +27,15 @@ const FOREIGN: [&str; 7] = [
 /// It outweighs the keys that Vault adds if it is started on the data of this server by mistake.
 const OWN: &str = "core/mount-generation";
 
-/// Key of the plain entry that the destination of a migration has until the copy is verified.
+/// Key of the plain entry that the destination of a migration or an import has until the copy is
+/// verified.
 pub const MIGRATION_MARKER: &str = "core/migration-state";
+
+/// The part of the marker that tells which command has written it.
+#[derive(Deserialize)]
+struct Marker {
+    import: bool,
+}
 
 /// Collects what the keys of a storage or a snapshot tell about the server that has written them.
 #[derive(Debug, Default)]
@@ -54,13 +63,18 @@ impl Origin {
 
 impl Store {
     /// Fails with [`Error::Foreign`] if the storage contains data of Vault or OpenBao, and with
-    /// [`Error::UnfinishedMigration`] if it contains an incomplete copy. Writes nothing.
+    /// [`Error::UnfinishedMigration`] or [`Error::UnfinishedImport`] if it contains an incomplete
+    /// copy. Writes nothing.
     pub async fn check_origin(&self) -> Result<()> {
         let mut origin = Origin::default();
         for name in self.names(CORE).await? {
             let key = format!("{CORE}{name}");
             if key == MIGRATION_MARKER {
-                return Err(Error::UnfinishedMigration);
+                let marker = self.get(&key).await?.map(|it| serde_json::from_slice(&it.value));
+                return Err(match marker {
+                    Some(Ok(Marker { import: true })) => Error::UnfinishedImport,
+                    _ => Error::UnfinishedMigration,
+                });
             }
             origin.add(&key);
         }

@@ -17,6 +17,7 @@ mod config;
 mod env;
 mod error;
 mod ha_lock;
+mod import;
 mod limits;
 mod listener;
 mod load;
@@ -45,6 +46,7 @@ pub use crate::{
     env::ExpandAddress,
     error::{Error, Location, Result},
     ha_lock::{HA_LOCK_TTL, HA_LOCK_TTL_MAX},
+    import::SourceConfig,
     limits::{FILES_MAX, SEALS_MAX},
     listener::*,
     lockout::{LockoutStanza, UserLockout},

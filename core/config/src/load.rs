@@ -86,7 +86,7 @@ impl Config {
 }
 
 /// Returns the path if it is a file, or the configuration files in it if it is a folder.
-fn files(path: &Path) -> Result<Vec<PathBuf>> {
+pub(crate) fn files(path: &Path) -> Result<Vec<PathBuf>> {
     let name = || path.display().to_string();
     let read = |source| Error::Read { file: name(), source };
     if !fs::metadata(path).map_err(read)?.is_dir() {

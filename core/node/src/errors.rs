@@ -7,9 +7,9 @@ pub(crate) fn barrier_error(error: barrier::Error) -> Error {
     match &error {
         barrier::Error::AlreadyInitialized => Error::invalid("Vault is already initialized"),
         barrier::Error::NotInitialized => Error::invalid("Vault is not initialized"),
-        barrier::Error::Foreign(_) | barrier::Error::UnfinishedMigration => {
-            Error::invalid(error.to_string())
-        }
+        barrier::Error::Foreign(_)
+        | barrier::Error::UnfinishedMigration
+        | barrier::Error::UnfinishedImport => Error::invalid(error.to_string()),
         // The unseal keys were correct, because the seal could decrypt the root key. The error must
         // name the damaged entry, so that operators do not look for other keys.
         barrier::Error::WrongRootKey | barrier::Error::Corrupt { .. } => public_internal(error),

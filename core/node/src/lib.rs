@@ -19,6 +19,7 @@
 //! | `links` | the connections to other clusters |
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
 //! | `snapshots` | saving and restoring all data, automatic snapshots |
+//! | `trial` | loading imported data without a node |
 //! | `standby` | the reads of a standby: its state, and its calls of the active node |
 //! | `lifecycle` | initialization, unsealing, leadership and activation |
 //!
@@ -45,6 +46,7 @@ mod request;
 mod roles;
 mod snapshots;
 mod standby;
+mod trial;
 
 #[cfg(test)]
 mod tests;
@@ -85,4 +87,5 @@ pub use crate::{
         ActiveNode, Cluster, Health, HealthState, InitRequest, InitResult, InitStatus, JoinRequest,
         JoinResult, Leader, NodeSealStatus, SealBackend, UnsealRequest, WitnessState,
     },
+    trial::load_on_trial,
 };

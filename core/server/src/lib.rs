@@ -10,7 +10,7 @@
 //! Start reading in `lifecycle`. `setup` opens storage and seal, `dev` prepares a development
 //! server, and `join` reaches the cluster that a new node joins. `providers` lists the providers
 //! that are linked into the binary. [`checks`] tests a configuration without starting a server.
-//! [`migration`] copies the data of one storage to another.
+//! [`migration`] copies the data of one storage to another, and `import` converts that of Vault.
 
 mod allocator;
 mod available;
@@ -18,6 +18,8 @@ pub mod checks;
 mod dev;
 mod diagnostics;
 mod error;
+#[cfg(feature = "import")]
+pub mod import;
 mod join;
 mod key_vault;
 mod lifecycle;

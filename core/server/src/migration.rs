@@ -5,12 +5,13 @@
 //! where the next run continues.
 //!
 //! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has all
-//! writes. `transfer` copies and compares.
+//! writes. `transfer` copies and compares. `imported` does the same with the result of an import.
 
-use std::{cell::Cell, fmt::Display, path::PathBuf, time::Duration};
+use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
 use config::MigrationConfig;
-use plugin_api::Op;
+use parking_lot::Mutex;
+use plugin_api::{Op, Storage};
 use plugin_host::Catalog;
 use tokio::time::Instant;
 
@@ -25,7 +26,9 @@ use crate::{
 };
 
 mod destination;
-mod open;
+#[cfg(feature = "import")]
+pub(crate) mod imported;
+pub(crate) mod open;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -60,10 +63,13 @@ pub struct CopyOptions {
 }
 
 /// Receiver of the progress. It passes each text to a callback, and some of them to the log.
-struct Reporter<'a> {
-    show: &'a dyn Fn(&str),
-    logged: Cell<Instant>,
+pub(crate) struct Reporter<'a> {
+    show: ShowProgress<'a>,
+    logged: Mutex<Instant>,
 }
+
+/// Callback that gets one line about the progress.
+pub type ShowProgress<'a> = &'a (dyn Fn(&str) + Sync);
 
 // === impl Migration ===
 
@@ -90,14 +96,14 @@ impl Migration {
     /// Copies and verifies all entries, and returns their number. `show` gets the progress.
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
-    pub fn run(self, options: &CopyOptions, show: &dyn Fn(&str)) -> Result<u64> {
+    pub fn run(self, options: &CopyOptions, show: ShowProgress<'_>) -> Result<u64> {
         let mut entries = 0;
         block_on(async {
             let reporter = Reporter::new(show);
             let storage = open::source(&self.catalog, &self.config).await?;
             let moved = async {
                 let source = Source::new(storage.clone(), options.parallel, &reporter).await?;
-                let storage = open::destination(&self.catalog, &self.config).await?;
+                let storage = self.open_destination().await?;
                 let destination = Destination::new(storage.clone(), options.parallel);
                 let start = options.start.as_deref();
                 let moved = match open::create_cluster(storage.as_ref()).await {
@@ -118,14 +124,14 @@ impl Migration {
 
     /// Deletes the incomplete copy in the destination. Returns `false` if there is none; other data
     /// is never deleted. Blocks like [`run`](Self::run).
-    pub fn reset(self, parallel: usize, show: &dyn Fn(&str)) -> Result<bool> {
+    pub fn reset(self, parallel: usize, show: ShowProgress<'_>) -> Result<bool> {
         // Opening a local storage would create its files.
         if open::is_unused_folder(&self.config.destination) {
             return Ok(false);
         }
         let mut had_copy = false;
         block_on(async {
-            let storage = open::destination(&self.catalog, &self.config).await?;
+            let storage = self.open_destination().await?;
             let destination = Destination::new(storage.clone(), parallel);
             let deleted = match open::can_hold_copy(storage.as_ref()).await {
                 Ok(true) => destination.reset(&Reporter::new(show)).await,
@@ -137,25 +143,30 @@ impl Migration {
         })?;
         Ok(had_copy)
     }
+
+    async fn open_destination(&self) -> Result<Arc<dyn Storage>> {
+        open::destination(&self.catalog, &self.config.destination, &self.config.rest).await
+    }
 }
 
 // === impl Reporter ===
 
 impl<'a> Reporter<'a> {
-    fn new(show: &'a dyn Fn(&str)) -> Self {
-        Self { show, logged: Cell::new(Instant::now()) }
+    pub(crate) fn new(show: ShowProgress<'a>) -> Self {
+        Self { show, logged: Mutex::new(Instant::now()) }
     }
 
     /// Reports the begin of a step.
-    fn step(&self, text: &str) {
+    pub(crate) fn step(&self, text: &str) {
         (self.show)(text);
         tracing::info!("{text}");
-        self.logged.set(Instant::now());
+        *self.logged.lock() = Instant::now();
     }
 
     /// Reports how far the current step has come.
-    fn progress(&self, text: &str) {
-        if self.logged.get().elapsed() >= LOG_INTERVAL {
+    pub(crate) fn progress(&self, text: &str) {
+        let logged = *self.logged.lock();
+        if logged.elapsed() >= LOG_INTERVAL {
             self.step(text);
         } else {
             (self.show)(text);

@@ -34,6 +34,23 @@ pub(crate) fn prepare(config: &Config) -> u64 {
     raise_open_files()
 }
 
+/// Keeps secrets out of core dumps and of the swap space, for a command that decrypts data.
+#[cfg(feature = "import")]
+pub(crate) fn prepare_command(config: &Config) {
+    if let Err(error) = forbid_core_dumps() {
+        tracing::warn!(%error, "cannot disable core dumps; a crash may write secrets to disk");
+    }
+    // The first line of this file has the names of the columns.
+    let has_swap = || std::fs::read_to_string("/proc/swaps").is_ok_and(|it| it.lines().count() > 1);
+    if !config.disable_mlock && lock_memory().is_err() && has_swap() {
+        tracing::warn!(
+            "memory is not locked, so that secrets may get into the swap space; turn off the swap \
+             space, or grant the capability CAP_IPC_LOCK"
+        );
+    }
+    raise_open_files();
+}
+
 /// Disables core dumps: the limit applies to files, the flag to dumps that are piped to a program.
 fn forbid_core_dumps() -> io::Result<()> {
     setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })?;

@@ -12,7 +12,7 @@ use config::{Bind, Config, ListenerStanza, Stanza};
 use logical::{Clock, Data, Raw};
 use node::{
     DeclaredDevice, DeviceOptions, DeviceRestrictions, Lock, MetricsFormat, Node, NodeAddresses,
-    NodeComponents, NodeSettings, SysSettings, SystemTtls,
+    NodeComponents, NodeSettings, RenderMetrics, SysSettings, SystemTtls,
 };
 use plugin_api::{Capabilities, HaLock, Storage, Transport};
 use plugin_host::{OpenedStorage, Runtime};
@@ -69,8 +69,10 @@ async fn start(
     let layers = layers(config, storage.capabilities().clustered);
     let stack = stack(storage, &layers);
     let protection = Protection::new(seals::open(plugins, config).await?);
-    let settings =
-        NodeSettings { join: join::settings(config)?, ..settings(config, telemetry, plugins) };
+    let settings = NodeSettings {
+        join: join::settings(config)?,
+        ..settings(config, plugins, metrics(config, telemetry))
+    };
     let components = NodeComponents {
         storage: stack.storage(),
         cache: stack.cache().cloned(),
@@ -179,10 +181,13 @@ fn layers(config: &Config, is_local: bool) -> StackOptions {
     StackOptions { cache, is_remote, ..StackOptions::default() }
 }
 
-fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> NodeSettings {
-    let telemetry = telemetry.clone();
+/// Returns the settings of a node that joins no cluster.
+pub(crate) fn settings(
+    config: &Config,
+    plugins: &Arc<Runtime>,
+    metrics: RenderMetrics,
+) -> NodeSettings {
     let cluster_addr = config.cluster_addr.clone().filter(|_| !config.disable_clustering);
-    let enabled = config.prometheus_metrics;
     NodeSettings {
         cluster_name: config.cluster_name.clone(),
         identity: NodeAddresses {
@@ -206,12 +211,17 @@ fn settings(config: &Config, telemetry: &Telemetry, plugins: &Arc<Runtime>) -> N
         sanitized_config: sanitized(config),
         plugins: plugins::describe(plugins),
         log: Some(Arc::new(ProcessLog)),
-        metrics: Arc::new(move |format| match format {
-            MetricsFormat::Json => raw(200, "application/json", telemetry.json()),
-            MetricsFormat::Prometheus if enabled => raw(200, PROMETHEUS, telemetry.render()),
-            MetricsFormat::Prometheus => raw(400, "text/plain", "prometheus is not enabled".into()),
-        }),
+        metrics,
     }
+}
+
+fn metrics(config: &Config, telemetry: &Telemetry) -> RenderMetrics {
+    let (telemetry, enabled) = (telemetry.clone(), config.prometheus_metrics);
+    Arc::new(move |format| match format {
+        MetricsFormat::Json => raw(200, "application/json", telemetry.json()),
+        MetricsFormat::Prometheus if enabled => raw(200, PROMETHEUS, telemetry.render()),
+        MetricsFormat::Prometheus => raw(400, "text/plain", "prometheus is not enabled".into()),
+    })
 }
 
 /// Completes the configured rules for locking out users with the default values.
@@ -281,7 +291,7 @@ fn sanitized(config: &Config) -> Data {
 /// Media type of Prometheus' text format.
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-fn raw(status: u16, content_type: &str, body: String) -> Raw {
+pub(crate) fn raw(status: u16, content_type: &str, body: String) -> Raw {
     Raw { status, content_type: content_type.to_owned(), body: Bytes::from(body) }
 }
 

@@ -32,7 +32,8 @@ pub enum FileError {
     /// The storage folder contains data of Vault or OpenBao.
     #[error(
         "the folder {} contains data of Vault or OpenBao (found {}), which this server cannot use; \
-         nothing was changed; set \"path\" to an empty folder",
+         nothing was changed; set \"path\" to an empty folder, and move the data there with \
+         \"strongroom operator import\"",
         path.display(),
         file.display()
     )]

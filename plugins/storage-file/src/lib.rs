@@ -14,7 +14,7 @@ pub use crate::{
     config::FileConfig,
     engine::stopped::StoppedFolder,
     error::FileError,
-    storage::{FileProvider, FileStorage},
+    storage::{CAPABILITIES, FileProvider, FileStorage},
 };
 
 plugin_api::export! {

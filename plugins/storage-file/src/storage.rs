@@ -20,7 +20,8 @@ const BATCH_BYTES_MAX: usize = 32 << 20;
 /// Maximum length of a storage entry's value, in bytes.
 const VALUE_BYTES_MAX: usize = 1 << 20;
 
-const CAPABILITIES: Capabilities = Capabilities::basic()
+/// The features and limits of this storage.
+pub const CAPABILITIES: Capabilities = Capabilities::basic()
     .with_batches(BATCH_OPS_MAX, BATCH_BYTES_MAX)
     .with_checks()
     .with_entry_limits(KEY_BYTES_MAX, VALUE_BYTES_MAX);

@@ -98,7 +98,8 @@ impl NodeFolder {
         let other = if name.ends_with(".db") { "" } else { ", or of the storage \"file\"" };
         let problem = format!(
             "{} contains data of Vault or OpenBao{other} (the file {name}), which this storage \
-             cannot open; nothing was changed; set path to an empty folder",
+             cannot open; nothing was changed; set path to an empty folder; \"strongroom operator \
+             import\" moves the data of Vault or OpenBao there",
             configured.display()
         );
         Err(Error::new(ErrorKind::ConfigInvalid, problem))

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use plugin_api::{Result, Settings};
+use plugin_api::{Capabilities, Result, Settings};
 
-use crate::{folder::NodeFolder, settings::RaftSettings};
+use crate::{folder::NodeFolder, settings::RaftSettings, storage};
 
 /// Returns the configured folder, or the error with which the node would not start. Reads neither
 /// the log nor the entries, and takes no lock, so the node may be running.
@@ -12,4 +12,9 @@ pub fn inspect(settings: Settings) -> Result<PathBuf> {
     let settings = RaftSettings::read(settings)?;
     NodeFolder::inspect(&settings.path, settings.node_id.as_deref())?;
     Ok(settings.path)
+}
+
+/// Returns the features and limits that a node with these settings would have.
+pub fn capabilities(settings: Settings) -> Result<Capabilities> {
+    RaftSettings::read(settings).map(|settings| storage::capabilities(&settings))
 }

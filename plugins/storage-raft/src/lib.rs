@@ -59,4 +59,8 @@ mod take_over;
 mod tests;
 mod types;
 
-pub use crate::{inspect::inspect, provider::RaftProvider, stopped::open_stopped};
+pub use crate::{
+    inspect::{capabilities, inspect},
+    provider::RaftProvider,
+    stopped::open_stopped,
+};

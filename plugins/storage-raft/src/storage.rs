@@ -9,7 +9,9 @@ use plugin_api::{
     key::{self, KEY_BYTES_MAX},
 };
 
-use crate::{cluster::RaftCluster, command::Change, node::Node, types::Outcome};
+use crate::{
+    cluster::RaftCluster, command::Change, node::Node, settings::RaftSettings, types::Outcome,
+};
 
 /// Maximum number of writes in a batch, and of checks.
 const BATCH_OPS_MAX: usize = 4096;
@@ -26,16 +28,20 @@ impl RaftStorage {
     }
 }
 
+/// Returns the features and limits of a node with these settings.
+pub(crate) fn capabilities(settings: &RaftSettings) -> Capabilities {
+    let mut capabilities = Capabilities::basic()
+        .with_batches(BATCH_OPS_MAX, settings.max_batch_bytes)
+        .with_checks()
+        .with_entry_limits(KEY_BYTES_MAX, settings.max_entry_bytes);
+    capabilities.clustered = true;
+    capabilities
+}
+
 #[async_trait]
 impl Storage for RaftStorage {
     fn capabilities(&self) -> Capabilities {
-        let settings = &self.node.settings;
-        let mut capabilities = Capabilities::basic()
-            .with_batches(BATCH_OPS_MAX, settings.max_batch_bytes)
-            .with_checks()
-            .with_entry_limits(KEY_BYTES_MAX, settings.max_entry_bytes);
-        capabilities.clustered = true;
-        capabilities
+        capabilities(&self.node.settings)
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {

@@ -3,6 +3,8 @@
 mod connectivity;
 pub(crate) mod diagnose;
 mod generate_root;
+#[cfg(feature = "import")]
+mod import;
 mod init;
 mod key_holder;
 mod members;
@@ -38,6 +40,8 @@ pub(super) const COMMANDS: &[Command] = &[
     generate_root::COMMAND,
     diagnose::COMMAND,
     migrate::COMMAND,
+    #[cfg(feature = "import")]
+    import::COMMAND,
     members::MEMBERS,
     connectivity::COMMAND,
     peer::CREATE,

@@ -31,7 +31,7 @@ pub(crate) async fn stored_cluster(
 }
 
 /// Reads the cluster name and ID, or creates them.
-pub(super) async fn open(
+pub(crate) async fn open(
     view: &dyn View,
     settings: &NodeSettings,
     is_secondary: bool,

@@ -79,7 +79,8 @@ pub(super) fn check(archive: &File, limits: Option<&Capabilities>) -> Result<Sum
     if let Some(key) = origin.foreign_key() {
         return Err(Error::invalid(format!(
             "the snapshot contains data of Vault or OpenBao (found {key:?}), which this server \
-             cannot use; nothing was changed; restore the snapshot with the server that saved it"
+             cannot use; nothing was changed; convert the snapshot into an empty storage with \
+             \"strongroom operator import\""
         )));
     }
     let summary = read.map_err(archive_error)?;

@@ -156,7 +156,7 @@ fn inspect_files(settings: Settings) -> plugin_api::Result<PathBuf> {
     if has_foreign_files || (has("vault.db") && !has("core/_keyring")) {
         let problem = format!(
             "{} contains data of Vault or OpenBao, which this storage cannot open; set path to an \
-             empty folder",
+             empty folder, and move the data there with \"strongroom operator import\"",
             folder.display()
         );
         return Err(plugin_api::Error::new(ErrorKind::ConfigInvalid, problem));

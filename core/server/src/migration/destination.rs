@@ -32,6 +32,9 @@ pub(super) struct Marker {
     pub(super) source: String,
     /// The last key that the next run need not copy.
     pub(super) after: String,
+    /// Whether the copy is that of an import.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) import: bool,
     /// Random ID of the run that has written the marker.
     run: String,
 }
@@ -59,6 +62,11 @@ impl Destination {
     pub(super) async fn begin(&mut self, source: &Source) -> Result {
         if !self.load_marker().await? {
             self.refuse_data(source).await?;
+        } else if self.marker.import {
+            return Err(Error::new(
+                "the destination has an incomplete import; finish it with \"strongroom operator \
+                 import\", or delete it with -reset",
+            ));
         } else if self.marker.source != source.fingerprint {
             return Err(Error::new(
                 "the destination has an incomplete copy of another source, or the source has \
@@ -70,8 +78,7 @@ impl Destination {
     }
 
     async fn refuse_data(&self, source: &Source) -> Result {
-        let first = KeyScan::new(self.storage.clone(), 1).next().await;
-        let Some(key) = first.map_err(|error| failed(READ, error))? else { return Ok(()) };
+        let Some(key) = self.first_key().await? else { return Ok(()) };
         let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;
         let keyring = keyring.map(|entry| entry.value);
         Err(Error::new(if keyring == source.get(KEYRING).await? {
@@ -86,8 +93,13 @@ impl Destination {
         }))
     }
 
+    /// Returns the first key of the storage, unless it is empty.
+    pub(super) async fn first_key(&self) -> Result<Option<String>> {
+        KeyScan::new(self.storage.clone(), 1).next().await.map_err(|error| failed(READ, error))
+    }
+
     /// Reads the marker, and reports whether there is one. A damaged marker belongs to no source.
-    async fn load_marker(&mut self) -> Result<bool> {
+    pub(super) async fn load_marker(&mut self) -> Result<bool> {
         let stored = self.storage.get(op(), MIGRATION_MARKER).await;
         let Some(stored) = stored.map_err(|error| failed(READ, error))? else { return Ok(false) };
         self.marker = serde_json::from_slice(&stored.value).unwrap_or_default();
@@ -151,6 +163,12 @@ impl Destination {
         // If the reset is interrupted, no run may continue the rest of the copy.
         self.marker = Marker::default();
         self.save_marker().await?;
+        self.delete_entries(reporter).await?;
+        self.finish().await.map(|()| true)
+    }
+
+    /// Deletes all entries except the marker.
+    pub(super) async fn delete_entries(&self, reporter: &Reporter<'_>) -> Result {
         let mut keys = KeyScan::new(self.storage.clone(), self.parallel);
         let (mut deletions, mut count) = (Vec::new(), 0);
         while let Some(key) = keys.next().await.map_err(|error| failed(READ, error))? {
@@ -163,8 +181,7 @@ impl Destination {
                 reporter.progress(&format!("deleted {count} entries"));
             }
         }
-        self.write(deletions).await?;
-        self.finish().await.map(|()| true)
+        self.write(deletions).await
     }
 
     fn checks(&self) -> Vec<Check> {
@@ -218,8 +235,8 @@ async fn apply(
 fn write_error(error: plugin_api::Error) -> Error {
     match error.kind {
         ErrorKind::Conflict if error.failed_check.is_some() => Error::new(
-            "another migration has taken over the destination, so this one ends; wait for the other \
-             one",
+            "another migration has taken over the destination, or an import has, so this command \
+             ends; wait for the other one",
         ),
         _ => failed("write to the destination", error),
     }

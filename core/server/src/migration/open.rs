@@ -7,7 +7,7 @@ use std::{
 };
 
 use cluster::PeerTransport;
-use config::{MigrationConfig, Stanza};
+use config::{Config, MigrationConfig, Stanza};
 use plugin_api::{ErrorKind, Membership, Settings, Storage, Transport};
 use plugin_host::{Catalog, ProviderKind};
 use storage::{Limits, Retry};
@@ -33,6 +33,11 @@ pub(super) fn check_stanzas(config: &MigrationConfig) -> Result {
                        cluster_addr, for example to \"https://node-1.example.com:8201\"";
         return Err(Error::at(&destination.location, problem));
     }
+    check_folders(source, destination)
+}
+
+/// Fails if the folder of one local storage is inside that of the other.
+pub(crate) fn check_folders(source: &Stanza, destination: &Stanza) -> Result {
     if let (Some(from), Some(to)) = (folder(source), folder(destination))
         && (from.starts_with(&to) || to.starts_with(&from))
     {
@@ -48,7 +53,7 @@ pub(super) fn check_stanzas(config: &MigrationConfig) -> Result {
 }
 
 /// Returns the folder that a local storage writes to, without symbolic links. It need not exist.
-fn folder(stanza: &Stanza) -> Option<PathBuf> {
+pub(crate) fn folder(stanza: &Stanza) -> Option<PathBuf> {
     let configured = path::absolute(stanza.settings.get("path")?).ok()?;
     let path = match stanza.label.as_str() {
         "file" => configured,
@@ -94,13 +99,13 @@ pub(super) async fn source(
     opened.map(with_layers).map_err(|error| Error::at(&stanza.location, explain(error)))
 }
 
-/// Opens the destination. A Raft node opens no port.
+/// Opens the destination. A Raft node gets the `cluster_addr` of `config`, but opens no port.
 pub(super) async fn destination(
     catalog: &Catalog,
-    config: &MigrationConfig,
+    stanza: &Stanza,
+    config: &Config,
 ) -> Result<Arc<dyn Storage>> {
-    let stanza = &config.destination;
-    let address = config.rest.cluster_addr.as_deref().filter(|_| stanza.label == "raft");
+    let address = config.cluster_addr.as_deref().filter(|_| stanza.label == "raft");
     let transport = address.map(|address| {
         Arc::new(PeerTransport::new(address.trim_start_matches("https://"))) as Arc<dyn Transport>
     });
@@ -115,7 +120,7 @@ pub(super) async fn destination(
 }
 
 /// Reports whether a stanza names a local storage whose folder is missing or empty.
-pub(super) fn is_unused_folder(stanza: &Stanza) -> bool {
+pub(crate) fn is_unused_folder(stanza: &Stanza) -> bool {
     folder(stanza).is_some_and(|folder| match folder.read_dir() {
         Ok(mut files) => files.next().is_none(),
         Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -148,14 +153,14 @@ pub(super) async fn can_hold_copy(storage: &dyn Storage) -> Result<bool> {
 
 /// Closes a storage. The result of the migration does not depend on it, because all writes are
 /// durable.
-pub(super) async fn close(storage: &dyn Storage, stanza: &str) {
+pub(crate) async fn close(storage: &dyn Storage, stanza: &str) {
     if let Err(error) = storage.close().await {
         tracing::warn!(%error, "cannot close {stanza}; its data is not affected");
     }
 }
 
 /// Adds deadlines and retries. The scans and the writes limit their concurrency themselves.
-fn with_layers(storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
+pub(crate) fn with_layers(storage: Arc<dyn Storage>) -> Arc<dyn Storage> {
     Arc::new(Limits::new(Arc::new(Retry::new(storage)), 4 * PARALLEL_MAX))
 }
 

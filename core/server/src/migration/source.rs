@@ -80,10 +80,13 @@ impl Source {
             }
             Err(barrier::Error::Foreign(_)) => {
                 "the source contains data of Vault or OpenBao, which this server cannot use; \
-                 migrate it with the program that has written it"
+                 convert it with \"strongroom operator import\""
             }
             Err(barrier::Error::UnfinishedMigration) => {
                 "the source is the incomplete copy of another migration; finish that migration first"
+            }
+            Err(barrier::Error::UnfinishedImport) => {
+                "the source is an incomplete import; run \"strongroom operator import\" again first"
             }
             Err(error) => return Err(failed("read the source", error)),
         };

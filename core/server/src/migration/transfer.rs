@@ -38,7 +38,8 @@ pub(super) async fn run(
     Ok(entries)
 }
 
-async fn copy(
+/// Copies the entries after the last saved key, or from `start`.
+pub(super) async fn copy(
     source: &Source,
     destination: &mut Destination,
     start: Option<&str>,
@@ -142,7 +143,7 @@ fn size_problem((key, value): &(String, Bytes), limits: &Capabilities) -> Option
 }
 
 /// Reads both storages again and compares every key and value. Returns the number of entries.
-async fn verify(
+pub(super) async fn verify(
     source: &Source,
     destination: &mut Destination,
     reporter: &Reporter<'_>,
@@ -176,12 +177,12 @@ async fn verify(
     source.check_unchanged().await?;
     destination.marker.after = last_equal;
     destination.save_marker().await?;
-    Err(difference(&key, order))
+    Err(difference(&key, order, destination.marker.import))
 }
 
 /// Returns the error for the first difference. `order` compares the key of the source with that of
 /// the destination.
-fn difference(key: &str, order: Ordering) -> Error {
+fn difference(key: &str, order: Ordering, is_import: bool) -> Error {
     let again = "run the command again without -start, to copy from there";
     let (problem, remedy) = match order {
         Ordering::Less => ("is missing in the destination", again),
@@ -190,6 +191,7 @@ fn difference(key: &str, order: Ordering) -> Error {
             ("is not in the source", "delete the copy with -reset, and start over")
         }
     };
+    let remedy = if is_import { "run the command again" } else { remedy };
     Error::new(format!(
         "the copy differs from the source: {} {problem}; make sure that no other process writes to \
          either storage, and {remedy}",

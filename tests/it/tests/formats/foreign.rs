@@ -19,7 +19,8 @@ use crate::{
 
 const VAULT: &str = "vault-2.0.1/vault.tar.gz";
 const STORES: [&str; 3] = [VAULT, "file-shamir", "file-static"];
-const REFUSAL: [&str; 2] = ["data of Vault or OpenBao", "nothing was changed"];
+const REFUSAL: [&str; 3] =
+    ["data of Vault or OpenBao", "nothing was changed", "strongroom operator import"];
 
 /// Returns the keys of a fixture's file storage, and their values in base64.
 fn entries(fixture: &Fixture) -> Vec<(String, String)> {

@@ -151,7 +151,13 @@ fn crates_inherit_the_lints() {
 /// that a path needs no token.
 #[test]
 fn only_the_pipeline_authorizes_requests() {
-    let allowed = ["core/policy/", "core/node/src/request/pipeline.rs", "core/sdk/src/testing/"];
+    let allowed = [
+        "core/policy/",
+        "core/node/src/request/pipeline.rs",
+        "core/sdk/src/testing/",
+        // An import has the keys of the whole storage, and serves no clients.
+        "core/import/src/target.rs",
+    ];
     let mut sources = files(".rs");
     sources.retain(|file| !file.is_test() && !allowed.iter().any(|it| file.path.starts_with(it)));
     sources.retain(|file| {

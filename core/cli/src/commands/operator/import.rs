@@ -1,0 +1,183 @@
+//! `operator import`: moves the data of Vault or OpenBao into an empty storage.
+
+mod keys_file;
+
+use std::{
+    io::{IsTerminal, stdin},
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+};
+
+use crypto::Secret;
+use server::{
+    ServerOptions,
+    import::{Import, ImportOptions, ImportState, Imported, Unseal, UnsealKeys},
+};
+
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    commands::server::log_flags,
+    failure::{Failure, Outcome},
+    flags::{Flag, FlagType},
+    globals::Globals,
+    out, pasted,
+    progress::Progress,
+    prompt,
+};
+
+const FLAGS: &[Flag] = &[
+    Flag::new(
+        &["from"],
+        FlagType::Text,
+        "A Raft snapshot of Vault or OpenBao, or the file or folder with its configuration.",
+    ),
+    Flag::new(
+        &["config"],
+        FlagType::List,
+        "The file or folder with the configuration of the new server. The flag may be repeated.",
+    ),
+    Flag::new(
+        &["dry-run"],
+        FlagType::Bool,
+        "Convert everything and print the report, but write nothing to the destination.",
+    ),
+    Flag::new(
+        &["skip"],
+        FlagType::List,
+        "Leave this mount or item behind, with all that is below its path. The flag may be repeated.",
+    ),
+    Flag::new(
+        &["keys-file"],
+        FlagType::Text,
+        "The file with the unseal keys: one key a line, or the output of \"vault operator init\". \
+         \"-\" is standard input. Without this flag, the command asks for the keys.",
+    ),
+    Flag::new(
+        &["work-dir"],
+        FlagType::Text,
+        "The folder for two temporary files with encrypted data. The default is TMPDIR, or else \
+         /var/tmp.",
+    ),
+    Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
+        .or_variable("LOG_LEVEL"),
+];
+
+pub(super) const COMMAND: Command = Command {
+    name: "operator import",
+    summary: "Move in from Vault or OpenBao",
+    usage: "[options]",
+    about: "Converts the data of Vault or OpenBao into the empty storage of a new server. The \
+            unseal keys or the KMS key stay the same, and clients keep their tokens. The source \
+            does not change. Stop the old servers first, and run the command as the new server's \
+            user.\n\nAnything that cannot move stops the import before its first write, unless \
+            -skip names it. After an interruption, run the same command again.",
+    examples: &[
+        (
+            "See what would move:",
+            "strongroom operator import -from=vault.hcl -config=strongroom.hcl -dry-run",
+        ),
+        (
+            "Import a snapshot:",
+            "strongroom operator import -from=vault.snap -config=strongroom.hcl",
+        ),
+    ],
+    flags: &[FLAGS],
+    globals: Globals::None,
+    arguments: Arguments::Exactly(0),
+    run,
+};
+
+fn run(args: &Args) -> Outcome {
+    let text = |name| args.flags.text(name).filter(|text| !text.is_empty());
+    let from = text("from").ok_or_else(|| {
+        Failure::local("Must specify a snapshot or the old server's configuration using -from")
+    })?;
+    let config = args.flags.list("config");
+    if config.iter().all(|path| path.is_empty()) {
+        return Err(Failure::local("Must specify the new server's configuration using -config"));
+    }
+    let server =
+        ServerOptions { config: config.iter().map(PathBuf::from).collect(), ..log_flags(args)? };
+    let import = Import::load(Path::new(from), &server)?;
+
+    // Reading the keys removes the spinner, and the next text brings it back.
+    let spinner = Mutex::new(None::<Progress>);
+    let spinner = || spinner.lock().unwrap_or_else(PoisonError::into_inner);
+    let show = |text: &str| spinner().get_or_insert_with(|| Progress::spinner(text)).say(text);
+    let ask = |question: &str| {
+        spinner().take();
+        ask_for_key(question)
+    };
+    let file = text("keys-file");
+    file.map(keys_file::check_exists).transpose()?;
+    let read = || {
+        spinner().take();
+        keys_file::read(file.unwrap_or_default())
+    };
+    let options = ImportOptions {
+        is_dry_run: args.flags.is("dry-run"),
+        skips: args.flags.each("skip").into_iter().map(str::to_owned).collect(),
+        work_folder: text("work-dir").map(PathBuf::from),
+        keys: if file.is_some() { UnsealKeys::Given(&read) } else { UnsealKeys::Asked(&ask) },
+    };
+    let imported = import.run(&options, &show);
+    spinner().take();
+    conclude(&imported.map_err(|it| Failure::remote(format!("Error importing: {it}")))?, &config)
+}
+
+fn ask_for_key(question: &str) -> Result<Secret<String>, String> {
+    const REMEDY: &str = "name a file with -keys-file, or standard input with -keys-file=-";
+    if !stdin().is_terminal() {
+        return Err(format!("run the command in a terminal, or {REMEDY}"));
+    }
+    let answer = prompt::secret(question, "unseal key", REMEDY).map(Secret::new);
+    let answer = answer.map_err(|failure| failure.text().unwrap_or_default().to_owned())?;
+    Ok(Secret::new(pasted::key(answer.expose()).to_owned()))
+}
+
+/// Prints the report and what to do next.
+fn conclude(imported: &Imported, config: &[&str]) -> Outcome {
+    out::line(&format!("{}\n", imported.report.trim_end()));
+    match imported.state {
+        ImportState::Refused => {
+            return Err(Failure::remote(
+                "Error importing: the report names problems, so nothing was written. Solve them in \
+                 the source, or leave their paths behind with -skip=PATH.",
+            ));
+        }
+        ImportState::Checked => out::line(
+            "Success! The dry run has found no problem, and has written nothing.\nStop the old \
+             servers, and run the command without -dry-run.",
+        ),
+        ImportState::Written(entries) => {
+            out::line(&format!("Success! Imported and verified {entries} entries.\n\nNext steps:"));
+            for (step, number) in next_steps(imported, config).iter().zip(1..) {
+                out::line(&format!("  {number}. {step}"));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn next_steps(imported: &Imported, config: &[&str]) -> Vec<String> {
+    let flags: Vec<_> = config.iter().map(|path| format!("-config={path}")).collect();
+    let mut steps = vec![
+        "Keep the old servers stopped. Both would accept the same tokens and revoke the same leases."
+            .to_owned(),
+        format!("Start the server: strongroom server {}", flags.join(" ")),
+    ];
+    let unseal = match imported.unseal {
+        Unseal::WithKeys => "Unseal it with the same keys: strongroom operator unseal",
+        Unseal::Automatic => "It unseals itself. The recovery keys stay the same.",
+        Unseal::WithMigration => {
+            "The configuration has a new seal, so enter the old keys with: strongroom operator \
+             unseal -migrate"
+        }
+    };
+    steps.push(unseal.to_owned());
+    if imported.is_raft {
+        steps.push("Let the other nodes of a cluster join with empty folders.".to_owned());
+    }
+    steps
+}

@@ -1,0 +1,94 @@
+//! The configuration of Vault or OpenBao, as far as `operator import` needs it.
+
+use std::path::Path;
+
+use crate::{
+    error::{Error, Location, Result},
+    load,
+    section::{Entry, Section},
+    stanza::Stanza,
+};
+
+/// The stanzas that tell where the old server stores its data. Environment variables are not
+/// applied, and all other keys are not even checked.
+#[derive(Clone, Debug)]
+pub struct SourceConfig {
+    /// The stanza `storage`.
+    pub storage: Stanza,
+    /// The stanza `ha_storage`.
+    pub ha_storage: Option<Stanza>,
+    /// Type and position of each seal stanza.
+    pub seals: Vec<(String, Location)>,
+    /// The addresses that the listener stanzas name.
+    pub listeners: Vec<String>,
+}
+
+impl SourceConfig {
+    /// Loads a file, or all files of a folder that end in `.hcl` or `.json`.
+    pub fn load(path: &Path) -> Result<Self> {
+        let files = load::files(path)?;
+        let sources = files.iter().map(|file| load::source(file)).collect::<Result<Vec<_>>>()?;
+        if sources.is_empty() {
+            return Err(Error::NoFiles(path.display().to_string()));
+        }
+        let entries = sources
+            .iter()
+            .flat_map(|(file, body)| body.items.iter().map(move |item| Entry { file, item }));
+        let mut root = Section::root(entries.collect());
+        let storage = last(&mut root, ["backend", "storage"])?;
+        let mut config = Self {
+            storage: storage.ok_or_else(|| Error::NoStorage(path.display().to_string()))?,
+            ha_storage: last(&mut root, ["ha_backend", "ha_storage"])?,
+            seals: Vec::new(),
+            listeners: Vec::new(),
+        };
+        for key in ["seal", "kms", "hsm"] {
+            let seals = root.sections(key, 1).unwrap_or_default();
+            config.seals.extend(seals.iter().map(|seal| (seal.label(0), seal.location())));
+        }
+        for mut listener in root.sections("listener", 1).unwrap_or_default() {
+            config.listeners.extend(listener.text("address").unwrap_or_default());
+        }
+        Ok(config)
+    }
+}
+
+/// Returns the last storage stanza with one of these keys, because in Vault a later file wins.
+fn last(root: &mut Section<'_>, keys: [&'static str; 2]) -> Result<Option<Stanza>> {
+    let mut sections = Vec::new();
+    for key in keys {
+        sections.extend(root.sections(key, 1)?);
+    }
+    let Some(mut section) = sections.pop() else { return Ok(None) };
+    // These blocks say nothing about the stored data, and may be nested.
+    section.entry("retry_join");
+    Stanza::rest_of(&section).map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SourceConfig;
+
+    #[test]
+    fn keys_that_a_server_would_refuse_are_ignored() {
+        let folder = tempfile::tempdir().unwrap();
+        let first = r#"
+            storage "file" { path = "/old" }
+            listener "tcp" { address = "[::]:8200" tls_min_version = "ssl3" }
+            listener "tcp" {}
+            seal "ocikms" { key_id = "k" }
+            max_lease_ttl = "soon"
+        "#;
+        std::fs::write(folder.path().join("a.hcl"), first).unwrap();
+        let second = r#"{"storage": {"consul": {"path": "team/"}}, "ha_storage": {"raft": {}}}"#;
+        std::fs::write(folder.path().join("b.json"), second).unwrap();
+        let config = SourceConfig::load(folder.path()).unwrap();
+        assert_eq!(
+            (&*config.storage.label, &*config.storage.settings["path"]),
+            ("consul", "team/")
+        );
+        assert_eq!(config.ha_storage.unwrap().label, "raft");
+        assert_eq!(config.listeners, ["[::]:8200"]);
+        assert_eq!((&*config.seals[0].0, config.seals[0].1.line), ("ocikms", 5));
+    }
+}
