@@ -13,6 +13,7 @@ mod finalize;
 mod identifier;
 mod jws;
 mod management;
+pub(crate) mod moved;
 mod nonces;
 mod orders;
 mod problem;

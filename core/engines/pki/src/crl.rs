@@ -7,6 +7,7 @@
 mod config;
 mod encode;
 mod journal;
+pub(crate) mod moved;
 mod ocsp;
 mod publish;
 mod read;

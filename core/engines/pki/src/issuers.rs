@@ -7,6 +7,7 @@ mod import;
 mod intermediate;
 mod keys;
 mod loaded;
+pub(crate) mod moved;
 mod records;
 mod request;
 mod root;

@@ -10,9 +10,10 @@ use std::{net::IpAddr, sync::Arc};
 use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Seconds, Writes};
 use serde::Deserialize;
 
+pub(crate) use self::reply::CertificateLease;
 use self::{
     identity::{Identity, Names},
-    reply::{CertificateLease, Issued},
+    reply::Issued,
     validity::Validity,
 };
 use crate::{

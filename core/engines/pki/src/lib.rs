@@ -8,6 +8,7 @@ extern crate x509_der as der;
 
 mod acme;
 mod crl;
+pub mod import;
 mod issuers;
 mod leaves;
 mod output;

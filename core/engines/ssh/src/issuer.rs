@@ -90,18 +90,19 @@ impl Issuers {
     pub(crate) fn add(
         &mut self,
         view: &dyn View,
+        id: &str,
         key: &PrivateKey,
         line: String,
-    ) -> Result<String> {
+    ) -> Result<()> {
         if self.all.len() >= ISSUERS_MAX {
             let text = format!("a mount has at most {ISSUERS_MAX} issuers; delete one first");
             return Err(Error::invalid(text));
         }
-        let (id, pem) = (crypto::random::uuid(), key.to_pkcs8_pem().map_err(Error::internal)?);
-        KEYS.put(view, &id, &IssuerKey { private_key: pem.as_str().to_owned().into() })?;
-        let issuer = Issuer { issuer_id: id.clone(), issuer_name: String::new(), public_key: line };
-        self.all.push(issuer);
-        Ok(id)
+        let pem = key.to_pkcs8_pem().map_err(Error::internal)?;
+        KEYS.put(view, id, &IssuerKey { private_key: pem.as_str().to_owned().into() })?;
+        let issuer_id = id.to_owned();
+        self.all.push(Issuer { issuer_id, issuer_name: String::new(), public_key: line });
+        Ok(())
     }
 
     /// Changes the name of an issuer. An empty name removes it.

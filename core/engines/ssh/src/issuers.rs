@@ -186,7 +186,8 @@ async fn import(_: &Ssh, cx: Context<'_>, input: Import) -> Result<Reply<Issuer>
     let id = match &known {
         Some(id) => id.clone(),
         None => {
-            let id = issuers.add(cx.view, &key, input.key.line(public_key::line(&public)?))?;
+            let id = crypto::random::uuid();
+            issuers.add(cx.view, &id, &key, input.key.line(public_key::line(&public)?))?;
             issuers.rename(&id, &input.issuer_name)?;
             id
         }

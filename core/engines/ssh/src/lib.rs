@@ -12,6 +12,7 @@
 
 mod addresses;
 mod certificate;
+pub mod import;
 mod issuer;
 mod issuers;
 mod key_lengths;

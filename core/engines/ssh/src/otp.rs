@@ -15,31 +15,34 @@ use crate::{
     role::{ROLES, Role, items},
 };
 
-const PASSWORDS: Collection<Password> = Collection::new("otp/");
+pub(crate) const PASSWORDS: Collection<Password> = Collection::new("otp/");
 
 /// The password with which `vault-ssh-helper -verify-only` tests its connection.
 const ECHO_REQUEST: &str = "verify-echo-request";
 const ECHO_RESPONSE: &str = "verify-echo-response";
 
 #[derive(Deserialize, Serialize)]
-struct Password {
-    login: Login,
+pub(crate) struct Password {
+    pub(crate) login: Login,
     /// Unix time at which the password ends, even if the revocation of its lease is late.
-    expires: i64,
+    pub(crate) expires: i64,
 }
 
 /// The login for which a password is valid. The host must compare it with the actual login.
 #[derive(Deserialize, JsonSchema, Serialize)]
-struct Login {
-    username: String,
-    ip: String,
-    role_name: String,
+pub struct Login {
+    /// User on the host.
+    pub username: String,
+    /// IP address of the host.
+    pub ip: String,
+    /// Name of the role.
+    pub role_name: String,
 }
 
 #[derive(Deserialize, Serialize)]
-struct PasswordLease {
+pub(crate) struct PasswordLease {
     /// Name of the password's record.
-    hash: String,
+    pub(crate) hash: String,
 }
 
 #[derive(Deserialize, JsonSchema)]
@@ -139,7 +142,7 @@ async fn verify(_: &Ssh, cx: Context<'_>, input: Verify) -> Result<Reply<Verifie
 }
 
 /// Returns the name of a password's record. A password has 122 random bits, so it needs no salt.
-fn hash(password: &str) -> String {
+pub(crate) fn hash(password: &str) -> String {
     hex::encode(crypto::sha256(password.as_bytes()))
 }
 

@@ -30,12 +30,12 @@ const CONTACT_BYTES_MAX: usize = 320;
 pub(super) struct Account {
     pub(super) id: String,
     /// The `SubjectPublicKeyInfo`.
-    key: Base64,
+    pub(super) key: Base64,
     /// Path of the only directory that accepts the account.
     pub(super) directory: String,
     pub(super) status: AccountStatus,
     pub(super) contacts: Vec<String>,
-    terms_agreed: bool,
+    pub(super) terms_agreed: bool,
     pub(super) binding: Option<Binding>,
     pub(super) created: i64,
     /// Time at which the account was deactivated or revoked.
@@ -108,7 +108,7 @@ impl Account {
         ACCOUNTS.delete(&view.local(), &self.id)
     }
 
-    fn save_with_index(&self, view: &dyn View) -> sdk::Result<()> {
+    pub(super) fn save_with_index(&self, view: &dyn View) -> sdk::Result<()> {
         BY_KEY.put(&view.local(), &index_name(&self.directory, &self.key.0), &self.id)?;
         self.save(view)
     }

@@ -44,6 +44,12 @@ impl Authorization {
         Self { identifier, token, attempt: None, is_deactivated: false }
     }
 
+    /// Returns an authorization that another server has verified at `time`.
+    pub(super) fn verified(identifier: Identifier, time: i64) -> Self {
+        let method = if identifier.is_wildcard() { Method::Dns } else { Method::Http };
+        Self { attempt: Some(Attempt { method, time, problem: None }), ..Self::new(identifier) }
+    }
+
     pub(super) fn status(&self, is_expired: bool) -> Status {
         match &self.attempt {
             Some(Attempt { problem: Some(_), .. }) => Status::Invalid,

@@ -6,7 +6,7 @@ use jose::Jwk;
 use keypair::Digest;
 use logical::PeekView;
 use sdk::{
-    Collection, Context, Error, JsonSchema, Nothing, Paging, Reply, Routes, Sensitive, Writes,
+    Collection, Context, Error, JsonSchema, Nothing, Paging, Reply, Routes, Sensitive, View, Writes,
 };
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -79,6 +79,11 @@ struct Named {
 }
 
 impl Binding {
+    /// Stores the unused key of this binding. `view` is the view of the mount.
+    pub(super) fn save_unused(self, view: &dyn View, key: Sensitive) -> sdk::Result<()> {
+        KEYS.put(&view.local(), &self.id.clone(), &Unused { binding: self, key })
+    }
+
     fn details(&self) -> Details {
         Details {
             key_type: KEY_TYPE,

@@ -99,7 +99,7 @@ pub(crate) async fn revoke_leased(view: &dyn View, now: Timestamp, serial: &Seri
 }
 
 /// Stores a revocation in the local or the shared data.
-async fn record(
+pub(super) async fn record(
     data: &dyn View,
     certificate: &Certificate,
     issuer: Option<&Issuer>,

@@ -84,7 +84,7 @@ impl Bundle {
     }
 }
 
-fn ca_certificate(der: &[u8]) -> Result<Certificate> {
+pub(super) fn ca_certificate(der: &[u8]) -> Result<Certificate> {
     let certificate = Certificate::from_der(der)?;
     if !certificate.is_ca() {
         return Err(Error::invalid("Refusing to import non-CA certificate; remove it"));

@@ -151,7 +151,16 @@ impl Records {
 
     /// Stores the change of a request, and updates the metrics after the commit.
     pub(crate) fn publish(&mut self, engine: &Pki, cx: &Context<'_>) -> Result<()> {
-        self.modified = self.modified.max(Some(cx.now));
+        self.save_within_limit(cx.view, cx.now)?;
+        let (gauges, mount) = (engine.expiry.clone(), cx.mount.clone());
+        let issuers = Issuers::try_from(self.clone())?;
+        cx.view.on_commit(Box::new(move || gauges.set(&mount, &issuers)));
+        Ok(())
+    }
+
+    /// Stores the records, unless they have grown beyond their limit.
+    pub(super) fn save_within_limit(&mut self, view: &dyn View, now: Timestamp) -> Result<()> {
+        self.modified = self.modified.max(Some(now));
         let value = sdk::encode(RECORDS_KEY, self)?;
         if value.len() > RECORDS_BYTES_MAX.max(self.stored_bytes) {
             return Err(Error::invalid(format!(
@@ -160,10 +169,7 @@ impl Records {
                 RECORDS_BYTES_MAX >> 10
             )));
         }
-        let (gauges, mount) = (engine.expiry.clone(), cx.mount.clone());
-        let issuers = Issuers::try_from(self.clone())?;
-        cx.view.on_commit(Box::new(move || gauges.set(&mount, &issuers)));
-        cx.view.put(RECORDS_KEY, value)
+        view.put(RECORDS_KEY, value)
     }
 
     /// Returns the issuer with this ID or name, or the default issuer.
@@ -198,25 +204,36 @@ impl Records {
         if let Some(known) = self.keys.iter().find(|it| it.public_key.0 == key.public_key()) {
             return Ok((known.clone(), false));
         }
-        let id = crypto::random::uuid();
-        self.check_key_name(&id, name)?;
-        let private_key = String::clone(&*key.to_pem(true)?).into();
-        PRIVATE_KEYS.put(view, &id, &PrivateKeyRecord { private_key })?;
+        let record = self.put_key(view, &crypto::random::uuid(), key, name)?;
         for issuer in self.issuers.iter_mut().filter(|it| it.key_id.is_empty()) {
             if Certificate::from_der(&issuer.certificate.0)?.public_key == key.public_key() {
-                issuer.key_id.clone_from(&id);
+                issuer.key_id.clone_from(&record.id);
                 if self.default_issuer.is_empty() {
                     self.default_issuer.clone_from(&issuer.id);
                 }
             }
         }
         if self.default_key.is_empty() {
-            self.default_key.clone_from(&id);
+            self.default_key.clone_from(&record.id);
         }
-        let public_key = Base64(key.public_key().to_vec());
-        let record = KeyRecord { id, name: name.to_owned(), public_key };
-        self.keys.push(record.clone());
         Ok((record, true))
+    }
+
+    /// Stores a key under a new ID. Changes no issuer and no default.
+    pub(super) fn put_key(
+        &mut self,
+        view: &dyn View,
+        id: &str,
+        key: &Key,
+        name: &str,
+    ) -> Result<KeyRecord> {
+        self.check_key_name(id, name)?;
+        let private_key = String::clone(&*key.to_pem(true)?).into();
+        PRIVATE_KEYS.put(view, id, &PrivateKeyRecord { private_key })?;
+        let public_key = Base64(key.public_key().to_vec());
+        let record = KeyRecord { id: id.to_owned(), name: name.to_owned(), public_key };
+        self.keys.push(record.clone());
+        Ok(record)
     }
 
     /// Adds an issuer. Call [`link`](Self::link) afterwards.
@@ -238,11 +255,22 @@ impl Records {
     pub(super) async fn link(&mut self, cx: &Context<'_>, first_new: usize) -> Result<()> {
         let all: Vec<Base64> = self.issuers.iter().map(|it| it.certificate.clone()).collect();
         let links = cx.compute((all, first_new), |(all, first_new)| links(all, *first_new)).await?;
+        self.add_links(&links);
+        Ok(())
+    }
+
+    /// Finds the parents and children of the newest issuer, and blocks the thread meanwhile.
+    pub(super) fn link_newest(&mut self) -> Result<()> {
+        let all: Vec<Base64> = self.issuers.iter().map(|it| it.certificate.clone()).collect();
+        self.add_links(&links(&all, all.len().saturating_sub(1))?);
+        Ok(())
+    }
+
+    fn add_links(&mut self, links: &[Vec<usize>]) {
         let ids: Vec<String> = self.issuers.iter().map(|it| it.id.clone()).collect();
-        for (issuer, parents) in self.issuers.iter_mut().zip(links.iter()) {
+        for (issuer, parents) in self.issuers.iter_mut().zip(links) {
             issuer.signed_by.extend(parents.iter().filter_map(|it| ids.get(*it).cloned()));
         }
-        Ok(())
     }
 
     /// Marks an issuer as revoked. It signs no more certificates.

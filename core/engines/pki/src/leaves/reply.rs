@@ -43,8 +43,8 @@ pub(super) struct Issued {
 
 /// The lease of a certificate whose role has `generate_lease`.
 #[derive(Deserialize, Serialize)]
-pub(super) struct CertificateLease {
-    serial_number: String,
+pub(crate) struct CertificateLease {
+    pub(crate) serial_number: String,
 }
 
 impl Issued {

@@ -1,0 +1,66 @@
+//! Converts a mount of the engine `pki`.
+
+mod acme;
+mod issuers;
+mod revocations;
+mod roles;
+mod settings;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use engine_pki::import;
+use jiff::Timestamp;
+use logical::{Backend, Data};
+use mount::MountRecord;
+
+use crate::{Error, Result, kinds::Converter, part::Part, record::Record};
+
+pub(crate) struct Pki;
+
+#[async_trait(?Send)]
+impl Converter for Pki {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(engine_pki::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        let revoked_issuers = issuers::convert(part).await?;
+        settings::convert(part).await?;
+        roles::convert(part).await?;
+        part.each("certs/", "cert/", "certificates", async |entry, target| {
+            Ok(import::add_certificate(target.view, &entry.value)?)
+        })
+        .await?;
+        revocations::convert(part, &revoked_issuers).await?;
+        acme::convert(part).await
+    }
+
+    fn lease(&self, _: &Part<'_>, mut internal: Record, _: &Data) -> Result<Data> {
+        if internal.take::<String>("secret_type")? != "pki" {
+            return Err(Error::item("its type is unknown; revoke the lease in the source"));
+        }
+        let serial_number: String = internal.take("serial_number")?;
+        internal.finish()?;
+        Ok(import::lease(&serial_number)?)
+    }
+}
+
+/// Takes a time. Returns `None` for the zero time of Go.
+fn take_time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
+    Ok(record.take::<Option<Timestamp>>(name)?.filter(|it| it.as_second() > 0))
+}
+
+/// Takes the time of a revocation. Early versions of Vault have stored only whole seconds.
+fn take_revocation_time(record: &mut Record) -> Result<Option<Timestamp>> {
+    let seconds = Timestamp::from_second(record.take("revocation_time")?).ok();
+    Ok(take_time(record, "revocation_time_utc")?.or(seconds.filter(|it| it.as_second() > 0)))
+}
+
+/// Takes the field `version`, and refuses a format after `newest`.
+fn take_version(record: &mut Record, newest: u64) -> Result<u64> {
+    match record.take("version")? {
+        version if version <= newest => Ok(version),
+        version => Err(Error::item(format!("it has the unknown format version {version}"))),
+    }
+}

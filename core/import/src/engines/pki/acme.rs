@@ -1,0 +1,131 @@
+//! Converts the ACME server of a PKI mount: settings, accounts, orders and keys for account binding.
+
+use engine_pki::import::{self, AcmeAccount, AcmeBinding, AcmeOrder};
+use logical::Data;
+use sdk::Base64;
+use zeroize::Zeroizing;
+
+use super::{
+    settings::{keep_duration, setting},
+    take_time,
+};
+use crate::{Error, Result, part::Part, record::Record, target::Target};
+
+const ACCOUNTS: &str = "acme/accounts/";
+
+pub(super) async fn convert(part: &Part<'_>) -> Result {
+    setting(part, "config/acme", "config/acme", |record| config(part, record)).await?;
+    part.each("acme/eab/", "eab/", "keys for ACME accounts", async |entry, target| {
+        let mut record = entry.record()?;
+        let key = Zeroizing::new(record.take::<Base64>("private-bytes")?.0);
+        let binding = AcmeBinding { id: entry.name, ..binding(record)? };
+        Ok(import::add_acme_key(target.view, binding, &key)?)
+    })
+    .await?;
+    // The queue of validations belongs to open orders.
+    part.covered(&[ACCOUNTS, "acme/account-thumbprints/", "acme/validations/"]);
+    for name in part.names(ACCOUNTS) {
+        below_accounts(part, &name?).await?;
+    }
+    Ok(())
+}
+
+fn config(part: &Part<'_>, record: &mut Record) -> Result {
+    let is_enabled: bool = record.take("enabled")?;
+    if is_enabled {
+        part.note(
+            "ACME has no challenge tls-alpn-01. The challenge http-01 connects to local addresses \
+             only if challenge_permitted_ip_ranges has them.",
+        );
+    }
+    // The source has this typing error in the name.
+    record.rename("allowed_issuers=", "allowed_issuers").rename("eab_policy_name", "eab_policy");
+    record.keep(&["allowed_roles", "allow_role_ext_key_usage", "default_directory_policy"]);
+    record.keep(&["dns_resolver", "challenge_permitted_ip_ranges", "challenge_excluded_ip_ranges"]);
+    keep_duration(record.set("enabled", is_enabled), "max_ttl")
+}
+
+/// Converts an account, or an entry that belongs to one.
+async fn below_accounts(part: &Part<'_>, name: &str) -> Result {
+    let (key, at) = (format!("{ACCOUNTS}{name}"), format!("acme/mgmt/account/keyid/{name}"));
+    let read = || part.record(&key)?.ok_or_else(|| Error::item("it is missing"));
+    match *name.split('/').collect::<Vec<_>>().as_slice() {
+        [id] => {
+            let convert = async |target: &Target<'_>| {
+                Ok(import::add_acme_account(target.view, account(id, read()?)?, part.run.now)?)
+            };
+            part.item(&at, "ACME accounts", convert).await?;
+        }
+        [account_id, "orders", id] => {
+            let Some(order) = read().and_then(|it| order(account_id, id, it)).transpose() else {
+                part.note("ACME orders without a certificate stay behind. Clients order again.");
+                return Ok(());
+            };
+            let convert = async |target: &Target<'_>| {
+                Ok(import::add_acme_order(target.view, order?, part.run.now)?)
+            };
+            part.item(&at, "ACME orders", convert).await?;
+        }
+        // An order has the same facts.
+        [_, "authorizations" | "certs", _] => {}
+        _ => {
+            let refuse = async |_: &Target<'_>| Err::<(), _>(Error::item("this entry is unknown"));
+            part.item(&at, "entries of ACME accounts", refuse).await?;
+        }
+    }
+    Ok(())
+}
+
+fn account(id: &str, mut record: Record) -> Result<AcmeAccount> {
+    let bound: Option<Data> = record.take("eab")?;
+    let account = AcmeAccount {
+        id: id.to_owned(),
+        jwk: record.take::<Base64>("jwk")?.0,
+        directory: record.take("acme-directory")?,
+        status: record.take("status")?,
+        contacts: record.take("contact")?,
+        terms_agreed: record.take("terms-of-service-agreed")?,
+        binding: bound.map(Record::new).map(binding).transpose()?,
+        created: take_time(&mut record, "account-created-date")?.unwrap_or_default(),
+        ended: take_time(&mut record, "account-revoked-date")?,
+    };
+    // The orders have the ends of the certificates.
+    record.ignore(&["account-max-cert-expiry"]);
+    record.finish().map(|_| account)
+}
+
+fn binding(mut record: Record) -> Result<AcmeBinding> {
+    if record.take::<String>("key-type")? != "hs" {
+        return Err(Error::item("its key for external account binding has an unknown type"));
+    }
+    let binding = AcmeBinding {
+        id: record.take("key-id")?,
+        directory: record.take("acme-directory")?,
+        created: take_time(&mut record, "created-on")?.unwrap_or_default(),
+    };
+    // An account keeps the key that it has used up.
+    record.ignore(&["private-bytes"]);
+    record.finish().map(|_| binding)
+}
+
+/// Returns an order, or `None` if it has no certificate.
+fn order(account_id: &str, id: &str, mut record: Record) -> Result<Option<AcmeOrder>> {
+    let serial_number: String = record.take("cert-serial-number")?;
+    if serial_number.is_empty() {
+        return Ok(None);
+    }
+    // The field `value` lacks the wildcard.
+    let identifiers = record.take::<Vec<Data>>("identifiers")?.into_iter();
+    let identifiers = identifiers.map(|it| Record::new(it).take("original_value"));
+    let order = AcmeOrder {
+        id: id.to_owned(),
+        account_id: account_id.to_owned(),
+        expires: take_time(&mut record, "expires")?.unwrap_or_default(),
+        identifiers: identifiers.collect::<Result<_>>()?,
+        serial_number,
+        issuer_id: record.take("issuer-id")?,
+        not_after: take_time(&mut record, "cert-expiry")?.unwrap_or_default(),
+    };
+    record.ignore(&["account-id", "status", "authorization-ids"]);
+    record.finish().map(|_| Some(order))
+}

@@ -1,0 +1,42 @@
+//! Converts the revocations of a PKI mount. The server signs new CRLs from them.
+
+use std::collections::BTreeMap;
+
+use engine_pki::import::{self, Revoker};
+use jiff::Timestamp;
+use sdk::Base64;
+use tokio::sync::OnceCell;
+
+use super::take_revocation_time;
+use crate::{Result, part::Part};
+
+/// Converts the revocations. `issuers` has the IDs of the revoked issuers, with their times.
+pub(super) async fn convert(part: &Part<'_>, issuers: &[(String, Timestamp)]) -> Result {
+    let revoker = OnceCell::new();
+    for (id, time) in issuers {
+        part.item(&format!("issuer/{id}/revoke"), "revoked issuers", async |target| {
+            let revoker = revoker.get_or_try_init(|| Revoker::load(target.view)).await?;
+            Ok(revoker.revoke_issuer(target.view, id, *time).await?)
+        })
+        .await?;
+    }
+    part.each("revoked/", "certs/revoked/", "revocations", async |entry, target| {
+        let mut record = entry.record()?;
+        let time = take_revocation_time(&mut record)?.unwrap_or(part.run.now);
+        let (der, issuer_id): (Base64, String) =
+            (record.take("certificate_bytes")?, record.take("issuer_id")?);
+        record.finish()?;
+        let revoker = revoker.get_or_try_init(|| Revoker::load(target.view)).await?;
+        Ok(revoker.revoke(target.view, &der.0, &issuer_id, time).await?)
+    })
+    .await?;
+    // Each entry of `delta-wal/` is also in `revoked/`. Only Vault Enterprise serves unified CRLs.
+    part.covered(&["crl", "delta-crl", "crls/", "delta-wal/", "unified-crls/"]);
+    part.each("crls/config", "crl", "CRL numbers", async |entry, target| {
+        // The other fields describe the stored CRLs.
+        let numbers: BTreeMap<String, u64> = entry.record()?.take("crl_number_map")?;
+        let last = numbers.into_values().max().unwrap_or_default();
+        Ok(import::continue_crl_numbers(target.view, last, part.run.now).await?)
+    })
+    .await
+}

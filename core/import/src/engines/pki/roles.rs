@@ -1,0 +1,138 @@
+//! Converts the roles of a PKI mount. The source upgrades old fields only when it reads a role.
+
+use sdk::Base64;
+use serde::Deserialize;
+
+use crate::{Result, part::Part, record::Record};
+
+/// Fields that are false if they are missing, whatever the default of a new role is.
+const SWITCHES: [&str; 19] = [
+    "allow_any_name",
+    "allow_glob_domains",
+    "allow_globs_in_identity_templates",
+    "allow_ip_sans",
+    "allow_localhost",
+    "allow_subdomains",
+    "allowed_domains_template",
+    "allowed_uri_sans_template",
+    "basic_constraints_valid_for_non_ca",
+    "client_flag",
+    "code_signing_flag",
+    "email_protection_flag",
+    "enforce_hostnames",
+    "no_store",
+    "require_cn",
+    "server_flag",
+    "use_csr_common_name",
+    "use_csr_sans",
+    "use_pss",
+];
+
+/// Fields that have the default of a new role if they are missing.
+const UNCHANGED: [&str; 19] = [
+    "allow_wildcard_certificates",
+    "allowed_other_sans",
+    "allowed_serial_numbers",
+    "allowed_uri_sans",
+    "allowed_user_ids",
+    "cn_validations",
+    "country",
+    "ext_key_usage_oids",
+    "key_bits",
+    "key_type",
+    "locality",
+    "not_after",
+    "not_before",
+    "policy_identifiers",
+    "postal_code",
+    "province",
+    "serial_number_source",
+    "signature_bits",
+    "street_address",
+];
+
+/// Go's `net.IPNet`.
+#[derive(Deserialize)]
+struct Network {
+    #[serde(rename = "IP")]
+    address: String,
+    #[serde(rename = "Mask")]
+    mask: Base64,
+}
+
+pub(super) async fn convert(part: &Part<'_>) -> Result {
+    part.each("role/", "roles/", "roles", async |entry, target| {
+        let mut record = entry.record()?;
+        if record.take("allow_token_displayname")? {
+            part.note(
+                "A role had allow_token_displayname, which has no effect now. Use \
+                 allowed_domains_template instead.",
+            );
+        }
+        names(&mut record)?;
+        lifetimes(&mut record)?;
+        others(&mut record)?;
+        target.write(&format!("roles/{}", entry.name), record.finish()?).await.map(drop)
+    })
+    .await?;
+    let reason = "Strongroom has no roles in CEL; replace it with an ordinary role";
+    part.refuse("cel/role/", "cel/roles/", "roles in CEL", reason).await
+}
+
+fn names(record: &mut Record) -> Result {
+    let mut domains = take_list(record, "allowed_domains")?;
+    let base: String = record.take("allowed_base_domain")?;
+    if !base.is_empty() && !domains.contains(&base) {
+        domains.push(base);
+    }
+    let bare: [bool; 2] = [record.take("allow_bare_domains")?, record.take("allow_base_domain")?];
+    let networks = record.take::<Vec<Network>>("allowed_ip_sans_cidr")?.into_iter().map(|it| {
+        let length: u32 = it.mask.0.iter().map(|byte| byte.count_ones()).sum();
+        format!("{}/{length}", it.address)
+    });
+    record.set("allowed_domains", domains).set("allow_bare_domains", bare.contains(&true));
+    record.set("allowed_ip_sans_cidr", networks.collect::<Vec<_>>());
+    Ok(())
+}
+
+fn lifetimes(record: &mut Record) -> Result {
+    for (name, oldest) in [("ttl", "lease"), ("max_ttl", "lease_max")] {
+        let seconds = record.take_seconds(&format!("{name}_duration"))?;
+        let texts: [String; 2] = [record.take(name)?, record.take(oldest)?];
+        match texts.into_iter().find(|text| seconds == 0 && !text.is_empty()) {
+            Some(text) => record.set(name, text),
+            None => record.set(name, seconds),
+        };
+    }
+    for name in ["not_before_bound", "not_after_bound"] {
+        let bound: String = record.take(name)?;
+        if !bound.is_empty() {
+            record.set(name, bound);
+        }
+    }
+    record.duration("not_before_duration", "not_before_duration").map(drop)
+}
+
+fn others(record: &mut Record) -> Result {
+    for name in SWITCHES {
+        let is_set: bool = record.take(name)?;
+        record.set(name, is_set);
+    }
+    for name in ["key_usage", "ou", "organization"] {
+        let list = take_list(record, name)?;
+        record.set(name, list);
+    }
+    // Each certificate had a lease before this field existed.
+    let has_leases = record.take::<Option<bool>>("generate_lease")?.unwrap_or(true);
+    record.set("generate_lease", has_leases).keep(&UNCHANGED);
+    record.rename("issuer", "issuer_ref").rename("extended_key_usage_list", "ext_key_usage");
+    // The first is for the metadata of Vault Enterprise, and the second only for new CAs.
+    record.ignore(&["no_store_metadata", "MaxPathLength"]);
+    Ok(())
+}
+
+/// Takes a list, which earlier formats have stored as a text with commas.
+fn take_list(record: &mut Record, name: &str) -> Result<Vec<String>> {
+    let (text, list): (String, _) = (record.take(name)?, record.take(&format!("{name}_list"))?);
+    Ok(if text.is_empty() { list } else { text.split(',').map(str::to_owned).collect() })
+}

@@ -1,0 +1,88 @@
+//! Converts the roles of an SSH mount, and `config/zeroaddress`.
+
+use logical::Data;
+
+use crate::{Error, Result, part::Part, record::Record};
+
+/// The newest `role_version`: 3 in Vault, and 4 in OpenBao.
+const VERSION_MAX: u64 = 4;
+
+const UNCHANGED: [&str; 24] = [
+    "algorithm_signer",
+    "allow_bare_domains",
+    "allow_commas_in_identity_templates",
+    "allow_empty_principals",
+    "allow_host_certificates",
+    "allow_subdomains",
+    "allow_user_certificates",
+    "allow_user_key_ids",
+    "allowed_critical_options",
+    "allowed_domains",
+    "allowed_domains_template",
+    "allowed_extensions",
+    "allowed_users",
+    "allowed_users_template",
+    "cidr_list",
+    "default_critical_options",
+    "default_extensions",
+    "default_extensions_template",
+    "default_user",
+    "default_user_template",
+    "exclude_cidr_list",
+    "issuer_ref",
+    "key_id_format",
+    "port",
+];
+
+pub(super) async fn convert(part: &Part<'_>) -> Result {
+    part.each("roles/", "roles/", "roles", async |entry, target| {
+        target.write(&format!("roles/{}", entry.name), role(part, entry.record()?)?).await.map(drop)
+    })
+    .await?;
+    let path = "config/zeroaddress";
+    part.each(path, path, "settings", async |entry, target| {
+        let (mut record, mut moved) = (entry.record()?, Vec::new());
+        for name in record.take::<Vec<String>>("roles")? {
+            if target.read(&format!("roles/{name}")).await.is_ok() {
+                moved.push(name);
+            }
+        }
+        let is_empty = moved.is_empty();
+        record.set("roles", moved);
+        let parameters = record.finish()?;
+        if is_empty { Ok(()) } else { target.write(path, parameters).await.map(drop) }
+    })
+    .await?;
+    let reason = "it is a host key for roles of the type dynamic, which Strongroom lacks; delete it \
+                  with tidy/dynamic-keys in the source";
+    part.refuse("keys/", "keys/", "host keys", reason).await
+}
+
+fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
+    let (version, kind): (u64, String) = (record.take("role_version")?, record.take("key_type")?);
+    if version > VERSION_MAX {
+        return Err(Error::item(format!("it has the unknown format version {version}")));
+    }
+    if kind == "dynamic" {
+        return Err(Error::item("Strongroom has no roles of the type dynamic; use ca or otp"));
+    }
+    if kind == "ca" && version < 2 {
+        part.note("Old roles without algorithm_signer now sign with SHA-256 instead of SHA-1.");
+    }
+    for name in ["ttl", "max_ttl"] {
+        let text: String = record.take(name)?;
+        if !text.is_empty() {
+            record.set(name, text);
+        }
+    }
+    match version {
+        ..3 => record.ignore(&["not_before_duration"]),
+        _ => record.duration("not_before_duration", "not_before_duration")?,
+    };
+    // The first format has one size for each type, which the endpoint accepts too.
+    let (old, new): (Data, Data) =
+        (record.take("allowed_user_key_lengths")?, record.take("allowed_user_key_types_lengths")?);
+    record.set("allowed_user_key_lengths", if new.is_empty() && version == 0 { old } else { new });
+    record.set("key_type", kind).keep(&UNCHANGED);
+    record.finish()
+}
