@@ -1,11 +1,16 @@
 //! The engine `totp` in an import: the keys give the same codes afterwards.
 
+use std::process::Command;
+
 use serde_json::{Value, json};
 
 use super::harness::{Api, Area, Seen};
 
 /// A period so long that its code stays valid during the test.
 const LONG_PERIOD: u64 = 86_400;
+
+/// The secret of the key `strict`, which has no skew.
+const STRICT: &str = "JBSWY3DPEHPK3PXP";
 
 pub(super) struct Totp {
     /// A code of each key with a long period, as Vault has given it.
@@ -31,7 +36,8 @@ impl Area for Totp {
             vault.write(&format!("totp/keys/{name}"), parameters).await;
             codes.push((name, vault.read(&format!("totp/code/{name}")).await["code"].clone()));
         }
-        vault.write("totp/keys/strict", json!({ "key": "JBSWY3DPEHPK3PXP", "skew": 0 })).await;
+        let strict = json!({ "key": STRICT, "skew": 0, "period": LONG_PERIOD });
+        vault.write("totp/keys/strict", strict).await;
         Self { codes }
     }
 
@@ -49,5 +55,12 @@ impl Area for Totp {
                 strongroom.write(&format!("totp/code/{name}"), json!({ "code": code })).await;
             assert_eq!(checked["valid"], true, "{name}");
         }
+        let arguments =
+            ["--totp", "--base32", "--time-step-size=86400s", "--now=24 hours ago", STRICT];
+        let late = Command::new("oathtool").args(arguments).output().unwrap();
+        assert!(late.status.success());
+        let code = String::from_utf8(late.stdout).unwrap();
+        let checked = strongroom.write("totp/code/strict", json!({ "code": code.trim() })).await;
+        assert_eq!(checked["valid"], false);
     }
 }

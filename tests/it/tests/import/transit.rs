@@ -155,7 +155,7 @@ impl Area for Transit {
         write(vault, "config/keys", json!({ "disable_upsert": true })).await;
         write(vault, "cache-config", json!({ "size": 50 })).await;
         area.names = vault.client.list("transit/keys").await.unwrap();
-        // Vault lists the folder of its wrapping key among the keys.
+        // Vault 1.19 lists the folder of its wrapping key among the keys.
         area.names.retain(|name| name != "import/");
         area
     }

@@ -182,7 +182,8 @@ fn spawn(version: &str, folder: &Path) -> KillOnDrop {
     let log = fs::File::create(folder.join("log")).unwrap();
     let mut command = Command::new(OldVault::program(version));
     command.env_clear().env("HOME", folder).env("PATH", std::env::var_os("PATH").unwrap());
-    command.env("AWS_EC2_METADATA_DISABLED", "true");
+    // Vault shows times in its local zone, and Strongroom in UTC.
+    command.env("TZ", "UTC").env("AWS_EC2_METADATA_DISABLED", "true");
     command.args(["server", "-config"]).arg(folder.join("vault.hcl"));
     command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
     KillOnDrop(command.spawn().unwrap())
