@@ -15,10 +15,21 @@ pub trait BatchCipher: Send + Sync {
 
     /// Decrypts the record of a batch token. Returns `None` if this server has not encrypted it.
     fn decrypt(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>>;
+
+    /// Decrypts the record of a batch token that Vault or OpenBao has encrypted with the keyring
+    /// of this server. Returns `None` for any other blob.
+    fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
+        let _ = blob;
+        Ok(None)
+    }
 }
 
 /// Associated data, so that other blobs are not accepted as batch tokens.
 const PURPOSE: &str = "batch token";
+
+/// Position and value of the version byte in an imported batch token. Nothing authenticates the
+/// byte, so a token would have a second text if version 1 were accepted.
+const IMPORTED_VERSION: (usize, u8) = (4, 2);
 
 /// Encrypts batch tokens so that only one namespace accepts them. Uses the shared keys if the
 /// cluster has some, and otherwise the keys of the barrier.
@@ -65,6 +76,19 @@ impl BatchCipher for NamespaceCipher {
             Ok(record) => Ok(Some(Secret::new(record))),
             Err(barrier::Error::Blob) => Ok(None),
             Err(error) => Err(translate(error)),
+        }
+    }
+
+    fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
+        let (position, version) = IMPORTED_VERSION;
+        if !self.shared.accepts_older_tokens() || blob.get(position) != Some(&version) {
+            return Ok(None);
+        }
+        // No entry has the empty key, which is the associated data of these tokens.
+        match self.barrier.decrypt_entry("", blob) {
+            Ok(record) => Ok(Some(Secret::new(record.into()))),
+            Err(error @ barrier::Error::Sealed) => Err(translate(error)),
+            Err(_) => Ok(None),
         }
     }
 }

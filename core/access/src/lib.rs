@@ -11,6 +11,7 @@ mod access;
 mod batch_cipher;
 mod batch_keys;
 mod error;
+pub mod import;
 mod intent;
 mod json;
 mod lease;
@@ -44,6 +45,7 @@ pub use crate::{
     },
     token::{
         Tokens,
+        batch::is_batch_token,
         entry::TokenEntry,
         foreign::namespace_of_token,
         identity::Identity,

@@ -15,7 +15,7 @@ use crate::{
     intent::{Intent, PrefixIntent},
     json,
     lease::records::LeaseRecords,
-    token::cache::TokenCache,
+    token::{cache::TokenCache, imported::ImportedTokens},
 };
 
 pub(crate) mod ancestry;
@@ -26,6 +26,7 @@ pub(crate) mod entity;
 pub(crate) mod entry;
 pub(crate) mod foreign;
 pub(crate) mod identity;
+pub(crate) mod imported;
 mod info;
 pub(crate) mod issue;
 mod names;
@@ -33,8 +34,8 @@ pub(crate) mod paths;
 pub(crate) mod remote;
 mod renew;
 mod revoke;
-mod role;
-mod role_paths;
+pub(crate) mod role;
+pub(crate) mod role_paths;
 pub(crate) mod uses;
 
 /// Maximum length of a token in bytes. Batch tokens are long, because they contain their record.
@@ -46,7 +47,7 @@ const READS_MAX: usize = 16;
 
 /// Storage key of the salt that is used to derive token IDs. The store never contains the tokens
 /// themselves.
-const SALT: &str = "sys/token/salt";
+pub(crate) const SALT: &str = "sys/token/salt";
 
 /// Folder of the token records, by token ID.
 const IDS: &str = "sys/token/id/";
@@ -69,6 +70,8 @@ pub struct Tokens {
     mounts: Arc<dyn MountLookup>,
     identities: Arc<Identities>,
     cipher: Arc<dyn BatchCipher>,
+    /// `None` unless the namespace was imported from Vault or OpenBao.
+    imported: Option<ImportedTokens>,
     namespace: Namespace,
     /// Token store of the parent namespace.
     parent: Option<Arc<Self>>,
@@ -111,12 +114,18 @@ impl Tokens {
             mounts,
             identities,
             cipher,
+            imported: ImportedTokens::load(view).await?,
         })
     }
 
     /// Returns the ID of a token: `h` and 64 hexadecimal digits.
     pub fn id(&self, token: &str) -> String {
-        format!("h{}", self.hmac.sign_hex(token.as_bytes()))
+        id(&self.hmac, token)
+    }
+
+    /// Returns the ID of a service token as a client sends it, which may be signed.
+    fn id_of_text(&self, token: &str) -> String {
+        self.id(self.token_in_signed(token).as_ref().map_or(token, |token| token.expose()))
     }
 
     /// Returns the identity of a token, or `None` if the token is not valid.
@@ -133,6 +142,9 @@ impl Tokens {
         if token.is_empty() || token.len() > TOKEN_BYTES_MAX {
             return Ok(None);
         }
+        // The cache must know each token by one text only, or a revocation would miss the others.
+        let inside = self.token_in_signed(token);
+        let token = inside.as_ref().map_or(token, |token| token.expose());
         if let Some(identity) = self.cache.find(token)
             && identity.is_live(now)
             && identity.holder.profile().is_none_or(|it| self.identities.is_current(it))
@@ -169,7 +181,7 @@ impl Tokens {
             let until = entry.expires;
             return self.identity(view, token, "", entry, until).await.map(Some);
         }
-        let id = self.id(token);
+        let id = self.id_of_text(token);
         let Some(valid) = self.find_valid(view, &id, now).await? else { return Ok(None) };
         self.identity(view, token, &id, valid.entry, valid.until).await.map(Some)
     }
@@ -219,7 +231,7 @@ impl Tokens {
         if let Some(entry) = self.open_batch(view, token, now).await? {
             return Ok(Some((String::new(), entry)));
         }
-        let id = self.id(token);
+        let id = self.id_of_text(token);
         Ok(self.entry(view, &id, now).await?.map(|entry| (id, entry)))
     }
 
@@ -230,7 +242,7 @@ impl Tokens {
         accessor: &str,
         now: Timestamp,
     ) -> Result<Option<(String, TokenEntry)>> {
-        let key = self.accessor_key(accessor);
+        let key = accessor_key(&self.salt, accessor);
         let Some(record) = json::get::<AccessorRecord>(view, &key).await? else {
             return Ok(None);
         };
@@ -321,11 +333,6 @@ impl Tokens {
         }));
     }
 
-    fn accessor_key(&self, accessor: &str) -> String {
-        let name = crypto::sha1(format!("{}{accessor}", self.salt).as_bytes());
-        format!("{ACCESSORS}{}", hex::encode(name))
-    }
-
     /// Returns the entry of a valid token for a change. The commit checks that the entry has not
     /// changed since.
     async fn entry_for_update(
@@ -338,6 +345,16 @@ impl Tokens {
         self.exists(view, id).await?;
         Ok(self.entry(view, id, now).await?.ok_or(Error::TokenNotFound)?)
     }
+}
+
+/// Returns the ID of a token in the store with this HMAC key.
+pub(crate) fn id(hmac: &Hmac, token: &str) -> String {
+    format!("h{}", hmac.sign_hex(token.as_bytes()))
+}
+
+fn accessor_key(salt: &str, accessor: &str) -> String {
+    let name = crypto::sha1(format!("{salt}{accessor}").as_bytes());
+    format!("{ACCESSORS}{}", hex::encode(name))
 }
 
 fn id_key(id: &str) -> String {

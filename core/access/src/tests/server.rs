@@ -41,6 +41,8 @@ pub(crate) struct TestMounts {
     pub(crate) refuses: Mutex<bool>,
     /// The terms for the renewals of all logins.
     pub(crate) login_terms: Mutex<LoginTerms>,
+    /// The accessor of all mounts.
+    pub(crate) accessor: Mutex<Option<String>>,
 }
 
 /// Test double that leaves batch tokens unencrypted.
@@ -50,6 +52,10 @@ pub(crate) struct NoEncryption;
 impl MountLookup for TestMounts {
     fn limits(&self, _path: &str) -> Option<TtlLimits> {
         Some(LIMITS)
+    }
+
+    fn accessor(&self, _path: &str) -> Option<String> {
+        self.accessor.lock().clone()
     }
 
     fn cubbyhole(&self) -> String {
@@ -93,6 +99,10 @@ impl BatchCipher for NoEncryption {
 
     fn decrypt(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
         Ok(blob.strip_prefix(b"sealed:").map(|record| Secret::new(record.to_vec())))
+    }
+
+    fn decrypt_imported(&self, blob: &[u8]) -> Result<Option<Secret<Vec<u8>>>> {
+        Ok(blob.strip_prefix(b"imported:").map(|record| Secret::new(record.to_vec())))
     }
 }
 

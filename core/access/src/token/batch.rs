@@ -5,9 +5,14 @@ use crypto::Secret;
 use jiff::Timestamp;
 use logical::{Result, TokenType, View};
 
-use crate::{TokenEntry, Tokens, time::whole_seconds};
+use crate::{TokenEntry, Tokens, time::whole_seconds, token::imported};
 
 pub(crate) const PREFIX: &str = "b.";
+
+/// Reports whether a text has the prefix of a batch token, also that of an imported one.
+pub fn is_batch_token(token: &str) -> bool {
+    token.starts_with(PREFIX) || token.starts_with(imported::BATCH_PREFIX)
+}
 
 /// Returns the encrypted record in a batch token. `suffix` names the namespace of the token.
 pub(crate) fn blob(token: &str, suffix: &str) -> Option<Vec<u8>> {
@@ -29,7 +34,11 @@ impl Tokens {
         token: &str,
         now: Timestamp,
     ) -> Result<Option<TokenEntry>> {
-        let Some(entry) = self.read_batch(token)? else { return Ok(None) };
+        let entry = match self.read_batch(token)? {
+            None => self.read_imported_batch(token)?,
+            own => own,
+        };
+        let Some(entry) = entry else { return Ok(None) };
         // The batch tokens of a disabled auth method are invalid too, also if its path is used again.
         let has_mount = match &entry.mount_accessor {
             Some(_) => self.mounts.accessor(&entry.path) == entry.mount_accessor,

@@ -38,6 +38,10 @@ pub struct TokenEntry {
     pub meta: BTreeMap<String, String>,
     /// Creation time of the token.
     pub created: Timestamp,
+    /// Creation time that a lookup shows, in seconds since 1970, if it differs from `created`. Only
+    /// imported tokens have one, because Vault reads the clock twice.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub creation_second: Option<i64>,
     /// Expiry time of the token; `None` for never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<Timestamp>,
@@ -107,6 +111,7 @@ impl TokenEntry {
             display_name: String::new(),
             meta: BTreeMap::new(),
             created: now,
+            creation_second: None,
             expires: None,
             renewed: None,
             ttl: Duration::ZERO,

@@ -5,7 +5,7 @@
 //! this reference. The home lists the lower namespace among the children of the token. So the
 //! revocation of the token can leave an intent there, which cleans up as for a local token.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -15,7 +15,10 @@ use logical::{Caller, Namespace, ROOT_NAMESPACE, Result, View};
 use crate::{
     Tokens,
     intent::{Intent, TokenCleanup},
-    token::{SALT, ancestry::ValidToken, batch, child_key, children_marker, issue::SERVICE_PREFIX},
+    token::{
+        SALT, ancestry::ValidToken, batch, child_key, children_marker, imported,
+        issue::SERVICE_PREFIX,
+    },
 };
 
 /// First character of a child's name that stands for a namespace. The UUID follows.
@@ -23,13 +26,33 @@ pub(super) const NAMESPACE_MARK: char = '@';
 
 /// Returns the ID of the namespace that a token names as its home. Returns `None` for a wrapping
 /// token in JWT format, and for other texts that cannot be a token.
-pub fn namespace_of_token(token: &str) -> Option<&str> {
-    let rest = token.strip_prefix(SERVICE_PREFIX).or_else(|| token.strip_prefix(batch::PREFIX));
-    match rest {
+pub fn namespace_of_token(token: &str) -> Option<Cow<'_, str>> {
+    // The namespace checks the signature.
+    match imported::token_in_unverified(token) {
+        Some(inside) => named_namespace(inside.expose()).map(|id| Cow::Owned(id.to_owned())),
+        None => named_namespace(token).map(Cow::Borrowed),
+    }
+}
+
+fn named_namespace(token: &str) -> Option<&str> {
+    let prefixes =
+        [SERVICE_PREFIX, batch::PREFIX, imported::SERVICE_PREFIX, imported::BATCH_PREFIX];
+    match prefixes.iter().find_map(|prefix| token.strip_prefix(prefix)) {
         Some(rest) => Some(rest.split_once('.').map_or(ROOT_NAMESPACE, |(_, id)| id)),
         // Only the root namespace has custom tokens, and they contain no dot.
         None => (!token.contains('.')).then_some(ROOT_NAMESPACE),
     }
+}
+
+/// Lists a lower namespace among the children of a token. `view` is that of the token's home.
+pub(crate) fn add_namespace(view: &dyn View, id: &str, namespace: &Namespace) -> Result<()> {
+    let name = child_name(namespace);
+    view.put(&child_key(id, &name), Bytes::new())?;
+    view.put(&children_marker(id), Bytes::from(name))
+}
+
+fn child_name(namespace: &Namespace) -> String {
+    format!("{NAMESPACE_MARK}{}", namespace.uuid)
 }
 
 /// Reports whether the ID of a token is a reference to another namespace.
@@ -71,6 +94,15 @@ impl Tokens {
         }
     }
 
+    /// Returns the name by which this namespace knows the token with this text. Returns `None` if
+    /// the token belongs neither to this namespace nor to an ancestor.
+    pub(super) fn reference_of_text(&self, token: &str) -> Option<String> {
+        let namespace = namespace_of_token(token)?;
+        let mut lineage = std::iter::successors(Some(self), |it| it.parent.as_deref());
+        let id = lineage.find(|it| *it.namespace.id == *namespace)?.id_of_text(token);
+        Some(if *namespace == *self.namespace.id { id } else { format!("{id}.{namespace}") })
+    }
+
     /// Reports whether a token exists, so that a new lease or child can depend on it. The commit
     /// checks that the token has not changed since.
     pub(crate) async fn attach(&self, view: &dyn View, id: &str) -> Result<bool> {
@@ -87,10 +119,8 @@ impl Tokens {
             let why = "a revoked token with this ID is still being deleted; retry the request";
             return Err(logical::Error::unavailable(why, barrier::Error::Conflict));
         }
-        let name = format!("{NAMESPACE_MARK}{}", self.namespace.uuid);
-        if home_view.peek(&child_key(home_id, &name)).await?.is_none() {
-            home_view.put(&child_key(home_id, &name), Bytes::new())?;
-            home_view.put(&children_marker(home_id), Bytes::from(name))?;
+        if home_view.peek(&child_key(home_id, &child_name(&self.namespace))).await?.is_none() {
+            add_namespace(&*home_view, home_id, &self.namespace)?;
         }
         Ok(true)
     }

@@ -93,7 +93,7 @@ impl TokenInfo {
             meta: entry.shown_meta().cloned(),
             accessor: entry.accessor,
             bound_cidrs: entry.bound_cidrs,
-            creation_time: entry.created.as_second(),
+            creation_time: entry.creation_second.unwrap_or(entry.created.as_second()),
             creation_ttl: entry.ttl.into(),
             display_name: entry.display_name,
             entity_id: entry.entity_id,

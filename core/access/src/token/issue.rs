@@ -9,9 +9,10 @@ use crate::{
     Error, TokenEntry, Tokens, TtlLimits,
     intent::Intent,
     json,
+    lease::records::LeaseRecords,
     time::whole_seconds,
     token::{
-        AccessorRecord, TOKEN_BYTES_MAX, child_key, children_marker,
+        AccessorRecord, TOKEN_BYTES_MAX, accessor_key, child_key, children_marker,
         create::{META_PAIRS_MAX, POLICIES_MAX, check_assignable},
         entry::ROOT_PATH,
         id_key, names,
@@ -159,20 +160,29 @@ impl Tokens {
         }
         entry.accessor = random::base62(NAME_LENGTH);
         entry.cubbyhole_id = random::base62(NAME_LENGTH);
-        json::put(view, &id_key(&id), &entry)?;
-        let record = AccessorRecord { accessor: entry.accessor.clone(), token: id.clone() };
-        json::put(view, &self.accessor_key(&entry.accessor), &record)?;
-        if !entry.parent.is_empty() {
-            view.put(&child_key(&entry.parent, &id), Bytes::new())?;
-            // The value changes with each child, so a revocation of the parent cannot miss a child
-            // that is created at the same time.
-            view.put(&children_marker(&entry.parent), Bytes::from(id.clone()))?;
-        }
-        if let Some((lease_id, lease)) = entry.lease(&id) {
-            self.leases.insert(view, &lease_id, &lease)?;
-        }
+        store(view, &self.salt, &self.leases, &id, &entry)?;
         Ok(IssuedToken { token, id, entry })
     }
+}
+
+/// Writes the record of a new service token, its index entries and its lease.
+pub(crate) fn store(
+    view: &dyn View,
+    salt: &str,
+    leases: &LeaseRecords,
+    id: &str,
+    entry: &TokenEntry,
+) -> Result<()> {
+    json::put(view, &id_key(id), entry)?;
+    let record = AccessorRecord { accessor: entry.accessor.clone(), token: id.to_owned() };
+    json::put(view, &accessor_key(salt, &entry.accessor), &record)?;
+    if !entry.parent.is_empty() {
+        view.put(&child_key(&entry.parent, id), Bytes::new())?;
+        // The value changes with each child, so a revocation of the parent cannot miss a child that
+        // is created at the same time.
+        view.put(&children_marker(&entry.parent), Bytes::from(id.to_owned()))?;
+    }
+    entry.lease(id).map_or(Ok(()), |(lease_id, lease)| leases.insert(view, &lease_id, &lease))
 }
 
 /// Checks that a login may have a token with these policies.

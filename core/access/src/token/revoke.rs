@@ -18,7 +18,7 @@ use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children, Intent, TokenCleanup},
     lease::records::lease_marker,
-    token::{child_key, children_marker, foreign::NAMESPACE_MARK, id_key},
+    token::{accessor_key, child_key, children_marker, foreign::NAMESPACE_MARK, id_key},
 };
 
 /// Number of storage writes needed to revoke one token.
@@ -106,7 +106,7 @@ impl Tokens {
         children: Children,
     ) -> Result<TokenCleanup> {
         view.delete(&id_key(id))?;
-        view.delete(&self.accessor_key(&entry.accessor))?;
+        view.delete(&accessor_key(&self.salt, &entry.accessor))?;
         if !entry.parent.is_empty() {
             view.delete(&child_key(&entry.parent, id))?;
         }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Error, Result, token::names};
 
 /// The token roles by their names, in which case matters. They are shared data.
-pub(super) const ROLES: Collection<TokenRole> = Collection::new("sys/token/roles/");
+pub(crate) const ROLES: Collection<TokenRole> = Collection::new("sys/token/roles/");
 
 /// The record of a token role.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]

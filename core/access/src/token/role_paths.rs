@@ -111,9 +111,7 @@ async fn write(_: &TokenBackend, cx: Context<'_>, input: Write) -> Result<Reply>
         aliases.sort();
         aliases.dedup();
     }
-    check_limits(&rules)?;
-    check_suffix(&rules.path_suffix)?;
-    check_batch(&rules)?;
+    check(&rules)?;
     let has = |name: &str| sent.get(name).is_some_and(|value| !value.is_null());
     let is_shown = |older: &String| {
         !has(&format!("token_{older}")) && (has(older) || before.older_names.contains(older))
@@ -155,6 +153,13 @@ fn check_sent(sent: &Data) -> Result<()> {
         }
         None => Ok(()),
     }
+}
+
+/// Checks the settings of a role before they are stored.
+pub(crate) fn check(rules: &Rules) -> Result<()> {
+    check_limits(rules)?;
+    check_suffix(&rules.path_suffix)?;
+    check_batch(rules)
 }
 
 fn check_limits(rules: &Rules) -> Result<()> {

@@ -68,8 +68,7 @@ impl Jwts {
             return Ok(Self { key });
         }
         let key = PrivateKey::generate(Algorithm::Es512).map_err(logical::Error::internal)?;
-        let stored = key.to_pkcs8().map_err(logical::Error::internal)?;
-        json::put(view, KEY, &Record { pkcs8: STANDARD.encode(stored.expose()) })?;
+        store_key(view, &key.to_pkcs8().map_err(logical::Error::internal)?)?;
         Ok(Self { key })
     }
 
@@ -104,6 +103,11 @@ impl Jwts {
             _ => PublicPoint { x: String::new(), y: String::new() },
         }
     }
+}
+
+/// Writes the signing key, which is PKCS #8 in DER.
+pub(crate) fn store_key(view: &dyn View, pkcs8: &Secret<Vec<u8>>) -> Result<()> {
+    json::put(view, KEY, &Record { pkcs8: STANDARD.encode(pkcs8.expose()) })
 }
 
 /// Converts a big-endian number to decimal digits.

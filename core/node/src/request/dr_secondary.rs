@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use access::{BatchKeys, Identity, NamespaceCipher};
+use access::{BatchKeys, Identity, NamespaceCipher, is_batch_token};
 use barrier::Transaction;
 use crypto::Secret;
 use jiff::Timestamp;
@@ -62,7 +62,7 @@ pub(super) async fn identify<'r>(
     let now = active.clock.now();
     let mut found = None;
     if let Some(token) = routed.request.token.as_ref().map(|token| token.expose().as_str()) {
-        found = match token.starts_with("b.") {
+        found = match is_batch_token(token) {
             true => batch_token(active, token, now).await?,
             false => {
                 let own = served_view(transaction, active.roles);

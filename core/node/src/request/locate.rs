@@ -4,7 +4,7 @@
 //! requests are about a token, and go to the namespace of that token. Policies always judge the path
 //! in the namespace that this stage has found.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use access::namespace_of_token;
 use logical::{Code, Error, ROOT_NAMESPACE, Request, Result, View};
@@ -29,12 +29,11 @@ const NAMED_TOKEN: [&str; 7] = [
 ];
 
 /// The token that a request is about, by the ID of its namespace.
-#[derive(Clone, Copy)]
 enum Subject<'r> {
     /// The token of the request, which is valid in its own namespace whatever the header says.
-    Own(&'r str),
+    Own(Cow<'r, str>),
     /// Another token, which is found only in the namespace of the request and below.
-    Named(&'r str),
+    Named(Cow<'r, str>),
 }
 
 /// Returns the namespace of a request, and makes the path of the request relative to it. Fails if
@@ -47,10 +46,8 @@ pub(crate) async fn locate(active: &Active, request: &mut Request) -> Result<Arc
         Box::pin(super::forward::admit(active, request)).await?;
     }
     let (namespace, rest) = active.locate(&request.namespace, &request.path).await?;
-    let is_about_root = matches!(
-        subject(request, rest),
-        None | Some(Subject::Own(ROOT_NAMESPACE) | Subject::Named(ROOT_NAMESPACE))
-    );
+    let is_about_root = subject(request, rest)
+        .is_none_or(|(Subject::Own(id) | Subject::Named(id))| id == ROOT_NAMESPACE);
     if namespace.namespace.is_root() && is_about_root {
         return Ok(namespace);
     }
@@ -99,9 +96,13 @@ async fn home(
     requested: &NamespaceState,
     subject: Subject<'_>,
 ) -> Result<Option<Arc<NamespaceState>>> {
-    let (id, within) = match subject {
-        Subject::Own(id) | Subject::Named(id) if id == &*requested.namespace.id => return Ok(None),
-        Subject::Own(ROOT_NAMESPACE) => return Ok(Some(Arc::clone(active.namespaces.root()))),
+    let (id, within) = match &subject {
+        Subject::Own(id) | Subject::Named(id) if **id == *requested.namespace.id => {
+            return Ok(None);
+        }
+        Subject::Own(id) if id == ROOT_NAMESPACE => {
+            return Ok(Some(Arc::clone(active.namespaces.root())));
+        }
         Subject::Own(id) => (id, ""),
         Subject::Named(id) => (id, &*requested.namespace.path),
     };

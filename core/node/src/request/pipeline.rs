@@ -276,7 +276,7 @@ pub(super) async fn identify<'r>(
                 false => None,
             };
             let token = inside.as_ref().unwrap_or(token).expose();
-            match namespace_of_token(token).and_then(|id| routed.namespace.home(id)) {
+            match namespace_of_token(token).and_then(|id| routed.namespace.home(&id)) {
                 // A standby must know all keys on which its answer depends.
                 Some(home) if transaction.read_set().is_some() => {
                     let view = home.view(transaction);

@@ -1,0 +1,123 @@
+//! Converts the leases of secrets. They keep their IDs.
+//!
+//! A lease that has ended moves too, because its secret still exists until the server revokes it.
+
+use access::{Lease, LeaseState, LeaseSubject, import};
+use crypto::Secret;
+use logical::Data;
+
+use super::{
+    LEASES,
+    lineage::{Fate, Lineage},
+    record::{BATCH, OldLease, duration},
+};
+use crate::{
+    Error, Result,
+    tables::{MountState, Mounted},
+    target::Target,
+};
+
+const WHAT: &str = "leases";
+
+/// Converts the leases of secrets in a namespace. Those of tokens move with the tokens.
+pub(super) async fn convert(lineage: &Lineage<'_, '_>) -> Result {
+    let (tenant, part) = (lineage.own.tenant, &lineage.own.part);
+    part.covered(&[LEASES]);
+    for id in part.names(LEASES) {
+        let id = id?;
+        // Auth methods have no secrets, so these records need not be read.
+        if id.starts_with("auth/") {
+            continue;
+        }
+        let read = part.get(&format!("{LEASES}{id}")).and_then(|json| {
+            let mut lease = OldLease::parse(&json.unwrap_or_default())?;
+            Ok(lease.rest.take::<Option<Data>>("auth")?.is_none().then_some(lease))
+        });
+        let Some(lease) = read.transpose() else { continue };
+        // The last segment lets a client renew the lease, so the report does not show it.
+        let path = id.rsplit_once('/').map_or(id.as_str(), |(path, _)| path);
+        match tenant.mount_of(&id).map(|mount| (mount, &mount.state)) {
+            Some((mount, MountState::Moved)) => {
+                let at = path.strip_prefix(&mount.part.mount.path).unwrap_or_default();
+                let put = async |target: &Target<'_>| put(lineage, mount, target, &id, lease?);
+                mount.part.item(at, WHAT, put).await?;
+            }
+            Some((mount, MountState::Skipped | MountState::Refused)) => {
+                part.run.report().add_skipped(&mount.part.path, WHAT);
+                mount.part.note("Nothing revokes the secrets of the leases that stay behind.");
+            }
+            None => {
+                let reason = "the mount of this lease was removed, so nothing can revoke its \
+                              secret; remove the lease in the source with \"lease revoke -force\"";
+                tenant.system.item::<()>(path, WHAT, async |_| Err(Error::item(reason))).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn put(
+    lineage: &Lineage<'_, '_>,
+    mount: &Mounted<'_>,
+    target: &Target<'_>,
+    id: &str,
+    old: OldLease,
+) -> Result {
+    let OldLease { issued, expires, renewed, mut rest } = old;
+    let converter = mount.converter.ok_or_else(|| Error::item("this mount has no leases here"))?;
+    let (mut secret, data) = (rest.take_record("secret")?, rest.take::<Data>("data")?);
+    let internal = converter.lease(&mount.part, secret.take_record("internal_data")?, &data)?;
+    let error: String = rest.take("revokeErr")?;
+    let mut lease = Lease {
+        path: rest.take::<String>("path")?.trim_matches('/').to_owned(),
+        mount: mount.part.to.clone(),
+        owner: String::new(),
+        login_role: String::new(),
+        subject: LeaseSubject::Secret(internal),
+        issued,
+        expires: expires.ok_or_else(|| Error::item("it has no expiry time"))?,
+        renewed,
+        ttl: duration(&mut secret, "lease")?,
+        max_ttl: duration(&mut secret, "max_ttl")?,
+        ends_by: None,
+        renewable: secret.take("renewable")?,
+        state: if error.is_empty() { LeaseState::Live } else { LeaseState::Irrevocable { error } },
+    };
+    let mut token = import::stored_text(Secret::new(rest.take::<String>("client_token")?).expose());
+    if rest.take::<u8>("token_type")? == BATCH {
+        // The leases of a batch token belong to its parent.
+        let batch = import::read_batch(&mount.part.run.new, token.expose())?;
+        let batch = batch.ok_or_else(|| Error::item("its batch token is not readable"))?;
+        (lease.ends_by, token) = (batch.expires, import::stored_text(&batch.parent));
+    }
+    secret.ignore(&["LeaseID"]);
+    secret.finish()?;
+    rest.ignore(&["login_role"]);
+    rest.finish()?;
+    if !token.expose().is_empty() {
+        set_owner(lineage, mount, target, token.expose(), &mut lease)?;
+    }
+    Ok(import::put_lease(target.namespace, id, &lease)?)
+}
+
+/// Lets a lease end with a token.
+fn set_owner(
+    lineage: &Lineage<'_, '_>,
+    mount: &Mounted<'_>,
+    target: &Target<'_>,
+    token: &str,
+    lease: &mut Lease,
+) -> Result {
+    match lineage.fate(token)? {
+        Fate::Moves => lease.owner = lineage.attach(target.namespace, token)?,
+        Fate::Ended => lease.expires = lease.expires.min(mount.part.run.now),
+        // An application may still use the secret.
+        Fate::Skipped => {
+            lease.renewable = false;
+            mount
+                .part
+                .note("The leases of skipped tokens last until they expire, without renewal.");
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,57 @@
+//! Converts token roles.
+
+use serde_json::Value;
+
+use crate::{Error, Result, part::Part, record::Record};
+
+/// The types of tokens, by their numbers in the source.
+const TOKEN_TYPES: [&str; 5] =
+    ["default-service", "service", "batch", "default-service", "default-batch"];
+
+const POLICY_LISTS: [&str; 4] = [
+    "allowed_policies",
+    "allowed_policies_glob",
+    "disallowed_policies",
+    "disallowed_policies_glob",
+];
+
+/// Converts the token roles of a namespace.
+pub(super) async fn convert(part: &Part<'_>) -> Result {
+    part.each("sys/token/roles/", "roles/", "roles", async |entry, target| {
+        let mut record = entry.record()?;
+        let older_names = renamed(&mut record)?;
+        let kind = TOKEN_TYPES.get(record.take::<usize>("token_type")?);
+        let kind = *kind.ok_or_else(|| Error::item("it has an unknown type of tokens"))?;
+        let renewable: bool = record.take("renewable")?;
+        record.set("token_type", kind).set("renewable", renewable).keep(&POLICY_LISTS);
+        record.keep(&["allowed_entity_aliases", "orphan", "path_suffix"]);
+        record.keep(&["token_no_default_policy", "token_num_uses"]).ignore(&["name"]);
+        let rules = record.finish()?;
+        let is_empty = |list| rules.get(list).and_then(Value::as_array).is_none_or(Vec::is_empty);
+        if rules.get("token_no_default_policy") == Some(&Value::Bool(true))
+            && POLICY_LISTS.into_iter().all(is_empty)
+        {
+            part.note(
+                "token_no_default_policy now also applies in roles without lists of policies.",
+            );
+        }
+        Ok(access::import::put_role(target.namespace, &entry.name, rules, older_names)?)
+    })
+    .await
+}
+
+/// Converts the settings that have two names. Returns the older names that a client has used.
+fn renamed(record: &mut Record) -> Result<Vec<String>> {
+    let mut older_names = Vec::new();
+    for older in ["explicit_max_ttl", "period"] {
+        let name = format!("token_{older}");
+        let (value, older_value) = (record.take_seconds(&name)?, record.take_seconds(older)?);
+        record.set(&name, if value == 0 { older_value } else { value });
+        older_names.extend((older_value != 0).then(|| older.to_owned()));
+    }
+    let networks: Vec<String> = record.take("token_bound_cidrs")?;
+    let older_networks: Vec<String> = record.take("bound_cidrs")?;
+    older_names.extend((!older_networks.is_empty()).then(|| "bound_cidrs".to_owned()));
+    record.set("token_bound_cidrs", if networks.is_empty() { older_networks } else { networks });
+    Ok(older_names)
+}
