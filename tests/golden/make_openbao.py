@@ -29,6 +29,9 @@ PASSWORD_POLICY = 'length = 12\nrule "charset" { charset = "ab" }\n'
 # The responses of the two servers differ in these fields: versions, and times that count down.
 VERSIONS = ["running_plugin_version", "deprecation_status"]
 COUNTDOWN = ["ttl"]
+# Strongroom lacks these fields, as Vault does.
+JWT_OF_OPENBAO = ["callback_mode", "oidc_disable_confirmation", "override_allowed_server_names", "status",
+                  "token_policies_template_claims"]
 
 
 def free_port():
@@ -162,7 +165,9 @@ def policies(client):
                                         "allow_slashes_in_identity_templates": True})
     client.set("sys/policies/password/short", {"policy": PASSWORD_POLICY})
     client.see("sys/policies/acl/default")
-    client.see("sys/policies/acl", "LIST")
+    # OpenBao lists the policy "root" only in the root namespace.
+    if not client.namespace:
+        client.see("sys/policies/acl", "LIST")
 
 
 def tokens(client):
@@ -184,6 +189,27 @@ def tokens(client):
     client.using(service).see("kv1/dir/app")
 
 
+def guests(home, app):
+    """Adds a token of `home` that has children, a lease and a cubbyhole in the lower namespace `app`."""
+    rules = 'path "*" { capabilities = ["create", "read", "update", "sudo"] }'
+    home.post("sys/policies/acl/guest", {"policy": rules})
+    text = home.create_token(policies=["guest"], **({} if home.namespace else {"id": "custom-guest"}))
+    guest = app.using(text)
+    guest.set("cubbyhole/mine", {"of": "guest"})
+    children = [app.using(guest.create_token(type=kind)) for kind in ["service", "batch"]]
+    lease = {"lease_id": guest.post("ssh/creds/once", {"ip": "192.0.2.7"})["lease_id"]}
+    app.see("sys/leases/lookup", "POST", lease, without=COUNTDOWN)
+    headers = {"X-Vault-Wrap-TTL": LONG, "X-Vault-Wrap-Format": "jwt"}
+    wrapped = app.post("sys/wrapping/wrap", {"of": "guest"}, **headers)["wrap_info"]["token"]
+    app.see("sys/wrapping/unwrap", "POST", {"token": wrapped})
+    for child in children:
+        child.see("auth/token/lookup-self", without=COUNTDOWN)
+        home.see("auth/token/lookup", "POST", {"token": child.token}, without=COUNTDOWN)
+    home.see("auth/token/revoke", "POST", {"token": text})
+    for child in children:
+        child.see("kv1/dir/app")
+
+
 def logins(client):
     terms = {"token_policies": ["reader"], "token_ttl": LONG}
     client.mount("auth/userpass", "userpass", config={"listing_visibility": "unauth"})
@@ -193,7 +219,8 @@ def logins(client):
     for password in ["old password", "wrong"]:
         client.using("").see_login("auth/userpass/login/dev", {"password": password})
     client.set(f"identity/entity/id/{auth['entity_id']}", {"name": "dev", "policies": ["own"], "metadata": {"a": "b"}})
-    client.set("identity/group/name/ops", {"member_entity_ids": [auth["entity_id"]], "policies": ["ops"]})
+    client.set("identity/group/name/ops", {"member_entity_ids": [auth["entity_id"]], "policies": ["ops"]},
+               without=["modify_index"])  # Each start of OpenBao raises it.
     client.set("identity/oidc/config", {"issuer": "https://id.example.com"})
     client.set("identity/oidc/key/apps", {"algorithm": "ES256", "allowed_client_ids": ["*"]})
     client.set("identity/oidc/role/app", {"key": "apps", "ttl": "1h"})
@@ -221,8 +248,9 @@ def external_logins(client, certificate, public_key):
     for kind in ["cert", "jwt", "kubernetes", "ldap"]:
         client.mount(f"auth/{kind}", kind)
     client.set("auth/cert/certs/web", {"certificate": certificate, "allowed_common_names": ["a.example.com"], **terms})
-    client.set("auth/jwt/config", {"jwt_validation_pubkeys": [public_key], "bound_issuer": "ci"})
-    client.set("auth/jwt/role/ci", {"role_type": "jwt", "user_claim": "sub", "bound_audiences": ["bao"], **terms})
+    client.set("auth/jwt/config", {"jwt_validation_pubkeys": [public_key], "bound_issuer": "ci"}, without=JWT_OF_OPENBAO)
+    client.set("auth/jwt/role/ci", {"role_type": "jwt", "user_claim": "sub", "bound_audiences": ["bao"], **terms},
+               without=JWT_OF_OPENBAO)
     client.set("auth/kubernetes/config", {"kubernetes_host": f"https://{address}", "kubernetes_ca_cert": certificate,
                                           "disable_local_ca_jwt": True})
     client.set("auth/kubernetes/role/app", {"bound_service_account_names": ["app"],
@@ -295,6 +323,8 @@ def engines(client):
 def system(root):
     root.post("sys/audit/enabled", {"type": "file", "options": {"file_path": "discard"}})
     for device in ["declared", "enabled"]:
+        # The first hash creates the salt.
+        root.post(f"sys/audit-hash/{device}", {"input": "a"})
         root.see(f"sys/audit-hash/{device}", "POST", {"input": "a"})
     root.set("sys/config/auditing/request-headers/x-trace", {"hmac": True})
     root.set("sys/quotas/rate-limit/app", {"path": "team/app/kv1/dir/*", "rate": 5000})
@@ -304,9 +334,9 @@ def system(root):
     root.post("sys/namespaces/locked", {})
     locked = Client(root.server, "locked")
     unlock_key = root.post("sys/namespaces/api-lock/lock/locked", {})["data"]["unlock_key"]
-    locked.see("sys/policies/acl", "LIST")
+    locked.see("sys/mounts/cubbyhole", without=VERSIONS + ["type"])
     root.see("sys/namespaces/api-lock/unlock/locked", "POST", {"unlock_key": unlock_key})
-    locked.see("sys/policies/acl", "LIST")
+    locked.see("sys/mounts/cubbyhole", without=VERSIONS + ["type"])
 
     root.post("sys/namespaces/sealed", {"seal": 'seal "shamir" {\n shares = 1\n threshold = 1\n}'})
     root.post("sys/namespaces/a%25b", {})
@@ -323,6 +353,7 @@ def fill(server):
         tokens(client), logins(client)
     for client in [root, app]:
         external_logins(client, *engines(client))
+    guests(root, app), guests(team, app)
     system(root)
 
 

@@ -15,7 +15,6 @@ mod quotas;
 /// Entries about the nodes and the past of the old server. No client depends on them.
 const OF_OLD_SERVER: &[&str] = &[
     "autopilot/",
-    "core/activation-flags/",
     "core/canary-keyring",
     "core/cluster/feature-flags",
     "core/cluster/local/name",
@@ -28,6 +27,9 @@ const OF_OLD_SERVER: &[&str] = &[
     "core/upgrade/",
     "core/versions/",
     "diagnose/",
+    "pki-certificate-counts/",
+    "sys/activation-flags",
+    "sys/activation-flags/",
     "sys/billing/",
     "sys/counters/",
     "sys/uiconfig_plaintext",

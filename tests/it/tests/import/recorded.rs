@@ -2,9 +2,9 @@
 
 mod faults;
 
-use std::{fs, path::PathBuf, process::Command};
+use std::{collections::BTreeMap, fs, path::PathBuf, process::Command};
 
-use client::{ApiRequest, Client, ClientSettings, Method};
+use client::{ApiRequest, Client, ClientSettings, Method, Token};
 use serde_json::{Value, json};
 
 use crate::{
@@ -162,18 +162,21 @@ async fn check_responses(name: &str) {
 
     let (responses, mut lines) = (facts["responses"].as_array().unwrap(), Vec::new());
     assert!(responses.len() > 200);
+    let mut clients = BTreeMap::new();
     for call in responses {
         let text = |name: &str| call[name].as_str().unwrap();
-        let client = server.client(Some(text("token")).filter(|token| !token.is_empty()));
-        let (namespace, settings) = (text("namespace").to_owned(), client.settings().clone());
-        let settings = ClientSettings { namespace, max_retries: 0, ..settings };
+        let client = clients.entry(text("namespace")).or_insert_with(|| {
+            let (namespace, url) = (text("namespace").to_owned(), server.url());
+            let settings = ClientSettings { namespace, max_retries: 0, ..ClientSettings::at(url) };
+            Client::from_settings(settings).unwrap()
+        });
         let (path, query) = text("path").split_once('?').unwrap_or((text("path"), ""));
         let mut request = ApiRequest::new(text("method").parse::<Method>().unwrap(), path);
         if let Some((name, value)) = query.split_once('=') {
             request = request.query(name, value);
         }
         request.body = Some(call["body"].clone()).filter(|body| !body.is_null());
-        let reply = Client::from_settings(settings).unwrap().send(&request).await.unwrap();
+        let reply = client.with_token(Token::parse(text("token"))).send(&request).await.unwrap();
         let at = format!("{} {}/{} ", text("method"), text("namespace"), text("path"));
         match call["status"] == reply.status.as_u16() {
             true => {

@@ -1,6 +1,6 @@
 //! The area `system` of the import: mount tables, policies, audit devices and other settings.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use serde_json::{Value, json};
 
@@ -63,12 +63,7 @@ impl Area for System {
         vault.write("sys/mounts/system-kv", mount).await;
         vault.write("sys/auth/system-login", json!({"type": "approle", "local": true})).await;
         vault.mount("system-old/name", "generic").await;
-        vault
-            .write("sys/remount", json!({"from": "system-old/name", "to": "system-new/name"}))
-            .await;
-        while vault.status("GET sys/mounts/system-new/name", Value::Null).await != 200 {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
+        move_mount(vault, "system-old/name", "system-new/name").await;
         for (path, body) in settings() {
             vault.write(path, body).await;
         }
@@ -94,10 +89,10 @@ impl Area for System {
 
     async fn observe(&self, api: &Api, seen: &Seen) {
         for (path, _) in settings() {
-            // Vault 1.19 lacks the grouping of clients.
-            let newer: &[&str] =
-                if api.is_at_least(1, 20) { &[] } else { &["group_by", "secondary_rate"] };
-            seen.read_without(api, path, newer).await;
+            // Only OpenBao has the first field, and Vault 1.19 also lacks the others.
+            let added = ["allow_credentials", "group_by", "secondary_rate"];
+            seen.read_without(api, path, if api.is_at_least(1, 20) { &added[..1] } else { &added })
+                .await;
         }
         for table in ["sys/mounts", "sys/auth"] {
             let mut mounts = api.read(table).await;
@@ -186,6 +181,18 @@ impl Area for System {
     }
 }
 
+/// Moves a mount, and waits until Vault has finished that.
+async fn move_mount(vault: &Api, from: &str, to: &str) {
+    let started = vault.write("sys/remount", json!({"from": from, "to": to})).await;
+    let path = format!("sys/remount/status/{}", started["migration_id"].as_str().unwrap());
+    loop {
+        match vault.read(&path).await["migration_info"]["status"].as_str().unwrap() {
+            "in-progress" => tokio::time::sleep(Duration::from_millis(20)).await,
+            status => return assert_eq!(status, "success"),
+        }
+    }
+}
+
 /// Returns a token of a new entity with this name.
 async fn token_of_entity(vault: &Api, name: &str) -> String {
     let entity = vault.write("identity/entity", json!({"name": name})).await;
@@ -200,8 +207,7 @@ async fn token_of_entity(vault: &Api, name: &str) -> String {
 #[tokio::test]
 async fn unknown_entries_and_unusable_mounts_stop_the_import() {
     const ORPHAN: &str = "logical/00000000-0000-0000-0000-000000000000/a";
-    let mut vault =
-        OldVault::start("2.0.1", &format!("{}raw_storage_endpoint = true\n", OldVault::FILE)).await;
+    let mut vault = OldVault::start("2.0.1", OldVault::FILE).await;
     let api = &vault.api.clone();
     for (path, kind) in [("tainted", "kv"), ("external", "kv"), ("totp", "totp")] {
         api.mount(path, kind).await;
@@ -211,6 +217,9 @@ async fn unknown_entries_and_unusable_mounts_stop_the_import() {
     for key in ["sys/future/a", "sys/future/b/c", &in_mount, ORPHAN] {
         api.write(&format!("sys/raw/{key}"), json!({"value": "a"})).await;
     }
+    // These calls write entries that Vault keeps for itself, and that need no flag.
+    api.ok("GET sys/billing/overview?refresh_data=true", Value::Null).await;
+    api.write("sys/activation-flags/force-identity-deduplication/activate", Value::Null).await;
     let table = api.read("sys/raw/core/mounts").await["value"].as_str().unwrap().to_owned();
     let table = table.replace(r#""path":"tainted/""#, r#""path":"tainted/","tainted":true"#);
     let table =
