@@ -67,13 +67,17 @@ impl<S: Record> Verdict<S> {
                 Response { refusal: Some(Box::new(refusal)), ..Response::none() }
             }
             Self::Accepted(accepted) => {
-                let session = serde_json::to_value(&accepted.session).map_err(Error::internal)?;
-                let internal = Data::from_iter([(SESSION.to_owned(), session)]);
-                let login = Login { internal, ..accepted.login };
+                let login = Login { internal: session_data(&accepted.session)?, ..accepted.login };
                 Response { login: Some(Box::new(login)), ..Response::none() }
             }
         })
     }
+}
+
+/// Returns the data that a token stores, so that [`AuthMethod::renew`] gets this session.
+pub fn session_data(session: &impl Record) -> Result<Data> {
+    let session = serde_json::to_value(session).map_err(Error::internal)?;
+    Ok(Data::from_iter([(SESSION.to_owned(), session)]))
 }
 
 /// [`AuthMethod::renew`] with a stored session.

@@ -13,6 +13,7 @@
 //! last three keys are local data if the role has `local_secret_ids`.
 
 mod fields;
+pub mod import;
 mod login;
 mod metadata;
 mod network;

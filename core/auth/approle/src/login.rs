@@ -28,7 +28,7 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role_name: String,
+    pub(crate) role_name: String,
 }
 
 pub(crate) async fn login(

@@ -25,7 +25,7 @@ pub(crate) struct Role {
     pub(crate) name: String,
     pub(crate) role_id: String,
     /// Key of the HMACs of the name and the secret IDs. A new role with the same name has another.
-    hmac_key: Sensitive,
+    pub(crate) hmac_key: Sensitive,
     pub(crate) settings: Settings,
     #[serde(default)]
     pub(crate) old: OldTokenParams,

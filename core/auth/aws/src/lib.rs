@@ -11,6 +11,7 @@ mod bounds;
 mod config;
 mod connection;
 mod identity;
+pub mod import;
 mod login;
 mod roles;
 mod signed;

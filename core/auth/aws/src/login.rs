@@ -30,8 +30,8 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role: String,
-    caller: Caller,
+    pub(crate) role: String,
+    pub(crate) caller: Caller,
 }
 
 pub(crate) async fn login(

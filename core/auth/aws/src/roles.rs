@@ -16,7 +16,7 @@ pub(crate) struct Role {
     /// Random ID of the role, which is the default name of its alias.
     pub(crate) role_id: String,
     /// Unique IDs of the bound ARNs without a wildcard.
-    bound_iam_principal_id: Vec<String>,
+    pub(crate) bound_iam_principal_id: Vec<String>,
     #[serde(flatten)]
     pub(crate) settings: Settings,
     #[serde(flatten)]
@@ -30,7 +30,7 @@ pub(crate) struct Settings {
     auth_type: String,
     /// Binds the unique IDs of the ARNs, so that a new user or role with a bound name is refused.
     #[serde(default = "yes")]
-    resolve_aws_unique_ids: bool,
+    pub(crate) resolve_aws_unique_ids: bool,
     #[serde(flatten)]
     pub(crate) bounds: Bounds,
     #[serde(flatten)]

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Azure, tenant::Tenant};
 
-const CONFIG: Item<Config> = Item::new("config");
+pub(crate) const CONFIG: Item<Config> = Item::new("config");
 /// Maximum of `max_retries`.
 const RETRIES_MAX: u32 = 10;
 /// Maximum of the delays between retries.
@@ -59,6 +59,13 @@ impl Config {
         Ok(CONFIG.get(view).await?.unwrap_or_default())
     }
 
+    pub(crate) fn check_delays(&self) -> Result<()> {
+        if self.retry_delay.max(self.max_retry_delay) > DELAY_MAX {
+            return Err(Error::invalid("retry_delay and max_retry_delay can be at most 1h"));
+        }
+        Ok(())
+    }
+
     pub(crate) fn retries(&self) -> Retries {
         Retries {
             count: u32::try_from(self.max_retries).unwrap_or(0).min(RETRIES_MAX),
@@ -84,9 +91,7 @@ pub(crate) async fn read(_: &Azure, cx: Context<'_>, _: Nothing) -> Result<Reply
 pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
     sdk::refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
     let config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
-    if config.retry_delay.max(config.max_retry_delay) > DELAY_MAX {
-        return Err(Error::invalid("retry_delay and max_retry_delay can be at most 1h"));
-    }
+    config.check_delays()?;
     // This checks the settings, and asks no other system.
     Tenant::new(config.clone())?;
     CONFIG.put(cx.view, &config)?;

@@ -4,6 +4,7 @@
 //! belongs, and `roles` compares both with a role.
 
 mod config;
+pub mod import;
 mod login;
 mod manager;
 mod placement;

@@ -31,10 +31,13 @@ pub(crate) struct Credentials {
 /// What is stored with a token. A renewal compares these facts with the role again.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role: String,
-    object_id: String,
-    groups: Vec<String>,
-    placement: Placement,
+    pub(crate) role: String,
+    pub(crate) object_id: String,
+    pub(crate) groups: Vec<String>,
+    pub(crate) placement: Placement,
+    /// Whether the token is imported. Its groups and its location are then unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_imported: bool,
 }
 
 pub(crate) fn denied(text: impl Into<String>) -> Error {
@@ -76,7 +79,8 @@ pub(crate) async fn login(
     role.admit_placement(&placement)?;
     let subject = subject(&name, &token, &placement.names);
     let (object_id, groups) = (token.object_id.clone(), token.groups.clone());
-    Ok(role.token.accept(&cx, subject, Session { role: name, object_id, groups, placement }))
+    let session = Session { role: name, object_id, groups, placement, is_imported: false };
+    Ok(role.token.accept(&cx, subject, session))
 }
 
 fn subject(role: &str, token: &Token, names: &Names) -> Subject {
@@ -99,8 +103,13 @@ impl AuthMethod for Azure {
             let text = format!("role {} does not exist during renewal", session.role);
             return Err(Error::invalid(text));
         };
-        role.settings.admit_identity(&session.object_id, &session.groups)?;
-        role.settings.admit_placement(&session.placement)?;
+        if session.is_imported {
+            role.settings.admit_principal(&session.object_id)?;
+            role.settings.admit_names(&session.placement.names)?;
+        } else {
+            role.settings.admit_identity(&session.object_id, &session.groups)?;
+            role.settings.admit_placement(&session.placement)?;
+        }
         role.settings.token.renew(&cx, &[])
     }
 }

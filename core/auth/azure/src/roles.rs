@@ -67,14 +67,20 @@ impl Settings {
         self.of_resource().iter().any(|list| !list.is_empty())
     }
 
-    pub(crate) fn admit_identity(&self, object_id: &str, groups: &[String]) -> Result<()> {
-        let (principals, bound_groups) = (&self.bound_service_principal_ids, &self.bound_group_ids);
+    pub(crate) fn admit_principal(&self, object_id: &str) -> Result<()> {
+        let principals = &self.bound_service_principal_ids;
         if !self.names_principals() {
             return Err(denied(NO_PRINCIPALS));
         }
         if *principals != ["*"] && !admits(principals, object_id) {
             return Err(denied(format!("service principal not authorized: {object_id}")));
         }
+        Ok(())
+    }
+
+    pub(crate) fn admit_identity(&self, object_id: &str, groups: &[String]) -> Result<()> {
+        self.admit_principal(object_id)?;
+        let bound_groups = &self.bound_group_ids;
         let is_open = bound_groups.is_empty() || *bound_groups == ["*"];
         match is_open || groups.iter().any(|group| admits(bound_groups, group)) {
             true => Ok(()),

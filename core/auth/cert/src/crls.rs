@@ -23,7 +23,7 @@ use crate::{
 
 const DOWNLOAD_BYTES_MAX: usize = 16 << 20;
 const REDIRECTS_MAX: usize = 3;
-const NAME_BYTES_MAX: usize = 128;
+pub(crate) const NAME_BYTES_MAX: usize = 128;
 
 /// Longest time between two downloads. An authority may revoke long before `nextUpdate`.
 const REFRESH_TIME_MAX: SignedDuration = SignedDuration::from_hours(1);
@@ -161,7 +161,7 @@ async fn successor(
     let new = &parsed.list.description;
     // A list with a date in the future must not block all later ones.
     let is_older = new.this_update < before.this_update && before.this_update <= now;
-    if new.issuer != before.issuer || is_older {
+    if !before.applies_to(&new.issuer) || is_older {
         return Err(Error::invalid(
             "the downloaded CRL is older or has another issuer; to accept it, write its url again",
         ));

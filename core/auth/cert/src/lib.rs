@@ -3,6 +3,7 @@
 mod config;
 mod constraints;
 mod crls;
+pub mod import;
 mod login;
 mod responders;
 mod revoked;

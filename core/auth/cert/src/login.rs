@@ -42,9 +42,23 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role: String,
-    /// SHA-256 of the certificate of the login.
-    fingerprint: String,
+    pub(crate) role: String,
+    /// SHA-256 of the certificate of the login. An imported token may lack it.
+    pub(crate) fingerprint: String,
+    /// Metadata of an imported token without `fingerprint`, which describes the certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) described: Option<BTreeMap<String, String>>,
+}
+
+impl Session {
+    /// Reports whether a certificate is that of the login. Anybody can copy the described fields, so
+    /// the caller must also verify the chain.
+    fn is_of(&self, own: &Certificate) -> bool {
+        match &self.described {
+            Some(described) => metadata(own).iter().all(|(key, it)| described.get(key) == Some(it)),
+            None => own.fingerprint() == self.fingerprint,
+        }
+    }
 }
 
 /// The check of a client against the roles of a mount.
@@ -170,7 +184,8 @@ pub(crate) async fn login(
         metadata,
         ..Subject::default()
     };
-    Ok(role.token.accept(&cx, subject, Session { role: name, fingerprint: own.fingerprint() }))
+    let session = Session { role: name, fingerprint: own.fingerprint(), described: None };
+    Ok(role.token.accept(&cx, subject, session))
 }
 
 /// Returns the role of a login, as far as it is known without revocation checks.
@@ -221,8 +236,7 @@ impl AuthMethod for CertMethod {
             role.ok_or_else(|| Error::invalid("the role of this token was deleted, not renewing"))?;
         if !config.disable_binding {
             let client = presented(cx.peer).ok();
-            let Some(client) = client.filter(|it| it.own.fingerprint() == session.fingerprint)
-            else {
+            let Some(client) = client.filter(|it| session.is_of(&it.own)) else {
                 return Err(Error::invalid(
                     "client identity during renewal not matching client identity used during \
                      login; send the certificate of the login, or set disable_binding",

@@ -38,7 +38,7 @@ pub(crate) struct Catalog {
 
 #[derive(Clone, Deserialize, PartialEq, Serialize)]
 pub(crate) struct Description {
-    /// Lookup key of the issuer's name.
+    /// Lookup key of the issuer's name. It is empty for an imported list whose issuer is unknown.
     pub(crate) issuer: String,
     pub(crate) this_update: Timestamp,
     pub(crate) next_update: Option<Timestamp>,
@@ -46,6 +46,14 @@ pub(crate) struct Description {
     /// Hash of the serial numbers.
     hash: String,
     pub(crate) source: Option<Source>,
+}
+
+impl Description {
+    /// Reports whether the list applies to the issuer with this lookup key. A list whose issuer is
+    /// unknown applies to all.
+    pub(crate) fn applies_to(&self, issuer: &str) -> bool {
+        self.issuer.is_empty() || self.issuer == issuer
+    }
 }
 
 /// The place from which a list is downloaded.
@@ -79,16 +87,25 @@ impl Parse for Shard {
 
 impl Prepared {
     pub(crate) fn new(crl: &Crl<'_>) -> Result<Self> {
-        if crl.serials.len() > SERIALS_MAX {
-            return Err(Error::invalid(format!(
-                "the CRL has over {SERIALS_MAX} entries; use ocsp_enabled in the roles instead"
-            )));
-        }
         if crl.is_indirect {
             let text = "the CRL has entries of other issuers; use the own CRL of each issuer";
             return Err(Error::invalid(text));
         }
-        let mut serials: Vec<Serial> = crl.serials.iter().map(|bytes| serial(bytes)).collect();
+        let serials = crl.serials.iter().map(|bytes| serial(bytes)).collect();
+        Self::of_serials(serials, crl.issuer.lookup_key(), crl.this_update, crl.next_update)
+    }
+
+    pub(crate) fn of_serials(
+        mut serials: Vec<Serial>,
+        issuer: String,
+        this_update: Timestamp,
+        next_update: Option<Timestamp>,
+    ) -> Result<Self> {
+        if serials.len() > SERIALS_MAX {
+            return Err(Error::invalid(format!(
+                "the CRL has over {SERIALS_MAX} entries; use ocsp_enabled in the roles instead"
+            )));
+        }
         serials.sort_unstable();
         let count = (serials.len() / SERIALS_PER_SHARD + 1).min(SHARDS_MAX);
         let shard = |number: usize| -> Bytes {
@@ -96,9 +113,9 @@ impl Prepared {
             own.flatten().copied().collect()
         };
         let description = Description {
-            issuer: crl.issuer.lookup_key(),
-            this_update: crl.this_update,
-            next_update: crl.next_update,
+            issuer,
+            this_update,
+            next_update,
             shards: count,
             hash: hex::encode(crypto::hash::sha256(serials.as_flattened())),
             source: None,
@@ -167,7 +184,7 @@ pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Resu
     for certificate in path {
         let (issuer, wanted) = (certificate.issuer.lookup_key(), serial(&certificate.serial));
         for (name, list) in &catalog.lists {
-            if list.issuer != issuer {
+            if !list.applies_to(&issuer) {
                 continue;
             }
             reads += 1;

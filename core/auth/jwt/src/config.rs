@@ -124,6 +124,13 @@ impl Config {
 // === impl Prepared ===
 
 impl Prepared {
+    /// Checks a new configuration, without a call to its issuers.
+    pub(crate) fn checked(mut config: Config) -> Result<Self> {
+        config.trim();
+        config.validate()?;
+        Self::try_from(config)
+    }
+
     /// Returns the configuration of a mount, which logins need.
     pub(crate) async fn load(view: &dyn View) -> Result<Arc<Self>> {
         CONFIG.get_parsed(view).await?.ok_or_else(|| Error::invalid("could not load configuration"))
@@ -159,9 +166,7 @@ pub(crate) async fn read(_: &JwtAuth, cx: Context<'_>, _: Nothing) -> Result<Rep
 pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> Result<Reply> {
     let kept = CONFIG.get(cx.view).await?.and_then(|before| before.namespace_in_state);
     config.namespace_in_state = config.namespace_in_state.or(kept).or(Some(true));
-    config.trim();
-    config.validate()?;
-    let prepared = Prepared::try_from(config)?;
+    let prepared = Prepared::checked(config)?;
     cx.once(prepared.config.clone(), prepared.keys.check()).await?;
     CONFIG.put(cx.view, &prepared.config)?;
     Ok(Reply::none())

@@ -6,6 +6,7 @@
 mod claims;
 mod config;
 mod dialect;
+pub mod import;
 mod keys;
 mod login;
 mod oidc;

@@ -28,7 +28,7 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role: String,
+    pub(crate) role: String,
 }
 
 /// A user whose token has a valid signature and valid standard claims.

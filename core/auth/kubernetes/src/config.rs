@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Kubernetes, api::Api};
 
-const CONFIG: Item<Config> = Item::new("config");
+pub(crate) const CONFIG: Item<Config> = Item::new("config");
 /// Maximum number of `pem_keys`. A login may try each of them.
 const KEYS_MAX: usize = 32;
 /// Time after which the files of the server's pod are read again. The kubelet replaces them.
@@ -85,6 +85,18 @@ impl TryFrom<Config> for Cluster {
 }
 
 impl Cluster {
+    /// Checks a new configuration, without the files of the server's pod.
+    pub(crate) fn checked(mut config: Config) -> Result<Self> {
+        let reviewer = config.token_reviewer_jwt.expose().trim_start_matches('\u{feff}').trim();
+        if !reviewer.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(Error::invalid(
+                "token_reviewer_jwt must be one token, without blanks inside",
+            ));
+        }
+        config.token_reviewer_jwt = reviewer.to_owned().into();
+        Self::try_from(config)
+    }
+
     /// Returns the cluster of a mount.
     pub(crate) async fn of(view: &dyn View) -> Result<Arc<Self>> {
         CONFIG.get_parsed(view).await?.ok_or_else(|| {
@@ -133,13 +145,8 @@ pub(crate) async fn read(_: &Kubernetes, cx: Context<'_>, _: Nothing) -> Result<
     }))
 }
 
-pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, mut config: Config) -> Result<Reply> {
-    let reviewer = config.token_reviewer_jwt.expose().trim_start_matches('\u{feff}').trim();
-    if !reviewer.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(Error::invalid("token_reviewer_jwt must be one token, without blanks inside"));
-    }
-    config.token_reviewer_jwt = reviewer.to_owned().into();
-    let cluster = Cluster::try_from(config)?;
+pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Result<Reply> {
+    let cluster = Cluster::checked(config)?;
     // This checks the certificates, and asks no other system.
     cluster.api().await?;
     CONFIG.put(cx.view, &cluster.config)?;

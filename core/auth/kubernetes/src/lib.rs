@@ -5,6 +5,7 @@
 mod account;
 mod api;
 mod config;
+pub mod import;
 mod login;
 mod roles;
 mod selector;

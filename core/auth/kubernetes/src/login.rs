@@ -35,8 +35,11 @@ pub(crate) struct Credentials {
 /// What is stored with a token. A renewal has `jwt` reviewed again.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    role: String,
-    jwt: Sensitive,
+    pub(crate) role: String,
+    pub(crate) jwt: Sensitive,
+    /// The account of an imported token, which has no `jwt`. A renewal compares only its names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) imported: Option<Account>,
 }
 
 /// A token that has passed the checks which need no call. The API server has not reviewed it yet.
@@ -159,7 +162,7 @@ pub(crate) async fn login(
     metadata.insert("role".to_owned(), name.clone());
     let display_name = format!("{}-{}", account.namespace, account.name);
     let subject = Subject { alias, display_name, metadata, ..Subject::default() };
-    Ok(role.settings.token.accept(&cx, subject, Session { role: name, jwt }))
+    Ok(role.settings.token.accept(&cx, subject, Session { role: name, jwt, imported: None }))
 }
 
 impl AuthMethod for Kubernetes {
@@ -171,6 +174,10 @@ impl AuthMethod for Kubernetes {
             return Err(Error::invalid(text));
         };
         let terms = role.settings.token.renew(&cx, &[])?;
+        if let Some(account) = &session.imported {
+            // A reviewer that was set up for Vault may not read accounts, so the cluster is not asked.
+            return role.settings.admit(account).map(|_| terms);
+        }
         let cluster = Cluster::of(cx.view).await?;
         let candidate = Candidate::new(&cluster, &role.settings, &session.jwt)?;
         let has_expired = candidate.claims.time("exp")?.is_some_and(|it| it <= cx.now.as_second());

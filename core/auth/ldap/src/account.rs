@@ -37,3 +37,16 @@ pub(crate) fn is_closed(user: &Entry, now: Timestamp) -> bool {
 pub(crate) fn password_changed(user: &Entry) -> String {
     user.texts("pwdLastSet").chain(user.texts("pwdChangedTime")).collect()
 }
+
+/// Reports whether a result of [`password_changed`] is empty, or a time that is not after `time`.
+pub(crate) fn was_set_until(changed: &str, time: Timestamp) -> bool {
+    let second = match changed.parse::<i64>() {
+        // Active Directory has 0 for a password that the user must change.
+        Ok(ticks) => (ticks > 0).then_some(ticks / TICKS - SECONDS_BEFORE_1970),
+        // Other directories have a generalized time in UTC, such as 20250102030405Z.
+        Err(_) => (changed.get(..14))
+            .and_then(|text| Timestamp::strptime("%Y%m%d%H%M%S%z", format!("{text}+0000")).ok())
+            .map(Timestamp::as_second),
+    };
+    changed.is_empty() || second.is_some_and(|second| second <= time.as_second())
+}

@@ -5,6 +5,7 @@ mod config;
 mod connection;
 mod directory;
 mod groups;
+pub mod import;
 mod login;
 mod mappings;
 mod names;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use sdk::{
     Alias, AuthMethod, Code, Collection, Context, Error, JsonSchema, Lockout, LoginTerms, Nothing,
     Renewal, Result, Sensitive, Subject, Verdict, View,
@@ -9,16 +10,17 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    LdapMethod,
+    LdapMethod, account,
     config::{CONFIG, Config},
     connection::isolated,
     directory::{Check, Directory, Member, Question},
-    mappings, names, rotation,
+    mappings::{self, Rights},
+    names, rotation,
 };
 
 /// The names, in lower case, that the directory has confirmed. Each of them has its own lockout
 /// counter, while unknown names share a limited number. This is local data.
-const KNOWN: Collection<Nothing> = Collection::new("known/");
+pub(crate) const KNOWN: Collection<Nothing> = Collection::new("known/");
 
 const PASSWORD_BYTES_MAX: usize = 4096;
 
@@ -37,11 +39,44 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    username: String,
-    dn: String,
-    password_changed: String,
+    pub(crate) username: String,
+    pub(crate) dn: String,
+    pub(crate) password_changed: String,
     /// Hash of the groups that the directory has shown.
-    groups_hash: String,
+    pub(crate) groups_hash: String,
+    /// What an imported token has in place of `dn`, `password_changed` and `groups_hash`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) imported: Option<Imported>,
+}
+
+/// What is known about the login of an imported token.
+#[derive(Deserialize, Serialize)]
+pub(crate) struct Imported {
+    pub(crate) time: Timestamp,
+    /// The groups that have made the user a member of an external group, in lower case.
+    pub(crate) groups: BTreeSet<String>,
+}
+
+impl Session {
+    fn is_of(&self, member: &Member) -> bool {
+        self.imported.is_some() || member.dn.eq_ignore_ascii_case(&self.dn)
+    }
+
+    fn has_same_groups(&self, member: &Member, rights: &Rights) -> bool {
+        match &self.imported {
+            Some(login) => login
+                .groups
+                .is_subset(&rights.groups.iter().map(|it| names::lower_case(it)).collect()),
+            None => hash(&member.groups) == self.groups_hash,
+        }
+    }
+
+    fn has_same_password(&self, member: &Member) -> bool {
+        match &self.imported {
+            Some(login) => account::was_set_until(&member.password_changed, login.time),
+            None => member.password_changed == self.password_changed,
+        }
+    }
 }
 
 pub(crate) async fn login(
@@ -126,6 +161,7 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         dn: member.dn.clone(),
         password_changed: member.password_changed.clone(),
         groups_hash: hash(&member.groups),
+        imported: None,
     };
     Ok(config.token.accept(&cx, subject, session))
 }
@@ -143,25 +179,27 @@ impl AuthMethod for LdapMethod {
     type Session = Session;
 
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
-        let question = question(cx.view, session.username).await?;
+        let question = question(cx.view, session.username.clone()).await?;
         let config = &question.directory.config;
         let found = cx.once(question.clone(), isolated(question.clone().look_up(cx.now))).await?;
-        let member = Option::as_ref(&found).filter(|it| it.dn.eq_ignore_ascii_case(&session.dn));
+        let member = match Option::as_ref(&found).filter(|it| session.is_of(it)) {
+            Some(member) => Some((member, mappings::rights(cx.view, config, member).await?)),
+            None => None,
+        };
+        let has_same_groups =
+            member.as_ref().is_some_and(|it| session.has_same_groups(it.0, &it.1));
         let refusal = match member {
             // Anonymous searches may see less than the user did. A missing group could drop a policy
             // that denies something.
-            _ if !config.has_account()
-                && member.is_none_or(|it| hash(&it.groups) != session.groups_hash) =>
-            {
+            _ if !config.has_account() && !has_same_groups => {
                 "an anonymous search does not show the user with the groups of the login, not \
                  renewing; log in again, or set binddn and bindpass"
             }
             None => "the user is deleted or disabled, or does not match userfilter, not renewing",
-            Some(member) if member.password_changed != session.password_changed => {
+            Some((member, _)) if !session.has_same_password(member) => {
                 "the password of the user has changed, not renewing; log in again"
             }
-            Some(member) => {
-                let rights = mappings::rights(cx.view, config, member).await?;
+            Some((_, rights)) => {
                 let terms = config.token.renew(&cx, &rights.policies)?;
                 return Ok(LoginTerms { groups: Some(aliases(rights.groups)), ..terms });
             }

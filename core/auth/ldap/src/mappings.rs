@@ -15,8 +15,8 @@ use crate::{
     names,
 };
 
-const USERS: Collection<User> = Collection::new("user/");
-const GROUPS: Collection<Group> = Collection::new("group/");
+pub(crate) const USERS: Collection<User> = Collection::new("user/");
+pub(crate) const GROUPS: Collection<Group> = Collection::new("group/");
 
 /// Maximum number of policies of a user or a group, and of further groups of a user.
 const ITEMS_MAX: usize = 1000;
@@ -25,16 +25,16 @@ const ITEMS_MAX: usize = 1000;
 #[serde(default)]
 pub(crate) struct Group {
     /// Policies of the members.
-    policies: PolicyNames,
+    pub(crate) policies: PolicyNames,
 }
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
-struct User {
+pub(crate) struct User {
     /// Groups in addition to those in the directory.
-    groups: Vec<String>,
+    pub(crate) groups: Vec<String>,
     /// Policies in addition to those of the groups.
-    policies: PolicyNames,
+    pub(crate) policies: PolicyNames,
 }
 
 #[derive(JsonSchema, Serialize)]
@@ -113,7 +113,7 @@ async fn list<T: Record>(
     Ok(Reply::keys(page.keys.iter().map(|key| names::of_key(key)).collect()))
 }
 
-fn check_length(field: &str, items: &[String]) -> Result<()> {
+pub(crate) fn check_length(field: &str, items: &[String]) -> Result<()> {
     match items.len() > ITEMS_MAX {
         true => Err(Error::invalid(format!("{field} can have at most {ITEMS_MAX} items"))),
         false => Ok(()),

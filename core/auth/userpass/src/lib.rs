@@ -1,5 +1,6 @@
 //! The auth method `userpass`: logins with a user name and a password.
 
+pub mod import;
 mod login;
 mod password;
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(crate) struct Credentials {
 /// What is stored with a token.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Session {
-    username: String,
+    pub(crate) username: String,
 }
 
 pub(crate) async fn login(

@@ -7,8 +7,8 @@ use serde::Deserialize;
 /// Cost of new hashes, as in Vault. Each step doubles the time of a login.
 const COST: u32 = 10;
 /// Minimum cost that bcrypt defines.
-const COST_MIN: u32 = 4;
-/// Maximum cost of an imported hash. Clients without a token can make the server compute it.
+pub(crate) const COST_MIN: u32 = 4;
+/// Maximum cost of `password_hash`. Clients without a token can make the server compute it.
 const COST_MAX: u32 = 12;
 
 /// Maximum length of a new password. bcrypt ignores all further bytes.
@@ -50,15 +50,20 @@ fn new_hash(password: &Sensitive) -> Result<Sensitive> {
 
 /// Returns the cost of a hash, or an error if the server does not accept the hash.
 fn cost(hash: &str) -> Result<u32> {
-    // `$2x$` marks hashes from an implementation with a bug, which no other one reproduces.
-    let parts = hash.parse::<HashParts>().ok().filter(|_| !hash.starts_with("$2x$"));
-    match parts.map(|parts| parts.get_cost()) {
+    match any_cost(hash) {
         Some(cost @ COST_MIN..=COST_MAX) => Ok(cost),
         Some(cost) => Err(Error::invalid(format!(
             "password_hash has the cost {cost}; use a hash with a cost from {COST_MIN} to {COST_MAX}"
         ))),
         None => Err(Error::invalid("password_hash is not a valid bcrypt hash")),
     }
+}
+
+/// Returns the cost of a hash without a limit, or `None` if no password can match the hash.
+pub(crate) fn any_cost(hash: &str) -> Option<u32> {
+    // `$2x$` marks hashes from an implementation with a bug, which no other one reproduces.
+    let parts = hash.parse::<HashParts>().ok().filter(|_| !hash.starts_with("$2x$"));
+    parts.map(|parts| parts.get_cost())
 }
 
 /// Reports whether a password has this hash. Without a hash, the check fails in the same time.
@@ -71,7 +76,7 @@ pub(crate) fn verify((password, hash): &(Sensitive, Option<Sensitive>)) -> Resul
     {
         return Ok(true);
     }
-    for cost in padding(hash.map(cost).transpose()?) {
+    for cost in padding(hash.and_then(any_cost)) {
         std::hint::black_box(bcrypt::hash_with_salt(password, cost, [0; 16]).map_err(failed)?);
     }
     Ok(false)

@@ -98,3 +98,16 @@ async fn an_unknown_user_gets_the_answers_for_a_wrong_password() {
     kit.work().await.unwrap();
     assert_eq!(kit.storage.keys(), ["user/ada"]);
 }
+
+#[tokio::test]
+async fn an_imported_hash_may_have_a_higher_cost() {
+    // Hash of `hashed`, made by libxcrypt.
+    let hash = "$2a$13$abcdefghijklmnopqrstuuj0gsCly/WYspabTSWY1aI92YbPLBaCW";
+    let mut kit = Kit::new(crate::open());
+    kit.mount.lockout.threshold = 1;
+    assert!(crate::import::user(&kit.storage, "a", "hashed").is_err());
+    crate::import::user(&kit.storage, "a", hash).unwrap();
+    login(&mut kit, "a", "hashed").await.unwrap();
+    assert_eq!(login(&mut kit, "a", "x").await.unwrap_err().public, "invalid username or password");
+    assert_eq!(login(&mut kit, "a", "hashed").await.unwrap_err().code, Code::PermissionDenied);
+}

@@ -18,7 +18,7 @@ pub(crate) struct User {
     #[serde(flatten)]
     pub(crate) token: TokenParams,
     #[serde(flatten)]
-    old: OldTokenParams,
+    pub(crate) old: OldTokenParams,
 }
 
 /// The name of a user in the path of a request.

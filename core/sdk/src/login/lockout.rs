@@ -153,6 +153,18 @@ impl<'a> Lockout<'a> {
         Ok(locked)
     }
 
+    /// Locks out an imported user, whose last login failed at `last`. `is_secret` is true if logins
+    /// call [`read_secret`](Self::read_secret). `view` is the view of the mount.
+    pub fn lock(view: &dyn View, name: &str, is_secret: bool, last: Timestamp) -> Result<()> {
+        // The count reaches any threshold.
+        let mut failures = Failures { count: u32::MAX.into(), last, name_hash: 0, name: None };
+        if is_secret || USERS.key(name).is_err() {
+            failures.name = Some(name.to_owned());
+            return HASHED.put(&view.local(), &hashed(name), &failures);
+        }
+        USERS.put(&view.local(), name, &failures)
+    }
+
     /// Ends the lockout of a user. `view` is the view of the mount.
     pub fn unlock(view: &dyn View, name: &str) -> Result<()> {
         if USERS.key(name).is_ok() {

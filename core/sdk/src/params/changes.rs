@@ -56,6 +56,12 @@ impl<T: Serialize + DeserializeOwned> Changes<T> {
     }
 }
 
+impl<T> From<Data> for Changes<T> {
+    fn from(given: Data) -> Self {
+        Self { given, record: PhantomData }
+    }
+}
+
 fn members<T: Serialize>(record: &T) -> Result<Data> {
     match serde_json::to_value(record).map_err(Error::internal)? {
         Value::Object(members) => Ok(members),

@@ -139,3 +139,17 @@ async fn wrong_lists_are_not_stored() {
     }
     assert!(mount.kit.storage.keys().is_empty());
 }
+
+#[tokio::test]
+async fn an_imported_list_applies_to_all_issuers_until_its_next_download() {
+    let (mut mount, publisher) = (Mount::new(), Publisher::default());
+    mount.role("r", &["root"], json!({})).await;
+    let download = auth_cert::import::Download { url: publisher.url().into(), next_update: None };
+    let serials = ["4096"].into_iter();
+    auth_cert::import::crl(&mount.kit.storage, "r", serials, Some(download)).await.unwrap();
+    assert_fails(mount.login(&["ada"]).await, REVOKED);
+    assert_fails(mount.login(&["bob", "middle"]).await, REVOKED);
+    mount.publish(&publisher, Some(mount.crl("root", &["ada"]))).await;
+    assert_fails(mount.login(&["ada"]).await, REVOKED);
+    mount.login(&["bob", "middle"]).await.unwrap();
+}

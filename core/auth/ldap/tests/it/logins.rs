@@ -193,6 +193,29 @@ async fn a_renewal_asks_the_directory_again() {
 }
 
 #[tokio::test]
+async fn an_imported_token_is_not_renewed_after_a_change_of_the_password() {
+    let slapd = Slapd::start();
+    let mut kit = mount(slapd.config(), json!({})).await;
+    let time = "2025-01-01T00:00:00Z".parse().unwrap();
+    let internal = auth_ldap::import::session("ada", &[], time).unwrap();
+    let token = logical::Login { internal, ..logical::Login::default() };
+    // One second before and after the login, in the formats of Active Directory and of OpenLDAP.
+    for (before, after) in [
+        ("133801631990000000", "133801632010000000"),
+        ("20241231235959Z", "20250101000001.5Z"),
+        ("1", "0"),
+    ] {
+        set(&slapd, ADA, "pwdLastSet", &[before]).await;
+        kit.renew_login("login/ada", &token).await.unwrap();
+        set(&slapd, ADA, "pwdLastSet", &[after]).await;
+        assert_fails(
+            kit.renew_login("login/ada", &token).await,
+            "password of the user has changed",
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_renewal_without_an_account_needs_the_same_groups() {
     let slapd = Slapd::start();
     let mut kit = mount(slapd.config(), json!({"binddn": ""})).await;

@@ -1,0 +1,19 @@
+//! What an import writes in addition to the endpoints.
+
+use sdk::{Changes, Data, Result, View};
+
+use crate::{
+    config::{CONFIG, Config, Prepared},
+    login::Session,
+};
+
+/// Stores the parameters of `config` like that endpoint, but does not call the issuers.
+pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
+    let prepared = Prepared::checked(Changes::<Config>::from(parameters).apply(None)?)?;
+    CONFIG.put(view, &prepared.config)
+}
+
+/// Returns the data with which a token of a role can be renewed.
+pub fn session(role: &str) -> Result<Data> {
+    sdk::session_data(&Session { role: role.to_ascii_lowercase() })
+}

@@ -1,0 +1,28 @@
+//! What an import writes in addition to the endpoints.
+
+use sdk::{Changes, Data, Result, Sensitive, View};
+
+use crate::{
+    account::Account,
+    api::Api,
+    config::{CONFIG, Cluster, Config},
+    login::Session,
+};
+
+/// Stores the parameters of `config` like that endpoint. It does not need the files of a pod, because
+/// an import may run on another machine than the server.
+pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
+    let cluster = Cluster::checked(Changes::<Config>::from(parameters).apply(None)?)?;
+    // This checks the certificates.
+    let mut offline = cluster.config.clone();
+    offline.disable_local_ca_jwt = true;
+    Api::new(String::new(), &offline)?;
+    CONFIG.put(view, &cluster.config)
+}
+
+/// Returns the data with which the token of a service account can be renewed.
+pub fn session(role: &str, namespace: &str, name: &str, uid: &str) -> Result<Data> {
+    let account = Account { namespace: namespace.into(), name: name.into(), uid: uid.into() };
+    let (role, jwt) = (role.to_lowercase(), Sensitive::default());
+    sdk::session_data(&Session { role, jwt, imported: Some(account) })
+}

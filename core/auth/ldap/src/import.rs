@@ -1,0 +1,48 @@
+//! What an import writes in addition to the endpoints.
+//!
+//! The names of users and groups keep their case. A name in upper case has no effect while
+//! `case_sensitive_names` is off, and must not give its policies to the name in lower case.
+
+use jiff::Timestamp;
+use sdk::{Data, Lockout, Nothing, PolicyNames, Result, View};
+
+use crate::{
+    login::{Imported, KNOWN, Session},
+    mappings::{GROUPS, Group, USERS, User, check_length},
+    names,
+};
+
+/// Stores the policies of a group.
+pub fn group(view: &dyn View, name: &str, policies: PolicyNames) -> Result<()> {
+    check_length("policies", &policies.0)?;
+    GROUPS.put(view, &names::key(name)?, &Group { policies })
+}
+
+/// Stores the further groups and policies of a user.
+pub fn user(view: &dyn View, name: &str, groups: Vec<String>, policies: PolicyNames) -> Result<()> {
+    check_length("groups", &groups)?;
+    check_length("policies", &policies.0)?;
+    USERS.put(view, &names::key(name)?, &User { groups, policies })
+}
+
+/// Locks out a user whose last login failed at `last`.
+pub fn lock(view: &dyn View, name: &str, last: Timestamp) -> Result<()> {
+    let name = names::lower_case(&names::without_blanks(name));
+    // No login accepts a name that has no key.
+    let Ok(key) = names::key(&name) else { return Ok(()) };
+    KNOWN.put(&view.local(), &key, &Nothing {})?;
+    Lockout::lock(view, &name, false, last)
+}
+
+/// Returns the data with which the token of a user can be renewed. `groups` are those groups of the
+/// login that have a group alias.
+pub fn session(username: &str, groups: &[String], time: Timestamp) -> Result<Data> {
+    let groups = groups.iter().map(|name| names::lower_case(name)).collect();
+    sdk::session_data(&Session {
+        username: names::without_blanks(username),
+        dn: String::new(),
+        password_changed: String::new(),
+        groups_hash: String::new(),
+        imported: Some(Imported { time, groups }),
+    })
+}

@@ -1,0 +1,41 @@
+//! The converters of the auth methods.
+
+pub(crate) mod approle;
+pub(crate) mod aws;
+pub(crate) mod azure;
+pub(crate) mod cert;
+pub(crate) mod jwt;
+pub(crate) mod kubernetes;
+pub(crate) mod ldap;
+mod lockouts;
+pub(crate) mod token_params;
+pub(crate) mod userpass;
+
+use jiff::Timestamp;
+use logical::Data;
+use serde_json::Value;
+
+use crate::{Error, Result, record::Record};
+
+/// Fields of Vault Enterprise that have no effect without a schedule or an audience.
+const IDLE_ENTERPRISE_FIELDS: &[&str] =
+    &["disable_automated_rotation", "identity_token_ttl", "rotation_window"];
+
+/// Returns a field that is a text, or else the empty text.
+fn text<'a>(data: &'a Data, name: &str) -> &'a str {
+    data.get(name).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Checks the stored name of a user or role. The source looks such names up in lower case, so no
+/// login reaches another spelling. The import must not bring it into force.
+fn check_name(name: &str) -> Result {
+    if name.chars().any(char::is_uppercase) {
+        return Err(Error::item("the source does not use a stored name with upper-case letters"));
+    }
+    Ok(sdk::check_name("a name", name)?)
+}
+
+/// Takes a time of Go, whose zero value in the year 1 stands for no time.
+fn take_time(record: &mut Record, name: &str) -> Result<Option<Timestamp>> {
+    Ok(record.take::<Option<Timestamp>>(name)?.filter(|time| *time > Timestamp::UNIX_EPOCH))
+}

@@ -1,0 +1,163 @@
+//! Converts the auth method `approle`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_approle::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+use sdk::{Lockout, Seconds};
+use zeroize::Zeroizing;
+
+use super::{
+    check_name, lockouts, take_time, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Error, Result,
+    kinds::{Converter, OldLogin},
+    part::Part,
+    record::Record,
+    target::Target,
+};
+
+const OLD: &[Old] = &[Old::Period("period"), Old::Policies("policies")];
+
+/// The folders of the secret IDs of a role, and of their accessors, in the source.
+struct Folders {
+    secret_ids: String,
+    accessors: &'static str,
+}
+
+pub(crate) struct AppRole;
+
+#[async_trait(?Send)]
+impl Converter for AppRole {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_approle::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        // The server builds its own indexes. No login reaches a secret ID without a role.
+        part.covered(&["role/", "role_id/", "salt"]);
+        part.covered(&["secret_id/", "secret_id_local/", "accessor/", "accessor_local/"]);
+        for name in part.names("role/") {
+            let name = name?;
+            let converted = async |target: &Target<'_>| role(part, target, &name).await;
+            if let Some(folders) = part.item(&format!("role/{name}"), "roles", converted).await? {
+                secret_ids(part, &name, &folders).await?;
+            }
+        }
+        lockouts::convert(part, |view, role_id, last| Lockout::lock(view, role_id, true, last))
+            .await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        Ok(import::session(text(&login.internal, "role_name"))?)
+    }
+}
+
+/// Returns the storage key under which the source has the index entry of a role ID or an accessor.
+fn index_key(part: &Part<'_>, folder: &str, id: &str) -> Result<String> {
+    let salt = part.get("salt")?.ok_or_else(|| Error::item("the salt of its mount is missing"))?;
+    let salted = Zeroizing::new([&*salt, id.as_bytes()].concat());
+    Ok(format!("{folder}{}", hex::encode(crypto::sha256(&salted))))
+}
+
+async fn role(part: &Part<'_>, target: &Target<'_>, name: &str) -> Result<Folders> {
+    check_name(name)?;
+    let path = format!("role/{name}");
+    let mut record = Record::parse(&part.get(&path)?.unwrap_or_default())?;
+    token_params::convert(&mut record, OLD)?;
+    take_networks(&mut record)?;
+    let (secret_ids, accessors, is_local) =
+        match record.take::<String>("secret_id_prefix")?.as_str() {
+            "" | "secret_id/" => ("secret_id/", "accessor/", false),
+            "secret_id_local/" => ("secret_id_local/", "accessor_local/", true),
+            _ => return Err(Error::item("its secret IDs are in an unknown folder")),
+        };
+    let key = Zeroizing::new(record.take::<String>("hmac_key")?);
+    let role_id: String = record.take("role_id")?;
+    // Before Vault 0.9.1, the folder was named after the spelling with which the role was created.
+    let mut spelling = name.to_owned();
+    if !record.take::<bool>("lower_case_role_name")?
+        && let Some(mut index) = part.record(&index_key(part, "role_id/", &role_id)?)?
+    {
+        spelling = index.take("name")?;
+    }
+    let needs_secret_id: bool = record.take("bind_secret_id")?;
+    record
+        .set("role_id", role_id)
+        .set("bind_secret_id", needs_secret_id)
+        .keep(&["secret_id_num_uses"])
+        .duration("secret_id_ttl", "secret_id_ttl")?;
+    import::role(target.view, name, &key, is_local)?;
+    target.write(&path, record.finish()?).await?;
+    let folder = crypto::Hmac::new(key.as_bytes()).sign_hex(spelling.as_bytes());
+    Ok(Folders { secret_ids: format!("{secret_ids}{folder}/"), accessors })
+}
+
+/// Makes the parameter `secret_id_bound_cidrs`. Its two older fields take precedence in the source.
+fn take_networks(record: &mut Record) -> Result {
+    record.keep(&["secret_id_bound_cidrs"]);
+    let oldest: String = record.take("bound_cidr_list")?;
+    let mut networks: Vec<String> = record.take("bound_cidr_list_list")?;
+    if networks.is_empty() {
+        let items = oldest.split(',').map(str::trim).filter(|it| !it.is_empty());
+        networks = items.map(str::to_owned).collect();
+    }
+    if !networks.is_empty() {
+        record.set("secret_id_bound_cidrs", networks);
+    }
+    Ok(())
+}
+
+async fn secret_ids(part: &Part<'_>, role: &str, folders: &Folders) -> Result {
+    for hash in part.names(&folders.secret_ids) {
+        // An entry that is not readable has no accessor for its path.
+        let (accessor, secret_id) = match valid_secret_id(part, folders, hash?) {
+            Ok(None) => continue,
+            Ok(Some(secret_id)) => (secret_id.accessor.clone(), Ok(secret_id)),
+            Err(error) => ("unreadable".to_owned(), Err(error)),
+        };
+        part.item(&format!("role/{role}/secret-id/{accessor}"), "secret IDs", async |target| {
+            Ok(import::secret_id(target.view, role, secret_id?).await?)
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Reads a secret ID. Returns `None` if the source no longer accepts it.
+fn valid_secret_id(
+    part: &Part<'_>,
+    folders: &Folders,
+    hash: String,
+) -> Result<Option<import::SecretId>> {
+    let value = part.get(&format!("{}{hash}", folders.secret_ids))?.unwrap_or_default();
+    let (mut record, now) = (Record::parse(&value)?, part.run.now);
+    let accessor: String = record.take("secret_id_accessor")?;
+    let expires = take_time(&mut record, "expiration_time")?;
+    // A deletion removes the accessor first, so an interrupted one leaves a secret ID without it.
+    if expires.is_some_and(|end| end <= now)
+        || part.get(&index_key(part, folders.accessors, &accessor)?)?.is_none()
+    {
+        return Ok(None);
+    }
+    let counts: [u32; 2] = [record.take("secret_id_num_uses")?, record.take("SecretIDNumUses")?];
+    let created = take_time(&mut record, "creation_time")?.unwrap_or(now);
+    let secret_id = import::SecretId {
+        hash,
+        accessor,
+        num_uses: counts.into_iter().filter(|count| *count > 0).min().unwrap_or(0),
+        ttl: Seconds(record.take_seconds("secret_id_ttl")?.try_into().unwrap_or(0)),
+        created,
+        updated: take_time(&mut record, "last_updated_time")?.unwrap_or(created),
+        expires,
+        metadata: record.take("metadata")?,
+        cidr_list: record.take("cidr_list")?,
+        token_bound_cidrs: record.take("token_cidr_list")?,
+    };
+    record.finish()?;
+    Ok(Some(secret_id))
+}

@@ -1,0 +1,143 @@
+//! Converts the auth method `aws`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_aws::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+
+use super::{
+    IDLE_ENTERPRISE_FIELDS, check_name, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Error, Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    target::Target,
+};
+
+const OLD: &[Old] =
+    &[Old::MaxTtl("max_ttl"), Old::Period("period"), Old::Policies("policies"), Old::Ttl("ttl")];
+
+/// Version of the stored roles since Vault 1.1, which upgrades all roles when it starts.
+const ROLE_VERSION: u32 = 3;
+
+/// The parameters of a role that the source stores with the suffix `_list`.
+const LISTS: [&str; 9] = [
+    "bound_account_id",
+    "bound_ami_id",
+    "bound_ec2_instance_id",
+    "bound_iam_instance_profile_arn",
+    "bound_iam_principal_arn",
+    "bound_iam_role_arn",
+    "bound_region",
+    "bound_subnet_id",
+    "bound_vpc_id",
+];
+
+/// The folders that only the login type `ec2` uses. A role of this type stops the import.
+const EC2_FOLDERS: [&str; 4] =
+    ["blacklist/roletag/", "config/certificate/", "config/tidy/", "whitelist/identity/"];
+
+pub(crate) struct Aws;
+
+#[async_trait(?Send)]
+impl Converter for Aws {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_aws::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.covered(&["config/version"]);
+        for folder in EC2_FOLDERS {
+            part.left_behind(folder, "The settings and lists of the login type ec2 stay behind.")?;
+        }
+        part.each("config/client", "config/client", "settings", client).await?;
+        part.each("config/identity", "config/identity", "settings", identity).await?;
+        part.each("config/sts/", "config/sts/", "accounts", account).await?;
+        part.each("role/", "role/", "roles", async |entry, target| role(part, entry, target).await)
+            .await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        // Before Vault 1.4, the facts about the caller were only in the metadata.
+        let fact = |name: &str| match text(&login.internal, name) {
+            "" => text(&login.metadata, name),
+            value => value,
+        };
+        let (arn, id) = (fact("canonical_arn"), fact("client_user_id"));
+        Ok(import::session(fact("role_name"), arn, id, fact("inferred_entity_id"))?)
+    }
+}
+
+async fn client(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    record.ignore(IDLE_ENTERPRISE_FIELDS).keep(&[
+        "access_key",
+        "allowed_sts_header_values",
+        "endpoint",
+        "iam_endpoint",
+        "iam_server_id_header_value",
+        "max_retries",
+        "secret_key",
+        "sts_endpoint",
+        "sts_region",
+        "use_sts_region_from_client",
+    ]);
+    target.write("config/client", record.finish()?).await.map(drop)
+}
+
+async fn identity(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    for kind in ["ec2", "iam"] {
+        let name = format!("{kind}_alias");
+        let alias: String = record.take(&name)?;
+        if !alias.is_empty() {
+            record.set(&name, alias);
+        }
+        // `null` stands for the default fields, and the empty list for none.
+        let mut handler = record.take_record(&format!("{kind}_auth_metadata_handler"))?;
+        if let Some(fields) = handler.take::<Option<Vec<String>>>("auth_metadata")? {
+            record.set(&format!("{kind}_metadata"), fields);
+        }
+        handler.finish()?;
+    }
+    target.write("config/identity", record.finish()?).await.map(drop)
+}
+
+async fn account(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    record.keep(&["external_id", "sts_role"]);
+    target.write(&format!("config/sts/{}", entry.name), record.finish()?).await.map(drop)
+}
+
+async fn role(part: &Part<'_>, entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    if record.take::<u32>("version")? != ROLE_VERSION {
+        return Err(Error::item("its format version is unknown; write it again in the source"));
+    }
+    token_params::convert(&mut record, OLD)?;
+    for name in LISTS {
+        record.rename(&format!("{name}_list"), name);
+    }
+    let (role_id, ids) = (record.take("role_id")?, record.take("bound_iam_principal_id_list")?);
+    let binds_ids: bool = record.take("resolve_aws_unique_ids")?;
+    // The key signs role tags, which only the login type `ec2` has.
+    record.ignore(&["hmac_key"]).set("resolve_aws_unique_ids", false).keep(&[
+        "allow_instance_migration",
+        "auth_type",
+        "disallow_reauthentication",
+        "inferred_aws_region",
+        "inferred_entity_type",
+        "role_tag",
+    ]);
+    let parameters = record.finish()?;
+    if !text(&parameters, "inferred_entity_type").is_empty() {
+        part.note("For roles that infer an instance, allow the server iam:GetInstanceProfile.");
+    }
+    target.write(&format!("role/{}", entry.name), parameters).await?;
+    Ok(import::identify(target.view, &entry.name, role_id, binds_ids.then_some(ids)).await?)
+}

@@ -1,0 +1,100 @@
+//! Converts the auth method `azure`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_azure::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+
+use super::{
+    IDLE_ENTERPRISE_FIELDS, check_name, take_time, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    target::Target,
+};
+
+const OLD: &[Old] = &[
+    Old::MaxTtl("max_ttl"),
+    Old::NumUses("num_uses"),
+    Old::Period("period"),
+    Old::Policies("policies"),
+    Old::Ttl("ttl"),
+];
+
+/// The fields of the configuration that only `rotate-root` uses.
+const ROTATION_FIELDS: &[&str] = &[
+    "client_secret_key_id",
+    "new_client_secret_created",
+    "new_client_secret_expiration_date",
+    "new_client_secret_key_id",
+    "root_password_ttl",
+];
+
+pub(crate) struct Azure;
+
+#[async_trait(?Send)]
+impl Converter for Azure {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_azure::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        let note = "An interrupted rotate-root may have left an unused secret in the application.";
+        part.left_behind("wal/", note)?;
+        part.each("config", "config", "settings", async |entry, target| {
+            config(part, &entry, target)
+        })
+        .await?;
+        part.each("role/", "role/", "roles", role).await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        let (role, object_id) = (text(&login.internal, "role"), text(&login.alias, "name"));
+        Ok(import::session(role, object_id, &login.metadata)?)
+    }
+}
+
+fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    record.keep(&[
+        "client_id",
+        "client_secret",
+        "environment",
+        "max_retries",
+        "resource",
+        "tenant_id",
+    ]);
+    // The source switches to the result of a rotation a minute later.
+    let rotated: String = record.take("new_client_secret")?;
+    if !rotated.is_empty() {
+        record.set("client_secret", rotated);
+    }
+    if take_time(&mut record, "root_password_expiration_date")?.is_some() {
+        part.note("The secret from rotate-root expires; write a new client_secret in time.");
+    }
+    record.ignore(ROTATION_FIELDS).ignore(IDLE_ENTERPRISE_FIELDS);
+    record
+        .duration("retry_delay", "retry_delay")?
+        .duration("max_retry_delay", "max_retry_delay")?;
+    Ok(import::configure(target.view, record.finish()?)?)
+}
+
+async fn role(entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    token_params::convert(&mut record, OLD)?;
+    record.keep(&[
+        "bound_group_ids",
+        "bound_locations",
+        "bound_resource_groups",
+        "bound_scale_sets",
+        "bound_service_principal_ids",
+        "bound_subscription_ids",
+    ]);
+    target.write(&format!("role/{}", entry.name), record.finish()?).await.map(drop)
+}

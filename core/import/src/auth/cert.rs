@@ -1,0 +1,114 @@
+//! Converts the auth method `cert`.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use async_trait::async_trait;
+use auth_cert::import;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use logical::{Backend, Data};
+use mount::MountRecord;
+use serde::de::IgnoredAny;
+
+use super::{
+    check_name, take_time, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    target::Target,
+};
+
+const OLD: &[Old] = &[
+    Old::BoundCidrs("BoundCIDRs"),
+    Old::MaxTtl("MaxTTL"),
+    Old::Period("Period"),
+    Old::Policies("Policies"),
+    Old::Ttl("TTL"),
+];
+
+/// The stored fields of a role, with their parameters.
+const ROLE_FIELDS: [(&str, &str); 17] = [
+    ("Certificate", "certificate"),
+    ("DisplayName", "display_name"),
+    ("AllowedNames", "allowed_names"),
+    ("AllowedCommonNames", "allowed_common_names"),
+    ("AllowedDNSSANs", "allowed_dns_sans"),
+    ("AllowedEmailSANs", "allowed_email_sans"),
+    ("AllowedURISANs", "allowed_uri_sans"),
+    ("AllowedOrganizationalUnits", "allowed_organizational_units"),
+    ("AllowedOrganizations", "allowed_organizations"),
+    ("RequiredExtensions", "required_extensions"),
+    ("AllowedMetadataExtensions", "allowed_metadata_extensions"),
+    ("OcspCaCertificates", "ocsp_ca_certificates"),
+    ("OcspEnabled", "ocsp_enabled"),
+    ("OcspServersOverride", "ocsp_servers_override"),
+    ("OcspFailOpen", "ocsp_fail_open"),
+    ("OcspQueryAllServers", "ocsp_query_all_servers"),
+    ("OcspMaxRetries", "ocsp_max_retries"),
+];
+
+/// The metadata of a token that describes the certificate of its login.
+const DESCRIPTION: [&str; 4] =
+    ["common_name", "serial_number", "subject_key_id", "authority_key_id"];
+
+pub(crate) struct Cert;
+
+#[async_trait(?Send)]
+impl Converter for Cert {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_cert::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.each("config", "config", "settings", config).await?;
+        part.each("cert/", "certs/", "roles", role).await?;
+        part.each("crls/", "crls/", "revocation lists", crl).await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        // Only OpenBao and recent releases of Vault store the certificate.
+        let der = BASE64_STANDARD.decode(text(&login.internal, "certificate")).ok();
+        let field = |name: &str| (name.to_owned(), text(&login.metadata, name).to_owned());
+        let role = text(&login.metadata, "cert_name");
+        Ok(import::session(role, der.as_deref(), DESCRIPTION.map(field).into())?)
+    }
+}
+
+async fn config(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    record.keep(&[
+        "disable_binding",
+        "enable_identity_alias_metadata",
+        "enable_metadata_on_failures",
+        "ocsp_cache_size",
+        "role_cache_size",
+    ]);
+    target.write("config", record.finish()?).await.map(drop)
+}
+
+async fn role(entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    token_params::convert(&mut record, OLD)?;
+    for (field, parameter) in ROLE_FIELDS {
+        record.rename(field, parameter);
+    }
+    record.ignore(&["Name"]).duration("OcspThisUpdateMaxAge", "ocsp_this_update_max_age")?;
+    target.write(&format!("certs/{}", entry.name), record.finish()?).await.map(drop)
+}
+
+/// Converts a revocation list. The source has only its serial numbers, and not its issuer.
+async fn crl(entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    let serials: BTreeMap<String, IgnoredAny> = record.take("serials")?;
+    let mut source = record.take_record("cdp")?;
+    let url: String = source.take("url")?;
+    let next_update = take_time(&mut source, "valid_until")?;
+    source.finish()?;
+    record.finish()?;
+    let download = (!url.is_empty()).then_some(import::Download { url, next_update });
+    Ok(import::crl(target.view, &entry.name, serials.keys().map(String::as_str), download).await?)
+}

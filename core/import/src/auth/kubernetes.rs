@@ -1,0 +1,86 @@
+//! Converts the auth method `kubernetes`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_kubernetes::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+
+use super::{
+    check_name, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    target::Target,
+};
+
+const OLD: &[Old] = &[
+    Old::BoundCidrs("BoundCIDRs"),
+    Old::MaxTtl("max_ttl"),
+    Old::NumUses("num_uses"),
+    Old::Period("period"),
+    Old::Policies("policies"),
+    Old::Ttl("ttl"),
+];
+
+pub(crate) struct Kubernetes;
+
+#[async_trait(?Send)]
+impl Converter for Kubernetes {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_kubernetes::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.each("config", "config", "settings", async |entry, target| {
+            config(part, &entry, target)
+        })
+        .await?;
+        part.each("role/", "role/", "roles", role).await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        let account = |field: &str| text(&login.metadata, &format!("service_account_{field}"));
+        let role = text(&login.internal, "role");
+        Ok(import::session(role, account("namespace"), account("name"), account("uid"))?)
+    }
+}
+
+fn config(part: &Part<'_>, entry: &Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    // A missing field is false, while the default of a new configuration is true.
+    let skips_issuer: bool = record.take("disable_iss_validation")?;
+    let skips_pod: bool = record.take("disable_local_ca_jwt")?;
+    let certificate: String = record.take("ca_cert")?;
+    if certificate.is_empty() && !skips_pod {
+        part.note(
+            "The mount reads the certificate of the cluster from its pod; run Strongroom in a \
+             pod, or set kubernetes_ca_cert.",
+        );
+    }
+    record
+        .set("disable_iss_validation", skips_issuer)
+        .set("disable_local_ca_jwt", skips_pod)
+        .set("kubernetes_ca_cert", certificate)
+        .rename("host", "kubernetes_host")
+        .keep(&["issuer", "pem_keys", "token_reviewer_jwt", "use_annotations_as_alias_metadata"]);
+    Ok(import::configure(target.view, record.finish()?)?)
+}
+
+async fn role(entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    token_params::convert(&mut record, OLD)?;
+    record.keep(&[
+        "alias_name_source",
+        "audience",
+        "bound_service_account_names",
+        "bound_service_account_namespace_selector",
+        "bound_service_account_namespaces",
+    ]);
+    target.write(&format!("role/{}", entry.name), record.finish()?).await.map(drop)
+}

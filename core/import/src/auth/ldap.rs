@@ -1,0 +1,119 @@
+//! Converts the auth method `ldap`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_ldap::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+
+use super::{IDLE_ENTERPRISE_FIELDS, lockouts, text, token_params};
+use crate::{
+    Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    record::Record,
+    target::Target,
+};
+
+/// The fields of the configuration that have the names of their parameters.
+const CONFIG_FIELDS: &[&str] = &[
+    "anonymous_group_search",
+    "binddn",
+    "bindpass",
+    "certificate",
+    "connection_timeout",
+    "deny_null_bind",
+    "dereference_aliases",
+    "discoverdn",
+    "groupattr",
+    "groupdn",
+    "insecure_tls",
+    "max_page_size",
+    "request_timeout",
+    "schema",
+    "starttls",
+    "tls_min_version",
+    "upndomain",
+    "url",
+    "use_token_groups",
+    "userattr",
+    "userdn",
+    "userfilter",
+    "username_as_alias",
+];
+
+pub(crate) struct Ldap;
+
+#[async_trait(?Send)]
+impl Converter for Ldap {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_ldap::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.each("config", "config", "settings", async |entry, target| {
+            target.write("config", config(part, entry.record()?)?).await.map(drop)
+        })
+        .await?;
+        part.each("group/", "groups/", "groups", group).await?;
+        part.each("user/", "users/", "users", user).await?;
+        lockouts::convert(part, import::lock).await
+    }
+
+    /// The source stores the password of the user with the token. It does not move.
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        Ok(import::session(text(&login.metadata, "username"), &login.groups, login.issued)?)
+    }
+}
+
+fn config(part: &Part<'_>, mut record: Record) -> Result<Data> {
+    token_params::convert(&mut record, &[])?;
+    // A configuration that is older than a switch keeps the behavior of its time.
+    for (field, parameter) in [
+        ("CaseSensitiveNames", "case_sensitive_names"),
+        ("use_pre111_group_cn_behavior", "use_pre111_group_cn_behavior"),
+    ] {
+        let is_on = record.take::<Option<bool>>(field)?.unwrap_or(true);
+        record.set(parameter, is_on);
+    }
+    // Without these fields, the source searches no groups and allows each newer version of TLS.
+    let (filter, version): (String, String) =
+        (record.take("groupfilter")?, record.take("tls_max_version")?);
+    record.set("groupfilter", filter);
+    record.set("tls_max_version", if version.is_empty() { "tls13" } else { &version });
+    for field in ["password_policy", "rotation_url"] {
+        if !record.take::<String>(field)?.is_empty() {
+            part.note(&format!("{field} stays behind; config/rotate-root works without it."));
+        }
+    }
+    record
+        .keep(CONFIG_FIELDS)
+        .rename("ClientTLSCert", "client_tls_cert")
+        .rename("ClientTLSKey", "client_tls_key")
+        .rename("EnableSamaccountnameLogin", "enable_samaccountname_login")
+        .ignore(IDLE_ENTERPRISE_FIELDS);
+    let parameters = record.finish()?;
+    if parameters.get("deny_null_bind").is_some_and(|it| *it == false) {
+        part.note("deny_null_bind=false has no effect; a login with an empty password fails.");
+    }
+    if text(&parameters, "binddn").is_empty() || text(&parameters, "bindpass").is_empty() {
+        part.note(
+            "Renewals search anonymously, because the password of a user is not stored. If the \
+             directory refuses that, set binddn and bindpass.",
+        );
+    }
+    Ok(parameters)
+}
+
+async fn group(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    import::group(target.view, &entry.name, record.take("Policies")?)?;
+    record.finish().map(drop)
+}
+
+async fn user(entry: Entry, target: &Target<'_>) -> Result {
+    let mut record = entry.record()?;
+    import::user(target.view, &entry.name, record.take("Groups")?, record.take("Policies")?)?;
+    record.finish().map(drop)
+}

@@ -1,0 +1,84 @@
+//! The `token_*` settings, which the users and roles of all auth methods have.
+//!
+//! Most records also have fields from before Vault 1.2. Such a field applies if the newer one is
+//! unset, and a read shows it if it is set.
+
+use serde_json::Value;
+
+use crate::{Error, Result, record::Record};
+
+/// An older field of a record, with its stored name.
+#[derive(Clone, Copy)]
+pub(crate) enum Old {
+    BoundCidrs(&'static str),
+    MaxTtl(&'static str),
+    NumUses(&'static str),
+    Period(&'static str),
+    Policies(&'static str),
+    Ttl(&'static str),
+}
+
+/// The parameters that have an older name, without the prefix `token_`.
+const RENAMED: [&str; 6] = ["bound_cidrs", "max_ttl", "num_uses", "period", "policies", "ttl"];
+
+impl Old {
+    /// Returns the stored name, if this is the older field of a parameter.
+    fn field_of(self, parameter: &str) -> Option<&'static str> {
+        match (self, parameter) {
+            (Self::BoundCidrs(field), "bound_cidrs")
+            | (Self::MaxTtl(field), "max_ttl")
+            | (Self::NumUses(field), "num_uses")
+            | (Self::Period(field), "period")
+            | (Self::Policies(field), "policies")
+            | (Self::Ttl(field), "ttl") => Some(field),
+            _ => None,
+        }
+    }
+}
+
+/// Makes the `token_*` parameters of a record. `old` names its older fields.
+pub(crate) fn convert(record: &mut Record, old: &[Old]) -> Result {
+    let mut max_ttl = None;
+    for parameter in RENAMED {
+        let name = format!("token_{parameter}");
+        let older = match old.iter().find_map(|old| old.field_of(parameter)) {
+            Some(field) => take(record, field, parameter)?,
+            None => None,
+        };
+        // The backend shows the older name only after a write with that name.
+        let written = if older.is_some() { parameter } else { &name };
+        let Some(mut value) = take(record, &name, parameter)?.or(older) else { continue };
+        match (parameter, value.as_i64(), max_ttl) {
+            ("max_ttl", seconds, _) => max_ttl = seconds,
+            // The source shortens such a TTL at each login, while the backend would refuse it.
+            ("ttl", Some(ttl), Some(max)) if ttl > max => value = max.into(),
+            _ => {}
+        }
+        record.set(written, value);
+    }
+    let kind = match record.take::<u8>("token_type")? {
+        0 => "default",
+        // The numbers 3 and 4 are the types `default-service` and `default-batch` of mounts.
+        1 | 3 => "service",
+        2 | 4 => "batch",
+        _ => return Err(Error::item("its token_type is unknown")),
+    };
+    record
+        .set("token_type", kind)
+        .keep(&["alias_metadata", "token_no_default_policy", "token_strictly_bind_ip"])
+        .duration("token_explicit_max_ttl", "token_explicit_max_ttl")?;
+    Ok(())
+}
+
+/// Takes a field in the form of a parameter, unless it has its zero value.
+fn take(record: &mut Record, field: &str, parameter: &str) -> Result<Option<Value>> {
+    let number = match parameter {
+        "bound_cidrs" | "policies" => {
+            let list: Vec<String> = record.take(field)?;
+            return Ok((!list.is_empty()).then(|| list.into()));
+        }
+        "num_uses" => record.take(field)?,
+        _ => record.take_seconds(field)?,
+    };
+    Ok((number != 0).then(|| number.into()))
+}

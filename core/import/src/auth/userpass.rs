@@ -1,0 +1,60 @@
+//! Converts the auth method `userpass`.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use auth_userpass::import;
+use logical::{Backend, Data};
+use mount::MountRecord;
+use sdk::{Base64, Lockout};
+
+use super::{
+    check_name, lockouts, text,
+    token_params::{self, Old},
+};
+use crate::{
+    Result,
+    kinds::{Converter, OldLogin},
+    part::{Entry, Part},
+    target::Target,
+};
+
+const OLD: &[Old] = &[
+    Old::BoundCidrs("BoundCIDRs"),
+    Old::MaxTtl("MaxTTL"),
+    Old::Policies("Policies"),
+    Old::Ttl("TTL"),
+];
+
+pub(crate) struct Userpass;
+
+#[async_trait(?Send)]
+impl Converter for Userpass {
+    fn open(&self, _: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(auth_userpass::open())
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        part.each("user/", "users/", "users", user).await?;
+        lockouts::convert(part, |view, name, last| Lockout::lock(view, name, false, last)).await
+    }
+
+    fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
+        Ok(import::session(text(&login.metadata, "username"))?)
+    }
+}
+
+async fn user(entry: Entry, target: &Target<'_>) -> Result {
+    check_name(&entry.name)?;
+    let mut record = entry.record()?;
+    token_params::convert(&mut record, OLD)?;
+    let Base64(hash) = record.take("PasswordHash")?;
+    if hash.is_empty() {
+        // The first releases of Vault stored the password itself.
+        record.rename("Password", "password");
+    } else {
+        record.ignore(&["Password"]);
+        import::user(target.view, &entry.name, &String::from_utf8_lossy(&hash))?;
+    }
+    target.write(&format!("users/{}", entry.name), record.finish()?).await.map(drop)
+}
