@@ -14,6 +14,7 @@ mod endpoints;
 mod entity;
 mod group;
 mod identities;
+pub mod import;
 mod link;
 mod members;
 mod merge;

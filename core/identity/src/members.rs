@@ -104,6 +104,16 @@ impl Members {
         sdk::add_task(view, group, &Task::Index { group: group.to_owned(), after: String::new() })
     }
 
+    /// Adds these members to a group, and writes all their index keys in the same commit. The
+    /// import uses this, because its commits are large and it runs no tasks.
+    pub(crate) async fn add_at_once(&self, view: &dyn View, group: &str) -> Result<()> {
+        let mut all = Self::stored(view, group).await?;
+        all.entities.extend(self.entities.iter().cloned());
+        all.groups.extend(self.groups.iter().cloned());
+        all.put(view, group)?;
+        self.ids().try_for_each(|id| all.index(view, group, id))
+    }
+
     /// Removes a deleted entity or group from a group.
     pub(crate) async fn remove(view: &dyn View, group: &str, id: &str) -> Result<()> {
         let mut members = Self::stored(view, group).await?;

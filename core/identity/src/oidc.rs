@@ -4,6 +4,7 @@
 //! published public keys, or ask `oidc/introspect`. All data is shared, and is below `oidc/`.
 
 mod config;
+pub(crate) mod import;
 mod key_ring;
 mod keys;
 mod roles;

@@ -12,10 +12,19 @@ const READS_MAX: usize = 16;
 /// Key-value pairs of an entity, an alias or a group.
 pub(crate) type Metadata = BTreeMap<String, String>;
 
+/// Reports whether a text has the form of an ID or of an index key. An ID that was imported from a
+/// namespace of OpenBao ends in a dot and the ID of this namespace.
+pub(crate) fn is_id(text: &str) -> bool {
+    let (id, namespace) = text.split_once('.').unwrap_or((text, ""));
+    !id.is_empty()
+        && text.len() <= 64
+        && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-')
+        && namespace.bytes().all(|it| it.is_ascii_alphanumeric())
+}
+
 /// Reads the record with an ID. Text that is no ID finds nothing, so it cannot address other keys.
 pub(crate) async fn get<T: Record>(view: &dyn View, folder: &str, id: &str) -> Result<Option<T>> {
-    if id.is_empty() || id.len() > 64 || !id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-')
-    {
+    if !is_id(id) {
         return Ok(None);
     }
     let key = format!("{folder}{id}");

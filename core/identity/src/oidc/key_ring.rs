@@ -30,11 +30,11 @@ pub(super) const ALGORITHMS: [Algorithm; 7] = [
 /// Maximum number of replaced public keys that still verify tokens, for one named key.
 const RETIRED_MAX: usize = 100;
 
-#[derive(Clone, Deserialize, JsonSchema, Serialize)]
+#[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
 pub(super) struct Settings {
     /// RS256 (the default), RS384, RS512, ES256, ES384, ES512 or EdDSA.
-    algorithm: String,
+    pub(super) algorithm: String,
     /// Client IDs of the roles that may use the key; `*` for all.
     pub(super) allowed_client_ids: Vec<String>,
     /// Time between rotations. The default is 24 hours, and the minimum one minute.
@@ -50,9 +50,9 @@ pub(super) struct KeyRing {
     pub(super) roles: BTreeMap<String, Seconds>,
     /// Time of the next rotation, in seconds since 1970.
     pub(super) next_rotation: i64,
-    current: Pair,
-    next: Pair,
-    retired: Vec<Retired>,
+    pub(super) current: Pair,
+    pub(super) next: Pair,
+    pub(super) retired: Vec<Retired>,
 }
 
 #[derive(Clone, Deserialize, Serialize)]
@@ -63,10 +63,10 @@ pub(super) struct Pair {
 }
 
 #[derive(Deserialize, Serialize)]
-struct Retired {
-    public: Jwk,
+pub(super) struct Retired {
+    pub(super) public: Jwk,
     /// End of the verification, in seconds since 1970.
-    expires: i64,
+    pub(super) expires: i64,
 }
 
 /// A named key that is ready to sign.
@@ -165,8 +165,12 @@ impl Pair {
     /// Generates a pair. RSA needs the processor for long.
     pub(super) fn generate(algorithm: &Algorithm) -> Result<Self> {
         let key = PrivateKey::generate(*algorithm).map_err(Error::internal)?;
+        Self::new(&key, &crypto::random::uuid(), *algorithm)
+    }
+
+    pub(super) fn new(key: &PrivateKey, id: &str, algorithm: Algorithm) -> Result<Self> {
         let pkcs8 = Base64(key.to_pkcs8().map_err(Error::internal)?.expose().clone());
-        Ok(Self { public: Jwk::new(&key.public_key(), &crypto::random::uuid(), *algorithm), pkcs8 })
+        Ok(Self { public: Jwk::new(&key.public_key(), id, algorithm), pkcs8 })
     }
 }
 

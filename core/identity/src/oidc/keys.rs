@@ -16,7 +16,7 @@ use super::{
 use crate::IdentityBackend;
 
 /// Maximum number of keys of a namespace. A request for the public keys reads all of them.
-const KEYS_MAX: usize = 256;
+pub(super) const KEYS_MAX: usize = 256;
 const CLIENT_IDS_MAX: usize = 4096;
 /// Maximum number of keys that one run of the periodic work rotates.
 const ROTATIONS_MAX: usize = 16;
@@ -113,7 +113,7 @@ pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) ->
     Ok(Reply::none())
 }
 
-fn validate(settings: &Settings) -> Result<()> {
+pub(super) fn validate(settings: &Settings) -> Result<()> {
     let period = settings.rotation_period.0;
     Err(if period < 60 {
         Error::invalid("rotation_period must be at least one minute")

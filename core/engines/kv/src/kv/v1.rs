@@ -4,8 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use jiff::Timestamp;
 use logical::FieldType;
-use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, WriteTarget};
+use sdk::{Backend, Context, Data, Engine, Error, Keys, Reply, Result, Routes, View, WriteTarget};
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use crate::{
     path::{self, AtPath, WholeSecret},
@@ -46,6 +47,17 @@ impl Engine for Kv1 {
 /// Creates the engine of a KV version 1 mount.
 pub fn open() -> Arc<dyn Backend> {
     sdk::backend(Kv1)
+}
+
+/// Stores a secret from its JSON text, for the import from another server.
+pub fn import(view: &dyn View, path: &str, json: &[u8], written: Timestamp) -> Result<()> {
+    let key = key(path::writable(path)?);
+    // The message of the parser could quote the secret.
+    let invalid = || Error::invalid("it is no JSON object, or it is nested too deeply");
+    let data: &RawValue = serde_json::from_slice(json).map_err(|_| invalid())?;
+    let value = sdk::encode(&key, &StoredSecret { written, data })?;
+    sdk::decode::<StoredSecret<Data>>(&key, &value).map_err(|_| invalid())?;
+    view.put(&key, value)
 }
 
 /// Returns the storage key of a KV version 1 secret.

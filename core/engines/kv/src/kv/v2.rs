@@ -12,6 +12,7 @@ mod config;
 mod custom;
 mod data;
 mod delete;
+pub mod import;
 mod listing;
 mod merge;
 mod metadata;

@@ -1,0 +1,32 @@
+//! Converts KV mounts. Version 1 stores each secret as JSON under its own path.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use engine_kv::kv;
+use logical::Backend;
+use mount::MountRecord;
+
+use crate::{Result, kinds::Converter, part::Part};
+
+mod messages;
+mod versioned;
+
+pub(crate) struct Kv;
+
+#[async_trait(?Send)]
+impl Converter for Kv {
+    fn open(&self, record: &MountRecord) -> Result<Arc<dyn Backend>> {
+        Ok(kv::open(&record.options.clone().unwrap_or_default())?)
+    }
+
+    async fn convert(&self, part: &Part<'_>) -> Result {
+        if part.mount.options.get("version").is_some_and(|version| version == "2") {
+            return versioned::convert(part).await;
+        }
+        part.each("", "", "secrets", async |entry, target| {
+            Ok(kv::v1::import(target.view, &entry.name, &entry.value, part.run.now)?)
+        })
+        .await
+    }
+}

@@ -1,0 +1,191 @@
+//! Converts a mount of KV version 2. All its entries are in one folder, whose name is a UUID.
+//!
+//! | key in this folder | value |
+//! |---|---|
+//! | `metadata/<encrypted path>` | the metadata of a secret |
+//! | `versions/<hash of salt, path and number>` | the data of a version |
+//! | `policy/`, `archive/` | the key that encrypts the paths |
+//!
+//! The metadata contains the path in clear text, so no name needs to be decrypted.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use engine_kv::kv::v2::import::{self, History, Version};
+use logical::Data;
+
+use super::messages::{Config, Metadata, Upgrade, VersionData};
+use crate::{
+    Error, Result,
+    part::Part,
+    protobuf::{check_fields, decode, timestamp},
+};
+
+const UUID_CHARACTERS: usize = 36;
+
+/// The result of one pass over the keys of a mount.
+#[derive(Default)]
+struct Layout {
+    /// The folder of version 2, with its final slash.
+    folder: Option<String>,
+    entries: u64,
+    /// Number of entries in `folder`.
+    versioned: u64,
+    /// Number of entries with the data of a version.
+    versions: u64,
+}
+
+pub(super) async fn convert(mount: &Part<'_>) -> Result {
+    let layout = Layout::read(mount)?;
+    let folder = layout.folder.as_deref().unwrap_or_default();
+    let part = &Part { from: format!("{}{folder}", mount.from), ..mount.clone() };
+    if layout.entries > layout.versioned && !is_upgraded(part)? {
+        mount.covered(&[""]);
+        let reason = "its upgrade to KV version 2 is not finished; let the old server run until \
+                      the mount answers requests";
+        return mount
+            .item("", "mounts", async |_| Err::<(), _>(Error::item(reason)))
+            .await
+            .map(drop);
+    }
+    part.covered(&["upgrading", "salt", "policy/", "archive/", "metadata/", "versions/"]);
+    part.each("config", "config", "settings", async |entry, target| {
+        target.write("config", config(entry.value)?).await.map(drop)
+    })
+    .await?;
+    if convert_secrets(part).await? < layout.versions {
+        part.note(
+            "Stored versions that belong to no secret stay behind. No client could read them.",
+        );
+    }
+    Ok(())
+}
+
+impl Layout {
+    fn read(mount: &Part<'_>) -> Result<Self> {
+        let mut layout = Self::default();
+        // The keys are sorted, so the entries of one folder follow each other.
+        let (mut present, mut entries, mut versions) = (String::new(), 0, 0);
+        let mut is_found = false;
+        for name in mount.names("") {
+            let name = name?;
+            let (folder, rest) = name.split_once('/').unwrap_or_default();
+            if folder != present {
+                (present, entries, versions, is_found) = (folder.to_owned(), 0, 0, false);
+            }
+            entries += 1;
+            versions += u64::from(rest.starts_with("versions/"));
+            let is_marker = matches!(rest, "upgrading" | "policy/metadata");
+            if is_marker && folder.len() == UUID_CHARACTERS && layout.folder.is_none() {
+                (layout.folder, is_found) = (Some(format!("{folder}/")), true);
+            }
+            if is_found {
+                (layout.versioned, layout.versions) = (entries, versions);
+            }
+            layout.entries += 1;
+        }
+        Ok(layout)
+    }
+}
+
+fn is_upgraded(part: &Part<'_>) -> Result<bool> {
+    let entry = part.get("upgrading")?;
+    Ok(entry.is_some_and(|entry| decode::<Upgrade>(entry).is_ok_and(|upgrade| upgrade.done)))
+}
+
+fn config(value: Bytes) -> Result<Data> {
+    check_fields(&value, |number| matches!(number, 1..=3 | 400))?;
+    let config: Config = decode(value)?;
+    let after = config.delete_version_after.unwrap_or_default().seconds;
+    Ok(Data::from_iter([
+        ("max_versions".to_owned(), config.max_versions.into()),
+        ("cas_required".to_owned(), config.cas_required.into()),
+        ("metadata_cas_required".to_owned(), config.metadata_cas_required.into()),
+        ("delete_version_after".to_owned(), after.into()),
+    ]))
+}
+
+/// Converts all secrets. Returns the number of versions whose data the metadata refers to.
+async fn convert_secrets(part: &Part<'_>) -> Result<u64> {
+    let salt = part.get("salt")?.unwrap_or_default();
+    let (mut versions, mut has_authors) = (0, false);
+    for name in part.names("metadata/") {
+        let key = format!("metadata/{}", name?);
+        let value = part.get(&key)?.unwrap_or_default();
+        let metadata = match decode::<Metadata>(value.clone()) {
+            Ok(metadata) => metadata,
+            // Only the encrypted path is known.
+            Err(error) => {
+                part.item(&key, "secrets", async |_| Err::<(), _>(error)).await?;
+                continue;
+            }
+        };
+        versions += metadata.versions.values().map(|it| u64::from(!it.destroyed)).sum::<u64>();
+        has_authors |= !metadata.author.is_empty();
+        let path = cleaned(&metadata.path);
+        part.item(&format!("data/{path}"), "secrets", async |target| {
+            check_fields(&value, |number| matches!(number, 1..=11 | 400 | 401))?;
+            Ok(import::put(target.view, &path, history(part, &salt, metadata)?)?)
+        })
+        .await?;
+    }
+    if has_authors {
+        part.note(
+            "The authors of versions stay behind: the metadata has no created_by, deleted_by and \
+             last_updated_by.",
+        );
+    }
+    Ok(versions)
+}
+
+/// Returns the path under which the source lists a secret. The metadata has the path of the first
+/// request, in which older versions of Vault allowed empty segments.
+fn cleaned(path: &str) -> String {
+    path.split('/').filter(|segment| !segment.is_empty()).collect::<Vec<_>>().join("/")
+}
+
+fn history(part: &Part<'_>, salt: &[u8], metadata: Metadata) -> Result<History> {
+    let mut versions = BTreeMap::new();
+    for (&number, state) in &metadata.versions {
+        let data = (!state.destroyed).then(|| read_version(part, salt, &metadata.path, number));
+        let version = Version {
+            created: timestamp(state.created)?,
+            deletion: state.deletion.map(|time| timestamp(Some(time))).transpose()?,
+            data: data.transpose()?,
+        };
+        versions.insert(number, version);
+    }
+    let after = metadata.delete_version_after.unwrap_or_default().seconds;
+    Ok(History {
+        created: timestamp(metadata.created)?,
+        updated: timestamp(metadata.updated)?,
+        current: metadata.current,
+        oldest: metadata.oldest,
+        versions,
+        max_versions: metadata.max_versions,
+        cas_required: metadata.cas_required,
+        delete_version_after: u64::try_from(after).unwrap_or(0),
+        custom_metadata: metadata.custom,
+        metadata_version: metadata.settings_version,
+        metadata_cas_required: metadata.settings_cas_required,
+    })
+}
+
+/// Returns the JSON text of a version.
+fn read_version(part: &Part<'_>, salt: &[u8], path: &str, number: u64) -> Result<Bytes> {
+    let read = |path: &str| {
+        let named = format!("{path}|{number}");
+        let mut hash = hex::encode(crypto::sha256(&[salt, named.as_bytes()].concat()));
+        hash.insert(3, '/');
+        part.get(&format!("versions/{hash}"))
+    };
+    let value = match read(path)? {
+        Some(value) => value,
+        None => read(&cleaned(path))?.ok_or_else(|| {
+            Error::item(format!(
+                "the data of its version {number} is missing; destroy this version in the source"
+            ))
+        })?,
+    };
+    Ok(decode::<VersionData>(value)?.json)
+}

@@ -1,0 +1,21 @@
+//! Converts the identity mount of a namespace: entities, groups, and the keys of identity tokens.
+
+use std::collections::BTreeSet;
+
+use crate::{Result, part::Part};
+
+mod buckets;
+mod entities;
+mod groups;
+mod messages;
+mod oidc;
+mod signing_key;
+
+/// Converts all entries of the mount. `accessors` are those of the auth methods that move.
+pub(crate) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Result {
+    // This entry records that names differ only in case. Each such name is a problem of its own.
+    part.covered(&["casesensitivity"]);
+    entities::convert(part, accessors).await?;
+    groups::convert(part, accessors).await?;
+    oidc::convert(part).await
+}

@@ -1,0 +1,75 @@
+//! Reads the buckets of the identity store. Each of 256 entries holds the records of many items.
+
+use bytes::Bytes;
+use logical::View;
+use prost::Message;
+
+use crate::{Error, Result, old::decompress, part::Part, protobuf::decode, target::Target};
+
+#[derive(Message)]
+struct Bucket {
+    #[prost(message, repeated, tag = "2")]
+    items: Vec<Item>,
+    /// Another layout of the items, which no known version writes.
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    item_map: Vec<Bytes>,
+}
+
+#[derive(Message)]
+struct Item {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(message, optional, tag = "2")]
+    message: Option<Any>,
+}
+
+/// A `google.protobuf.Any`. The folder of the bucket implies the type.
+#[derive(Message)]
+struct Any {
+    #[prost(bytes = "bytes", tag = "2")]
+    value: Bytes,
+}
+
+/// Calls `convert` with the ID and the record of each item in a folder of buckets. If a bucket or a
+/// record has an unknown format, the problem has the storage key of the bucket as its path.
+pub(super) async fn each(
+    part: &Part<'_>,
+    folder: &str,
+    convert: impl AsyncFn(&str, Bytes) -> Result,
+) -> Result {
+    part.covered(&[folder]);
+    for name in part.names(folder) {
+        let key = format!("{folder}{}", name?);
+        match convert_bucket(part, &key, &convert).await {
+            Err(error @ Error::Item(_)) => {
+                part.item(&key, "buckets", async |_| Err::<(), _>(error)).await?;
+            }
+            other => other?,
+        }
+    }
+    Ok(())
+}
+
+async fn convert_bucket(
+    part: &Part<'_>,
+    key: &str,
+    convert: &impl AsyncFn(&str, Bytes) -> Result,
+) -> Result {
+    let bucket: Bucket = decode(decompress(part.get(key)?.unwrap_or_default())?)?;
+    if !bucket.item_map.is_empty() {
+        return Err(Error::item("the bucket has an unknown format"));
+    }
+    for item in bucket.items {
+        convert(&item.id, item.message.unwrap_or_default().value).await?;
+    }
+    Ok(())
+}
+
+/// Reads from the items that have moved, without a line in the report.
+pub(super) async fn look<T>(
+    part: &Part<'_>,
+    read: impl AsyncFnOnce(&dyn View) -> logical::Result<T>,
+) -> Result<T> {
+    let transaction = part.run.new.begin().without_read_checks();
+    Target::within(part, &transaction, async |target| Ok(read(target.view).await?)).await
+}

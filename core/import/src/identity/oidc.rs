@@ -1,0 +1,114 @@
+//! Converts the issuer, keys and roles of identity tokens, and refuses the OIDC provider.
+
+use std::sync::Arc;
+
+use identity::{
+    AuthMount, Identities, IdentityBackend, Mounts,
+    import::{self, NewKey},
+};
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+
+use super::signing_key;
+use crate::{
+    Error, Result,
+    part::{Entry, Part},
+    record::Record,
+    target::Target,
+};
+
+const PUBLIC_KEYS: &str = "oidc_tokens/public_keys/";
+const NO_PROVIDER: &str = "Strongroom is no OIDC provider for browser logins";
+
+/// The mount table for the endpoints of identity tokens, which do not use it.
+struct NoMounts;
+
+impl Mounts for NoMounts {
+    fn identity_prefix(&self) -> Option<String> {
+        None
+    }
+
+    fn auth_method(&self, _: &str) -> Option<AuthMount> {
+        None
+    }
+}
+
+pub(super) async fn convert(part: &Part<'_>) -> Result {
+    let engine = IdentityBackend::new(Arc::new(Identities::new(Arc::new(NoMounts))), "");
+    let part = &Part { backend: Some(sdk::backend(engine)), ..part.clone() };
+    // The key of the issuer ends with a slash, which some storages remove.
+    for key in ["oidc_tokens/config", "oidc_tokens/config/"] {
+        part.each(key, "oidc/config", "issuers of identity tokens", async |entry, target| {
+            let mut config = entry.record()?;
+            config.keep(&["issuer"]);
+            target.write("oidc/config", config.finish()?).await.map(drop)
+        })
+        .await?;
+    }
+    // Only the public keys that a named key lists are published.
+    part.covered(&[PUBLIC_KEYS]);
+    let what = "keys of identity tokens";
+    part.each("oidc_tokens/named_keys/", "oidc/key/", what, async |entry, target| {
+        let key = named_key(part, entry.record()?)?;
+        Ok(import::add_key(target.view, &entry.name, key).await?)
+    })
+    .await?;
+    part.each("oidc_tokens/roles/", "oidc/role/", "roles of identity tokens", convert_role).await?;
+    refuse_provider(part).await
+}
+
+fn named_key(part: &Part<'_>, mut record: Record) -> Result<NewKey> {
+    let now = part.run.now;
+    let verification_ttl = record.take_seconds("verification_ttl")?;
+    let mut key = NewKey {
+        algorithm: record.take("signing_algorithm")?,
+        allowed_client_ids: record.take("allowed_client_ids")?,
+        rotation_period: record.take_seconds("rotation_period")?.max(0).unsigned_abs(),
+        verification_ttl: verification_ttl.max(0).unsigned_abs(),
+        next_rotation: record.take("next_rotation")?,
+        current: signing_key::take(&mut record, "signing_key")?,
+        next: signing_key::take(&mut record, "next_signing_key")?,
+        retired: Vec::new(),
+    };
+    for fields in record.take::<Vec<_>>("key_ring")? {
+        let mut listed = Record::new(fields);
+        let (id, mut end): (String, Timestamp) =
+            (listed.take("key_id")?, listed.take("expire_at")?);
+        listed.finish()?;
+        // After a change of the algorithm, the replaced keys have no end.
+        if end <= Timestamp::UNIX_EPOCH {
+            let ttl = SignedDuration::from_secs(verification_ttl);
+            end = now.checked_add(ttl).unwrap_or(Timestamp::MAX);
+        }
+        if end > now && !key.current.iter().chain(&key.next).any(|pair| pair.id == id) {
+            let jwk = part.get(&format!("{PUBLIC_KEYS}{id}"))?;
+            key.retired.extend(jwk.map(|jwk| (jwk.to_vec(), end)));
+        }
+    }
+    record.finish()?;
+    Ok(key)
+}
+
+async fn convert_role(entry: Entry, target: &Target<'_>) -> Result {
+    let mut role = entry.record()?;
+    role.keep(&["key", "template", "client_id"]).duration("token_ttl", "ttl")?;
+    target.write(&format!("oidc/role/{}", entry.name), role.finish()?).await.map(drop)
+}
+
+/// Reports all objects of the OIDC provider, except the two that each server creates by itself.
+async fn refuse_provider(part: &Part<'_>) -> Result {
+    let provider = json!({"issuer": "", "allowed_client_ids": ["*"], "scopes_supported": []});
+    let assignment = json!({"group_ids": ["*"], "entity_ids": ["*"]});
+    let built_in = [("provider/default", provider), ("assignment/allow_all", assignment)];
+    part.covered(&["oidc_provider/"]);
+    for name in part.names("oidc_provider/") {
+        let name = name?;
+        let value = part.get(&format!("oidc_provider/{name}"))?.unwrap_or_default();
+        let value: Value = serde_json::from_slice(&value).unwrap_or_default();
+        if !built_in.iter().any(|(known, default)| *known == name && *default == value) {
+            let refuse = async |_: &Target<'_>| Err::<(), _>(Error::item(NO_PROVIDER));
+            part.item(&format!("oidc/{name}"), "objects of the OIDC provider", refuse).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,58 @@
+//! Converts a private key of identity tokens, which the source stores as a JSON web key (RFC 7518).
+
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
+use crypto::Secret;
+use identity::import::NewPair;
+use keypair::{Curve, PrivateComponents, PrivateKey};
+use zeroize::Zeroizing;
+
+use crate::{Error, Result, record::Record};
+
+/// Takes the field of a named key that holds a key pair. An unused key has none.
+pub(super) fn take(record: &mut Record, field: &str) -> Result<Option<NewPair>> {
+    let Some(fields) = record.take(field)? else { return Ok(None) };
+    let mut jwk = Record::new(fields);
+    let key = PrivateKey::from_components(&components(&mut jwk)?).map_err(|_| invalid())?;
+    let pkcs8 = Secret::new(key.to_pkcs8_der().map_err(|_| invalid())?.to_vec());
+    let id = jwk.take("kid")?;
+    // The named key has the algorithm.
+    jwk.ignore(&["use", "alg"]);
+    jwk.finish()?;
+    Ok(Some(NewPair { id, pkcs8 }))
+}
+
+fn components(jwk: &mut Record) -> Result<PrivateComponents> {
+    let (kind, curve): (String, String) = (jwk.take("kty")?, jwk.take("crv")?);
+    let mut number = |name: &str| {
+        let text = Zeroizing::new(jwk.take::<String>(name)?);
+        BASE64_URL_SAFE_NO_PAD.decode(text.as_bytes()).map(Zeroizing::new).map_err(|_| invalid())
+    };
+    Ok(match (kind.as_str(), curve.as_str()) {
+        ("RSA", _) => PrivateComponents::Rsa {
+            n: number("n")?.to_vec(),
+            e: number("e")?.to_vec(),
+            d: number("d")?,
+            p: number("p")?,
+            q: number("q")?,
+            dp: number("dp")?,
+            dq: number("dq")?,
+            qinv: number("qi")?,
+        },
+        ("EC", name) => PrivateComponents::Ecdsa {
+            curve: Curve::ALL.into_iter().find(|it| it.name() == name).ok_or_else(invalid)?,
+            x: number("x")?.to_vec(),
+            y: number("y")?.to_vec(),
+            d: number("d")?,
+        },
+        ("OKP", "Ed25519") => {
+            // The seed implies the public key.
+            number("x")?;
+            PrivateComponents::Ed25519 { seed: number("d")? }
+        }
+        _ => return Err(invalid()),
+    })
+}
+
+fn invalid() -> Error {
+    Error::item("one of its key pairs has an unknown format")
+}
