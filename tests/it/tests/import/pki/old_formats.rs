@@ -13,11 +13,18 @@ pub(super) struct OldFormats {
     role: Value,
 }
 
+async fn mount_with(vault: &Api, mount: &str, records: &[(&str, &Value)]) {
+    vault.mount(mount, "pki").await;
+    let uuid = text(&vault.read(&format!("sys/mounts/{mount}")).await["uuid"]);
+    for (key, record) in records {
+        let value = json!({"value": record.to_string()});
+        vault.write(&format!("sys/raw/logical/{uuid}/{key}"), value).await;
+    }
+}
+
 impl OldFormats {
     pub(super) async fn fill(vault: &Api) -> Self {
         let folder = Authority::default();
-        vault.mount("pki-old", "pki").await;
-        let uuid = text(&vault.read("sys/mounts/pki-old").await["uuid"]);
         let bundle = json!({
             "private_key_type": "ec", "private_key": folder.read("root.key"),
             "certificate": folder.read("root.pem"), "issuing_ca": "", "ca_chain": null,
@@ -27,12 +34,14 @@ impl OldFormats {
             "allowed_domains": "a.test,b.test", "allow_base_domain": true, "server_flag": true,
             "key_type": "ec", "key_bits": 256, "key_usage": "DigitalSignature",
         });
-        for (key, record) in
-            [("config/ca_bundle", bundle), ("role/old", role.clone()), ("role/copy", role)]
-        {
-            let value = json!({"value": record.to_string()});
-            vault.write(&format!("sys/raw/logical/{uuid}/{key}"), value).await;
-        }
+        let records = [("config/ca_bundle", &bundle), ("role/old", &role), ("role/copy", &role)];
+        mount_with(vault, "pki-old", &records).await;
+
+        // Vault makes an issuer of the old CA when it loads the mount, and keeps the old entry.
+        mount_with(vault, "pki-deleted", &records[..1]).await;
+        vault.write("sys/plugins/reload/backend", json!({"mounts": "pki-deleted"})).await;
+        vault.ok("LIST pki-deleted/issuers", Value::Null).await;
+        vault.ok("DELETE pki-deleted/issuer/default", Value::Null).await;
         Self { folder, role: vault.read("pki-old/roles/copy").await }
     }
 
@@ -49,5 +58,6 @@ impl OldFormats {
         let issued = api.write("pki-old/issue/old", json!({"common_name": "old.test"})).await;
         save(&self.folder, "new", &issued["certificate"]);
         openssl(&self.folder, "verify -trusted root.pem new.pem");
+        assert_eq!(api.status("LIST pki-deleted/issuers", Value::Null).await, 404);
     }
 }
