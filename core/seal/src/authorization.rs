@@ -34,7 +34,14 @@ impl Authorization {
     /// Reports whether the unseal or recovery keys that authorize this operation are still in use.
     /// Another operation may have replaced them.
     pub fn is_current(&self, protection: &Protection) -> bool {
-        protection.authority() == self.authority
+        let mut current = protection.authority();
+        // Imported recovery keys get their verifier after the first unseal, and stay the same.
+        if let (Some(current), Some(SealConfig { verifier: None, .. })) =
+            (&mut current, &self.authority)
+        {
+            current.verifier = None;
+        }
+        current == self.authority
     }
 
     /// Returns the nonce of the operation that key holders authorize. Key holders send it with each
