@@ -44,7 +44,7 @@ const FLAGS: &[Flag] = &[
     ),
     Flag::new(
         &["skip"],
-        FlagType::List,
+        FlagType::Text,
         "Leave this mount or item behind, with all that is below its path. The flag may be repeated.",
     ),
     Flag::new(

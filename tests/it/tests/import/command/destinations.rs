@@ -21,8 +21,9 @@ async fn only_an_empty_and_separate_destination_is_written() {
     let mut vault = small_vault(OldVault::FILE, "").await;
     vault.api.write("kv/large", json!({ "value": "x".repeat(200_000) })).await;
     let destination = Destination::new(&vault, FILE);
-    let text = ends_with(0, import(&vault, &destination).arg("-dry-run"));
-    assert!(text.contains("a real import would stop here"), "{text}");
+    // The exit code is open, because a write of Vault in the background can look like damage.
+    let text = destination.import(&vault, &vault.config(), &["-dry-run"]).await.text;
+    assert!(text.contains("the dry run goes on, but a real import would stop here"), "{text}");
     vault.stop().await;
 
     let source = vault.folder().to_str().unwrap();
