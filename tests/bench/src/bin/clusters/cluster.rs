@@ -44,7 +44,7 @@ pub(crate) struct Cluster {
     is_secure: bool,
     seal: Seal,
     /// Body of the request that unseals a node with [`Seal::Shamir`].
-    unseal_body: String,
+    pub(crate) unseal_body: String,
     /// Folder with the nodes' configurations, logs and data. It is removed after the processes have
     /// ended.
     folder: TempDir,
@@ -234,7 +234,10 @@ impl Cluster {
 }
 
 /// Repeats a request to a node until it succeeds, at most for [`TIMEOUT`].
-async fn retry(node: &ServerProcess, request: impl AsyncFn() -> Result<Vec<u8>>) -> Result<()> {
+pub(crate) async fn retry(
+    node: &ServerProcess,
+    request: impl AsyncFn() -> Result<Vec<u8>>,
+) -> Result<()> {
     let start = Instant::now();
     while let Err(error) = request().await {
         if start.elapsed() > TIMEOUT {

@@ -15,7 +15,8 @@
 //! `clusters --binary target/packaged/strongroom --peer PATH [--nodes 1,3] [--seconds 5]
 //! [--rounds 3]` only compares two programs, see `comparison.rs`. With `--parts logins`, it compares
 //! their logins, see `logins.rs`. With `--parts engines [--entries 100000]`, it compares transit and
-//! PKI, see `engines.rs`.
+//! PKI, see `engines.rs`. With `--parts import [--entries 100000]`, it imports a snapshot of the
+//! peer, see `import.rs`.
 //!
 //! `clusters --binary target/packaged/strongroom --parts population [--tokens 1000000] [--runs 10]`
 //! only measures a cluster with many tokens, entities and namespaces, see `population.rs`.
@@ -32,6 +33,7 @@ mod cluster;
 mod comparison;
 mod engines;
 mod failover;
+mod import;
 mod logins;
 mod one_node;
 mod population;
@@ -101,14 +103,21 @@ fn main() -> Result<()> {
     })
 }
 
+async fn run_with_peer(args: &Args) -> Result<()> {
+    match args.text("parts") {
+        None => comparison::run(args).await,
+        Some("logins") => logins::run(args).await,
+        Some("engines") => engines::run(args).await,
+        Some("import") => import::run(args).await,
+        Some(_) => {
+            Err(Error::Usage("with --peer, --parts is logins, engines or import".to_owned()))
+        }
+    }
+}
+
 async fn run(args: &Args) -> Result<()> {
     if args.text("peer").is_some() {
-        return match args.text("parts") {
-            None => comparison::run(args).await,
-            Some("logins") => logins::run(args).await,
-            Some("engines") => engines::run(args).await,
-            Some(_) => Err(Error::Usage("with --peer, --parts is logins or engines".to_owned())),
-        };
+        return run_with_peer(args).await;
     }
     let plan = Plan {
         binary: PathBuf::from(args.required("binary")?),
