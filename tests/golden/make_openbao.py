@@ -198,10 +198,11 @@ def guests(home, app):
     guest.set("cubbyhole/mine", {"of": "guest"})
     children = [app.using(guest.create_token(type=kind)) for kind in ["service", "batch"]]
     lease = {"lease_id": guest.post("ssh/creds/once", {"ip": "192.0.2.7"})["lease_id"]}
-    app.see("sys/leases/lookup", "POST", lease, without=COUNTDOWN)
+    app.see("sys/leases/lookup", "POST", lease, only=["id", "expire_time", "issue_time", "renewable"])
     headers = {"X-Vault-Wrap-TTL": LONG, "X-Vault-Wrap-Format": "jwt"}
     wrapped = app.post("sys/wrapping/wrap", {"of": "guest"}, **headers)["wrap_info"]["token"]
-    app.see("sys/wrapping/unwrap", "POST", {"token": wrapped})
+    # OpenBao keeps all wrapping tokens in JWT format in the root namespace.
+    Client(app.server).see("sys/wrapping/unwrap", "POST", {"token": wrapped})
     for child in children:
         child.see("auth/token/lookup-self", without=COUNTDOWN)
         home.see("auth/token/lookup", "POST", {"token": child.token}, without=COUNTDOWN)
