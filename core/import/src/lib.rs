@@ -1,0 +1,61 @@
+//! Converts the data of Vault and OpenBao. No other crate knows their stored records.
+//!
+//! An import has three steps. `source` copies the encrypted entries into a temporary file. `convert`
+//! decrypts and converts them into a second temporary file, which is a complete storage with the
+//! same keys. The crate `server` then copies this storage to the destination, as in a migration.
+//! So a dry run does all the work of a real one, and a problem is found before the first write.
+//!
+//! Start with `convert.rs`, then read `part.rs` and a converter such as `auth/userpass.rs`.
+
+// Each group of modules uses only the groups above it.
+
+// Reading the source.
+mod error;
+mod old;
+mod protobuf;
+mod record;
+mod scratch;
+mod source;
+
+// What all converters work with.
+mod part;
+mod report;
+mod run;
+mod target;
+
+// The converters.
+mod auth;
+mod engines;
+mod identity;
+mod kinds;
+mod system;
+mod tables;
+mod tokens;
+
+mod accounting;
+mod convert;
+mod keys;
+
+pub use crate::{convert::convert, keys::check_seals, report::Report, run::Options};
+
+pub use crate::error::{Error, Result};
+pub use crate::{
+    scratch::{Keys, Scratch},
+    source::{Copied, Source, SourceProgress, SourceStanza, is_snapshot},
+};
+
+/// Maximum number of characters of a name in a message.
+const SHOWN_CHARACTERS_MAX: usize = 200;
+
+/// Returns a name for a message: shortened, and without characters that act on a terminal.
+fn shown(name: &str) -> String {
+    let mut text = String::new();
+    for (index, character) in name.chars().enumerate() {
+        match character {
+            _ if index == SHOWN_CHARACTERS_MAX => return text + "…",
+            '\'' | '"' => text.push(character),
+            _ => text.extend(character.escape_debug()),
+        }
+    }
+    text
+}

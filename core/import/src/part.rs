@@ -1,0 +1,148 @@
+//! One line of the report: a mount, or an area of the server such as the policies of a namespace.
+//!
+//! A converter must account for every entry below its prefix: it converts the entry, declares it as
+//! covered, or names the reason why it stays behind. Any other entry stops the import.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use logical::{Backend, MountInfo, Namespace};
+use mount::translate;
+
+use crate::{Error, Result, record::Record, run::Run, target::Target};
+
+/// A part of the source, and its place in the result.
+#[derive(Clone)]
+pub(crate) struct Part<'a> {
+    pub(crate) run: &'a Run<'a>,
+    /// The namespace in the result.
+    pub(crate) namespace: Namespace,
+    /// API path with the namespace, such as `team/auth/approle/`. `-skip` takes such paths.
+    pub(crate) path: String,
+    /// Prefix of the storage keys in the source, with the folder of the namespace.
+    pub(crate) from: String,
+    /// Prefix of the storage keys in the result, within the namespace.
+    pub(crate) to: String,
+    /// The settings of the mount, or the defaults for an area of the server.
+    pub(crate) mount: MountInfo,
+    /// The backend that [`Target::write`] calls.
+    pub(crate) backend: Option<Arc<dyn Backend>>,
+}
+
+/// A decrypted entry of the source.
+pub(crate) struct Entry {
+    /// The key below the folder that the converter has named.
+    pub(crate) name: String,
+    pub(crate) value: Bytes,
+}
+
+impl Entry {
+    pub(crate) fn record(&self) -> Result<Record> {
+        Record::parse(&self.value)
+    }
+}
+
+impl Part<'_> {
+    /// Reads an entry of the source. This does not account for it.
+    pub(crate) fn get(&self, key: &str) -> Result<Option<Bytes>> {
+        self.run.old.get(&format!("{}{key}", self.from))
+    }
+
+    /// Reads a JSON entry of the source. This does not account for it.
+    pub(crate) fn record(&self, key: &str) -> Result<Option<Record>> {
+        self.get(key)?.map(|value| Record::parse(&value)).transpose()
+    }
+
+    /// Returns the keys below a folder, at any depth, in order and without the folder. For a key
+    /// without a final slash, returns the empty name if that entry exists.
+    pub(crate) fn names(&self, key: &str) -> impl Iterator<Item = Result<String>> {
+        let prefix = format!("{}{key}", self.from);
+        let (length, is_folder) = (prefix.len(), prefix.ends_with('/'));
+        self.run
+            .old
+            .keys(prefix)
+            .map(move |key| Ok(key?.split_off(length)))
+            .take_while(move |name| is_folder || name.as_ref().map_or(true, String::is_empty))
+    }
+
+    /// Converts one entry, or each entry below a folder. The API path of an item is `at` followed
+    /// by its name. `what` names the items in the report, in the plural.
+    pub(crate) async fn each(
+        &self,
+        key: &str,
+        at: &str,
+        what: &'static str,
+        convert: impl AsyncFn(Entry, &Target<'_>) -> Result,
+    ) -> Result {
+        self.covered(&[key]);
+        for name in self.names(key) {
+            let name = name?;
+            self.item(&format!("{at}{name}"), what, async |target| {
+                let value = self.get(&format!("{key}{name}"))?.unwrap_or_default();
+                convert(Entry { name, value }, target).await
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Converts one item in a transaction of its own, unless `-skip` names it. An error of the item
+    /// goes into the report. Returns the result of `convert` if the item has moved.
+    pub(crate) async fn item<T>(
+        &self,
+        at: &str,
+        what: &'static str,
+        convert: impl AsyncFnOnce(&Target<'_>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let path = format!("{}{at}", self.path);
+        if self.run.skips(&path) {
+            self.run.report().add_skipped(&self.path, what);
+            return Ok(None);
+        }
+        let transaction = self.run.new.begin().without_read_checks();
+        let converted = match Target::within(self, &transaction, convert).await {
+            Ok(value) => transaction.commit().await.map(|()| value).map_err(|it| translate(it).into()),
+            Err(error) => Err(error),
+        };
+        self.run.check_scratch()?;
+        match converted {
+            Ok(value) => {
+                self.run.report().add_moved(&self.path, what);
+                Ok(Some(value))
+            }
+            Err(Error::Item(reason)) => {
+                self.run.report().add_problem(&self.path, path, reason);
+                Ok(None)
+            }
+            Err(fatal) => Err(fatal),
+        }
+    }
+
+    /// Accounts for entries and folders that move with other entries, or that the server builds
+    /// again, such as an index.
+    pub(crate) fn covered(&self, keys: &[&str]) {
+        for key in keys {
+            self.run.cover(format!("{}{key}", self.from));
+        }
+    }
+
+    /// Accounts for entries that no client depends on, such as the log of a past tidy. If there are
+    /// any, the report gets the sentence `note`.
+    pub(crate) fn left_behind(&self, key: &str, note: &str) -> Result {
+        self.covered(&[key]);
+        if self.names(key).next().transpose()?.is_some() {
+            self.note(note);
+        }
+        Ok(())
+    }
+
+    /// Reports each entry of a feature that Strongroom lacks, like [`each`](Self::each).
+    pub(crate) async fn refuse(&self, key: &str, at: &str, what: &'static str, reason: &str) -> Result {
+        self.each(key, at, what, async |_, _| Err(Error::item(reason))).await
+    }
+
+    /// Adds a sentence to the report, about something that moves but behaves differently afterwards.
+    pub(crate) fn note(&self, text: &str) {
+        self.run.report().add_note(&self.path, text);
+    }
+}

@@ -1,0 +1,112 @@
+//! A JSON record of the source, from which a converter takes each field.
+//!
+//! A field that is left at the end, and that has a value, stops the item. So a setting of a newer
+//! version or of Vault Enterprise is never dropped silently.
+
+use logical::Data;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::{Error, Result, shown};
+
+const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
+
+/// The fields that are not converted yet, and the parameters that were made from the others.
+pub(crate) struct Record {
+    fields: Data,
+    parameters: Data,
+}
+
+impl Record {
+    pub(crate) fn parse(json: &[u8]) -> Result<Self> {
+        // The message of the parser could quote a secret.
+        let fields = serde_json::from_slice(json).map_err(|_| Error::item("it is no JSON object"))?;
+        Ok(Self::new(fields))
+    }
+
+    pub(crate) fn new(fields: Data) -> Self {
+        Self { fields, parameters: Data::new() }
+    }
+
+    /// Takes a field. Go writes empty lists and maps as `null`, which gives the default.
+    pub(crate) fn take<T: DeserializeOwned + Default>(&mut self, name: &str) -> Result<T> {
+        match self.fields.remove(name) {
+            None | Some(Value::Null) => Ok(T::default()),
+            Some(value) => serde_json::from_value(value)
+                .map_err(|_| Error::item(format!("its field {name} has an unknown format"))),
+        }
+    }
+
+    /// Takes a field that is an object.
+    pub(crate) fn take_record(&mut self, name: &str) -> Result<Self> {
+        self.take(name).map(Self::new)
+    }
+
+    /// Takes a duration of Go, and returns it in whole seconds.
+    pub(crate) fn take_seconds(&mut self, name: &str) -> Result<i64> {
+        Ok(self.take::<i64>(name)? / NANOSECONDS_PER_SECOND)
+    }
+
+    /// Makes parameters of fields with the same names.
+    pub(crate) fn keep(&mut self, names: &[&str]) -> &mut Self {
+        for name in names {
+            self.rename(name, name);
+        }
+        self
+    }
+
+    /// Makes a parameter of a field, unless the field is missing or `null`.
+    pub(crate) fn rename(&mut self, field: &str, parameter: &str) -> &mut Self {
+        match self.fields.remove(field) {
+            None | Some(Value::Null) => self,
+            Some(value) => self.set(parameter, value),
+        }
+    }
+
+    /// Makes a parameter in seconds of a duration of Go, unless the field is missing.
+    pub(crate) fn duration(&mut self, field: &str, parameter: &str) -> Result<&mut Self> {
+        if self.fields.contains_key(field) {
+            let seconds = self.take_seconds(field)?;
+            self.set(parameter, seconds);
+        }
+        Ok(self)
+    }
+
+    pub(crate) fn set(&mut self, parameter: &str, value: impl Into<Value>) -> &mut Self {
+        self.parameters.insert(parameter.to_owned(), value.into());
+        self
+    }
+
+    /// Discards fields that have no effect on what clients see, such as a copy of the name.
+    pub(crate) fn ignore(&mut self, names: &[&str]) -> &mut Self {
+        for name in names {
+            self.fields.remove(*name);
+        }
+        self
+    }
+
+    /// Returns the parameters. Fails if a field with a value is left.
+    pub(crate) fn finish(self) -> Result<Data> {
+        let left = self.fields.iter().filter(|(_, value)| !is_unset(value));
+        let names: Vec<String> = left.map(|(name, _)| shown(name)).take(10).collect();
+        if names.is_empty() {
+            return Ok(self.parameters);
+        }
+        Err(Error::item(format!(
+            "it has settings that Strongroom lacks ({}); remove them in the source",
+            names.join(", ")
+        )))
+    }
+}
+
+/// Reports whether a value is the zero value of its type in Go.
+fn is_unset(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Bool(value) => !value,
+        Value::Number(number) => number.as_i64() == Some(0),
+        Value::String(text) => text.is_empty() || text == "0001-01-01T00:00:00Z",
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(is_unset),
+    }
+}

@@ -1,0 +1,91 @@
+//! The place where a converter writes one item.
+
+use barrier::Transaction;
+use logical::{
+    Call, Data, Memo, Operation, PathAuth, Peer, PrefixView, Request, Response, View, WriteTarget,
+};
+use mount::NamespaceView;
+use policy::{AccessRequest, Capability, Verbatim};
+
+use crate::{Error, Result, part::Part};
+
+/// Begin of the warning with which a backend names the parameters that it does not know.
+const UNKNOWN_PARAMETERS: &str = "Endpoint ignored these unrecognized parameters";
+
+/// The result within the transaction of one item. Reads see all items that have moved before.
+pub(crate) struct Target<'a> {
+    part: &'a Part<'a>,
+    /// The data of the mount, as its backend sees it.
+    pub(crate) view: &'a dyn View,
+    /// All data of the namespace.
+    pub(crate) namespace: &'a dyn View,
+}
+
+impl Target<'_> {
+    /// Calls `convert` with the target of a part.
+    pub(crate) async fn within<T>(
+        part: &Part<'_>,
+        transaction: &Transaction,
+        convert: impl AsyncFnOnce(&Target<'_>) -> Result<T>,
+    ) -> Result<T> {
+        
+        let namespace = NamespaceView::new(transaction, part.namespace.storage_prefix());
+        let view = PrefixView::new(&namespace, part.to.as_str());
+        convert(&Target { part, view: &view, namespace: &namespace }).await
+    }
+
+    /// Writes to an endpoint of the mount, so that the backend checks and stores the settings as it
+    /// does for a client. The endpoint must not call another system.
+    pub(crate) async fn write(&self, path: &str, parameters: Data) -> Result<Data> {
+        let response = self.call(Operation::Update, path, parameters).await?;
+        if let Some(warning) = response.warnings.iter().find(|it| it.starts_with(UNKNOWN_PARAMETERS)) {
+            let names = warning.trim_start_matches(UNKNOWN_PARAMETERS);
+            return Err(Error::item(format!("it has settings that Strongroom lacks{names}")));
+        }
+        Ok(response.data.unwrap_or_default())
+    }
+
+    /// Reads an endpoint of the mount, which shows that the server can use what was written.
+    pub(crate) async fn read(&self, path: &str) -> Result<Data> {
+        let data = self.call(Operation::Read, path, Data::new()).await?.data;
+        data.ok_or_else(|| Error::item("it cannot be read after its conversion"))
+    }
+
+    async fn call(&self, mut operation: Operation, path: &str, data: Data) -> Result<Response> {
+        let Part { backend, mount, namespace, run, .. } = self.part;
+        let backend = backend.as_ref().ok_or_else(|| Error::fatal("this part has no backend"))?;
+        let view = self.view;
+        let target = WriteTarget { path, data: &data, caller: None, view };
+        if operation == Operation::Update && backend.exists(target).await? == Some(false) {
+            operation = Operation::Create;
+        }
+        // The operator has shown the keys of the whole storage, so no policy applies.
+        let access = AccessRequest {
+            path,
+            capability: Capability::Update,
+            auth: PathAuth::None,
+            parameters: &data,
+            endpoint: &Verbatim,
+            wrap_ttl: None,
+        };
+        let grant = &policy::decide(None, &access).granted().ok_or_else(logical::Error::denied)?;
+        let request = &Request {
+            id: String::new(),
+            operation,
+            path: format!("{}{path}", mount.path),
+            namespace: namespace.clone(),
+            token: None,
+            data,
+            headers: Vec::new(),
+            wrap: None,
+            peer: Peer::default(),
+            upload: None,
+            body: None,
+        };
+        let (memo, now) = (&Memo::default(), run.now);
+        let call = Call { request, operation, path, mount, caller: None, view, grant, now, memo };
+        let mut response = backend.handle(call).await?;
+        response.decode()?;
+        response.refusal.take().map_or(Ok(response), |refusal| Err(Error::Item(refusal.text)))
+    }
+}
