@@ -113,7 +113,10 @@ impl Area for System {
         for name in ["default", "system/own"] {
             seen.add(name, api.read(&format!("sys/policies/acl/{name}")).await["policy"].clone());
         }
-        seen.list(api, "sys/policies/acl").await;
+        // Vault lists the names with a slash after all others.
+        let mut policies = api.client.list("sys/policies/acl").await.unwrap();
+        policies.sort();
+        seen.add("policies", policies);
         seen.read(api, "sys/audit").await;
         seen.read(api, "sys/config/auditing/request-headers").await;
         seen.call(api, "POST sys/audit-hash/system", json!({"input": "a"})).await;
