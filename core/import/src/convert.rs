@@ -60,9 +60,8 @@ async fn convert_mounts(tenant: &Tenant<'_>) -> Result {
     }
     let part = &tenant.builtin("identity")?.part;
     if part.run.skips(&part.path) {
-        part.run.report().add_skipped(&part.path, "mounts");
+        // The converter still runs, because it refuses to skip a disabled entity.
         part.covered(&[""]);
-        return Ok(());
     }
     let moved = tenant.mounts.iter().filter(|mount| mount.state == MountState::Moved);
     let methods = moved.filter(|mount| mount.class == MountClass::Auth);

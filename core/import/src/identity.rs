@@ -19,3 +19,8 @@ pub(crate) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Re
     groups::convert(part, accessors).await?;
     oidc::convert(part).await
 }
+
+/// Reports whether `-skip` names an item of the mount.
+fn is_skipped(part: &Part<'_>, at: &str) -> bool {
+    part.run.skips(&format!("{}{at}", part.path))
+}

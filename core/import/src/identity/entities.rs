@@ -1,74 +1,118 @@
 //! Converts entities and their aliases.
 
-use std::collections::BTreeSet;
+use std::{cell::RefCell, collections::BTreeSet};
 
 use bytes::Bytes;
 use identity::import::{self, NewAlias, NewEntity};
 
 use super::{
     buckets::{self, look},
+    is_skipped,
     messages::{Alias, Entity, LocalAliases},
 };
-use crate::{Error, Result, part::Part, protobuf::decode};
+use crate::{Error, Result, part::Part, protobuf::decode, shown};
+
+const ALIASES: &str = "entity aliases";
+
+/// The conversion of the entities of one namespace.
+struct Entities<'a> {
+    part: &'a Part<'a>,
+    /// Accessors of the auth methods that move.
+    accessors: &'a BTreeSet<String>,
+    /// IDs of the disabled entities. Only an import with `-skip` collects them.
+    disabled: RefCell<BTreeSet<String>>,
+}
 
 pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Result {
-    buckets::each(part, "packer/buckets/", async |_, record| {
-        convert_entity(part, accessors, record).await
-    })
-    .await?;
+    let entities = Entities { part, accessors, disabled: RefCell::default() };
+    buckets::each(part, "packer/buckets/", async |_, record| entities.entity(record).await).await?;
     buckets::each(part, "packer/local-aliases/buckets/", async |entity, record| {
-        // Other items belong to an entity that is deleted or does not move, or they are a cache.
-        if !look(part, async |view| import::has_entity(view, entity).await).await? {
-            return Ok(());
+        // Other items belong to a deleted entity, or they are a cache.
+        if is_skipped(part, &format!("entity/id/{entity}"))
+            || look(part, async |view| import::has_entity(view, entity).await).await?
+        {
+            entities.aliases(entity, decode::<LocalAliases>(record)?.aliases).await?;
         }
-        convert_aliases(part, accessors, entity, decode::<LocalAliases>(record)?.aliases).await
+        Ok(())
     })
     .await
 }
 
-async fn convert_entity(part: &Part<'_>, accessors: &BTreeSet<String>, record: Bytes) -> Result {
-    let entity: Entity = decode(record.clone())?;
-    let named = entity.named(part, &record);
-    let Entity { id, aliases, metadata, merged_ids, policies, mfa_secrets, disabled, .. } = entity;
-    let moved = part
-        .item(&format!("entity/id/{id}"), "entities", async |target| {
-            let new = NewEntity { named: named?, metadata, policies, disabled, merged_ids };
-            Ok(import::add_entity(target.view, new).await?)
-        })
-        .await?;
-    if moved.is_none() {
-        return Ok(());
-    }
-    if !mfa_secrets.is_empty() {
-        let error = Error::item("Strongroom has no multi-factor authentication");
-        let at = format!("mfa/entity/{id}");
-        part.item(&at, "MFA secrets", async |_| Err::<(), _>(error)).await?;
-    }
-    convert_aliases(part, accessors, &id, aliases).await
-}
-
-async fn convert_aliases(
-    part: &Part<'_>,
-    accessors: &BTreeSet<String>,
-    entity: &str,
-    records: Vec<Bytes>,
-) -> Result {
-    for record in records {
-        let alias: Alias = decode(record.clone())?;
-        let named = alias.named(&record);
-        let Alias { id, mount_accessor, metadata, custom_metadata, merged_from, .. } = alias;
-        if !accessors.contains(&mount_accessor) {
-            part.note(
-                "Some aliases belong to auth methods that are disabled or do not move. They stay \
-                 with their entities, but no login uses them.",
-            );
+impl Entities<'_> {
+    async fn entity(&self, record: Bytes) -> Result {
+        let part = self.part;
+        let entity: Entity = decode(record.clone())?;
+        let named = entity.named(part, &record);
+        let Entity { id, aliases, metadata, merged_ids, policies, mfa_secrets, disabled, .. } =
+            entity;
+        if disabled && !part.run.options.skips.is_empty() {
+            self.disabled.borrow_mut().insert(id.clone());
         }
-        part.item(&format!("entity-alias/id/{id}"), "entity aliases", async |target| {
-            let named = named?;
-            let new = NewAlias { named, mount_accessor, metadata, custom_metadata, merged_from };
-            Ok(import::add_alias(target.view, entity, new).await?)
-        })
-        .await?;
+        let at = format!("entity/id/{id}");
+        let is_left = self.check_skip(&at, &id)?;
+        let moved = part
+            .item(&at, "entities", async |target| {
+                let new = NewEntity { named: named?, metadata, policies, disabled, merged_ids };
+                Ok(import::add_entity(target.view, new).await?)
+            })
+            .await?;
+        if moved.is_some() && !mfa_secrets.is_empty() {
+            let error = Error::item("Strongroom has no multi-factor authentication");
+            let at = format!("mfa/entity/{id}");
+            part.item(&at, "MFA secrets", async |_| Err::<(), _>(error)).await?;
+        }
+        if moved.is_some() || is_left { self.aliases(&id, aliases).await } else { Ok(()) }
     }
-    Ok(())
+
+    async fn aliases(&self, entity: &str, records: Vec<Bytes>) -> Result {
+        let part = self.part;
+        if is_skipped(part, &format!("entity/id/{entity}")) {
+            for _ in &records {
+                part.run.report().add_skipped(&part.path, ALIASES);
+            }
+            return Ok(());
+        }
+        for record in records {
+            let alias: Alias = decode(record.clone())?;
+            let named = alias.named(&record);
+            let Alias { id, mount_accessor, metadata, custom_metadata, merged_from, .. } = alias;
+            let at = format!("entity-alias/id/{id}");
+            if self.accessors.contains(&mount_accessor) {
+                self.check_skip(&at, entity)?;
+            } else {
+                part.note(
+                    "Some aliases belong to auth methods that are disabled or do not move. They \
+                     stay with their entities, but no login uses them.",
+                );
+            }
+            part.item(&at, ALIASES, async |target| {
+                let named = named?;
+                let new =
+                    NewAlias { named, mount_accessor, metadata, custom_metadata, merged_from };
+                Ok(import::add_alias(target.view, entity, new).await?)
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Reports whether `-skip` names an entity or an alias. Ends the import if the entity is
+    /// disabled, because the next login of its user would create a new entity.
+    fn check_skip(&self, at: &str, entity: &str) -> Result<bool> {
+        if !is_skipped(self.part, at) {
+            return Ok(false);
+        }
+        if self.disabled.borrow().contains(entity) {
+            return Err(Error::fatal(format!(
+                "-skip cannot leave {} behind: the entity is disabled, and its user could log in \
+                 again. Change or delete it in the source",
+                shown(&format!("{}{at}", self.part.path))
+            )));
+        }
+        self.part.note(
+            "The user of a skipped entity or alias gets a new entity at the next login. The \
+             policies of the old entity and its groups no longer apply, also those that deny.",
+        );
+        Ok(true)
+    }
 }

@@ -10,6 +10,7 @@ use identity::{
 
 use super::{
     buckets::{self, look},
+    is_skipped,
     messages::{Alias, Group},
 };
 use crate::{Error, Result, part::Part, protobuf::decode};
@@ -20,12 +21,20 @@ pub(super) async fn convert(part: &Part<'_>, accessors: &BTreeSet<String>) -> Re
     buckets::each(part, BUCKETS, async |_, record| convert_group(part, accessors, record).await)
         .await?;
     // A group names its parents, which may be in a later bucket.
-    buckets::each(part, BUCKETS, async |_, record| join_parents(part, &decode(record)?).await).await
+    buckets::each(part, BUCKETS, async |_, record| {
+        let group = decode(record)?;
+        refuse_other_namespaces(part, &group).await?;
+        join_parents(part, &group).await
+    })
+    .await
 }
 
 async fn convert_group(part: &Part<'_>, accessors: &BTreeSet<String>, record: Bytes) -> Result {
     let group: Group = decode(record.clone())?;
     let named = group.named(part, &record);
+    if is_skipped(part, &format!("group/id/{}", group.id)) {
+        part.note("The members of a skipped group lose what its policies allow and deny.");
+    }
     let Group { id, policies, mut entities, metadata, version, alias, kind, .. } = group;
     let moved = part
         .item(&format!("group/id/{id}"), "groups", async |target| {
@@ -81,6 +90,29 @@ async fn add_external_members(
             Ok(import::add_external_member(target.view, group, entity).await?)
         })
         .await?;
+    }
+    Ok(())
+}
+
+/// Reports each member and each parent of a group that is in another namespace. In OpenBao, an ID
+/// ends in a dot and the ID of its namespace, except in the root namespace.
+async fn refuse_other_namespaces(part: &Part<'_>, group: &Group) -> Result {
+    let namespace = |id: &str| id.split_once('.').map(|(_, suffix)| suffix.to_owned());
+    for (relation, ids) in [("member", &group.entities), ("parent", &group.parents)] {
+        for id in ids.iter().filter(|id| namespace(id) != namespace(&group.id)) {
+            let is_here = look(part, async |view| {
+                Ok(import::has_entity(view, id).await? || import::has_group(view, id).await?)
+            });
+            if !is_here.await? {
+                let error = Error::item(
+                    "it is in another namespace than the group, which Strongroom does not allow; \
+                     without this membership, the policies that it gives no longer allow or deny",
+                );
+                let at = format!("group/id/{}/{relation}/{id}", group.id);
+                part.item(&at, "memberships across namespaces", async |_| Err::<(), _>(error))
+                    .await?;
+            }
+        }
     }
     Ok(())
 }

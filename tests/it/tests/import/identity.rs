@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::harness::{Api, Area, Seen, Unmovable};
 
 mod duplicates;
+mod skips;
 mod tokens;
 
 const POLICY: &str = r#"
