@@ -27,6 +27,8 @@ pub(super) struct Objects {
     /// Prefix of all objects. It is empty or ends in `/`.
     root: String,
     has_lock: bool,
+    /// Whether listings may omit the object `a` if `a/b` exists, as those of SeaweedFS do.
+    may_hide_objects: bool,
 }
 
 impl Objects {
@@ -36,13 +38,21 @@ impl Objects {
         let segments = path.split('/').filter(|segment| !matches!(*segment, "" | "."));
         let root = segments.fold(String::new(), |root, segment| root + segment + "/");
         let has_lock = cloud == Cloud::Gcs && stanza.is_ha_enabled();
+        let may_hide_objects = cloud == Cloud::S3 && stanza.get("endpoint").is_some();
         // Vault reaches an emulator of Azure with the setting `testHost`.
         let emulator = stanza.get("testHost").zip(stanza.get("accountName"));
         let endpoint = emulator.map(|(host, account)| format!("http://{host}/{account}"));
         // The client takes the settings that it knows, and leaves the others.
         let mut settings = stanza.settings;
         settings.extend(endpoint.map(|endpoint| ("endpoint".to_owned(), endpoint)));
-        Self { cloud, settings: Settings::new(settings), environment, root, has_lock }
+        Self {
+            cloud,
+            settings: Settings::new(settings),
+            environment,
+            root,
+            has_lock,
+            may_hide_objects,
+        }
     }
 
     async fn reader(&self) -> Result<Reader> {
@@ -51,14 +61,43 @@ impl Objects {
         bucket.map(|bucket| Reader::new(self.cloud, bucket)).map_err(failed)
     }
 
-    async fn read(&self, reader: &Reader, object: Listed, needs_value: bool) -> Result<Found> {
-        let mut value = Bytes::new();
-        if needs_value {
-            let found = retried(|op| reader.get(op, &object)).await.map_err(failed)?;
-            value = found.ok_or_else(changed)?;
+    /// Returns the folders of `objects` as empty objects, each once. `last` is the name of the
+    /// preceding object of the listing.
+    fn folders(&self, objects: &[Listed], last: &mut String) -> Vec<Listed> {
+        let mut folders = Vec::new();
+        for object in objects {
+            let is_new = |folder: &Listed| {
+                let name = folder.name();
+                !name.is_empty()
+                    && name.starts_with(&self.root)
+                    && !last.starts_with(&format!("{name}/"))
+            };
+            folders
+                .extend(std::iter::successors(object.parent(), Listed::parent).take_while(is_new));
+            object.name().clone_into(last);
         }
+        folders
+    }
+
+    /// Returns the entry in an object, or `None` if the object only marks a folder.
+    async fn read(
+        &self,
+        reader: &Reader,
+        object: Listed,
+        needs_value: bool,
+    ) -> Result<Option<Found>> {
         let key = object.name().strip_prefix(&self.root).unwrap_or(object.name()).to_owned();
-        Ok(Found { key, version: object.version().into_bytes(), value })
+        let get = retried(|op| reader.get(op, &object));
+        if object.is_empty() {
+            // The name is that of a folder. Only a read tells whether an entry has this name too.
+            let value = get.await.map_err(failed)?.filter(|value| !value.is_empty());
+            return Ok(value.map(|value| Found::unversioned(key.as_bytes(), value.into())));
+        }
+        let value = match needs_value {
+            true => get.await.map_err(failed)?.ok_or_else(changed)?,
+            false => Bytes::new(),
+        };
+        Ok(Some(Found { key, version: object.version().into_bytes(), value }))
     }
 }
 
@@ -79,24 +118,21 @@ impl Backend for Objects {
 
     async fn scan(&self, pass: &mut Pass<'_>) -> Result {
         let reader = self.reader().await?;
-        let mut token = None;
+        let (mut token, mut last) = (None, String::new());
         loop {
             let page = retried(|op| reader.list(op, &self.root, token.clone())).await;
-            let (objects, next) = page.map_err(failed)?;
+            let (mut objects, next) = page.map_err(failed)?;
+            if self.may_hide_objects {
+                objects.extend(self.folders(&objects, &mut last));
+            }
             let mut running = FuturesUnordered::new();
-            for object in objects {
-                // No entry is empty, but web consoles create an empty object for a folder.
-                if !object.is_empty() {
+            let mut waiting = objects.into_iter();
+            loop {
+                for object in waiting.by_ref().take(REQUESTS_MAX - running.len()) {
                     running.push(self.read(&reader, object, pass.needs_values()));
                 }
-                if running.len() == REQUESTS_MAX
-                    && let Some(found) = running.next().await
-                {
-                    pass.add(found?)?;
-                }
-            }
-            while let Some(found) = running.next().await {
-                pass.add(found?)?;
+                let Some(found) = running.next().await else { break };
+                found?.map_or(Ok(()), |found| pass.add(found))?;
             }
             if next.is_none() {
                 return Ok(());

@@ -63,6 +63,11 @@ impl Listed {
         self.0.location.as_ref()
     }
 
+    /// Returns an empty object with the name of the folder that contains this object.
+    pub fn parent(&self) -> Option<Self> {
+        Some(Self(ObjectMeta { location: self.0.location.parent()?, size: 0, ..self.0.clone() }))
+    }
+
     /// Reports whether the object has no content.
     pub fn is_empty(&self) -> bool {
         self.0.size == 0

@@ -36,7 +36,10 @@ async fn fill(vault: &OldVault, count: usize) {
     let write = |(path, content): (String, Value)| async move {
         vault.api.write(&path, content).await;
     };
-    stream::iter(secrets(count)).for_each_concurrent(16, write).await;
+    // SeaweedFS accepts the key `a` only before `a/b`, and then omits it from listings.
+    let (first, others): (Vec<_>, _) = secrets(count).into_iter().partition(|it| it.0 == "kv/a");
+    stream::iter(first).for_each(write).await;
+    stream::iter(others).for_each_concurrent(16, write).await;
 }
 
 /// Imports a stopped Vault, and reads what [`fill`] has written with the old root token.
@@ -81,18 +84,17 @@ async fn check_change_is_noticed(
     command.arg(format!("-keys-file={}", pipe.display()));
     let mut import = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let start = Instant::now();
-    let keys = loop {
+    // The import ends early if a running Vault replaces a file during the copy.
+    while import.try_wait().unwrap().is_none() {
         if let Ok(sender) = tokio::net::unix::pipe::OpenOptions::new().open_sender(&pipe) {
-            break sender;
+            change(vault).await;
+            let mut keys = fs::File::from(sender.into_blocking_fd().unwrap());
+            keys.write_all(&fs::read(vault.keys_file()).unwrap()).unwrap();
+            break;
         }
-        assert!(import.try_wait().unwrap().is_none(), "{:?}", import.wait_with_output());
         assert!(start.elapsed() < TIMEOUT, "the import does not read its keys");
         tokio::time::sleep(Duration::from_millis(20)).await;
-    };
-    change(vault).await;
-    let mut keys = fs::File::from(keys.into_blocking_fd().unwrap());
-    keys.write_all(&fs::read(vault.keys_file()).unwrap()).unwrap();
-    drop(keys);
+    }
     let output = import.wait_with_output().unwrap();
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && text.contains("has changed during the import"), "{text}");

@@ -24,9 +24,14 @@ fn shell(vault: &OldVault, line: &str) -> Vec<u8> {
 
 #[tokio::test]
 async fn a_folder_must_be_stopped_and_unchanged() {
-    let mut vault = OldVault::start(VERSION, OldVault::FILE).await;
+    let only_unix =
+        format!("{}listener \"unix\" {{ address = \"{{folder}}/socket\" }}\n", OldVault::FILE);
+    let mut vault = OldVault::start(VERSION, &only_unix).await;
     fill(&vault, 3).await;
-    check_refused(&vault, &vault.config(), "a server answers at its listener").await;
+    check_refused(&vault, &config(&vault, &only_unix), "a server answers at its listener").await;
+    let address = vault.api.url().trim_start_matches("http://");
+    let only_tcp = format!("{}listener \"tcp\" {{ address = {address:?} }}\n", OldVault::FILE);
+    check_refused(&vault, &config(&vault, &only_tcp), "a server answers at its listener").await;
     let address = vault.api.tls_url.trim_start_matches("https://");
     let only_tls = format!("{}listener \"tcp\" {{ address = {address:?} }}\n", OldVault::FILE);
     check_refused(&vault, &config(&vault, &only_tls), "a server answers at its listener").await;

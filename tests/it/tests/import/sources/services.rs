@@ -16,7 +16,8 @@ use super::{VERSION, check_change_is_noticed, check_moves, check_refused, config
 use crate::{
     cluster::store::{Store, StoreKind},
     formats::databases::etcd_dump,
-    import::harness::{OldVault, files},
+    import::harness::{Destination, OldVault, files},
+    support::FILE,
 };
 
 /// The tables that an operator creates for Vault, which creates none itself.
@@ -79,6 +80,10 @@ async fn postgresql_is_read_by_a_user_who_cannot_write() {
     check_refused(&vault, &missing, "is empty").await;
     let wrong = config(&vault, &stanza(&url.replace("9e1b", "0000"), ""));
     assert!(!check_refused(&vault, &wrong, "authentication failed").await.contains("canary"));
+    let mut destination = Destination::new(&vault, FILE);
+    destination.variables.push(("VAULT_PG_CONNECTION_URL", url.clone()));
+    let outcome = destination.import(&vault, &wrong, &["-dry-run"]).await;
+    assert!(outcome.succeeded, "{}", outcome.text);
 
     server.sql("CREATE TABLE openbao_kv_store AS TABLE vault_kv_store").unwrap();
     let from = config(&vault, &stanza(&url, "ha_enabled = true"));
@@ -147,6 +152,7 @@ async fn the_lock_in_a_separate_ha_storage_counts() {
 async fn s3_is_read_below_its_path() {
     let service = Service::start(Cloud::S3);
     service.put(BUCKET, "old/vault2/core/keyring", b"another server");
+    service.put(BUCKET, "old/vault/logical/", b"");
     let stanza =
         format!("storage \"s3\" {{\n{} path = \"old/vault\"\n}}\n", service.stanza(BUCKET));
     check_storage(&stanza, false, 1100, || service.names(BUCKET)).await;
