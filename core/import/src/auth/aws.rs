@@ -15,6 +15,7 @@ use crate::{
     Error, Result,
     kinds::{Converter, OldLogin},
     part::{Entry, Part},
+    record::Record,
     target::Target,
 };
 
@@ -54,11 +55,11 @@ impl Converter for Aws {
         for folder in EC2_FOLDERS {
             part.left_behind(folder, "The settings and lists of the login type ec2 stay behind.")?;
         }
-        part.each("config/client", "config/client", "settings", client).await?;
         part.each("config/identity", "config/identity", "settings", identity).await?;
         part.each("config/sts/", "config/sts/", "accounts", account).await?;
         part.each("role/", "role/", "roles", async |entry, target| role(part, entry, target).await)
-            .await
+            .await?;
+        convert_client(part).await
     }
 
     fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {
@@ -72,8 +73,30 @@ impl Converter for Aws {
     }
 }
 
-async fn client(entry: Entry, target: &Target<'_>) -> Result {
-    let mut record = entry.record()?;
+/// Converts `config/client`. The mount cannot move without it if it restricts the logins.
+async fn convert_client(part: &Part<'_>) -> Result {
+    const KEY: &str = "config/client";
+    part.covered(&[KEY]);
+    if part.names(KEY).next().transpose()?.is_none() {
+        return Ok(());
+    }
+    let stored = || Record::parse(&part.get(KEY)?.unwrap_or_default());
+    let moved = part.item(KEY, "settings", async |target| client(stored()?, target).await).await?;
+    // An entry that is not readable may have the restriction too.
+    let is_open = || {
+        let header = stored().and_then(|mut it| it.take::<String>("iam_server_id_header_value"));
+        header.is_ok_and(|value| value.is_empty())
+    };
+    if moved.is_none() && !is_open() {
+        return Err(Error::item(
+            "config/client does not move, so logins would not need iam_server_id_header_value; \
+             change it in the source, or skip the whole mount",
+        ));
+    }
+    Ok(())
+}
+
+async fn client(mut record: Record, target: &Target<'_>) -> Result {
     record.ignore(IDLE_ENTERPRISE_FIELDS).keep(&[
         "access_key",
         "allowed_sts_header_values",

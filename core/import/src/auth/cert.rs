@@ -14,7 +14,7 @@ use super::{
     token_params::{self, Old},
 };
 use crate::{
-    Result,
+    Error, Result,
     kinds::{Converter, OldLogin},
     part::{Entry, Part},
     target::Target,
@@ -64,7 +64,23 @@ impl Converter for Cert {
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", config).await?;
         part.each("cert/", "certs/", "roles", role).await?;
-        part.each("crls/", "crls/", "revocation lists", crl).await
+        let mut has_all_lists = true;
+        part.covered(&["crls/"]);
+        for name in part.names("crls/") {
+            let name = name?;
+            let key = format!("crls/{name}");
+            let moved = part.item(&key, "revocation lists", async |target| {
+                crl(Entry { name, value: part.get(&key)?.unwrap_or_default() }, target).await
+            });
+            has_all_lists &= moved.await?.is_some();
+        }
+        if !has_all_lists {
+            return Err(Error::item(
+                "a CRL does not move, so revoked certificates could log in; replace or delete it \
+                 in the source, or skip the whole mount",
+            ));
+        }
+        Ok(())
     }
 
     fn login(&self, _: &Part<'_>, login: &OldLogin) -> Result<Data> {

@@ -6,6 +6,7 @@ mod cloud;
 mod jwt;
 mod ldap;
 mod older;
+mod skips;
 mod userpass;
 
 use serde_json::{Value, json};
