@@ -32,7 +32,7 @@ pub(super) enum Fate {
     Moves,
     /// The token or an ancestor has expired, or was revoked.
     Ended,
-    /// The token, an ancestor or an auth method of theirs is skipped, or cannot move.
+    /// The token, an ancestor, or their auth method or entity is skipped, or cannot move.
     Skipped,
 }
 
@@ -87,14 +87,27 @@ impl<'t, 'a> Home<'t, 'a> {
     /// Reads the token with a name, and its lease.
     pub(super) fn read(&self, name: &str) -> Result<Option<(OldToken, Option<OldLease>)>> {
         let Some(json) = self.part.get(&format!("{TOKENS}{name}"))? else { return Ok(None) };
-        let token = OldToken::parse(&json)?;
+        let mut token = OldToken::parse(&json)?;
         if self.name(token.text.expose()) != name {
             return Err(Error::item("its record does not match the salt of the token store"));
         }
         let namespace = &self.part.namespace;
         let suffix = if namespace.is_root() { String::new() } else { format!(".{}", namespace.id) };
+        // OpenBao adds the namespace to the entity ID of an older token when it reads the token.
+        let entity = &mut token.entry.entity_id;
+        if !entity.is_empty() && !entity.contains('.') {
+            entity.push_str(&suffix);
+        }
         let lease = self.part.get(&format!("{LEASES}{}/{name}{suffix}", token.entry.path))?;
         Ok(Some((token, lease.map(|json| OldLease::parse(&json)).transpose()?)))
+    }
+
+    /// Reports whether `-skip` names a token or its entity, without which the token can do nothing.
+    fn is_skipped(&self, token: &OldToken) -> bool {
+        let (Part { run, path, namespace, .. }, entity) = (&self.part, &token.entry.entity_id);
+        let entity_path = || format!("{}identity/entity/id/{entity}", namespace.path);
+        run.skips(&format!("{path}{}", item_path(token)))
+            || (!entity.is_empty() && run.skips(&entity_path()))
     }
 
     /// Returns the fate of a token, without regard to its ancestors.
@@ -110,7 +123,7 @@ impl<'t, 'a> Home<'t, 'a> {
         match method.map(|mount| mount.map(|mount| &mount.state)) {
             Some(None) => Fate::Ended,
             Some(Some(MountState::Skipped | MountState::Refused)) => Fate::Skipped,
-            _ if run.skips(&format!("{}{}", self.part.path, item_path(token))) => Fate::Skipped,
+            _ if self.is_skipped(token) => Fate::Skipped,
             None | Some(Some(MountState::Moved)) => Fate::Moves,
         }
     }

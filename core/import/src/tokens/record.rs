@@ -66,6 +66,9 @@ impl OldToken {
         let created = Timestamp::from_second(either(&mut record, "creation_time", "CreationTime")?)
             .map_err(|_| Error::item("its creation time is not valid"))?;
         let (path, policies) = (record.take::<String>("path")?, record.take("policies")?);
+        // A request may have had empty segments, which the key of the lease lacks.
+        let segments = path.split('/').filter(|segment| !["", "."].contains(segment));
+        let path = segments.collect::<Vec<_>>().join("/");
         let explicit_max = either(&mut record, "explicit_max_ttl", "ExplicitMaxTTL")?;
         let uses: [i64; 2] = [record.take("num_uses")?, record.take("NumUses")?];
         let entry = TokenEntry {

@@ -76,11 +76,6 @@ fn put(
     if !parent.expose().is_empty() {
         entry.parent = lineage.attach(target.namespace, parent.expose())?;
     }
-    // OpenBao adds the namespace to the entity ID of an older token when it reads the token.
-    let namespace = &home.part.namespace;
-    if !namespace.is_root() && !entry.entity_id.is_empty() && !entry.entity_id.contains('.') {
-        entry.entity_id = format!("{}.{}", entry.entity_id, namespace.id);
-    }
     entry.cubbyhole_id = cubbyhole_id;
     Ok(home.store.put_token(target.namespace, text.expose(), &entry)?)
 }

@@ -165,6 +165,10 @@ impl Tokens {
             self.wrapped.insert(name, response["wrap_info"]["token"].as_str().unwrap().to_owned());
         }
         vault.write("sys/wrapping/unwrap", json!({ "token": self.wrapped["used"] })).await;
+        // The path of this token ends in a slash, and the key of its lease has no empty segment.
+        let wrapping = vault.with(|settings| settings.wrap_ttl = "2h".to_owned());
+        let response = wrapping.ok("LIST tokens-ssh/roles", Value::Null).await;
+        self.wrapped.insert("list", response["wrap_info"]["token"].as_str().unwrap().to_owned());
     }
 
     async fn check_validity(&self, api: &Api) {
@@ -231,6 +235,7 @@ impl Tokens {
             );
         }
         assert!(works(api, &api.token("sys/wrapping/unwrap", named("login")).await).await);
+        assert_eq!(api.write("sys/wrapping/unwrap", named("list")).await["keys"], json!(["otp"]));
         for name in self.wrapped.keys() {
             assert_eq!(api.status("POST sys/wrapping/unwrap", named(name)).await, 400, "{name}");
         }

@@ -114,6 +114,11 @@ async fn skipped_tokens_stay_behind_with_their_descendants() {
     let password = json!({"password": "secret"});
     let login = Family::create(api, "auth/tokens-users/login/service", password.clone()).await;
     let batch = api.token("auth/tokens-users/login/batch", password).await;
+    api.write("auth/token/roles/job", json!({"allowed_entity_aliases": "job"})).await;
+    let body = json!({"policies": ["tokens"], "entity_alias": "job"});
+    let job = Family::create(api, "auth/token/create/job", body).await;
+    let entity = api.with_token(&job.tokens[0]).read("auth/token/lookup-self").await;
+    let entity = format!("-skip=identity/entity/id/{}", entity["entity_id"].as_str().unwrap());
     api.mount("skipped", "ssh").await;
     let role = json!({"key_type": "otp", "default_user": "app", "cidr_list": "127.0.0.0/8"});
     api.write("skipped/roles/otp", role).await;
@@ -125,15 +130,18 @@ async fn skipped_tokens_stay_behind_with_their_descendants() {
     let path = format!("auth/token/accessors/{}", inline.accessor);
     let refused = destination.import(&vault, &vault.config(), &[]).await;
     assert!(!refused.succeeded && refused.text.contains(&path), "{}", refused.text);
-    let flags = [&format!("-skip={path}"), "-skip=auth/tokens-users", "-skip=skipped"];
+    let flags = [&format!("-skip={path}"), &entity, "-skip=auth/tokens-users", "-skip=skipped"];
     let outcome = destination.import(&vault, &vault.config(), &flags).await;
     assert!(outcome.succeeded, "{}", outcome.text);
-    println!("{}{}", refused.text, outcome.text);
+    let words = outcome.text.split_whitespace().collect::<Vec<_>>().join(" ");
+    for count in ["skipped tokens: 6", "skipped leases: 1"] {
+        assert!(words.contains(count), "{}", outcome.text);
+    }
     let _server = destination.start(&vault).await;
     api.write("sys/auth/tokens-users", json!({"type": "userpass"})).await;
     assert!(!works(api, &batch).await);
     valid.check(api, true).await;
-    for family in [inline, login] {
+    for family in [inline, login, job] {
         family.check(api, false).await;
         let lease =
             api.write("sys/leases/lookup", json!({ "lease_id": family.password.lease })).await;
