@@ -62,6 +62,12 @@ pub(crate) fn find_damaged(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
         };
         match run.old.get(&key) {
             Ok(_) => {}
+            Err(Error::Item(reason)) if run.old.is_unfinished_write(&key)? => {
+                run.old.hide(key.clone(), &reason)?;
+                run.report()
+                    .add_note(part, "The files of writes that a crash has ended stay behind.");
+                run.cover(key);
+            }
             Err(Error::Item(reason)) => {
                 run.old.hide(key.clone(), &reason)?;
                 match run.skips(&key) {

@@ -67,6 +67,14 @@ impl Old {
         })
     }
 
+    /// Reports whether an entry is left from a write that a crash has ended. The storage `file` writes
+    /// a value under a name with `.temp`, and then renames it.
+    pub(crate) fn is_unfinished_write(&self, key: &str) -> Result<bool> {
+        let Some(intended) = key.strip_suffix(".temp") else { return Ok(false) };
+        let stored = self.scratch.get(key)?.unwrap_or_default();
+        Ok(stored.is_empty() || self.decrypt(intended, &stored).is_ok())
+    }
+
     /// Hides a damaged entry from all later calls.
     pub(crate) fn hide(&self, key: String, reason: &str) -> Result {
         let mut hidden = self.hidden.borrow_mut();

@@ -11,6 +11,9 @@ use mount::translate;
 
 use crate::{Error, Result, record::Record, run::Run, target::Target};
 
+/// Kinds of items for which `a/b` does not belong to `a`.
+const INDEPENDENT: [&str; 2] = ["secrets", "policies"];
+
 /// A part of the source, and its place in the result.
 #[derive(Clone)]
 pub(crate) struct Part<'a> {
@@ -95,13 +98,19 @@ impl Part<'_> {
         convert: impl AsyncFnOnce(&Target<'_>) -> Result<T>,
     ) -> Result<Option<T>> {
         let path = format!("{}{at}", self.path);
-        if self.run.skips(&path) {
+        let is_skipped = match INDEPENDENT.contains(&what) {
+            true => self.run.skips_independent(&path),
+            false => self.run.skips(&path),
+        };
+        if is_skipped {
             self.run.report().add_skipped(&self.path, what);
             return Ok(None);
         }
         let transaction = self.run.new.begin().without_read_checks();
         let converted = match Target::within(self, &transaction, convert).await {
-            Ok(value) => transaction.commit().await.map(|()| value).map_err(|it| translate(it).into()),
+            Ok(value) => {
+                transaction.commit().await.map(|()| value).map_err(|it| translate(it).into())
+            }
             Err(error) => Err(error),
         };
         self.run.check_scratch()?;
@@ -137,7 +146,13 @@ impl Part<'_> {
     }
 
     /// Reports each entry of a feature that Strongroom lacks, like [`each`](Self::each).
-    pub(crate) async fn refuse(&self, key: &str, at: &str, what: &'static str, reason: &str) -> Result {
+    pub(crate) async fn refuse(
+        &self,
+        key: &str,
+        at: &str,
+        what: &'static str,
+        reason: &str,
+    ) -> Result {
         self.each(key, at, what, async |_, _| Err(Error::item(reason))).await
     }
 

@@ -20,7 +20,8 @@ pub(crate) struct Record {
 impl Record {
     pub(crate) fn parse(json: &[u8]) -> Result<Self> {
         // The message of the parser could quote a secret.
-        let fields = serde_json::from_slice(json).map_err(|_| Error::item("it is no JSON object"))?;
+        let fields =
+            serde_json::from_slice(json).map_err(|_| Error::item("it is no JSON object"))?;
         Ok(Self::new(fields))
     }
 

@@ -21,7 +21,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy)]
 pub struct Options<'a> {
     /// API paths, and storage keys of damaged or unknown entries, that stay behind. Each includes
-    /// everything below it.
+    /// everything that depends on it.
     pub skips: &'a [String],
     /// Lease times of the new server.
     pub ttls: SystemTtls,
@@ -78,6 +78,21 @@ impl<'a> Run<'a> {
         let mut is_named = false;
         for has_matched in self.matching_skips(path) {
             has_matched.set(true);
+            is_named = true;
+        }
+        is_named
+    }
+
+    /// Like [`skips`](Self::skips), for an item that is independent of those below its path. Only a
+    /// path with a final slash names a folder of such items, and only one without names the item.
+    pub(crate) fn skips_independent(&self, path: &str) -> bool {
+        let names_it = |skip: &String| match skip.trim_start_matches('/') {
+            folder if folder.ends_with('/') => path.starts_with(folder),
+            item => path == item,
+        };
+        let mut is_named = false;
+        for skip in self.options.skips.iter().filter(|skip| names_it(skip)) {
+            self.skips.get(skip.trim_matches('/')).inspect(|has_matched| has_matched.set(true));
             is_named = true;
         }
         is_named

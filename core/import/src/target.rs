@@ -28,7 +28,6 @@ impl Target<'_> {
         transaction: &Transaction,
         convert: impl AsyncFnOnce(&Target<'_>) -> Result<T>,
     ) -> Result<T> {
-        
         let namespace = NamespaceView::new(transaction, part.namespace.storage_prefix());
         let view = PrefixView::new(&namespace, part.to.as_str());
         convert(&Target { part, view: &view, namespace: &namespace }).await
@@ -38,7 +37,9 @@ impl Target<'_> {
     /// does for a client. The endpoint must not call another system.
     pub(crate) async fn write(&self, path: &str, parameters: Data) -> Result<Data> {
         let response = self.call(Operation::Update, path, parameters).await?;
-        if let Some(warning) = response.warnings.iter().find(|it| it.starts_with(UNKNOWN_PARAMETERS)) {
+        if let Some(warning) =
+            response.warnings.iter().find(|it| it.starts_with(UNKNOWN_PARAMETERS))
+        {
             let names = warning.trim_start_matches(UNKNOWN_PARAMETERS);
             return Err(Error::item(format!("it has settings that Strongroom lacks{names}")));
         }

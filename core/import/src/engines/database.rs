@@ -151,7 +151,13 @@ fn role(part: &Part<'_>, entry: &Entry, kinds: &[(&str, &str)]) -> Result<Record
             "its credential_type is not password, and Strongroom has no other",
         ));
     }
-    let mut statements = role.take_record("statements")?;
+    let mut statements: logical::Data = role.take("statements")?;
+    // Early versions have misspelled two names, and Vault still reads them.
+    statements.extend(role.take::<logical::Data>("statments")?);
+    if let Some(text) = statements.remove("creation_statments") {
+        statements.insert("creation_statements".to_owned(), text);
+    }
+    let mut statements = Record::new(statements);
     for (field, parameter) in kinds {
         // Early versions have one text under the name of the parameter.
         let single: String = statements.take(parameter)?;

@@ -10,6 +10,8 @@ use crate::{Error, Result, part::Part, record::Record};
 const POLICIES: &str = "sys/policy/";
 /// Policies with templates that a plain Vault has.
 const OF_EVERY_SERVER: [&str; 2] = ["default", "default-ceiling"];
+/// Text of the policy `default` if that of the source does not move.
+const SKIPPED_DEFAULT: &str = "# The import has skipped this policy, so it has no rules.\n";
 
 pub(super) async fn convert(part: &Part<'_>) -> Result {
     store_built_in(part).await?;
@@ -54,9 +56,10 @@ fn is_internal(part: &Part<'_>, name: &str, key: &str) -> Result<bool> {
 async fn store_built_in(part: &Part<'_>) -> Result {
     let transaction = part.run.new.begin();
     let view = NamespaceView::new(&transaction, part.namespace.storage_prefix());
-    for (name, text) in
-        [("default", policy::DEFAULT), ("response-wrapping", policy::RESPONSE_WRAPPING)]
-    {
+    // If `-skip` names the source's policy, ours could allow what an operator has removed from it.
+    let has_own = part.names(&format!("{POLICIES}default")).next().is_some();
+    let default = if has_own { SKIPPED_DEFAULT } else { policy::DEFAULT };
+    for (name, text) in [("default", default), ("response-wrapping", policy::RESPONSE_WRAPPING)] {
         let record = PolicyRecord {
             name: name.to_owned(),
             text: text.to_owned(),

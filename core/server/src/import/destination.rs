@@ -43,7 +43,7 @@ pub(super) fn check_stanzas(config: &Config, old: Option<&SourceConfig>) -> Resu
     Err(Error::at(&stanza.location, problem))
 }
 
-/// Reports whether both stanzas name the same service, and the keys of one contain those of the
+/// Reports whether both stanzas may name the same service, and the keys of one contain those of the
 /// other. Equal prefixes in a service with two names are found later, because they are not empty.
 fn prefixes_overlap(old: &Stanza, new: &Stanza) -> bool {
     WITH_PREFIX.iter().any(|(label, default, service)| {
@@ -55,9 +55,14 @@ fn prefixes_overlap(old: &Stanza, new: &Stanza) -> bool {
             (service, prefix.trim_matches('/').to_owned())
         };
         let ((old_service, from), (new_service, to)) = (place(old), place(new));
-        let (from, to) = (Path::new(&from), Path::new(&to));
+        // Vault ignores `path` in these two storages.
+        let from = if matches!(*label, "gcs" | "azure") { "" } else { &from };
+        let (from, to) = (Path::new(from), Path::new(&to));
+        // A missing setting has a default, or comes from a variable.
+        let may_agree =
+            |(old, new): (&Option<_>, &Option<_>)| old.is_none() || new.is_none() || old == new;
         [old, new].iter().all(|stanza| stanza.label == *label)
-            && old_service == new_service
+            && old_service.iter().zip(&new_service).all(may_agree)
             && (from.starts_with(to) || to.starts_with(from))
     })
 }
@@ -177,6 +182,11 @@ mod tests {
         assert!(overlap(r#""etcd" { path = "/a/b" }"#, r#""etcd" { path = "a/" }"#));
         assert!(overlap(r#""s3" { bucket = "b" }"#, r#""s3" { bucket = "b" path = "new" }"#));
         assert!(!overlap(r#""consul" {}"#, r#""consul" { path = "vault2/" }"#));
+        assert!(overlap(r#""consul" {}"#, r#""consul" { address = "a:1" path = "vault/new" }"#));
+        assert!(overlap(
+            r#""gcs" { bucket = "b" path = "a" }"#,
+            r#""gcs" { bucket = "b" path = "c" }"#
+        ));
         assert!(!overlap(r#""consul" {}"#, r#""etcd" {}"#));
         assert!(!overlap(r#""s3" { bucket = "a" }"#, r#""s3" { bucket = "b" }"#));
     }

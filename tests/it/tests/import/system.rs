@@ -212,8 +212,11 @@ async fn unknown_entries_and_unusable_mounts_stop_the_import() {
     const ORPHAN: &str = "logical/00000000-0000-0000-0000-000000000000/a";
     let mut vault = OldVault::start("2.0.1", OldVault::FILE).await;
     let api = &vault.api.clone();
-    for (path, kind) in [("tainted", "kv"), ("external", "kv"), ("totp", "totp")] {
+    for (path, kind) in [("tainted", "kv"), ("external", "kv"), ("kept", "kv"), ("totp", "totp")] {
         api.mount(path, kind).await;
+    }
+    for name in ["a", "a/1", "b", "b/1"] {
+        api.write(&format!("kept/{name}"), json!({"a": "b"})).await;
     }
     let in_mount =
         format!("logical/{}/future", api.read("sys/mounts/totp").await["uuid"].as_str().unwrap());
@@ -241,10 +244,16 @@ async fn unknown_entries_and_unusable_mounts_stop_the_import() {
     let paths = ["external/", &in_mount, "sys/future/", "tainted/"];
     assert_eq!(flags, paths.map(|path| format!("-skip={path}")));
 
+    let further = ["-skip=sys/policies/acl/default", "-skip=kept/a", "-skip=kept/b/"];
+    let flags = [flags.as_slice(), &further].concat();
     let skipped = destination.import(&vault, &vault.config(), &flags).await;
     assert!(skipped.succeeded && skipped.text.contains("unknown entries: 2"), "{}", skipped.text);
     let _server = destination.start(&vault).await;
     let mounts = api.read("sys/mounts").await;
     let paths: Vec<_> = mounts.as_object().unwrap().keys().collect();
-    assert_eq!(paths, ["cubbyhole/", "identity/", "sys/", "totp/"]);
+    assert_eq!(paths, ["cubbyhole/", "identity/", "kept/", "sys/", "totp/"]);
+    assert_eq!(api.read("kept/?list=true").await["keys"], json!(["a/", "b"]));
+    // The built-in policy could allow more than the skipped one.
+    let default = api.read("sys/policies/acl/default").await;
+    assert!(!default["policy"].as_str().unwrap().contains("path"), "{default}");
 }

@@ -48,6 +48,9 @@ fn seal_wrap(value: &mut Vec<u8>) {
 async fn each_unreadable_entry_is_named_with_its_cause_and_can_be_skipped() {
     let store = Recorded::shamir();
     let keys = ["alpha", "after-rotate", "wrapped"].map(|name| store.key_in_kv1(name));
+    // The files of interrupted writes need no flag.
+    fs::copy(store.file(&keys[0]), store.file(&format!("{}.temp", keys[0]))).unwrap();
+    fs::write(store.file(&format!("{}.temp", keys[1])), "{\"Val").unwrap();
     store.change(&keys[0], |value| value[20] ^= 1);
     store.change(&keys[1], |value| value[4] = 3);
     store.change(&keys[2], seal_wrap);
