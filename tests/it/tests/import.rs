@@ -40,6 +40,7 @@ fn areas() -> Areas {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_folder_of_vault_1_19_moves() {
     check_import("1.19.0", Source::Folder, FILE, areas()).await;
 }

@@ -213,6 +213,7 @@ fn three_nodes_on_aws() {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn a_pair_with_a_witness_on_azure() {
     pair_with_witness(&Cloud::azure(), &plan("azure")["pair_with_witness"]);
 }

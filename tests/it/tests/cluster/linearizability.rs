@@ -65,6 +65,7 @@ async fn clients_of_five_raft_nodes_see_one_state_during_faults() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_with_slow_disks_and_mixed_settings() {
     let settings = RaftSettings { multipliers: &[5, 1, 1], ..RaftSettings::new(NODES) };
     let faults = [[Fault::Pause].as_slice(), &DISK_FAULTS, &[Fault::IsolateActive]].concat();

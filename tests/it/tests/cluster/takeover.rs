@@ -20,6 +20,7 @@ async fn a_stopped_node_on_etcd_does_not_use_its_old_state() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_stopped_node_on_postgresql_does_not_use_its_old_state() {
     check(Cluster::start_with_ttls(StoreKind::Postgresql, SHORT_LOCK_TTLS).await).await;
 }

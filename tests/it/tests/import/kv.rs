@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 
 use super::harness::{Api, Area, Destination, MARKER, OldVault, Seen, Unmovable};
@@ -161,7 +162,23 @@ async fn mount_with_secret(vault: &Api, path: &str) -> (String, String) {
     let mount = vault.read(&format!("sys/mounts/{path}")).await;
     let raw = format!("sys/raw/logical/{}/", mount["uuid"].as_str().unwrap());
     let folder = first_child(vault, &raw).await;
+    // Vault serves a new mount before it has stored that the upgrade is done.
+    let start = Instant::now();
+    while !is_marked_as_upgraded(vault, &folder).await {
+        assert!(start.elapsed() < Duration::from_secs(120), "{path} is not marked as upgraded");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
     (raw, folder)
+}
+
+async fn is_marked_as_upgraded(vault: &Api, folder: &str) -> bool {
+    let read = format!("GET {folder}upgrading?encoding=base64");
+    if vault.status(&read, Value::Null).await != 200 {
+        return false;
+    }
+    let record = vault.ok(&read, Value::Null).await;
+    // The last field of the record is `done`.
+    STANDARD.decode(record["data"]["value"].as_str().unwrap()).unwrap().ends_with(&[0x10, 1])
 }
 
 #[tokio::test]
