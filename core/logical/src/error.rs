@@ -81,9 +81,16 @@ impl Error {
         Self::listed(Code::PermissionDenied, "permission denied")
     }
 
-    /// Creates the error for a missing, unknown or expired token.
+    /// Creates the error for a request without credentials that the endpoint accepts.
     pub fn no_token() -> Self {
         Self::new(Code::PermissionDenied, "permission denied")
+    }
+
+    /// Creates the error for a token that is unknown, has ended, or may not be used from the
+    /// client's address. Vault Agent logs in again when it reads the words `invalid token`.
+    pub fn invalid_token() -> Self {
+        let text = "2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n";
+        Self::new(Code::PermissionDenied, text)
     }
 
     /// Creates the error for a path that no endpoint handles.

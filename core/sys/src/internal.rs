@@ -91,8 +91,7 @@ pub(crate) async fn acl(sys: &Services, call: &Call<'_>) -> Result<Option<Arc<Ac
     let caller = match (call.caller, &call.request.token) {
         (Some(caller), _) => caller,
         (None, None) => return Ok(None),
-        // The token does not exist, or may not be used from the client's address.
-        (None, Some(_)) => return Err(Error::no_token()),
+        (None, Some(_)) => return Err(Error::invalid_token()),
     };
     sys.policies.acl_of_caller(call.view, caller, call.now).await.map(Some)
 }

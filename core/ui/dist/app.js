@@ -590,11 +590,15 @@ async function jsonOf(response) {
     throw new ApiError(502, "The answer is not JSON. Check that the proxy passes /v1/ to the server.");
   }
 }
+function withoutList(error) {
+  const items = error.replace(/^\d+ errors? occurred:\s*\* /, "");
+  return (items === error ? error : items.replaceAll("\n	* ", "; ")).trim();
+}
 async function errorOf(response) {
   const body = await jsonOf(response).catch(() => null);
   const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
   const fallback2 = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
-  const text = errors.map((error) => error.replace(/^\d+ errors? occurred:\s*\* /, "").trim()).join("\n");
+  const text = errors.map(withoutList).join("\n");
   return new ApiError(response.status, text || fallback2, body);
 }
 

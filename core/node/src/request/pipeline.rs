@@ -313,7 +313,11 @@ pub(super) async fn authorize<'r>(
 ) -> Result<Decided<'r>> {
     let refuse = |identified, error| Ok(Decided::refused(identified, error));
     if identified.identity.is_none() && !identified.routed.is_open() {
-        return refuse(identified, Error::no_token());
+        let error = match identified.routed.request.token {
+            Some(_) => Error::invalid_token(),
+            None => Error::no_token(),
+        };
+        return refuse(identified, error);
     }
     let operation = match effective_operation(&identified, view).await {
         Ok(operation) => operation,

@@ -206,7 +206,7 @@ async fn the_response_entry_has_the_latest_decision() {
         assert!(request_entry["request"].get(name).is_some(), "{request_entry}");
         assert_eq!(response_entry["request"].get(name), None, "{response_entry}");
     }
-    assert_eq!(response_entry["error"], "permission denied");
+    assert_eq!(response_entry["error"], *logical::Error::invalid_token().public);
 }
 
 #[tokio::test]

@@ -86,10 +86,16 @@ export async function jsonOf<T>(response: Response): Promise<T> {
   }
 }
 
+/** Turns a list such as "2 errors occurred: * a * b" into "a; b". */
+function withoutList(error: string): string {
+  const items = error.replace(/^\d+ errors? occurred:\s*\* /, "");
+  return (items === error ? error : items.replaceAll("\n\t* ", "; ")).trim();
+}
+
 async function errorOf(response: Response): Promise<ApiError> {
   const body = await jsonOf<Json>(response).catch(() => null);
   const errors = isObject(body) && Array.isArray(body.errors) ? body.errors.map(String) : [];
   const fallback = response.status === 404 ? "Nothing is at this path." : `The server answered ${response.status}.`;
-  const text = errors.map((error) => error.replace(/^\d+ errors? occurred:\s*\* /, "").trim()).join("\n");
+  const text = errors.map(withoutList).join("\n");
   return new ApiError(response.status, text || fallback, body);
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
-use serde_json::json;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
@@ -107,6 +107,11 @@ async fn a_running_vault_agent_goes_on() {
     lasting.rendered("first").await;
     busy.rendered("first").await;
     let token = lasting.file("token");
+    let refusal = async || {
+        let reply = api.with_token("hvs.unknown").call("GET kv/app", Value::Null).await;
+        (reply.status, reply.member("errors").cloned())
+    };
+    let old_refusal = refusal().await;
     vault.stop().await;
 
     let (destination, stopped) =
@@ -114,7 +119,7 @@ async fn a_running_vault_agent_goes_on() {
     let outcome = destination.import(&vault, &vault.config(), &[]).await;
     assert!(outcome.succeeded, "{}", outcome.text);
     let _server = destination.start(&vault).await;
-    api.write("kv/app", json!({"password": "second"})).await;
+    api.write("kv/app", json!({"password": "second", "ttl": "2s"})).await;
     lasting.rendered("second").await;
     assert!(token.starts_with("hvs.CAES") && lasting.file("token") == token);
     api.with_token(&token).write("auth/token/renew-self", json!({})).await;
@@ -126,4 +131,11 @@ async fn a_running_vault_agent_goes_on() {
         renewed.is_some_and(|time| time > stopped)
     };
     busy.until("renew its token", has_renewed).await;
+
+    // The next renewal is due in 40 minutes, so only the text of the refusal can cause a new login.
+    assert_eq!(refusal().await, old_refusal);
+    api.write("auth/token/revoke", json!({ "token": token })).await;
+    api.write("kv/app", json!({"password": "third"})).await;
+    lasting.rendered("third").await;
+    lasting.until("log in again", async |it: &Agent| it.file("token") != token).await;
 }
