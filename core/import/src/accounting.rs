@@ -8,7 +8,7 @@ use std::{collections::HashMap, rc::Rc};
 use logical::{NAMESPACES, Namespace};
 use mount::MountClass;
 
-use crate::{Error, Result, run::Run, tables::Tenant};
+use crate::{Error, Result, old::Unreadable, run::Run, shown, tables::Tenant};
 
 /// The API paths of all namespaces and mounts, by their folders in the source.
 struct Owners<'t>(HashMap<&'t str, &'t str>);
@@ -63,13 +63,13 @@ pub(crate) fn find_damaged(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
         match run.old.get(&key) {
             Ok(_) => {}
             Err(Error::Item(reason)) if run.old.is_unfinished_write(&key)? => {
-                run.old.hide(key.clone(), &reason)?;
-                run.report()
-                    .add_note(part, "The files of writes that a crash has ended stay behind.");
+                run.old.hide(key.clone(), Unreadable::UnfinishedWrite, &reason)?;
+                let note = format!("{} stays behind: a crash has ended its write.", shown(&key));
+                run.report().add_note(part, &note);
                 run.cover(key);
             }
             Err(Error::Item(reason)) => {
-                run.old.hide(key.clone(), &reason)?;
+                run.old.hide(key.clone(), Unreadable::Damaged, &reason)?;
                 match run.skips(&key) {
                     true => run.report().add_skipped(part, "damaged entries"),
                     false => run.report().add_problem(part, key, reason),

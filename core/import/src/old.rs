@@ -1,6 +1,6 @@
 //! The decrypted entries of the source.
 
-use std::{cell::RefCell, collections::BTreeSet, io::Read};
+use std::{cell::RefCell, collections::BTreeMap, io::Read, ops::Bound};
 
 use barrier::{Barrier, Corruption};
 use bytes::Bytes;
@@ -21,8 +21,17 @@ pub(crate) const SEAL_WRAPPED: &str = "is seal-wrapped by Vault Enterprise, and 
 pub(crate) struct Old {
     scratch: Scratch,
     barrier: Barrier,
-    /// Keys of damaged entries. The report names them once, and converters do not see them.
-    hidden: RefCell<BTreeSet<String>>,
+    /// Keys of unreadable entries. The report names them once, and converters do not see them.
+    hidden: RefCell<BTreeMap<String, Unreadable>>,
+}
+
+/// Why an entry is hidden.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Unreadable {
+    /// The old server has used the entry, so its content is lost.
+    Damaged,
+    /// The old server has never used the entry.
+    UnfinishedWrite,
 }
 
 impl Old {
@@ -33,7 +42,7 @@ impl Old {
 
     /// Returns the decrypted value of a key. Some values also need [`decompress`].
     pub(crate) fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        if self.hidden.borrow().contains(key) {
+        if self.hidden.borrow().contains_key(key) {
             return Ok(None);
         }
         self.scratch.get(key)?.map(|stored| self.decrypt(key, &stored)).transpose()
@@ -41,7 +50,7 @@ impl Old {
 
     /// Returns all whole keys that begin with `prefix`, in byte order.
     pub(crate) fn keys(&self, prefix: String) -> impl Iterator<Item = Result<String>> {
-        let is_hidden = |key: &String| self.hidden.borrow().contains(key);
+        let is_hidden = |key: &String| self.hidden.borrow().contains_key(key);
         self.scratch.keys(prefix).filter(move |key| !key.as_ref().is_ok_and(is_hidden))
     }
 
@@ -75,15 +84,23 @@ impl Old {
         Ok(stored.is_empty() || self.decrypt(intended, &stored).is_ok())
     }
 
-    /// Hides a damaged entry from all later calls.
-    pub(crate) fn hide(&self, key: String, reason: &str) -> Result {
+    /// Reports whether this entry is hidden as damaged, or any entry below a key with a final slash.
+    pub(crate) fn has_damaged(&self, key: &str) -> bool {
+        let is_named = |found: &str| found == key || key.ends_with('/') && found.starts_with(key);
+        let hidden = self.hidden.borrow();
+        let named = hidden.range::<str, _>((Bound::Included(key), Bound::Unbounded));
+        named.take_while(|(found, _)| is_named(found)).any(|(_, why)| *why == Unreadable::Damaged)
+    }
+
+    /// Hides an unreadable entry from all later calls.
+    pub(crate) fn hide(&self, key: String, why: Unreadable, reason: &str) -> Result {
         let mut hidden = self.hidden.borrow_mut();
         if hidden.len() == HIDDEN_MAX {
             return Err(Error::fatal(format!(
                 "more than {HIDDEN_MAX} entries of the source cannot be read; for example, {reason}"
             )));
         }
-        hidden.insert(key);
+        hidden.insert(key, why);
         Ok(())
     }
 

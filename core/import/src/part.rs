@@ -56,6 +56,12 @@ impl Part<'_> {
         self.get(key)?.map(|value| Record::parse(&value)).transpose()
     }
 
+    /// Reports whether an entry, or any entry below a folder, is damaged. The other methods do not
+    /// see such entries, so a converter must ask if the absence of one would lift a restriction.
+    pub(crate) fn has_damaged(&self, key: &str) -> bool {
+        self.run.old.has_damaged(&format!("{}{key}", self.from))
+    }
+
     /// Returns the keys below a folder, at any depth, in order and without the folder. For a key
     /// without a final slash, returns the empty name if that entry exists.
     pub(crate) fn names(&self, key: &str) -> impl Iterator<Item = Result<String>> {

@@ -38,6 +38,13 @@ impl Record {
         }
     }
 
+    /// Reports whether one of the switches `templates` is on, and the record lacks the field `guard`.
+    /// Such a role comes from a server that accepts any character in the values of templates.
+    pub(crate) fn has_unguarded_template(&self, templates: &[&str], guard: &str) -> bool {
+        let is_on = |name: &&str| self.fields.get(*name) == Some(&Value::Bool(true));
+        templates.iter().any(is_on) && !self.fields.contains_key(guard)
+    }
+
     /// Takes a field that is an object.
     pub(crate) fn take_record(&mut self, name: &str) -> Result<Self> {
         self.take(name).map(Self::new)

@@ -28,6 +28,8 @@ const OF_OLD_SERVER: &[&str] = &[
     "core/versions/",
     "diagnose/",
     "pki-certificate-counts/",
+    // Parts of large writes that a change of the leader has interrupted.
+    "raftchunking/",
     "sys/activation-flags",
     "sys/activation-flags/",
     "sys/billing/",

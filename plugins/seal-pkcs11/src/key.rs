@@ -31,7 +31,9 @@ impl KeyName {
     /// Parses the name of an HSM key, as stored with the secret that the key has encrypted.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (label, hex) = text.rsplit_once(':')?;
-        Self::new(label, hex).filter(|name| !name.label.is_empty() || !name.id.is_empty())
+        // OpenBao ignores an ID that is not hexadecimal, but stores it.
+        let name = Self::new(label, hex).or_else(|| Self::new(label, ""));
+        name.filter(|name| !name.label.is_empty() || !name.id.is_empty())
     }
 
     fn attributes(&self) -> Vec<Attribute> {

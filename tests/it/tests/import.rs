@@ -4,6 +4,7 @@
 //! what clients see before and after. `IMPORT_AREAS=kv,identity` runs only some areas.
 
 mod command;
+mod damage;
 mod harness;
 mod recorded;
 mod sources;

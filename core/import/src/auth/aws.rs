@@ -77,8 +77,14 @@ impl Converter for Aws {
 async fn convert_client(part: &Part<'_>) -> Result {
     const KEY: &str = "config/client";
     part.covered(&[KEY]);
+    let refusal = || {
+        Error::item(
+            "config/client does not move, so logins would not need iam_server_id_header_value; \
+             change it in the source, or skip the whole mount",
+        )
+    };
     if part.names(KEY).next().transpose()?.is_none() {
-        return Ok(());
+        return if part.has_damaged(KEY) { Err(refusal()) } else { Ok(()) };
     }
     let stored = || Record::parse(&part.get(KEY)?.unwrap_or_default());
     let moved = part.item(KEY, "settings", async |target| client(stored()?, target).await).await?;
@@ -87,13 +93,7 @@ async fn convert_client(part: &Part<'_>) -> Result {
         let header = stored().and_then(|mut it| it.take::<String>("iam_server_id_header_value"));
         header.is_ok_and(|value| value.is_empty())
     };
-    if moved.is_none() && !is_open() {
-        return Err(Error::item(
-            "config/client does not move, so logins would not need iam_server_id_header_value; \
-             change it in the source, or skip the whole mount",
-        ));
-    }
-    Ok(())
+    if moved.is_none() && !is_open() { Err(refusal()) } else { Ok(()) }
 }
 
 async fn client(mut record: Record, target: &Target<'_>) -> Result {

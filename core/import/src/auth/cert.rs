@@ -64,7 +64,7 @@ impl Converter for Cert {
     async fn convert(&self, part: &Part<'_>) -> Result {
         part.each("config", "config", "settings", config).await?;
         part.each("cert/", "certs/", "roles", role).await?;
-        let mut has_all_lists = true;
+        let mut has_all_lists = !part.has_damaged("crls/");
         part.covered(&["crls/"]);
         for name in part.names("crls/") {
             let name = name?;

@@ -56,18 +56,23 @@ pub(crate) fn convert(record: &mut Record, old: &[Old]) -> Result {
         }
         record.set(written, value);
     }
-    let kind = match record.take::<u8>("token_type")? {
-        0 => "default",
-        // The numbers 3 and 4 are the types `default-service` and `default-batch` of mounts.
-        1 | 3 => "service",
-        2 | 4 => "batch",
-        _ => return Err(Error::item("its token_type is unknown")),
-    };
+    let kind = token_type(&record.take("token_type")?)?;
     record
         .set("token_type", kind)
         .keep(&["alias_metadata", "token_no_default_policy", "token_strictly_bind_ip"])
         .duration("token_explicit_max_ttl", "token_explicit_max_ttl")?;
     Ok(())
+}
+
+/// Returns the name of a stored token type. Vault has stored names before 1.2, and numbers since then.
+fn token_type(stored: &Value) -> Result<&'static str> {
+    match (stored.as_u64(), stored.as_str()) {
+        _ if stored.is_null() => Ok("default"),
+        (Some(0), _) | (_, Some("" | "default")) => Ok("default"),
+        (Some(1 | 3), _) | (_, Some("service" | "default-service")) => Ok("service"),
+        (Some(2 | 4), _) | (_, Some("batch" | "default-batch")) => Ok("batch"),
+        _ => Err(Error::item("its token_type is unknown")),
+    }
 }
 
 /// Takes a field in the form of a parameter, unless it has its zero value.

@@ -6,6 +6,10 @@ use prost::Message;
 
 use crate::{Error, Result, old::decompress, part::Part, protobuf::decode, target::Target};
 
+/// The old server cannot start with such a bucket, so the import is the only way to the other data.
+const LOST_RESTRICTIONS: &str = "An unreadable bucket holds unknown entities, aliases or groups. \
+     Without it, disabled users may log in again, and policies that deny may no longer apply.";
+
 #[derive(Message)]
 struct Bucket {
     #[prost(message, repeated, tag = "2")]
@@ -38,10 +42,14 @@ pub(super) async fn each(
     convert: impl AsyncFn(&str, Bytes) -> Result,
 ) -> Result {
     part.covered(&[folder]);
+    if part.has_damaged(folder) {
+        part.note(LOST_RESTRICTIONS);
+    }
     for name in part.names(folder) {
         let key = format!("{folder}{}", name?);
         match convert_bucket(part, &key, &convert).await {
             Err(error @ Error::Item(_)) => {
+                part.note(LOST_RESTRICTIONS);
                 part.item(&key, "buckets", async |_| Err::<(), _>(error)).await?;
             }
             other => other?,

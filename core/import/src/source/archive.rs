@@ -25,7 +25,13 @@ const SAVE: &str = "with \"vault operator raft snapshot save\"";
 pub fn is_snapshot(path: &Path) -> bool {
     // Reading from a pipe would take the bytes away from the parser of the configuration.
     let is_gzip = || File::open(path).and_then(first_bytes).is_ok_and(|start| start == GZIP);
-    path.extension().is_some_and(|extension| extension == "snap") || path.is_file() && is_gzip()
+    path.extension().is_some_and(|extension| extension == "snap")
+        || path.is_file() && (is_gzip() || is_decompressed(path))
+}
+
+/// Reports whether a file is a snapshot that a browser or a user has decompressed.
+fn is_decompressed(path: &Path) -> bool {
+    File::open(path).and_then(first_bytes).is_ok_and(|start| start == FIRST_NAME)
 }
 
 /// Adds all entries of a snapshot to `pass`, and checks the checksums at its end.
@@ -33,11 +39,13 @@ pub(super) async fn read(path: &Path, pass: &mut Pass<'_>) -> Result<Summary> {
     let path = path.to_owned();
     pass.add_from_thread(move |add| {
         let file = open(&path)?;
+        let mut has_entries = false;
         let read = snapshot::read_any_keys(&file, |key, value| {
+            has_entries = true;
             let found = Found { key, version: Vec::new(), value };
             add(found).map_err(|error| snapshot::Error::Io(io::Error::other(error)))
         });
-        read.map_err(explain)
+        read.map_err(|error| explain(error, has_entries))
     })
     .await
 }
@@ -50,6 +58,9 @@ fn open(path: &Path) -> Result<File> {
     }
     if !path.metadata().map_err(failed)?.is_file() {
         return Err(Error::fatal("it is not a regular file; save the snapshot in a file first"));
+    }
+    if is_decompressed(path) {
+        return Err(Error::fatal("the snapshot was decompressed; compress it again with gzip"));
     }
     let file = File::open(path).map_err(failed)?;
     // A file that is too short or too damaged for these tests gets its error when it is read.
@@ -69,8 +80,12 @@ fn first_bytes<const N: usize>(mut input: impl Read) -> io::Result<[u8; N]> {
     Ok(bytes)
 }
 
-fn explain(error: snapshot::Error) -> Error {
-    let remedy = format!("copy it again, or save a new snapshot {SAVE}");
+fn explain(error: snapshot::Error, has_entries: bool) -> Error {
+    let mut remedy = format!("copy it again, or save a new snapshot {SAVE}");
+    if !has_entries {
+        // A snapshot of Consul has the same files, with another content.
+        remedy += ". Restore a snapshot of Consul into Consul, and import with -from=vault.hcl";
+    }
     Error::fatal(match error {
         _ if error.is_incomplete() => format!("the file is truncated; {remedy}"),
         snapshot::Error::Invalid(reason) if reason.contains("format version") => {

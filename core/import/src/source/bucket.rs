@@ -79,19 +79,26 @@ impl Objects {
         folders
     }
 
-    /// Returns the entry in an object, or `None` if the object only marks a folder.
+    /// Returns the entry in an object, or `None` if the object only marks a folder. `is_listed` is
+    /// false for the results of [`folders`](Self::folders).
     async fn read(
         &self,
         reader: &Reader,
-        object: Listed,
+        (object, is_listed): (Listed, bool),
         needs_value: bool,
     ) -> Result<Option<Found>> {
         let key = object.name().strip_prefix(&self.root).unwrap_or(object.name()).to_owned();
         let get = retried(|op| reader.get(op, &object));
         if object.is_empty() {
             // The name is that of a folder. Only a read tells whether an entry has this name too.
-            let value = get.await.map_err(failed)?.filter(|value| !value.is_empty());
-            return Ok(value.map(|value| Found::unversioned(key.as_bytes(), value.into())));
+            let value = get.await.map_err(failed)?.unwrap_or_default();
+            // An entry that has lost its content must appear in the report. Azure names its
+            // directories without a final slash, so it cannot tell the two apart.
+            let is_entry = !value.is_empty()
+                || is_listed
+                    && self.cloud != Cloud::Azure
+                    && retried(|op| reader.exists(op, &object)).await.map_err(failed)?;
+            return Ok(is_entry.then(|| Found::unversioned(key.as_bytes(), value.into())));
         }
         let value = match needs_value {
             true => get.await.map_err(failed)?.ok_or_else(changed)?,
@@ -121,12 +128,11 @@ impl Backend for Objects {
         let (mut token, mut last) = (None, String::new());
         loop {
             let page = retried(|op| reader.list(op, &self.root, token.clone())).await;
-            let (mut objects, next) = page.map_err(failed)?;
-            if self.may_hide_objects {
-                objects.extend(self.folders(&objects, &mut last));
-            }
+            let (objects, next) = page.map_err(failed)?;
+            let folders = self.may_hide_objects.then(|| self.folders(&objects, &mut last));
+            let folders = folders.into_iter().flatten().map(|folder| (folder, false));
             let mut running = FuturesUnordered::new();
-            let mut waiting = objects.into_iter();
+            let mut waiting = objects.into_iter().map(|object| (object, true)).chain(folders);
             loop {
                 for object in waiting.by_ref().take(REQUESTS_MAX - running.len()) {
                     running.push(self.read(&reader, object, pass.needs_values()));

@@ -57,7 +57,8 @@ async fn store_built_in(part: &Part<'_>) -> Result {
     let transaction = part.run.new.begin();
     let view = NamespaceView::new(&transaction, part.namespace.storage_prefix());
     // If `-skip` names the source's policy, ours could allow what an operator has removed from it.
-    let has_own = part.names(&format!("{POLICIES}default")).next().is_some();
+    let key = format!("{POLICIES}default");
+    let has_own = part.names(&key).next().is_some() || part.has_damaged(&key);
     let default = if has_own { SKIPPED_DEFAULT } else { policy::DEFAULT };
     for (name, text) in [("default", default), ("response-wrapping", policy::RESPONSE_WRAPPING)] {
         let record = PolicyRecord {

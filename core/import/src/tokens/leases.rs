@@ -18,6 +18,7 @@ use crate::{
 };
 
 const WHAT: &str = "leases";
+const UNREVOKED: &str = "Nothing revokes the secrets of the leases that stay behind.";
 
 /// Converts the leases of secrets in a namespace. Those of tokens move with the tokens.
 pub(super) async fn convert(lineage: &Lineage<'_, '_>) -> Result {
@@ -34,17 +35,18 @@ pub(super) async fn convert(lineage: &Lineage<'_, '_>) -> Result {
             Ok(lease.rest.take::<Option<Data>>("auth")?.is_none().then_some(lease))
         });
         let Some(lease) = read.transpose() else { continue };
-        // The last segment lets a client renew the lease, so the report does not show it.
-        let path = id.rsplit_once('/').map_or(id.as_str(), |(path, _)| path);
+        let path = &item_path(&id);
         match tenant.mount_of(&id).map(|mount| (mount, &mount.state)) {
             Some((mount, MountState::Moved)) => {
                 let at = path.strip_prefix(&mount.part.mount.path).unwrap_or_default();
                 let put = async |target: &Target<'_>| put(lineage, mount, target, &id, lease?);
-                mount.part.item(at, WHAT, put).await?;
+                if mount.part.item(at, WHAT, put).await?.is_none() {
+                    mount.part.note(UNREVOKED);
+                }
             }
             Some((mount, MountState::Skipped | MountState::Refused)) => {
                 part.run.report().add_skipped(&mount.part.path, WHAT);
-                mount.part.note("Nothing revokes the secrets of the leases that stay behind.");
+                mount.part.note(UNREVOKED);
             }
             None => {
                 let reason = "the mount of this lease was removed, so nothing can revoke its \
@@ -54,6 +56,14 @@ pub(super) async fn convert(lineage: &Lineage<'_, '_>) -> Result {
         }
     }
     Ok(())
+}
+
+/// Returns the path of a lease in the report. A hash replaces the last segment of the ID, which would
+/// let a reader renew the lease.
+fn item_path(id: &str) -> String {
+    let folder = id.rsplit_once('/').map_or(id, |(folder, _)| folder);
+    let [a, b, c, d, ..] = crypto::sha256(id.as_bytes());
+    format!("{folder}/{}", hex::encode([a, b, c, d]))
 }
 
 fn put(

@@ -6,6 +6,7 @@
 use std::{cell::RefCell, collections::HashMap, iter};
 
 use access::{import::Store, namespace_of_token};
+use bytes::Bytes;
 use crypto::{Hmac, Secret, random};
 
 use super::{
@@ -86,7 +87,7 @@ impl<'t, 'a> Home<'t, 'a> {
 
     /// Reads the token with a name, and its lease.
     pub(super) fn read(&self, name: &str) -> Result<Option<(OldToken, Option<OldLease>)>> {
-        let Some(json) = self.part.get(&format!("{TOKENS}{name}"))? else { return Ok(None) };
+        let Some(json) = self.get(&format!("{TOKENS}{name}"))? else { return Ok(None) };
         let mut token = OldToken::parse(&json)?;
         if self.name(token.text.expose()) != name {
             return Err(Error::item("its record does not match the salt of the token store"));
@@ -98,8 +99,16 @@ impl<'t, 'a> Home<'t, 'a> {
         if !entity.is_empty() && !entity.contains('.') {
             entity.push_str(&suffix);
         }
-        let lease = self.part.get(&format!("{LEASES}{}/{name}{suffix}", token.entry.path))?;
+        let lease = self.get(&format!("{LEASES}{}/{name}{suffix}", token.entry.path))?;
         Ok(Some((token, lease.map(|json| OldLease::parse(&json)).transpose()?)))
+    }
+
+    /// Reads an entry, and fails if it is damaged. A missing one would mean that the token was revoked.
+    fn get(&self, key: &str) -> Result<Option<Bytes>> {
+        match self.part.has_damaged(key) {
+            true => Err(Error::item("its record or its lease is damaged")),
+            false => self.part.get(key),
+        }
     }
 
     /// Reports whether `-skip` names a token or its entity, without which the token can do nothing.

@@ -51,6 +51,11 @@ impl Reader {
         Ok(self.remote.get(op, &path).await?.map(|found| found.content))
     }
 
+    /// Reports whether an object has exactly this name, so that the name is not that of a folder.
+    pub async fn exists(&self, op: Op, object: &Listed) -> Result<bool> {
+        Ok(self.remote.get(op, &object.0.location).await?.is_some())
+    }
+
     /// Returns the time since the last write to an object, by the clock of the service.
     pub async fn age(&self, op: Op, name: &str) -> Result<Option<Duration>> {
         Ok(self.remote.get(op, &Path::from(name)).await?.map(|found| found.age))

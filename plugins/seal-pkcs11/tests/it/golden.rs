@@ -35,6 +35,11 @@ fn root_keys_of_openbao_are_decrypted() {
             let root_key = seal.unwrap(op(), &blob.to_blob(), b"").await.unwrap();
             assert_eq!(root_key.expose(), ROOT_KEY);
         }
+        // With `key_id = "1"`, OpenBao finds the key by its label alone.
+        let stored = BlobInfo::decode_stored("golden", &hex::decode(RSA_2_6).unwrap()).unwrap();
+        let mut blob = stored.to_blob();
+        blob.key_id = "rsa:1".to_owned();
+        assert_eq!(seal.unwrap(op(), &blob, b"").await.unwrap().expose(), ROOT_KEY);
     });
 }
 

@@ -79,6 +79,11 @@ impl Kms {
         self.settings.lines().find(|line| line.contains("tls_ca_file")).unwrap()
     }
 
+    /// Returns the file with the certificate authority of the emulation of Azure.
+    pub(crate) fn ca_file(&self) -> &str {
+        self.trust_setting().split('"').nth(1).unwrap()
+    }
+
     /// Returns the stanza of the seal, with additional settings.
     pub(crate) fn stanza(&self, settings: &str) -> String {
         format!("seal \"{}\" {{\n{}{settings}}}\n", self.label, self.settings)

@@ -1,6 +1,9 @@
 //! The area `system` of the import: mount tables, policies, audit devices and other settings.
 
-use std::{fs, time::Duration};
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use serde_json::{Value, json};
 
@@ -188,8 +191,10 @@ impl Area for System {
 async fn move_mount(vault: &Api, from: &str, to: &str) {
     let started = vault.write("sys/remount", json!({"from": from, "to": to})).await;
     let path = format!("sys/remount/status/{}", started["migration_id"].as_str().unwrap());
+    let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         match vault.read(&path).await["migration_info"]["status"].as_str().unwrap() {
+            "in-progress" if Instant::now() > deadline => panic!("Vault did not move {from}"),
             "in-progress" => tokio::time::sleep(Duration::from_millis(20)).await,
             status => return assert_eq!(status, "success"),
         }
@@ -239,8 +244,7 @@ async fn unknown_entries_and_unusable_mounts_stop_the_import() {
     for cause in ["disabling or moving", "external plugin", "does not know", "disabled mounts"] {
         assert!(refused.text.contains(cause), "{cause}\n{}", refused.text);
     }
-    let lines = refused.text.lines().filter(|line| line.starts_with("  -skip="));
-    let flags: Vec<&str> = lines.map(|line| line.trim_matches([' ', '\\'])).collect();
+    let flags = refused.skips();
     let paths = ["external/", &in_mount, "sys/future/", "tainted/"];
     assert_eq!(flags, paths.map(|path| format!("-skip={path}")));
 

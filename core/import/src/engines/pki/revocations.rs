@@ -8,28 +8,40 @@ use sdk::Base64;
 use tokio::sync::OnceCell;
 
 use super::take_revocation_time;
-use crate::{Result, part::Part};
+use crate::{Result, part::Part, record::Record};
+
+const REVOKED: &str = "revoked/";
 
 /// Converts the revocations. `issuers` has the IDs of the revoked issuers, with their times.
 pub(super) async fn convert(part: &Part<'_>, issuers: &[(String, Timestamp)]) -> Result {
     let revoker = OnceCell::new();
+    let mut has_all = !part.has_damaged(REVOKED);
     for (id, time) in issuers {
-        part.item(&format!("issuer/{id}/revoke"), "revoked issuers", async |target| {
+        let at = format!("issuer/{id}/revoke");
+        let moved = part.item(&at, "revoked issuers", async |target| {
             let revoker = revoker.get_or_try_init(|| Revoker::load(target.view)).await?;
             Ok(revoker.revoke_issuer(target.view, id, *time).await?)
-        })
-        .await?;
+        });
+        has_all &= moved.await?.is_some();
     }
-    part.each("revoked/", "certs/revoked/", "revocations", async |entry, target| {
-        let mut record = entry.record()?;
-        let time = take_revocation_time(&mut record)?.unwrap_or(part.run.now);
-        let (der, issuer_id): (Base64, String) =
-            (record.take("certificate_bytes")?, record.take("issuer_id")?);
-        record.finish()?;
-        let revoker = revoker.get_or_try_init(|| Revoker::load(target.view)).await?;
-        Ok(revoker.revoke(target.view, &der.0, &issuer_id, time).await?)
-    })
-    .await?;
+    part.covered(&[REVOKED]);
+    for serial in part.names(REVOKED) {
+        // The path is not below `certs/`, so that no flag for certificates names a revocation.
+        let key = format!("{REVOKED}{}", serial?);
+        let moved = part.item(&key, "revocations", async |target| {
+            let mut record = Record::parse(&part.get(&key)?.unwrap_or_default())?;
+            let time = take_revocation_time(&mut record)?.unwrap_or(part.run.now);
+            let (der, issuer_id): (Base64, String) =
+                (record.take("certificate_bytes")?, record.take("issuer_id")?);
+            record.finish()?;
+            let revoker = revoker.get_or_try_init(|| Revoker::load(target.view)).await?;
+            Ok(revoker.revoke(target.view, &der.0, &issuer_id, time).await?)
+        });
+        has_all &= moved.await?.is_some();
+    }
+    if !has_all {
+        part.note("A certificate whose revocation stays behind is valid again. Revoke it anew.");
+    }
     // Each entry of `delta-wal/` is also in `revoked/`. Only Vault Enterprise serves unified CRLs.
     part.covered(&["crl", "delta-crl", "crls/", "delta-wal/", "unified-crls/"]);
     part.each("crls/config", "crl", "CRL numbers", async |entry, target| {

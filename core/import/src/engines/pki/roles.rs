@@ -69,6 +69,13 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
                  allowed_domains_template instead.",
             );
         }
+        let templates = ["allowed_domains_template", "allowed_uri_sans_template"];
+        if record.has_unguarded_template(&templates, "allow_globs_in_identity_templates") {
+            part.note(
+                "Roles with templates now refuse values with *, unless you set \
+                 allow_globs_in_identity_templates.",
+            );
+        }
         names(&mut record)?;
         lifetimes(&mut record)?;
         others(&mut record)?;

@@ -69,6 +69,13 @@ fn role(part: &Part<'_>, mut record: Record) -> Result<Data> {
     if kind == "ca" && version < 2 {
         part.note("Old roles without algorithm_signer now sign with SHA-256 instead of SHA-1.");
     }
+    let templates = ["allowed_domains_template", "allowed_users_template", "default_user_template"];
+    if record.has_unguarded_template(&templates, "allow_commas_in_identity_templates") {
+        part.note(
+            "Roles with templates now refuse values with a comma, unless you set \
+             allow_commas_in_identity_templates.",
+        );
+    }
     for name in ["ttl", "max_ttl"] {
         let text: String = record.take(name)?;
         if !text.is_empty() {

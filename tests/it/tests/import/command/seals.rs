@@ -1,11 +1,12 @@
 //! Tests of sources with an auto-unseal, and of a change of the seal.
 
 use serde_json::json;
-use testkit::{emulation::Emulation, vault::Vault};
+use testkit::{emulation::Emulation, network, vault::Vault};
 
 use super::{assert_has_secret, assert_unchanged_by, ends_with, import, small_vault};
 use crate::{
-    import::harness::{Destination, OldVault},
+    auto_unseal::kms::Kms,
+    import::harness::{Destination, MARKER, OldVault},
     support::{FILE, TestServer, cluster_listener, free_address},
 };
 
@@ -107,6 +108,33 @@ async fn a_folder_with_the_seal_awskms_moves() {
 
     let mut destination = Destination::new(&vault, &format!("{FILE}{seal}"));
     destination.variables.push(("AWS_EC2_METADATA_DISABLED", "true".to_owned()));
+    ends_with(0, &mut destination.command(&vault.config()));
+    assert_recovery_keys_work(&vault, &mut destination.start(&vault).await).await;
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_folder_with_the_seal_azurekeyvault_moves() {
+    // Vault uses the real host names, which only the proxy of the double may see.
+    if !network::is_isolated() {
+        return;
+    }
+    let kms = Kms::azure().await;
+    kms.change("PUT", &json!({"applications": {"app": {"secret": "secret"}}}));
+    let seal = kms.stanza(" client_id = \"app\"\n client_secret = \"secret\"\n");
+    // Vault refuses a challenge for another tenant than its own.
+    let seal = seal
+        .replace("00000000-0000-0000-0000-000000000000", "11111111-2222-3333-4444-555555555555");
+    let mut variables = kms.variables.clone();
+    variables.push(("SSL_CERT_FILE", kms.ca_file().to_owned()));
+    let stanzas = format!("{}{seal}", OldVault::FILE);
+    let mut vault = OldVault::start_with("2.0.1", &stanzas, variables).await;
+    vault.api.mount("kv", "kv").await;
+    vault.api.write("kv/a", json!({ "value": MARKER })).await;
+    vault.stop().await;
+
+    let mut destination = Destination::new(&vault, &format!("{FILE}{seal}"));
+    destination.variables.extend(kms.variables.clone());
     ends_with(0, &mut destination.command(&vault.config()));
     assert_recovery_keys_work(&vault, &mut destination.start(&vault).await).await;
 }

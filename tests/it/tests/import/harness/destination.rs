@@ -31,6 +31,19 @@ pub(crate) struct Outcome {
     pub(crate) text: String,
 }
 
+impl Outcome {
+    /// Reports whether the output has a text, wherever it breaks its lines.
+    pub(crate) fn says(&self, text: &str) -> bool {
+        self.text.split_whitespace().collect::<Vec<_>>().join(" ").contains(text)
+    }
+
+    /// Returns the flags that the report proposes.
+    pub(crate) fn skips(&self) -> Vec<&str> {
+        let lines = self.text.lines().filter(|line| line.starts_with("  -skip="));
+        lines.map(|line| line.trim_matches([' ', '\\'])).collect()
+    }
+}
+
 impl Destination {
     /// Writes a configuration. `stanzas` has the storage, and may have a seal. `{folder}` in it
     /// stands for the folder of the destination.

@@ -11,7 +11,7 @@ use client::{ApiRequest, Client, ClientSettings, InitRequest, InitResult, Transf
 use tempfile::TempDir;
 
 use super::Api;
-use crate::support::{KillOnDrop, free_address};
+use crate::support::{KillOnDrop, Variables, free_address};
 
 /// Time within which Vault must start or end.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -24,6 +24,7 @@ pub(crate) struct OldVault {
     pub(super) address: String,
     /// Stanza of the listener with TLS.
     pub(super) tls_listener: String,
+    variables: Variables,
     pub(crate) api: Api,
     pub(crate) keys: InitResult,
 }
@@ -38,6 +39,15 @@ impl OldVault {
     /// Starts, initializes and unseals Vault. `stanzas` has the storage, and may have a seal.
     /// `{folder}` in it stands for Vault's folder.
     pub(crate) async fn start(version: &'static str, stanzas: &str) -> Self {
+        Self::start_with(version, stanzas, Variables::new()).await
+    }
+
+    /// Like [`start`](Self::start), with environment variables.
+    pub(crate) async fn start_with(
+        version: &'static str,
+        stanzas: &str,
+        variables: Variables,
+    ) -> Self {
         let folder = TempDir::new().unwrap();
         let (address, tls_address, cluster) = (free_address(), free_address(), free_address());
         let shared = folder.path().join("shared");
@@ -57,8 +67,8 @@ impl OldVault {
         let client = Client::from_settings(settings).unwrap();
         let api =
             Api { client, version, folder: shared, tls_url: format!("https://{tls_address}") };
-        let (process, keys) = (spawn(version, folder.path()), InitResult::default());
-        let mut vault = Self { process, folder, address, tls_listener, api, keys };
+        let (process, keys) = (spawn(version, folder.path(), &variables), InitResult::default());
+        let mut vault = Self { process, folder, address, tls_listener, variables, api, keys };
         vault.until("answer", async |client| client.seal_status().await.is_ok()).await;
         let request = match stanzas.contains("seal \"") {
             true => InitRequest {
@@ -104,6 +114,15 @@ impl OldVault {
         self.folder.path()
     }
 
+    /// Destroys the value of an entry in the storage `file`. Returns the flag that skips the entry.
+    pub(crate) fn damage(&self, key: &str) -> String {
+        let (folder, name) = key.rsplit_once('/').unwrap();
+        let file = self.folder().join(format!("data/{folder}/_{name}"));
+        assert!(file.exists(), "{key}");
+        fs::write(file, r#"{"Value": "AAAAAQI="}"#).unwrap();
+        format!("-skip={key}")
+    }
+
     /// Saves a Raft snapshot, and returns its file.
     pub(crate) async fn snapshot(&self) -> PathBuf {
         let path = self.folder().join("backup.snap");
@@ -132,7 +151,7 @@ impl OldVault {
 
     /// Starts and unseals a stopped Vault.
     pub(crate) async fn start_again(&mut self) {
-        self.process = spawn(self.api.version, self.folder());
+        self.process = spawn(self.api.version, self.folder(), &self.variables);
         self.until("answer", async |client| client.seal_status().await.is_ok()).await;
         self.unseal().await;
     }
@@ -178,12 +197,13 @@ fn tls_listener(folder: &Path, address: &str) -> String {
     )
 }
 
-fn spawn(version: &str, folder: &Path) -> KillOnDrop {
+fn spawn(version: &str, folder: &Path, variables: &Variables) -> KillOnDrop {
     let log = fs::File::create(folder.join("log")).unwrap();
     let mut command = Command::new(OldVault::program(version));
     command.env_clear().env("HOME", folder).env("PATH", std::env::var_os("PATH").unwrap());
     // Vault shows times in its local zone, and Strongroom in UTC.
     command.env("TZ", "UTC").env("AWS_EC2_METADATA_DISABLED", "true");
+    command.envs(variables.iter().cloned());
     command.args(["server", "-config"]).arg(folder.join("vault.hcl"));
     command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
     KillOnDrop(command.spawn().unwrap())

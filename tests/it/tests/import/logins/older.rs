@@ -52,7 +52,7 @@ async fn store_role(vault: &Api) {
     let hmac = |text: &str| crypto::Hmac::new(b"key").sign_hex(text.as_bytes());
     let role = json!({
         "role_id": "id", "hmac_key": "key", "bind_secret_id": true, "policies": ["p"],
-        "bound_cidr_list": "10.0.0.0/8, 127.0.0.0/8",
+        "bound_cidr_list": "10.0.0.0/8, 127.0.0.0/8", "token_type": "batch",
     });
     store(vault, "approle", "role/web", role).await;
     store(vault, "approle", &format!("role_id/{}", salted("id")), json!({"name": "Web"})).await;
@@ -95,6 +95,7 @@ async fn older_and_missing_fields_keep_their_meaning() {
         ("jwt/role/r", role),
         ("kubernetes/config", json!({"disable_iss_validation": false})),
         ("ldap/config", directory),
+        ("approle/role/web", json!({"token_type": "batch"})),
         ("approle/role/web", json!({"secret_id_bound_cidrs": ["10.0.0.0/8", "127.0.0.0/8"]})),
     ] {
         let data = api.read(&format!("auth/logins-{path}")).await;

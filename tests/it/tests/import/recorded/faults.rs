@@ -51,6 +51,7 @@ async fn each_unreadable_entry_is_named_with_its_cause_and_can_be_skipped() {
     // The files of interrupted writes need no flag.
     fs::copy(store.file(&keys[0]), store.file(&format!("{}.temp", keys[0]))).unwrap();
     fs::write(store.file(&format!("{}.temp", keys[1])), "{\"Val").unwrap();
+    store.change("raftchunking/7/0", |value| value.extend(b"{\"OpNum\":7}"));
     store.change(&keys[0], |value| value[20] ^= 1);
     store.change(&keys[1], |value| value[4] = 3);
     store.change(&keys[2], seal_wrap);

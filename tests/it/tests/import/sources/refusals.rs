@@ -100,6 +100,7 @@ async fn bad_snapshots_are_explained() {
         (shell(&vault, "gzip < changed.tar"), "the file is damaged"),
         (b"{\"errors\":[\"permission denied\"]}".to_vec(), "is not a snapshot"),
         (shell(&vault, "tar cz vault.hcl"), "is not a snapshot"),
+        (shell(&vault, "gzip -dc < backup.snap"), "compress it again with gzip"),
     ] {
         fs::write(&bad, content).unwrap();
         check_refused(&vault, &bad, expected).await;

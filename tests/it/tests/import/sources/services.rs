@@ -199,6 +199,8 @@ async fn gcs_is_read_in_pages() {
     assert_eq!(service.names(BUCKET), before);
     let add = async |_: &mut OldVault| service.put(BUCKET, "sys/policy/new", b"content");
     check_change_is_noticed(&mut vault, &from, add).await;
+    service.put(BUCKET, "sys/policy/new", b"");
+    check_refused(&vault, &from, "sys/policy/new is damaged").await;
     service.put(BUCKET, "core/lock", b"");
     check_refused(&vault, &from, "a server holds the HA lock").await;
 }

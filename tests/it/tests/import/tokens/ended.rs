@@ -1,4 +1,4 @@
-//! Tokens and leases that must not move as they are: unfinished revocations, and skipped mounts.
+//! Tokens and leases that must not move as they are: unfinished revocations, skipped mounts, damage.
 
 use serde_json::{Value, json};
 
@@ -148,4 +148,31 @@ async fn skipped_tokens_stay_behind_with_their_descendants() {
         assert!(lease["ttl"].as_u64().unwrap() > 3600 && family.password.works(api).await);
     }
     assert_eq!(api.status("POST sys/leases/lookup", json!({ "lease_id": lease })).await, 400);
+}
+
+#[tokio::test]
+async fn damage_to_a_token_or_a_lease_ends_no_other_lease() {
+    let mut vault = start().await;
+    let api = &vault.api.clone();
+    let damaged = [family(api).await, family(api).await];
+    let unknown = Password::create(api).await;
+    change(api, &format!("sys/raw/sys/expire/id/{}", unknown.lease), "unknown", json!(1)).await;
+    vault.stop().await;
+    for path in [&damaged[0].record, &damaged[1].lease] {
+        vault.damage(path.strip_prefix("sys/raw/").unwrap());
+    }
+
+    let destination = Destination::new(&vault, FILE);
+    let refused = destination.import(&vault, &vault.config(), &[]).await;
+    let (_, secret) = unknown.lease.rsplit_once('/').unwrap();
+    assert!(!refused.succeeded && !refused.says(secret), "{}", refused.text);
+    let outcome = destination.import(&vault, &vault.config(), &refused.skips()).await;
+    assert!(outcome.succeeded && outcome.says("skipped leases: 1"), "{}", outcome.text);
+    assert!(outcome.says("Nothing revokes the secrets"), "{}", outcome.text);
+    let _server = destination.start(&vault).await;
+    for family in damaged {
+        family.check(api, false).await;
+        let lease = json!({ "lease_id": family.password.lease });
+        assert!(api.write("sys/leases/lookup", lease).await["ttl"].as_u64().unwrap() > 3600);
+    }
 }
