@@ -11,7 +11,10 @@ use std::{
 use bytes::Bytes;
 use plugin_api::{Check, ErrorKind, Provider, Settings, Storage, Version, Write};
 use storage_postgresql::PostgresqlProvider;
-use tokio::{task::JoinSet, time::sleep};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
 
 use crate::server::{Postgres, ShutdownMode, op};
 
@@ -58,6 +61,26 @@ async fn increment(
     increments
 }
 
+/// Waits until the counter of each writer has grown by three. A fault can hide the outcome of the
+/// first and of the last increment, so at least one is acknowledged.
+async fn progress(storage: &dyn Storage) {
+    let count = async |writer| loop {
+        match storage.get(op(), &format!("counter/{writer}")).await {
+            Ok(entry) => return entry.map_or(0, |entry| number(&entry.value)),
+            Err(_) => sleep(Duration::from_millis(5)).await,
+        }
+    };
+    let grown = async {
+        for writer in 0..WRITERS {
+            let first = count(writer).await;
+            while count(writer).await < first + 3 {
+                sleep(Duration::from_millis(5)).await;
+            }
+        }
+    };
+    timeout(Duration::from_secs(60), grown).await.expect("the storage stays unusable");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_server_loses_no_write() {
     let server = Postgres::start();
@@ -69,7 +92,7 @@ async fn a_lost_server_loses_no_write() {
         writers.spawn(async move { (writer, work.await) });
     }
     for round in 0..9 {
-        sleep(Duration::from_millis(300)).await;
+        progress(&*storage).await;
         match round % 3 {
             0 => server.restart(ShutdownMode::Fast),
             1 => server.restart(ShutdownMode::Immediate),
@@ -81,7 +104,7 @@ async fn a_lost_server_loses_no_write() {
             }
         }
     }
-    sleep(Duration::from_millis(300)).await;
+    progress(&*storage).await;
     is_over.store(true, Ordering::Relaxed);
     for (writer, Increments { acknowledged, unknown }) in writers.join_all().await {
         println!("writer {writer}: {acknowledged} acknowledged, {unknown} unknown");
