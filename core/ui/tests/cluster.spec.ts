@@ -105,7 +105,10 @@ test("a single server: a snapshot, a token without rights, and the seal", async 
   await server.untilHealth(503);
 });
 
-test("a peer credential is created and revoked, and a failing schedule has a remedy", async ({ page, servers }) => {
+test("a peer credential is created and revoked, and a failing schedule has a remedy", { tag: "@slow" }, async ({
+  page,
+  servers,
+}) => {
   const [node] = await servers.cluster(1);
   const schedule = { interval: "1h", path_prefix: join(servers.folder, "missing") };
   await node.write("sys/storage/raft/snapshot-auto/config/offsite", schedule);

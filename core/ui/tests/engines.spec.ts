@@ -86,7 +86,7 @@ test("transit: enable, create a key, encrypt and decrypt with few rights, disabl
   expect(await server.read("sys/mounts")).not.toHaveProperty("team/keys/");
 });
 
-test("userpass: tune, and create, edit and delete a user", async ({ page, servers }) => {
+test("userpass: tune, and create, edit and delete a user", { tag: "@slow" }, async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, follow, press, confirm, field, heading, more, command } = controls(page);
   await server.write("sys/auth/userpass", { type: "userpass", config: { max_lease_ttl: "2h" } });
@@ -279,7 +279,7 @@ test("a generated key is shown once, and a read that is an action waits for a cl
   expect(reads).toEqual(["GET"]);
 });
 
-test("each type of the catalog has pages", async ({ page, servers }) => {
+test("each type of the catalog has pages", { tag: "@slow" }, async ({ page, servers }) => {
   const server = await servers.dev();
   const { main, heading, visit } = controls(page);
   const { secret, auth } = await server.read("sys/internal/ui/mount-types");

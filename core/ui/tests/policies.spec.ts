@@ -85,7 +85,10 @@ test("a policy is created, corrected, saved despite a conflict, and deleted", as
   await expect(rules).toHaveValue(mine);
 });
 
-test("an explanation links to the deciding rule, and a token sees only what it may use", async ({ page, servers }) => {
+test("an explanation links to the deciding rule, and a token sees only what it may use", { tag: "@slow" }, async ({
+  page,
+  servers,
+}) => {
   const server = await servers.dev();
   await server.write("sys/policies/acl/team", { policy: RULES });
   const { id } = (await server.write("identity/entity", { name: "ada" })).data;

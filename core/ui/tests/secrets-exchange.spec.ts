@@ -35,7 +35,7 @@ async function storedText(server, path) {
   return /"data":(.*),"wrap_info"/.exec(await answer.text())[1];
 }
 
-test("the import reads a file as the command line does", async ({ page, servers }) => {
+test("the import reads a file as the command line does", { tag: "@slow" }, async ({ page, servers }) => {
   const server = await servers.dev();
   await server.write("sys/mounts/kv", { type: "kv" });
   const env = { VAULT_ADDR: server.address, VAULT_TOKEN: server.token, HOME: server.folder };

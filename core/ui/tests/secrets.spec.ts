@@ -145,10 +145,9 @@ test("empty pages say what to do next", async ({ page, servers }) => {
   await inspect(page, "secrets-home-empty");
 });
 
-test("a large folder has pages, also where policies limit or filter lists, and moves in steps", async ({
-  page,
-  servers,
-}) => {
+test("a large folder has pages, also where policies limit or filter lists, and moves in steps", {
+  tag: "@slow",
+}, async ({ page, servers }) => {
   const server = await servers.dev();
   await fill(130, (name) => put(server, `big/${name}`));
   const limited = await server.tokenWith(rule("secret/metadata/*", ["list"], "pagination_limit = 40"));

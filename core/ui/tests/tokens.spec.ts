@@ -60,7 +60,7 @@ test("a token is shown once, and is looked up, renewed and revoked", async ({ pa
   await expect(lookUp(own)).rejects.toThrow("bad token");
 });
 
-test("leases are browsed, looked up and revoked, alone and by prefix", async ({ page, servers }) => {
+test("leases are browsed, looked up and revoked, alone and by prefix", { tag: "@slow" }, async ({ page, servers }) => {
   const server = await servers.dev();
   const lookUp = (lease_id) => server.write("sys/leases/lookup", { lease_id });
   await open(page, server, "leases");

@@ -147,6 +147,7 @@ async fn a_seal_in_rust() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn components_in_rust() {
     for kind in ["storage", "ha-lock", "seal"] {
         check(kind, Lang::RustWasm).await;

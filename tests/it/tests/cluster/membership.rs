@@ -16,6 +16,7 @@ const CHANGES: usize = 3 * NODES;
 const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn all_nodes_are_replaced_while_clients_use_the_cluster() {
     let mut cluster = Cluster::start_raft(NODES).await;
     let mut workload = Workload::start(&cluster).await;
@@ -23,9 +24,7 @@ async fn all_nodes_are_replaced_while_clients_use_the_cluster() {
         if !workload.needs_faults(CHANGES, Duration::ZERO) {
             break;
         }
-        if cluster.active().await == number {
-            cluster.step_down().await;
-        }
+        make_standby(&cluster, number).await;
         cluster.change_member("demote", number).await;
         assert_eq!(cluster.members().await.get(&node_id(number)), Some(&false));
         workload.survive("a demotion").await;
@@ -47,9 +46,18 @@ async fn all_nodes_are_replaced_while_clients_use_the_cluster() {
     workload.finish().await;
 }
 
+/// Lets another node become active, if this one is active.
+async fn make_standby(cluster: &Cluster, number: usize) {
+    if cluster.active().await == number {
+        cluster.step_down().await;
+    }
+}
+
 /// Removes a running node from the cluster. Checks that the node notices this and answers no more
 /// requests.
 async fn remove(cluster: &Cluster, number: usize) {
+    // On a busy machine, the node may have won an election since its promotion.
+    make_standby(cluster, number).await;
     cluster.change_member("remove-peer", number).await;
     let node = &cluster[number];
     node.server.logged("this node was removed from the cluster").await;

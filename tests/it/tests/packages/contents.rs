@@ -20,6 +20,7 @@ const FILES: [&str; 7] = [
 ];
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn one_command_builds_all_packages() {
     let folder = TempDir::new().unwrap();
     let folder = folder.path();

@@ -96,6 +96,7 @@ fn the_doctor_applies_the_rules_of_the_loader() {
 /// Checks that a plugin build fails if the WASM component imports an interface that no server
 /// provides.
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn unavailable_imports_end_the_build() {
     if !Lang::Python.is_installed() {
         return;
