@@ -78,7 +78,7 @@ async fn progress(storage: &dyn Storage) {
             }
         }
     };
-    timeout(Duration::from_secs(60), grown).await.expect("the storage stays unusable");
+    assert!(timeout(Duration::from_secs(60), grown).await.is_ok(), "the storage stays unusable");
 }
 
 #[tokio::test(flavor = "multi_thread")]
