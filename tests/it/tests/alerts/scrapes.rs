@@ -71,7 +71,9 @@ async fn scrape_cluster() -> (Vec<String>, Vec<String>) {
     kms.link.down();
     let standby = healthy.iter().position(|text| text.contains("vault_core_active 0")).unwrap();
     nodes[standby].kill_and_restart().await;
-    let outage = [("vault_seal_decrypt_error{", 1), (seal_works, 0)];
+    // Other nodes have this error too if the outage begins during a health check.
+    scrape_until(&nodes[standby..=standby], &[("vault_seal_decrypt_error{", 1)]).await;
+    let outage = [(seal_works, 0)];
     (healthy, scrape_until(&nodes, &[&serving[..], &outage].concat()).await)
 }
 
