@@ -79,12 +79,11 @@ impl Objects {
         folders
     }
 
-    /// Returns the entry in an object, or `None` if the object only marks a folder. `is_listed` is
-    /// false for the results of [`folders`](Self::folders).
+    /// Returns the entry in an object, or `None` if the object only marks a folder.
     async fn read(
         &self,
         reader: &Reader,
-        (object, is_listed): (Listed, bool),
+        object: Listed,
         needs_value: bool,
     ) -> Result<Option<Found>> {
         let key = object.name().strip_prefix(&self.root).unwrap_or(object.name()).to_owned();
@@ -92,11 +91,11 @@ impl Objects {
         if object.is_empty() {
             // The name is that of a folder. Only a read tells whether an entry has this name too.
             let value = get.await.map_err(failed)?.unwrap_or_default();
-            // An entry that has lost its content must appear in the report. Azure names its
-            // directories without a final slash, so it cannot tell the two apart.
+            // An entry that has lost its content must appear in the report. Azure and SeaweedFS
+            // serve a folder like an empty object, so there the two look the same.
             let is_entry = !value.is_empty()
-                || is_listed
-                    && self.cloud != Cloud::Azure
+                || self.cloud != Cloud::Azure
+                    && !self.may_hide_objects
                     && retried(|op| reader.exists(op, &object)).await.map_err(failed)?;
             return Ok(is_entry.then(|| Found::unversioned(key.as_bytes(), value.into())));
         }
@@ -128,11 +127,12 @@ impl Backend for Objects {
         let (mut token, mut last) = (None, String::new());
         loop {
             let page = retried(|op| reader.list(op, &self.root, token.clone())).await;
-            let (objects, next) = page.map_err(failed)?;
-            let folders = self.may_hide_objects.then(|| self.folders(&objects, &mut last));
-            let folders = folders.into_iter().flatten().map(|folder| (folder, false));
+            let (mut objects, next) = page.map_err(failed)?;
+            if self.may_hide_objects {
+                objects.extend(self.folders(&objects, &mut last));
+            }
             let mut running = FuturesUnordered::new();
-            let mut waiting = objects.into_iter().map(|object| (object, true)).chain(folders);
+            let mut waiting = objects.into_iter();
             loop {
                 for object in waiting.by_ref().take(REQUESTS_MAX - running.len()) {
                     running.push(self.read(&reader, object, pass.needs_values()));

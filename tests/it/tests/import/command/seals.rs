@@ -112,7 +112,7 @@ async fn a_folder_with_the_seal_awskms_moves() {
     assert_recovery_keys_work(&vault, &mut destination.start(&vault).await).await;
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn a_folder_with_the_seal_azurekeyvault_moves() {
     // Vault uses the real host names, which only the proxy of the double may see.
