@@ -10,6 +10,8 @@ use crate::Proxies;
 
 /// Time limit for a connection to a cloud service.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The header of requests that have no other. Firewalls such as AWS WAF refuse requests without one.
+const USER_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 
 /// Reads the trusted certificates from a file, or else those of the system. `source` names the
 /// setting or variable with the file, for errors. Blocks the thread.
@@ -34,7 +36,7 @@ pub fn builder_with(
     let tls = tls::client_config(verification, identity).map_err(creation_error)?;
     // A broken HTTP/2 connection would fail all requests until the system notices it.
     let builder = Client::builder().http1_only().tls_backend_preconfigured(tls).no_proxy();
-    Ok(builder.redirect(Policy::none()).retry(reqwest::retry::never()))
+    Ok(builder.user_agent(USER_AGENT).redirect(Policy::none()).retry(reqwest::retry::never()))
 }
 
 /// Creates a client for a cloud service.

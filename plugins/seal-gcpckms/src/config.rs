@@ -50,8 +50,7 @@ impl Config {
         let endpoint = settings.take_filled("endpoint").unwrap_or(format!("cloudkms.{universe}"));
         let endpoint = url(endpoint.trim())?;
         let ca_file = settings.take_filled("tls_ca_file").map(PathBuf::from);
-        let agent = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
-        let mut headers = HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(agent))]);
+        let mut headers = HeaderMap::new();
         let parse = |text: &str| HeaderValue::from_str(text).ok();
         if let Some(agent) = settings.take_parsed("user_agent", "one line of text", parse)? {
             headers.insert(USER_AGENT, agent);

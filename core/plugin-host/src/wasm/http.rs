@@ -262,6 +262,7 @@ impl Origin {
 /// Returns an HTTP client builder with the settings for all addresses that a WASM plugin may call.
 fn client(timeout: Duration, lookups: &Lookups) -> ClientBuilder {
     Client::builder()
+        .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
         .redirect(Policy::none())
         .no_proxy()
         .dns_resolver(Arc::new(Resolver(lookups.clone())))
