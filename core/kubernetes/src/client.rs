@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use bytes::Bytes;
 use http::{Method, Request, Response, Uri, header};
 use outbound::{BoundedClient, Limits, Pause};
-use plugin_api::{Error, ErrorKind, Result};
+use plugin_api::{Error, ErrorKind, Op, Result};
 use serde::Deserialize;
 
 use crate::{
@@ -31,8 +31,8 @@ pub struct Client {
     server: String,
     token: Option<Token>,
     namespace: Option<String>,
-    /// The pause that the API server has requested for calls about Leases.
-    pub(crate) pause: Arc<Pause>,
+    /// The pause that the API server has requested.
+    pause: Arc<Pause>,
 }
 
 /// A type of objects in a namespace.
@@ -98,15 +98,15 @@ impl Client {
 
     /// Sends a request once, and returns the body of a successful response.
     pub(crate) async fn send(&self, call: &ApiRequest<'_>) -> Result<Bytes> {
-        let response = self.exchange(call).await?;
+        let response = self.exchange(Op::within(LIMITS.timeout), call).await?;
         if !response.status().is_success() {
             return Err(self.refusal(call, &response));
         }
         Ok(response.into_body())
     }
 
-    /// Sends a request once, and returns the response, whatever its status is.
-    pub(crate) async fn exchange(&self, call: &ApiRequest<'_>) -> Result<Response<Bytes>> {
+    /// Sends a request once, after a requested pause, and returns the response with any status.
+    pub(crate) async fn exchange(&self, op: Op, call: &ApiRequest<'_>) -> Result<Response<Bytes>> {
         let ApiRequest {
             resource: Resource { group, name },
             method,
@@ -119,8 +119,7 @@ impl Client {
         let mut request = Request::builder()
             .method(method)
             .uri(format!("{}/{group}/namespaces/{namespace}/{name}{suffix}", self.server))
-            .header(header::ACCEPT, "application/json")
-            .header(header::USER_AGENT, concat!("strongroom/", env!("CARGO_PKG_VERSION")));
+            .header(header::ACCEPT, "application/json");
         if !body.is_empty() {
             let format = if *method == Method::PATCH { "merge-patch+json" } else { "json" };
             request = request.header(header::CONTENT_TYPE, format!("application/{format}"));
@@ -131,7 +130,11 @@ impl Client {
         let request = request.body(body.clone()).map_err(|error| {
             invalid(format!("cannot create the request to {verb} {name}: {error}"))
         })?;
-        self.http.send(request).await
+        self.pause.wait(op, "the Kubernetes API server").await?;
+        let response = self.http.send(request).await?;
+        let header = |name| response.headers().get(name)?.to_str().ok();
+        self.pause.note(response.status().as_u16(), header);
+        Ok(response)
     }
 
     /// Returns the error for a response that is no success.

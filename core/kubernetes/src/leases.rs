@@ -91,10 +91,8 @@ impl Client {
         call: &ApiRequest<'_>,
         expected: &[u16],
     ) -> Result<Option<Bytes>> {
-        self.pause.wait(op, "the Kubernetes API server").await?;
-        let response = self.exchange(call).await?;
+        let response = self.exchange(op, call).await?;
         let status = response.status().as_u16();
-        self.pause.note(status, |name| response.headers().get(name)?.to_str().ok());
         match status {
             200..300 => Ok(Some(response.into_body())),
             _ if expected.contains(&status) => Ok(None),

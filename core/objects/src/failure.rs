@@ -53,7 +53,9 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
         _ if (300..400).contains(&status) || REGION_CODES.contains(&code) => {
             (ConfigInvalid, "set the region and the endpoint of the bucket")
         }
-        (429, _) | (503, "SlowDown" | "ServerBusy") => {
+        (429, _)
+        | (503, "SlowDown" | "ServerBusy")
+        | (400 | 503, "ThrottlingException" | "KMS.ThrottlingException") => {
             (RateLimited, "send fewer requests, for example with a lower max_parallel")
         }
         (507, _) | (_, "QuotaExceeded") => (Full, "free some space, or raise the quota"),
@@ -75,8 +77,10 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
 }
 
 /// Returns the error for a refusal by a source of credentials.
-pub(crate) fn of_login(origin: &str, status: u16) -> Error {
-    let is_temporary = matches!(status, 408 | 410 | 429 | 500..);
+pub(crate) fn of_login(origin: &str, status: u16, code: &str) -> Error {
+    // AWS STS sends these two codes with status 400.
+    let is_temporary = matches!(status, 408 | 410 | 429 | 500..)
+        || matches!(code, "Throttling" | "IDPCommunicationError");
     let kind = if is_temporary { ErrorKind::Unavailable } else { ErrorKind::Unauthenticated };
     let message = format!(
         "{origin} answered the request for credentials with status {status}; check the identity of \

@@ -11,7 +11,11 @@ pub(crate) mod reader;
 mod remote;
 mod unconfirmed;
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -20,7 +24,11 @@ use parking_lot::Mutex;
 use plugin_api::{
     Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write, key,
 };
-use tokio::{sync::RwLock, task::AbortHandle};
+use tokio::{
+    sync::{OwnedMutexGuard, RwLock},
+    task::AbortHandle,
+    time::{sleep, timeout_at},
+};
 
 pub(crate) use self::lease::{Holder, TTL_MAX, send_timeout};
 use self::{
@@ -38,6 +46,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const TAGS_MAX: usize = 10_000;
 /// Maximum number of requests for one write while other calls change the same object.
 const ATTEMPTS_MAX: usize = 32;
+/// Pauses before the repetitions of a write with an unknown outcome. Together they exceed the second
+/// for which GCS refuses the next write of an object.
+const RETRY_PAUSES: [Duration; 3] =
+    [Duration::from_millis(50), Duration::from_millis(250), Duration::from_secs(1)];
 /// Folder that each initialized storage has.
 const CORE: &str = "core/";
 
@@ -58,6 +70,8 @@ pub(crate) struct ObjectStorage {
     /// The last known ETag or generation of objects. An outdated one costs two more requests.
     tags: Mutex<HashMap<Path, UpdateVersion>>,
     unconfirmed: Unconfirmed,
+    /// A lock for each object that is being written. A repeated write must not undo another one.
+    writing: Mutex<HashMap<Path, Weak<tokio::sync::Mutex<()>>>>,
     /// Whether the storage is open. Each write holds a read lock.
     is_open: RwLock<bool>,
 }
@@ -91,6 +105,7 @@ impl ObjectStorage {
             renewal: tokio::spawn(lease.clone().keep()).abort_handle(),
             unconfirmed: Unconfirmed::new(send_timeout(ttl)),
             tags: Mutex::default(),
+            writing: Mutex::default(),
             is_open: RwLock::new(true),
             remote,
             names,
@@ -126,6 +141,50 @@ impl ObjectStorage {
             self.remote.url()
         );
         Err(Error::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Waits for the other writes of an object.
+    async fn lock(&self, op: Op, path: &Path) -> Result<OwnedMutexGuard<()>> {
+        let lock = {
+            let mut writing = self.writing.lock();
+            writing.retain(|_, lock| lock.strong_count() > 0);
+            let lock = writing.get(path).and_then(Weak::upgrade).unwrap_or_default();
+            writing.insert(path.clone(), Arc::downgrade(&lock));
+            lock
+        };
+        timeout_at(op.deadline.into(), lock.lock_owned()).await.map_err(|_| {
+            Error::new(ErrorKind::Timeout, "an earlier write of the key has not ended; try again")
+        })
+    }
+
+    /// Repeats a write after a failure with an unknown outcome, as all three services advise. The
+    /// server repeats the other failures. A failed attempt stays unconfirmed after a later success.
+    async fn write(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
+        let is_only_writer = self.lease.watch_writers();
+        let mut result = self.attempt(op, path, write).await;
+        for pause in RETRY_PAUSES {
+            let repeats = result.as_ref().is_err_and(|error| {
+                error.maybe_applied && error.retryable && error.kind != ErrorKind::Timeout
+            });
+            if !repeats || op.remaining() <= pause {
+                break;
+            }
+            sleep(pause).await;
+            // The lease excludes other servers, but not a second storage that this server has opened.
+            if !is_only_writer() {
+                break;
+            }
+            result = self.attempt(op, path, write).await.map_err(Error::maybe_applied);
+        }
+        result
+    }
+
+    async fn attempt(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
+        self.lease.hold(op).await?;
+        let attempt = self.unconfirmed.begin(write);
+        let result = self.lease.while_valid(write.key(), self.send(op, path, write)).await;
+        attempt.end(&result);
+        result
     }
 
     async fn send(&self, op: Op, path: &Path, write: &Write) -> Result<Version> {
@@ -179,12 +238,9 @@ impl Storage for ObjectStorage {
         if !*is_open {
             return Err(Error::new(ErrorKind::Cancelled, "the storage is closed"));
         }
+        let _lock = self.lock(op, &path).await?;
         self.unconfirmed.wait(op, write).await?;
-        self.lease.hold(op).await?;
-        let attempt = self.unconfirmed.begin(write);
-        let result = self.lease.while_valid(write.key(), self.send(op, &path, write)).await;
-        attempt.end(&result);
-        result.map(|version| vec![version])
+        Ok(vec![self.write(op, &path, write).await?])
     }
 
     /// Returns `conflict` once another server has written to the bucket.

@@ -64,12 +64,12 @@ impl Transport {
             }
             return Ok(response);
         }
-        if !is_service {
-            return Err(failure::of_login(&origin, status));
-        }
         let code = header("x-ms-error-code").map(str::to_owned);
         let (parts, body) = response.into_parts();
         let code = error_code(body).await.or(code).filter(|it| is_code(it)).unwrap_or_default();
+        if !is_service {
+            return Err(failure::of_login(&origin, status, &code));
+        }
         if failure::is_result(status, &code) {
             return Ok(HttpResponse::from_parts(parts, String::new().into()));
         }

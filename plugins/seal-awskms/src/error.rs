@@ -60,9 +60,12 @@ fn kind(reason: &ErrorMetadata, status: u16) -> ErrorKind {
         | "UnrecognizedClientException" => ErrorKind::Unauthenticated,
         "InvalidCiphertextException" => ErrorKind::Corrupt,
         "ValidationException" => ErrorKind::InvalidArgument,
-        "LimitExceededException" | "RequestLimitExceeded" | "ThrottlingException" => {
+        "LimitExceededException" | "RequestLimitExceeded" | "TooManyRequestsException" => {
             ErrorKind::RateLimited
         }
+        // AWS has several spellings, such as `ThrottlingException` and `RequestThrottled`.
+        code if code.contains("Throttl") => ErrorKind::RateLimited,
+        "RequestTimeout" | "RequestTimeoutException" => ErrorKind::Unavailable,
         _ => match status {
             401 | 403 => ErrorKind::PermissionDenied,
             429 => ErrorKind::RateLimited,

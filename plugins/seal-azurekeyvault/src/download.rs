@@ -2,16 +2,22 @@
 //!
 //! Key Vault offers the key of a certificate only as the secret with the same name.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use azure_core::base64;
-use p12_keystore::KeyStore;
+use outbound::Pause;
+use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict};
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, Settings, settings::invalid};
 use reqwest::{Client, Response, StatusCode, Url, header::WWW_AUTHENTICATE};
 use serde_json::Value;
 use tls::Identity;
 
-use crate::{config::Config, credential::credential, error::convert, http::HttpClients};
+use crate::{
+    config::Config,
+    credential::credential,
+    error::{convert, note_pause},
+    http::HttpClients,
+};
 
 const ID: &str = "certificate_id";
 /// Version of the Key Vault API, the same as that of the seal.
@@ -20,6 +26,8 @@ const API_VERSION: &str = "2025-07-01";
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// Maximum length of Key Vault's own text in an error.
 const REASON_CHARS_MAX: usize = 300;
+/// Pauses before the repetitions of a download, unless Azure asks for longer ones.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(800)];
 /// Settings with the variables that supply them if they are missing.
 const VARIABLES: [(&str, &str); 4] = [
     ("tenant_id", "AZURE_TENANT_ID"),
@@ -45,7 +53,9 @@ pub async fn download_certificate(
     let mut settings = Settings::new(settings);
     let url = secret_url(settings.require(ID)?.trim())?;
     let config = Config::for_login(settings, environment)?;
-    let Ok(secret) = tokio::time::timeout_at(op.deadline.into(), get(&config, &url)).await else {
+    let Ok(secret) =
+        tokio::time::timeout_at(op.deadline.into(), get_with_retries(op, &config, &url)).await
+    else {
         let message = format!("{url}: Azure did not answer in time; check the network and proxy");
         return Err(Error::new(ErrorKind::Timeout, message));
     };
@@ -75,8 +85,22 @@ fn secret_url(id: &str) -> Result<Url> {
     invalid(ID, "must be a URL like https://VAULT.vault.azure.net/secrets/NAME")
 }
 
+/// Repeats [`get`] after throttling and other passing errors, which would stop a first start.
+async fn get_with_retries(op: Op, config: &Config, url: &Url) -> Result<Secret<String>> {
+    let requested = Pause::default();
+    for pause in RETRY_PAUSES {
+        let error = match get(config, url, &requested).await {
+            Err(error) if error.retryable && op.remaining() > pause * 2 => error,
+            result => return result,
+        };
+        tokio::time::sleep(pause).await;
+        requested.wait(op, "Azure").await.or(Err(error))?;
+    }
+    get(config, url, &requested).await
+}
+
 /// Returns the value of a secret. The answer to a request without a token names the audience.
-async fn get(config: &Config, url: &Url) -> Result<Secret<String>> {
+async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>> {
     let credential = credential(config, &HttpClients::new(&config.network)?).map_err(|error| {
         Error::new(ErrorKind::ConfigInvalid, format!("cannot use the credential: {error}"))
     })?;
@@ -89,10 +113,12 @@ async fn get(config: &Config, url: &Url) -> Result<Secret<String>> {
     if response.status() == StatusCode::UNAUTHORIZED {
         let scope = scope(config, url, &response)?;
         let token = credential.get_token(&[scope.as_str()], None).await;
+        let token = token.inspect_err(|error| note_pause(pause, error));
         let token = token.map_err(|it| convert(url.as_str(), ErrorKind::InvalidArgument, &it))?;
         let request = client.get(target).bearer_auth(token.token.secret());
         response = request.send().await.map_err(failed)?;
     }
+    pause.note(response.status().as_u16(), |name| response.headers().get(name)?.to_str().ok());
     let mut body = Vec::new();
     while body.len() <= RESPONSE_BYTES_MAX
         && let Some(chunk) = response.chunk().await.map_err(failed)?
@@ -159,12 +185,12 @@ fn to_pem(secret: &str) -> Result<Secret<String>, String> {
         (chain, tls::private_key(secret.as_bytes(), Some("")).map_err(text)?)
     } else {
         let bytes = base64::decode(secret.replace(char::is_whitespace, "")).ok();
-        let store = bytes.and_then(|bytes| KeyStore::from_pkcs12(&bytes, "").ok()).ok_or(
+        let store = bytes.and_then(|bytes| KeyStore::from_pkcs12(&bytes, "", Strict).ok()).ok_or(
             "the secret is neither PEM nor PKCS#12 without a password; name a certificate",
         )?;
         let (_, entry) = store.private_key_chain().ok_or(NO_KEY)?;
-        let chain = entry.chain().iter().map(|one| one.as_der().to_vec().into()).collect();
-        (chain, tls::private_key(entry.key(), Some("")).map_err(text)?)
+        let chain = entry.certs().iter().map(|one| one.as_der().to_vec().into()).collect();
+        (chain, tls::private_key(entry.key().as_der(), Some("")).map_err(text)?)
     };
     match Identity::new(chain.clone(), &key) {
         Err(tls::Error::ChainOrder(number)) => chain.swap(0, number - 1),

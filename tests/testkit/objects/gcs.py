@@ -27,6 +27,8 @@ NO_FAULTS = {
     "page": 1000,
     # An answer to all requests with a method: {"method", "status", "code", "headers"}, optionally with "name".
     "refuse": None,
+    # Answers to the next writes and deletions of the object `k`: [status, whether the request takes effect].
+    "fail": [],
     # A write of this name waits until a test changes the faults again. The object `control/held` then exists.
     "hold": None,
     # If set, only a write with this content is held.
@@ -153,6 +155,14 @@ def answer(method, target, headers, body):
     objects = buckets[bucket]
     if not name:
         return listing(objects, query)
+    if name == "k" and method in ("PUT", "DELETE") and faults()["fail"]:
+        (status, applies), *rest = faults()["fail"]
+        buckets["control"]["faults"] = Object(json.dumps({**faults(), "fail": rest}).encode())
+        if applies and method == "PUT":
+            objects[name] = Object(body)
+        elif applies:
+            objects.pop(name, None)
+        raise Refusal(status, "InternalError")
     if "uploads" in query or "uploadId" in query:
         return multipart(method, objects, name, query, body)
     if method == "PUT":

@@ -52,6 +52,8 @@ pub(crate) struct Holder {
     id: String,
     /// Number of the server's open storages that have written.
     writers: AtomicUsize,
+    /// Number of the server's storages that have written and are closed.
+    former_writers: AtomicUsize,
 }
 
 /// The content of `!!owner`. This is a stored format.
@@ -96,7 +98,7 @@ pub(super) struct Lease {
 
 impl Holder {
     pub(crate) fn new() -> Self {
-        Self { id: random(), writers: AtomicUsize::new(0) }
+        Self { id: random(), writers: AtomicUsize::new(0), former_writers: AtomicUsize::new(0) }
     }
 }
 
@@ -363,8 +365,20 @@ impl Lease {
 
     /// Ends the use of the lease. Reports whether this was the last writer of its server.
     pub(super) fn abandon(&self) -> bool {
-        self.is_writer.swap(false, Ordering::Relaxed)
-            && self.holder.writers.fetch_sub(1, Ordering::Relaxed) == 1
+        if !self.is_writer.swap(false, Ordering::Relaxed) {
+            return false;
+        }
+        self.holder.former_writers.fetch_add(1, Ordering::SeqCst);
+        self.holder.writers.fetch_sub(1, Ordering::SeqCst) == 1
+    }
+
+    /// Returns a test of whether this storage has been the only writer of its server since this call.
+    pub(super) fn watch_writers(&self) -> impl Fn() -> bool {
+        let Holder { writers, former_writers, .. } = &*self.holder;
+        let before = former_writers.load(Ordering::SeqCst);
+        move || {
+            writers.load(Ordering::SeqCst) == 1 && former_writers.load(Ordering::SeqCst) == before
+        }
     }
 
     /// Lets the next server begin at once.

@@ -4,7 +4,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use plugin_api::{
-    ErrorKind::{ConfigInvalid, PermissionDenied, RateLimited, Unauthenticated, Unavailable},
+    ErrorKind::{
+        ConfigInvalid, PermissionDenied, RateLimited, Timeout, Unauthenticated, Unavailable,
+    },
     Op,
 };
 use serde_json::json;
@@ -20,6 +22,7 @@ async fn a_refusal_says_whether_the_write_may_have_happened() {
         (429, "SlowDown", RateLimited, false),
         (503, "SlowDown", RateLimited, false),
         (503, "ServerBusy", RateLimited, false),
+        (400, "KMS.ThrottlingException", RateLimited, false),
         (503, "", Unavailable, true),
         (500, "InternalError", Unavailable, true),
         (403, "AccessDenied", PermissionDenied, false),
@@ -39,6 +42,33 @@ async fn a_refusal_says_whether_the_write_may_have_happened() {
         service.set_faults(&json!({"refuse": {"method": "GET", "status": status, "code": code}}));
         assert!(!refusal(storage.get(op(), "k").await, kind, code).maybe_applied);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_is_repeated_after_an_internal_error() {
+    let service = Service::start(Cloud::Gcs);
+    let storage = open(Cloud::Gcs, &service, &[("lease_ttl", "60s")]).await.unwrap();
+    for fail in [json!([[500, false]]), json!([[503, true]]), json!([[500, true], [429, false]])] {
+        service.set_faults(&json!({"fail": fail}));
+        put(&*storage, "k", &fail.to_string()).await.unwrap();
+        assert_eq!(text(&*storage, "k").await, Some(fail.to_string()));
+    }
+    // A failed attempt may still arrive, and would undo a deletion.
+    let deleted = storage.delete(Op::within(Duration::from_millis(100)), "k").await;
+    refusal(deleted, Timeout, "may still arrive");
+    // The refusal of a later attempt says nothing about the first.
+    service.set_faults(&json!({"fail": [[500, true], [403, false]]}));
+    assert!(refusal(put(&*storage, "k", "v").await, PermissionDenied, "403").maybe_applied);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deletion_is_repeated_after_an_internal_error() {
+    let service = Service::start(Cloud::Gcs);
+    let storage = open(Cloud::Gcs, &service, &[]).await.unwrap();
+    put(&*storage, "k", "v").await.unwrap();
+    service.set_faults(&json!({"fail": [[500, false], [502, true]]}));
+    storage.delete(op(), "k").await.unwrap();
+    assert_eq!(text(&*storage, "k").await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

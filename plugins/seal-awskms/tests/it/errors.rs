@@ -68,6 +68,8 @@ async fn refusals_have_a_kind() {
         (400, "UnrecognizedClientException", ErrorKind::Unauthenticated, false),
         (400, "ExpiredTokenException", ErrorKind::Unauthenticated, false),
         (400, "ThrottlingException", ErrorKind::RateLimited, true),
+        (400, "RequestThrottled", ErrorKind::RateLimited, true),
+        (400, "RequestTimeoutException", ErrorKind::Unavailable, true),
         (500, "KeyUnavailableException", ErrorKind::Unavailable, true),
         (500, "KMSInternalException", ErrorKind::Unavailable, true),
         (400, "ValidationException", ErrorKind::InvalidArgument, false),

@@ -6,7 +6,7 @@ use plugin_api::{ErrorKind, Op, Secret};
 use reqwest::Method;
 use serde_json::json;
 
-use crate::double::{Azure, KEY, op, round_trip};
+use crate::double::{APPLICATION, Azure, KEY, op, round_trip};
 
 #[tokio::test]
 async fn the_status_explains_an_unusable_key() {
@@ -32,6 +32,29 @@ async fn the_status_explains_an_unusable_key() {
     assert!(!status.healthy && status.detail.contains("does not exist"), "{status:?}");
     let error = seal.unwrap(op(), &blob, b"").await.unwrap_err();
     assert_eq!(error.kind, ErrorKind::PermissionDenied, "{error}");
+}
+
+#[tokio::test]
+async fn the_download_of_a_certificate_is_repeated_after_throttling() {
+    let azure = Azure::start().await;
+    azure
+        .control(json!({"secrets": {"tls": [{"value": include_str!("client/client.pem")}]}}))
+        .await;
+    let (proxy, ca_file) = (format!("http://{}", azure.address()), azure.ca_file());
+    let download = async || {
+        let source = [
+            ("certificate_id", "https://strongroom.vault.azure.net/secrets/tls"),
+            ("tls_ca_file", ca_file.to_str().unwrap()),
+        ];
+        let settings = APPLICATION.into_iter().chain(source).map(|(a, b)| (a.into(), b.into()));
+        let environment = |name: &str| (name == "HTTPS_PROXY").then(|| proxy.clone());
+        seal_azurekeyvault::download_certificate(op(), settings.collect(), &environment).await
+    };
+    azure.fault("secret", json!({"status": 429, "times": 1})).await;
+    assert!(download().await.unwrap().expose().contains("PRIVATE KEY"));
+    // This pause ends after the deadline.
+    azure.fault("secret", json!({"status": 429, "times": 1, "retry_after": 200})).await;
+    assert!(download().await.unwrap_err().message.contains("status 429"));
 }
 
 #[tokio::test]
