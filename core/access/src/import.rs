@@ -11,9 +11,10 @@ use logical::{Data, Namespace, Result, View};
 
 use crate::{
     Lease, NamespaceCipher, TokenEntry, WrapDetails, json,
-    lease::records::LeaseRecords,
+    lease::records::{LeaseRecords, lease_marker},
+    marker,
     token::{
-        self, SALT, foreign,
+        self, SALT, children_marker, foreign,
         imported::{self, IMPORTED, Imported},
         issue,
         role::{ROLES, TokenRole},
@@ -66,11 +67,15 @@ impl Store {
         }
         let home_view = view.in_namespace(&home.namespace.storage_prefix())?;
         foreign::add_namespace(&*home_view, &id, &self.namespace)?;
+        marker::put(&*home_view, &children_marker(&id))?;
         Ok(format!("{id}.{}", home.namespace.id))
     }
 
     /// Writes a service token with its indexes and its lease.
     pub fn put_token(&self, view: &dyn View, token: &str, entry: &TokenEntry) -> Result<()> {
+        if !entry.parent.is_empty() {
+            marker::put(view, &children_marker(&entry.parent))?;
+        }
         // The timers of the records are dropped with them, so memory does not grow.
         issue::store(view, &self.salt, &LeaseRecords::default(), &self.id(token), entry)
     }
@@ -83,6 +88,9 @@ pub fn entry(path: &str, policies: Vec<String>, created: Timestamp) -> TokenEntr
 
 /// Writes the lease of a secret, and adds it to the index of its token.
 pub fn put_lease(view: &dyn View, id: &str, lease: &Lease) -> Result<()> {
+    if !lease.owner.is_empty() {
+        marker::put(view, &lease_marker(&lease.owner))?;
+    }
     LeaseRecords::default().insert(view, id, lease)
 }
 

@@ -15,6 +15,7 @@ pub mod import;
 mod intent;
 mod json;
 mod lease;
+mod marker;
 mod mounts;
 mod policies;
 #[cfg(test)]

@@ -55,8 +55,8 @@ const IDS: &str = "sys/token/id/";
 /// Folder of the accessor records, by the salted hash of the accessor.
 const ACCESSORS: &str = "sys/token/accessor/";
 
-/// Folder of the index of child tokens, `<parent>/<child>`. `<parent>` is a marker that each new
-/// child changes.
+/// Folder of the index of child tokens, `<parent>/<child>`. `<parent>` is a marker that the first
+/// child creates.
 const CHILDREN: &str = "sys/token/parent/";
 
 /// All tokens of a namespace.
@@ -361,7 +361,7 @@ fn id_key(id: &str) -> String {
     format!("{IDS}{id}")
 }
 
-fn children_marker(parent: &str) -> String {
+pub(crate) fn children_marker(parent: &str) -> String {
     format!("{CHILDREN}{parent}")
 }
 

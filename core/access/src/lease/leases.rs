@@ -11,9 +11,10 @@ use crate::{
     intent::Budget,
     lease::{
         Lease, LeaseState, LeaseSubject,
-        records::{LEASES, LeaseRecords, timer_state},
+        records::{LEASES, LeaseRecords, lease_marker, timer_state},
         timers::{LeaseId, TimerState},
     },
+    marker,
     time::{after, until},
     ttl::TtlRequest,
 };
@@ -145,8 +146,11 @@ impl Leases {
             lifetime.ttl = lifetime.ttl.min(until(now, end));
         }
         let owner = self.tokens.reference(caller, owner);
-        if !owner.is_empty() && !self.tokens.attach(view, &owner).await? {
-            return Err(Error::NoToken.into());
+        if !owner.is_empty() {
+            if !self.tokens.attach(view, &owner).await? {
+                return Err(Error::NoToken.into());
+            }
+            marker::ensure(view, &lease_marker(&owner)).await?;
         }
         let path = path.trim_matches('/');
         let lease_id = format!("{path}/{}", random::base62(24));

@@ -21,7 +21,7 @@ use crate::{
 pub const LEASES: &str = "sys/expire/id/";
 
 /// Storage folder of the index of leases by token. `<token>/<hash>` has the ID of a lease of the
-/// token. `<token>` is a marker that each new lease changes.
+/// token. `<token>` is a marker that the first lease creates.
 const BY_TOKEN: &str = "sys/expire/token/";
 
 /// Number of writes to end one lease of a revoked token.
@@ -62,18 +62,14 @@ impl LeaseRecords {
         }
     }
 
-    /// Writes a new lease, and adds it to the index of its token.
+    /// Writes a new lease, and adds it to the index of its token. The caller writes the marker.
     pub(crate) fn insert(&self, view: &dyn View, id: &str, lease: &Lease) -> Result<()> {
         if let Some(observer) = self.observer.get() {
             observer.admit(view, id, lease)?;
         }
         json::put(view, &key(id), lease)?;
         if matches!(lease.subject, LeaseSubject::Secret(_)) && !lease.owner.is_empty() {
-            let name = Bytes::copy_from_slice(id.as_bytes());
-            view.put(&index_key(&lease.owner, id), name.clone())?;
-            // The value changes with each lease, so `release` cannot miss a lease that is created
-            // at the same time.
-            view.put(&lease_marker(&lease.owner), name)?;
+            view.put(&index_key(&lease.owner, id), Bytes::copy_from_slice(id.as_bytes()))?;
         }
         self.set_timer(view, id, TimerState::Unset, timer_state(lease));
         Ok(())
@@ -161,7 +157,7 @@ fn key(id: &str) -> String {
     format!("{LEASES}{id}")
 }
 
-/// Returns the storage key of a marker entry that changes whenever the token gets a new lease.
+/// Returns the storage key of the marker which says that a token has had leases.
 pub(crate) fn lease_marker(token: &str) -> String {
     format!("{BY_TOKEN}{token}")
 }

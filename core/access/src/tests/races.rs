@@ -101,6 +101,45 @@ async fn constant_changes_do_not_delay_a_revocation() -> Result<()> {
 }
 
 #[tokio::test]
+async fn only_the_first_child_and_lease_write_an_entry_of_their_token() -> Result<()> {
+    let race = Race::new(json!({"policies": ["root"]})).await?;
+    let (first, second) = (race.create().await?, race.create().await?);
+    assert_eq!((first.commit(), second.commit()), (Ok(4), Err(Conflict)));
+    assert_eq!(race.register().await?.commit(), Ok(3));
+    let later = [race.create().await?, race.create().await?, race.register().await?];
+    assert_eq!(later.map(Transaction::commit), [Ok(3), Ok(3), Ok(2)]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_cleanup_of_a_tree_misses_no_concurrent_grandchild_or_lease() -> Result<()> {
+    let parent = Race::new(json!({"policies": ["root"]})).await?;
+    let (token, _) = parent.server.create(&parent.token, json!({"policies": ["root"]})).await?;
+    let identity = parent.server.identity(&parent.server.store.begin(), &token).await?;
+    let end = parent.revoke().await?;
+    let race = Race { server: parent.server, token, identity };
+    let server = &race.server;
+    commit(race.create().await?)?;
+    commit(race.register().await?)?;
+    let late = [race.create().await?, race.register().await?];
+    commit(end)?;
+    let cleanup = server.store.begin();
+    for key in server.store.keys(crate::REVOKE_INTENTS) {
+        server.access.leases.resume(&cleanup, &key, server.now()).await?;
+    }
+    for view in late {
+        commit(view)?;
+    }
+    commit(cleanup)?;
+    for _ in 0..2 {
+        server.work().await?;
+    }
+    assert_eq!(server.store.keys("sys/token/id/").len(), 1);
+    assert_eq!(*server.mounts.revoked.lock(), ["db/creds/a"; 2]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn orphaning_does_not_undo_a_revocation() -> Result<()> {
     let race = Race::new(json!({"policies": ["root"]})).await?;
     let (child, _) = race.server.create(&race.token, json!({})).await?;

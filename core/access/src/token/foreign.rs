@@ -15,6 +15,7 @@ use logical::{Caller, Namespace, ROOT_NAMESPACE, Result, View};
 use crate::{
     Tokens,
     intent::{Intent, TokenCleanup},
+    marker,
     token::{
         SALT, ancestry::ValidToken, batch, child_key, children_marker, imported,
         issue::SERVICE_PREFIX,
@@ -44,11 +45,10 @@ fn named_namespace(token: &str) -> Option<&str> {
     }
 }
 
-/// Lists a lower namespace among the children of a token. `view` is that of the token's home.
+/// Lists a lower namespace among the children of a token. `view` is that of the token's home. The
+/// caller writes the marker of the token.
 pub(crate) fn add_namespace(view: &dyn View, id: &str, namespace: &Namespace) -> Result<()> {
-    let name = child_name(namespace);
-    view.put(&child_key(id, &name), Bytes::new())?;
-    view.put(&children_marker(id), Bytes::from(name))
+    view.put(&child_key(id, &child_name(namespace)), Bytes::new())
 }
 
 fn child_name(namespace: &Namespace) -> String {
@@ -121,6 +121,7 @@ impl Tokens {
         }
         if home_view.peek(&child_key(home_id, &child_name(&self.namespace))).await?.is_none() {
             add_namespace(&*home_view, home_id, &self.namespace)?;
+            marker::ensure(&*home_view, &children_marker(home_id)).await?;
         }
         Ok(true)
     }

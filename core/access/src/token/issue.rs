@@ -10,6 +10,7 @@ use crate::{
     intent::Intent,
     json,
     lease::records::LeaseRecords,
+    marker,
     time::whole_seconds,
     token::{
         AccessorRecord, TOKEN_BYTES_MAX, accessor_key, child_key, children_marker,
@@ -60,9 +61,23 @@ impl IssuedToken {
 impl Tokens {
     /// Creates a root token that never expires.
     pub async fn create_root(&self, view: &dyn View, now: Timestamp) -> Result<IssuedToken> {
+        self.create_long_root(view, now, SERVICE_TOKEN_LENGTH).await
+    }
+
+    /// Creates a root token with at least `length` characters.
+    pub async fn create_long_root(
+        &self,
+        view: &dyn View,
+        now: Timestamp,
+        length: usize,
+    ) -> Result<IssuedToken> {
         let mut entry = TokenEntry::new(ROOT_PATH, vec!["root".to_owned()], now);
         entry.display_name = "root".to_owned();
-        self.issue(view, entry, None).await
+        let token = (length > SERVICE_TOKEN_LENGTH).then(|| {
+            let name = random::base62(length - SERVICE_PREFIX.len());
+            Secret::new(format!("{SERVICE_PREFIX}{name}{}", self.suffix()))
+        });
+        self.issue(view, entry, token).await
     }
 
     /// Creates the token of a login. Returns warnings for the client too.
@@ -160,12 +175,16 @@ impl Tokens {
         }
         entry.accessor = random::base62(NAME_LENGTH);
         entry.cubbyhole_id = random::base62(NAME_LENGTH);
+        if !entry.parent.is_empty() {
+            marker::ensure(view, &children_marker(&entry.parent)).await?;
+        }
         store(view, &self.salt, &self.leases, &id, &entry)?;
         Ok(IssuedToken { token, id, entry })
     }
 }
 
-/// Writes the record of a new service token, its index entries and its lease.
+/// Writes the record of a new service token, its index entries and its lease. The caller writes
+/// the marker of its parent.
 pub(crate) fn store(
     view: &dyn View,
     salt: &str,
@@ -178,9 +197,6 @@ pub(crate) fn store(
     json::put(view, &accessor_key(salt, &entry.accessor), &record)?;
     if !entry.parent.is_empty() {
         view.put(&child_key(&entry.parent, id), Bytes::new())?;
-        // The value changes with each child, so a revocation of the parent cannot miss a child that
-        // is created at the same time.
-        view.put(&children_marker(&entry.parent), Bytes::from(id.to_owned()))?;
     }
     entry.lease(id).map_or(Ok(()), |(lease_id, lease)| leases.insert(view, &lease_id, &lease))
 }

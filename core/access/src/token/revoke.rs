@@ -7,9 +7,9 @@
 //! Constant changes of a token cannot delay its revocation. The commit does not check entries that
 //! renewals, uses, new children or new leases change.
 //!
-//! Commits do not check listings. Each new child or lease of a token therefore also writes a marker
-//! entry, which the revocation of the token reads. So a revocation cannot miss a child or a lease
-//! that is created at the same time.
+//! Commits do not check listings. So the children and leases of a token are listed only after the
+//! commit that deletes its record. No new one can follow that commit, because each checks the record.
+//! A token without a [`marker`] needs no listing, and the commit checks that it still has none.
 
 use jiff::Timestamp;
 use logical::{PeekView, Result, View, Walk};
@@ -18,6 +18,7 @@ use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children, Intent, TokenCleanup},
     lease::records::lease_marker,
+    marker,
     token::{accessor_key, child_key, children_marker, foreign::NAMESPACE_MARK, id_key},
 };
 
@@ -86,13 +87,11 @@ impl Tokens {
         let Some(entry) = entry else { return Ok(false) };
         budget.spend(TOKEN_WRITES);
         let cleanup = self.remove(view, id, &entry, children)?;
-        let has_children = is_marked(view, &children_marker(id)).await?;
-        if has_children && children == Children::Revoke {
+        if children == Children::Revoke && marker::exists(view, &children_marker(id)).await? {
             self.forget_descendants(view);
         }
-        match has_children || is_marked(view, &lease_marker(id)).await? {
-            true => Intent::TokenCleanup(cleanup).put(view)?,
-            false => self.finish(view, cleanup, now, budget).await?,
+        if let Some(cleanup) = unless_deferred(view, cleanup).await? {
+            self.finish(view, cleanup, now, budget).await?;
         }
         Ok(true)
     }
@@ -118,7 +117,7 @@ impl Tokens {
     }
 
     /// Revokes or orphans as many children of a revoked token as the budget allows. Adds the
-    /// cleanup of revoked children to `work`. Reports whether no children are left.
+    /// cleanup of revoked children to `work`, or defers it. Reports whether no children are left.
     async fn release_children(
         &self,
         view: &dyn View,
@@ -145,7 +144,8 @@ impl Tokens {
             let Some(entry) = self.stored(view, child).await? else { continue };
             match parent.children {
                 Children::Revoke => {
-                    work.push(self.remove(view, child, &entry, Children::Revoke)?)
+                    let cleanup = self.remove(view, child, &entry, Children::Revoke)?;
+                    work.extend(unless_deferred(view, cleanup).await?);
                 }
                 Children::Orphan => {
                     self.replace(view, child, &TokenEntry { parent: String::new(), ..entry })?;
@@ -180,8 +180,14 @@ impl Tokens {
     }
 }
 
-/// Reports whether a token has had children or leases, as shown by its marker entry. The commit
-/// checks only that a missing marker is still missing.
-async fn is_marked(view: &dyn View, marker: &str) -> Result<bool> {
-    Ok(view.peek(marker).await?.is_some() || view.get(marker).await?.is_some())
+/// Returns the cleanup of a token that this transaction deletes, if the transaction may also do it.
+/// For a token that has had children or leases, stores an intent instead.
+async fn unless_deferred(view: &dyn View, cleanup: TokenCleanup) -> Result<Option<TokenCleanup>> {
+    for key in [children_marker(&cleanup.id), lease_marker(&cleanup.id)] {
+        if marker::exists(view, &key).await? {
+            Intent::TokenCleanup(cleanup).put(view)?;
+            return Ok(None);
+        }
+    }
+    Ok(Some(cleanup))
 }
