@@ -11,7 +11,10 @@ use plugin_api::{Error, ErrorKind, Op, Result};
 use reqwest::{Client, Method, Url};
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout_at};
 
-use crate::{config::Config, connection};
+use crate::{
+    config::{Config, Scope},
+    connection,
+};
 
 /// Maximum size of a response. Consul sends all names of a folder at once.
 const RESPONSE_BYTES_MAX: usize = 1 << 30;
@@ -19,6 +22,13 @@ const RESPONSE_BYTES_MAX: usize = 1 << 30;
 const QUOTED_CHARACTERS_MAX: usize = 200;
 /// Minimum time between two reads of the certificate and token files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+/// Errors of a request that has reached no leader, so that the server can repeat it.
+const NO_LEADER: [&str; 4] = [
+    "No cluster leader",
+    "No known Consul servers",
+    "Raft leader not found",
+    "node is not the leader",
+];
 
 /// The connections to a Consul agent.
 pub(crate) struct Agent {
@@ -59,8 +69,12 @@ impl Agent {
     pub(crate) fn url(&self, path: &str) -> Url {
         let mut url = self.config.address.url.clone();
         url.set_path(&format!("{}v1/{path}", self.config.address.url.path()));
-        url.query_pairs_mut().append_key_only("consistent").extend_pairs(&self.config.scope);
+        url.query_pairs_mut().append_key_only("consistent").extend_pairs(self.scope().query());
         url
+    }
+
+    pub(crate) fn scope(&self) -> &Scope {
+        &self.config.scope
     }
 
     /// Fails if the body of a request is too large. Consul may close the connection before it has
@@ -170,7 +184,7 @@ impl Agent {
         if kind == ErrorKind::Unavailable {
             error.retryable = matches!(status, 408 | 500..);
             // A leader that loses its role cannot know whether its successor commits the write.
-            error.maybe_applied = !matches!(status, 300..500) && !says("No cluster leader");
+            error.maybe_applied = !matches!(status, 300..500) && !NO_LEADER.into_iter().any(says);
         }
         error
     }

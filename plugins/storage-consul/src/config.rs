@@ -40,8 +40,7 @@ pub(crate) struct Config {
     pub(crate) token: Token,
     /// `USER:PASSWORD` for a proxy in front of the agent.
     pub(crate) basic_auth: Option<Secret<String>>,
-    /// Query parameters that select a namespace and a partition of Consul Enterprise.
-    pub(crate) scope: Vec<(&'static str, String)>,
+    pub(crate) scope: Scope,
     pub(crate) tls: Tls,
     pub(crate) proxies: Proxies,
     pub(crate) ha_enabled: bool,
@@ -74,10 +73,22 @@ pub(crate) enum Token {
 #[derive(Default, PartialEq)]
 pub(crate) struct Tls {
     pub(crate) ca_file: Option<PathBuf>,
+    /// File or folder with the authorities, if there is no `ca_file`.
+    pub(crate) ca_path: Option<PathBuf>,
     /// Files of the client certificate and of its private key.
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
     pub(crate) skips_verification: bool,
     pub(crate) needs_version_1_3: bool,
+}
+
+/// The namespace and the partition of Consul Enterprise, as fields of an operation.
+#[derive(serde::Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct Scope {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    namespace: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    partition: Option<String>,
 }
 
 impl Config {
@@ -85,13 +96,12 @@ impl Config {
     pub(crate) fn from_settings(mut settings: Settings, lookup: Environment<'_>) -> Result<Self> {
         let variable =
             |name: &str| Some(lookup(name)?.trim().to_owned()).filter(|it| !it.is_empty());
-        let scope = [("ns", "CONSUL_NAMESPACE"), ("partition", "CONSUL_PARTITION")];
         let mut config = Self {
             address: Address::from_settings(&mut settings, &variable)?,
             path: take_path(&mut settings)?,
             token: Token::from_settings(&mut settings, &variable)?,
             basic_auth: variable("CONSUL_HTTP_AUTH").map(Secret::new),
-            scope: scope.iter().filter_map(|(key, name)| Some((*key, variable(name)?))).collect(),
+            scope: Scope::from_variables(&variable)?,
             tls: Tls::from_settings(&mut settings, &variable)?,
             proxies: Proxies::from_environment(lookup)?,
             ha_enabled: settings.take_bool("ha_enabled")?.unwrap_or(true),
@@ -117,6 +127,30 @@ impl Config {
             ));
         }
         Ok(config)
+    }
+}
+
+impl Scope {
+    fn from_variables(variable: Environment<'_>) -> Result<Self> {
+        const NAME_BYTES_MAX: usize = 64;
+        let read = |name| match variable(name) {
+            Some(value) if value.len() > NAME_BYTES_MAX => {
+                invalid(name, "must be a name of at most 64 bytes")
+            }
+            value => Ok(value),
+        };
+        Ok(Self { namespace: read("CONSUL_NAMESPACE")?, partition: read("CONSUL_PARTITION")? })
+    }
+
+    /// Returns the scope as parameters of a URL.
+    pub(crate) fn query(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = [("ns", &self.namespace), ("partition", &self.partition)];
+        all.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)))
+    }
+
+    /// Returns the number of bytes that the scope adds to an operation.
+    pub(crate) fn bytes(&self) -> usize {
+        self.query().map(|(_, value)| r#","Namespace":"""#.len() + value.len()).sum()
     }
 }
 
@@ -186,6 +220,7 @@ impl Tls {
         let version = settings.take_parsed("tls_min_version", "\"tls12\" or \"tls13\"", is_1_3)?;
         Ok(Self {
             ca_file,
+            ca_path: variable("CONSUL_CAPATH").map(PathBuf::from),
             identity,
             skips_verification: settings.take_bool("tls_skip_verify")?.unwrap_or(false),
             needs_version_1_3: version.unwrap_or(false),

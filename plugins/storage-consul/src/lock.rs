@@ -3,8 +3,10 @@
 //! Consul's sessions are not used. They need at least 10 s, may last twice their time to live, and
 //! end early if a health check fails.
 //!
-//! With `path = "vault/"`, the lock `core/lock` has the key `vault//core/lock`. No entry has an
-//! empty segment, so locks never collide with entries.
+//! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the switch
+//! `vault/.locks` exists. Otherwise it has the key `vault//core/lock`, which is the only one that
+//! older releases know, but which `consul kv` cannot write. Each change checks all three keys, so
+//! the switch can be created or deleted while a node holds the lock.
 
 use std::time::Duration;
 
@@ -18,11 +20,16 @@ use crate::{
     transaction::{self, Operation},
 };
 
+/// Name of the switch and of the folder of locks, below `path`.
+pub(crate) const LOCKS: &str = ".locks";
+
 /// The keys of HA locks in Consul.
+///
+/// The version of a record has the indexes of the three [keys](Self::keys), with commas between
+/// them. The index of a missing key is empty.
 pub(crate) struct LockRecords {
     agent: Agent,
-    /// Prefix of the keys of all locks.
-    prefix: String,
+    path: String,
 }
 
 /// The value of a lock's key.
@@ -34,23 +41,29 @@ struct Stored {
 
 impl LockRecords {
     pub(crate) fn new(agent: Agent, path: &str) -> Self {
-        Self { agent, prefix: format!("{path}/") }
+        Self { agent, path: path.to_owned() }
     }
 
-    fn name(&self, key: &str) -> String {
-        format!("{}{key}", self.prefix)
+    /// Returns the switch, the key of a lock with the switch, and its key without the switch.
+    fn keys(&self, key: &str) -> [String; 3] {
+        let path = &self.path;
+        [format!("{path}{LOCKS}"), format!("{path}{LOCKS}/{key}"), format!("{path}/{key}")]
     }
 
-    /// Carries out a write if the lock still has this version, and reports whether it had.
-    async fn change(
-        &self,
-        op: Op,
-        key: &str,
-        version: Option<&str>,
-        write: Operation,
-    ) -> Result<bool> {
-        let check = Operation::check(self.name(key), version.map(|it| it.parse().unwrap_or(0)));
-        match transaction::commit(&self.agent, op, &[check, write]).await {
+    /// Sets or deletes a lock if it still has this version, and reports whether it had.
+    async fn change(&self, op: Op, key: &str, version: &str, value: Option<&str>) -> Result<bool> {
+        let mut parts = version.split(',');
+        let keys = self.keys(key).map(|key| (key, parts.next().and_then(|it| it.parse().ok())));
+        let mut operations: Vec<_> =
+            keys.iter().map(|(key, index)| Operation::check(key.clone(), *index)).collect();
+        let [(_, switch), (new, _), (old, _)] = keys;
+        let (used, unused) = if switch.is_some() { (new, old) } else { (old, new) };
+        operations.push(Operation::delete(unused));
+        operations.push(match value {
+            Some(value) => Operation::set(used, value.as_bytes()),
+            None => Operation::delete(used),
+        });
+        match transaction::commit(&self.agent, op, &operations).await {
             Err(error) if error.failed_check.is_some() => Ok(false),
             result => result.map(|_| true),
         }
@@ -60,16 +73,26 @@ impl LockRecords {
 #[async_trait]
 impl Records for LockRecords {
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>> {
-        let found = transaction::get(&self.agent, op, self.name(key)).await?;
-        let Some((value, index)) = found else { return Ok(None) };
-        let Stored { owner, ttl_ms } = serde_json::from_slice(&value).map_err(|_| {
-            let text = format!(
-                "the key {:?} in Consul is no HA lock of this server; stop all nodes and delete it",
-                self.name(key)
-            );
-            Error::new(ErrorKind::Corrupt, text)
-        })?;
-        Ok(Some(Record { owner, ttl: Duration::from_millis(ttl_ms), version: index.to_string() }))
+        let keys = self.keys(key);
+        let [switch, new, old] = &keys;
+        let found = transaction::get_trees(&self.agent, op, &[switch, old]).await?;
+        let (mut owners, mut ttl) = (Vec::new(), Duration::ZERO);
+        for (name, entry) in [new, old].into_iter().filter_map(|it| found.get_key_value(it)) {
+            let Stored { owner, ttl_ms } = serde_json::from_slice(&entry.value).map_err(|_| {
+                let text = format!(
+                    "the key {name:?} in Consul is no HA lock of this server; stop all nodes and \
+                     delete it"
+                );
+                Error::new(ErrorKind::Corrupt, text)
+            })?;
+            owners.push(owner);
+            ttl = ttl.max(Duration::from_millis(ttl_ms));
+        }
+        let indexes = keys.map(|key| found.get(&key).map(|it| it.index.to_string()));
+        let version = indexes.map(Option::unwrap_or_default).join(",");
+        // Both keys exist if an older node has ignored the switch. No node has the joined name, so
+        // all others give way to the older node.
+        Ok(Some(Record { owner: owners.join(" and "), ttl, version }))
     }
 
     async fn write(
@@ -83,10 +106,15 @@ impl Records for LockRecords {
         let ttl_ms = u64::try_from(ttl.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX);
         // Consul keeps the index of an unchanged value, so each value names the one it replaces.
         let value = json!({"owner": owner, "ttl_ms": ttl_ms, "replaces": previous}).to_string();
-        self.change(op, key, previous, Operation::set(self.name(key), value.as_bytes())).await
+        self.change(op, key, previous.unwrap_or_default(), Some(&value)).await
     }
 
     async fn delete(&self, op: Op, key: &str, version: &str) -> Result<bool> {
-        self.change(op, key, Some(version), Operation::delete(self.name(key))).await
+        self.change(op, key, version, None).await
     }
+}
+
+/// Reports whether a key or folder of the storage belongs to the locks.
+pub(crate) fn is_reserved(key: &str) -> bool {
+    key.split('/').next() == Some(LOCKS)
 }

@@ -4,13 +4,16 @@
 //! The version of an entry is its `ModifyIndex`.
 
 use plugin_api::{
-    Capabilities, Check, Entry, Error, Op, Page, Result, Storage, Version, Write, async_trait, key,
+    Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write,
+    async_trait, key,
 };
+use tokio::sync::OnceCell;
 
 use crate::{
     agent::Agent,
     config::Config,
     list::list,
+    lock::{LOCKS, is_reserved},
     transaction::{self, Operation},
 };
 
@@ -18,17 +21,22 @@ use crate::{
 const KEY_BYTES_MAX: usize = 2_048;
 /// Bytes of a request that are reserved for each operation: its JSON, and the key of a check.
 const OPERATION_BYTES: usize = 384;
+/// Folder that each initialized storage has.
+const CORE: &str = "core/";
 
 /// An open storage in Consul.
 pub(crate) struct ConsulStorage {
     agent: Agent,
     path: String,
     capabilities: Capabilities,
+    /// Set once [`choose_lock_keys`](Self::choose_lock_keys) has succeeded.
+    lock_keys: OnceCell<()>,
 }
 
 impl ConsulStorage {
     pub(crate) fn new(agent: Agent, config: &Config) -> Self {
-        let reserved = config.max_txn_ops * (OPERATION_BYTES + config.path.len());
+        let reserved =
+            config.max_txn_ops * (OPERATION_BYTES + config.path.len() + config.scope.bytes());
         // Values are sent in base64.
         let batch_bytes = (config.max_request_bytes - reserved) / 4 * 3;
         // Consul counts checks and writes together, while the contract limits each of them.
@@ -36,7 +44,19 @@ impl ConsulStorage {
             .with_batches(config.max_txn_ops / 2, batch_bytes)
             .with_checks()
             .with_entry_limits(KEY_BYTES_MAX, batch_bytes - KEY_BYTES_MAX);
-        Self { agent, path: config.path.clone(), capabilities }
+        Self { agent, path: config.path.clone(), capabilities, lock_keys: OnceCell::new() }
+    }
+
+    /// Creates the switch of the [locks](crate::lock) in a new storage. An existing storage may have
+    /// nodes of an older release.
+    async fn choose_lock_keys(&self, op: Op) -> Result<()> {
+        if self.list(op, CORE, "", 1).await?.keys.is_empty() {
+            let switch = [Operation::set(self.name(LOCKS), b"")];
+            let created = transaction::commit(&self.agent, op, &switch).await;
+            // The write of the caller has not begun.
+            created.map_err(|error| Error { maybe_applied: false, ..error })?;
+        }
+        Ok(())
     }
 
     /// Returns the key in Consul for an entry or a folder.
@@ -75,12 +95,19 @@ impl Storage for ConsulStorage {
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
-        let listed = list(&self.agent, op, self.name(prefix), after, limit).await;
+        let listed = list(&self.agent, op, (&self.path, prefix), after, limit).await;
         listed.map_err(|error| Error { maybe_applied: false, ..error })
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities.check_batch(checks, writes)?;
+        if writes.iter().any(|write| is_reserved(write.key())) {
+            let text = format!("the name {LOCKS:?} is reserved for HA locks; use another key");
+            return Err(Error::new(ErrorKind::InvalidArgument, text));
+        }
+        if writes.iter().any(|write| write.key().starts_with(CORE)) {
+            self.lock_keys.get_or_try_init(|| self.choose_lock_keys(op)).await?;
+        }
         let checks = checks.iter().map(|check| self.check(check));
         let operations: Vec<_> = checks.chain(writes.iter().map(|it| self.write(it))).collect();
         if operations.is_empty() {

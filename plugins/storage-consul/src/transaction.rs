@@ -2,6 +2,8 @@
 //!
 //! Reads use them, too. Their keys are in the body, while Consul refuses some characters in a URL.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine, engine::general_purpose::STANDARD};
 use plugin_api::{Error, ErrorKind, Op, Result};
 use reqwest::Method;
@@ -10,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Stored,
     agent::{Agent, quote},
+    config::Scope,
 };
 
 /// An operation on a key of Consul.
@@ -24,6 +27,15 @@ pub(crate) struct Operation {
     index: Option<u64>,
 }
 
+/// An operation with its namespace and partition. A transaction ignores those in its URL.
+#[derive(Serialize)]
+struct Scoped<'a> {
+    #[serde(flatten)]
+    operation: &'a Operation,
+    #[serde(flatten)]
+    scope: &'a Scope,
+}
+
 /// An operation or its result, as an element of a transaction.
 #[derive(Deserialize, Serialize)]
 struct Element<T> {
@@ -35,6 +47,7 @@ struct Element<T> {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct State {
+    key: String,
     /// The value in base64. Only a read returns it.
     value: Option<String>,
     modify_index: u64,
@@ -54,6 +67,17 @@ struct Reply {
 struct Failure {
     op_index: usize,
     what: String,
+}
+
+impl State {
+    fn decode(&self) -> Result<Stored> {
+        let value = STANDARD.decode(self.value.as_deref().unwrap_or_default()).map_err(|_| {
+            let text = "a value from Consul is not in base64; check the address";
+            Error::new(ErrorKind::Corrupt, text)
+        })?;
+        let is_locked = self.session.as_ref().is_some_and(|session| !session.is_empty());
+        Ok(Stored { value, index: self.modify_index, is_locked })
+    }
 }
 
 impl Operation {
@@ -97,17 +121,20 @@ pub(crate) async fn get_all(
         Err(error) if error.failed_check.is_some() => return Ok(None),
         Err(error) => return Err(Error { maybe_applied: false, ..error }),
     };
-    let decode = |state: State| {
-        let value = STANDARD.decode(state.value.unwrap_or_default()).map_err(|_| {
-            Error::new(
-                ErrorKind::Corrupt,
-                "a value from Consul is not in base64; check the address",
-            )
-        })?;
-        let is_locked = state.session.is_some_and(|session| !session.is_empty());
-        Ok(Stored { value, index: state.modify_index, is_locked })
-    };
-    states.into_iter().map(decode).collect::<Result<_>>().map(Some)
+    states.iter().map(State::decode).collect::<Result<_>>().map(Some)
+}
+
+/// Reads all keys that begin with one of the prefixes, at one instant.
+pub(crate) async fn get_trees(
+    agent: &Agent,
+    op: Op,
+    prefixes: &[&String],
+) -> Result<BTreeMap<String, Stored>> {
+    let operations: Vec<_> =
+        prefixes.iter().map(|&prefix| Operation::new("get-tree", prefix.clone())).collect();
+    let states = run(agent, op, &operations).await;
+    let states = states.map_err(|error| Error { maybe_applied: false, ..error })?;
+    states.iter().map(|state| Ok((state.key.clone(), state.decode()?))).collect()
 }
 
 /// Carries out all operations or none. The checks must come first. Returns the new index for each
@@ -121,7 +148,8 @@ pub(crate) async fn commit(agent: &Agent, op: Op, operations: &[Operation]) -> R
 }
 
 async fn run(agent: &Agent, op: Op, operations: &[Operation]) -> Result<Vec<State>> {
-    let elements: Vec<_> = operations.iter().map(|kv| Element { kv }).collect();
+    let element = |operation| Element { kv: Scoped { operation, scope: agent.scope() } };
+    let elements: Vec<_> = operations.iter().map(element).collect();
     let body = serde_json::to_vec(&elements)
         .map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
     agent.check_size(body.len())?;

@@ -60,7 +60,7 @@ async fn large_work_fits_with_the_stanza_of_the_helm_charts() {
         TestServer::unsealed_with_listener(&stanzas, &cluster_listener()).await;
     server.logged("does not register a service in Consul").await;
     let mut setup = Setup { server, root, consul };
-    assert_eq!(setup.count("vault//core/lock"), 1);
+    assert_eq!(setup.count("vault/.locks/core/lock"), 1);
 
     versions_are_removed(&setup).await;
     a_mount_is_filled(&setup).await;

@@ -5,6 +5,10 @@ mod conformance;
 #[cfg(test)]
 mod limits;
 #[cfg(test)]
+mod lock_keys;
+#[cfg(test)]
+mod requests;
+#[cfg(test)]
 mod security;
 #[cfg(test)]
 mod settings;

@@ -1,0 +1,70 @@
+//! Tests of the two keys that an HA lock can have.
+
+use std::{fs, process::Command, time::Duration};
+
+use plugin_api::{Bytes, ErrorKind, Op};
+use tempfile::NamedTempFile;
+use testkit::consul::Consul;
+
+use crate::support::{assert_fails, op, open_with};
+
+const LOCK: &str = "core/lock";
+const TTL: Duration = Duration::from_secs(600);
+/// The record of an older node: `{"owner":"old","ttl_ms":700,"replaces":"5"}`.
+const OLDER: &str = "eyJvd25lciI6Im9sZCIsInR0bF9tcyI6NzAwLCJyZXBsYWNlcyI6IjUifQ==";
+
+/// Runs `consul kv`, and returns its output.
+fn kv(consul: &Consul, arguments: &[&str]) -> Vec<u8> {
+    let mut command = Command::new("consul");
+    command.arg("kv").args(arguments).env("CONSUL_HTTP_ADDR", consul.address());
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    output.stdout
+}
+
+fn keys(consul: &Consul) -> Vec<String> {
+    let all = consul.dump();
+    all.as_array().unwrap().iter().map(|it| it["Key"].as_str().unwrap().to_owned()).collect()
+}
+
+#[tokio::test]
+async fn the_key_of_the_lock_follows_the_switch() {
+    let consul = Consul::start();
+    let open = async || {
+        let opened = open_with(&[("address", &consul.address())], &[]).await.unwrap();
+        let storage = opened.storage.unwrap();
+        storage.put(op(), "core/a", Bytes::from("v")).await.unwrap();
+        (storage, opened.ha_lock.unwrap())
+    };
+    // The tools of Consul can copy a new storage.
+    let (storage, lock) = open().await;
+    lock.acquire(op(), LOCK, "one", TTL).await.unwrap().unwrap();
+    let backup = NamedTempFile::new().unwrap();
+    fs::write(&backup, kv(&consul, &["export", "vault/"])).unwrap();
+    kv(&consul, &["delete", "-recurse", "vault/"]);
+    kv(&consul, &["import", &format!("@{}", backup.path().display())]);
+    let with_switch = ["vault/.locks", "vault/.locks/core/lock", "vault/core/a"];
+    assert_eq!(keys(&consul), with_switch);
+    assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["core/"]);
+    assert_fails(storage.delete(op(), ".locks").await, ErrorKind::InvalidArgument, "reserved");
+
+    // An existing storage without the switch keeps the key that older nodes read.
+    kv(&consul, &["delete", "vault/.locks"]);
+    let (_, other) = open().await;
+    let is_excluded = async || {
+        let briefly = Op::within(Duration::from_millis(300));
+        !matches!(other.acquire(briefly, LOCK, "two", TTL).await, Ok(Some(_)))
+    };
+    assert!(is_excluded().await);
+    assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
+    assert_eq!(keys(&consul), ["vault//core/lock", "vault/core/a"]);
+    kv(&consul, &["put", "vault/.locks"]);
+    assert!(is_excluded().await);
+    assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
+    assert_eq!(keys(&consul), with_switch);
+
+    // An older node ignores the switch.
+    consul.put("vault//core/lock", OLDER);
+    assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), None);
+    assert!(is_excluded().await);
+}
