@@ -3,7 +3,7 @@
 //! The placeholders are filled after parsing, so a user name or password needs no escaping. No
 //! error quotes the text, because any part of a malformed one may belong to a password.
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, net::Ipv6Addr, time::Duration};
 
 use percent_encoding::percent_decode_str;
 use sdk::{Error, Result, Sensitive};
@@ -14,6 +14,8 @@ use crate::connection::{Details, given};
 const USERNAME: &str = "{{username}}";
 const PASSWORD: &str = "{{password}}";
 const HOSTS_MAX: usize = 16;
+/// Maximum number of repetitions of a placeholder in one part, which limits the filled text.
+const PLACEHOLDERS_MAX: usize = 8;
 /// Default time for the login at one host.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
 /// Default time for the login at one of several hosts.
@@ -67,6 +69,11 @@ impl Address {
     pub(crate) fn user(&self, details: &Details) -> String {
         let template = if self.user.is_empty() { USERNAME } else { &self.user };
         template.replace(USERNAME, given(&details.username).unwrap_or_default())
+    }
+
+    /// Returns the name of the database, or an empty text.
+    pub(crate) fn database(&self, details: &Details) -> String {
+        self.database.replace(USERNAME, given(&details.username).unwrap_or_default())
     }
 
     /// Returns the password for the login. `parameter` replaces the placeholder.
@@ -123,7 +130,10 @@ impl Address {
         for (index, pair) in query.split('&').filter(|pair| !pair.is_empty()).enumerate() {
             self.redacted.push(if index == 0 { '?' } else { '&' });
             let (name, value) = pair.split_once('=')?;
-            self.add_parameter(name, value, decode(value)?)?;
+            // Go reads "+" as a space. In other values, such as a time zone, it stays a sign.
+            let has_spaces = matches!(name, "options" | "application_name");
+            let spaced = value.replace('+', if has_spaces { " " } else { "+" });
+            self.add_parameter(name, value, decode(&spaced)?)?;
         }
         Some(())
     }
@@ -170,11 +180,15 @@ impl Address {
         let (database, query) = path.split_once('?').unwrap_or((path, ""));
         (self.user, self.password) = (user.to_owned(), password.to_owned().into());
         self.database = decode(database)?;
-        self.hosts = match network.strip_suffix(')')?.split_once('(')? {
+        let parts = network.strip_suffix(')').and_then(|network| network.split_once('('));
+        self.hosts = match parts.unwrap_or((network, "")) {
             ("unix", path) if path.starts_with('/') => vec![Host::new(path, "", 0)?],
-            ("tcp", hosts) => {
+            ("" | "tcp" | "tcp4" | "tcp6", hosts) => {
                 let host = |text: &str| {
-                    let (name, port) = split_port(text.trim())?;
+                    let text = text.trim();
+                    let is_bare = text.parse::<Ipv6Addr>().is_ok();
+                    let (name, port) = if is_bare { (text, "") } else { split_port(text)? };
+                    let name = if name.is_empty() { "127.0.0.1" } else { name };
                     Host::new(name, port, 3306).filter(|host| !host.is_socket())
                 };
                 hosts.split(',').map(host).collect::<Option<_>>()?
@@ -196,7 +210,11 @@ impl Address {
     fn checked(self, form: &str) -> Result<Self> {
         // Anywhere else, the database could repeat the password in an error.
         let is_misplaced = |text: &String| text.contains(PASSWORD);
+        let is_repetitive = |text: &String| {
+            [USERNAME, PASSWORD].iter().any(|it| text.matches(it).count() > PLACEHOLDERS_MAX)
+        };
         if self.hosts.len() > HOSTS_MAX
+            || [&self.user, &*self.password, &self.database].into_iter().any(is_repetitive)
             || self.hosts.iter().any(|host| is_misplaced(&host.name))
             || self.parameters.values().chain([&self.user, &self.database]).any(is_misplaced)
         {

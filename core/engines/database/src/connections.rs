@@ -11,6 +11,7 @@ use crate::{
     connection::{CONNECTIONS, Connection, Details, Settings},
     pool,
     statements::Statements,
+    warnings,
 };
 
 /// Parameters of Vault for logins through a cloud, and for features of its paid edition.
@@ -125,6 +126,11 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
         return Err(Error::invalid("empty plugin name"));
     }
     connection.validate()?;
+    // A database can admit the server's user on a socket without a password. Stored connections go
+    // on working, because they must still revoke their users.
+    if connection.address()?.hosts.iter().any(|host| host.is_socket()) {
+        cx.mount.check_server_identity("name a host in connection_url, not a Unix socket")?;
+    }
     // A password of the request is verified alone, without those of earlier rotations.
     let alone = has_password.then(|| connection.clone());
     if let Some(before) = before {
@@ -139,13 +145,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
         })?;
     }
     CONNECTIONS.put(cx.view, &input.name, &connection)?;
-    Ok(match connection.address()?.has_own_password() {
-        true => Reply::warning(
-            "Password found in connection_url. Write {{password}} there and set the parameter \
-             password, so that rotate-root can change it.",
-        ),
-        false => Reply::none(),
-    })
+    Ok(warnings::of_connection(&connection)?.into_iter().fold(Reply::none(), Reply::with_warning))
 }
 
 /// Keeps the passwords of rotations, unless the connection now uses another account.

@@ -22,6 +22,7 @@ mod statements;
 mod static_roles;
 mod username;
 mod users;
+mod warnings;
 
 use std::{sync::Arc, time::Duration};
 

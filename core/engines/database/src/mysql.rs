@@ -4,22 +4,30 @@
 //! repeated change accepts the errors that say that a statement has run before.
 
 mod options;
+mod relay;
+
+use std::time::Duration;
 
 use mysql_async::{Conn, Row, prelude::Queryable};
 
-pub(crate) use self::options::Options;
+pub(crate) use self::options::{Options, WITHOUT_EFFECT};
 use crate::{
-    session::{Action, Answer, Change, Failure, FailureKind},
+    session::{Action, Answer, Change, Failure, FailureKind, log_step},
     sql::Dialect,
 };
+
+/// Time without traffic after which TCP checks a connection.
+const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
 
 const DROP: &str = "DROP USER '{{name}}'@'%'";
 const SET_PASSWORD: &str = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'";
 
-/// Errors of `REVOKE` for a privilege or a user that does not exist.
-const NO_SUCH_GRANT: [u16; 5] = [1133, 1141, 1147, 1269, 1403];
+/// Errors for a privilege or a user that does not exist.
+const GONE: [u16; 6] = [1133, 1141, 1147, 1269, 1403, NO_SUCH_USER];
 /// Error of `DROP USER` for a user that does not exist.
 const NO_SUCH_USER: u16 = 1396;
+/// Error of `KILL` for a session that has ended.
+const NO_SUCH_SESSION: u16 = 1094;
 /// Error for a password that the user has had before.
 const PASSWORD_IN_HISTORY: u16 = 3638;
 /// Errors for a table or column that the session may not read.
@@ -58,16 +66,67 @@ impl Session {
 
     async fn change(&mut self, change: &Change<'_>) -> Answer<()> {
         let exists = self.has_user(change.user).await?;
-        let (default, accepted) = match (change.action, exists) {
+        match (change.action, exists) {
             (Action::Create { .. }, Some(true))
             | (Action::DropIfExists, Some(false))
-            | (Action::Renew(_), _) => return Ok(()),
-            (Action::Create { .. }, _) => ("", Vec::new()),
-            (Action::SetPassword(_), _) => (SET_PASSWORD, vec![PASSWORD_IN_HISTORY]),
-            (Action::Drop | Action::DropIfExists, _) => {
-                (DROP, NO_SUCH_GRANT.into_iter().chain([NO_SUCH_USER]).collect())
+            | (Action::Renew(_), _) => Ok(()),
+            (Action::Create { .. }, _) => self.run(change, "", &[]).await,
+            (Action::SetPassword(_), _) => {
+                self.run(change, SET_PASSWORD, &[PASSWORD_IN_HISTORY]).await
             }
+            (Action::Drop | Action::DropIfExists, _) => self.revoke(change).await,
+        }
+    }
+
+    /// Drops a user and ends its sessions. MySQL refuses to drop the definer of a view or routine,
+    /// so the user loses its access separately.
+    async fn revoke(&mut self, change: &Change<'_>) -> Answer<()> {
+        // The statements of an operator may keep the user on purpose.
+        let is_default = change.statements.is_empty();
+        if is_default {
+            self.lock_out(change.user).await;
+        }
+        // The locks of an open session could block the statements.
+        self.end_sessions(change.user).await;
+        let dropped = self.run(change, DROP, &GONE).await;
+        if dropped.is_err() && !is_default && self.execute("ROLLBACK").await.is_ok() {
+            self.lock_out(change.user).await;
+        }
+        self.end_sessions(change.user).await;
+        dropped
+    }
+
+    /// Takes the login and the privileges from a user, for each of its hosts.
+    async fn lock_out(&mut self, user: &str) {
+        let query = format!("SELECT host FROM mysql.user WHERE user = x'{}'", hex::encode(user));
+        for host in self.column(&query).await.unwrap_or_else(|_| vec!["%".to_owned()]) {
+            let account = format!("`{}`@`{}`", user.replace('`', "``"), host.replace('`', "``"));
+            let lock = format!("ALTER USER {account} ACCOUNT LOCK");
+            log_step(self.execute_accepting(&lock, &GONE).await, "lock", user);
+            let revoke = format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {account}");
+            let revoked = self.execute_accepting(&revoke, &GONE).await;
+            log_step(revoked, "revoke the privileges of", user);
+        }
+    }
+
+    /// Ends the sessions of a user, which keep their privileges even after `DROP USER`.
+    async fn end_sessions(&mut self, user: &str) {
+        let query = format!(
+            "SELECT id FROM information_schema.processlist \
+             WHERE CAST(user AS BINARY) = x'{}' AND id <> CONNECTION_ID()",
+            hex::encode(user)
+        );
+        let ended = async {
+            for id in self.column(&query).await.map_err(failure)? {
+                self.execute_accepting(&format!("KILL {id}"), &[NO_SUCH_SESSION]).await?;
+            }
+            Ok(())
         };
+        log_step(ended.await, "end the sessions of", user);
+    }
+
+    /// Runs the statements of a change, or else `default`. Ignores the `accepted` error codes.
+    async fn run(&mut self, change: &Change<'_>, default: &str, accepted: &[u16]) -> Answer<()> {
         let filler = change.filler(self.dialect().await?);
         let commands = filler.fill(&change.statements.or(default)).map_err(Failure::unavailable)?;
         self.execute("START TRANSACTION").await?;
@@ -75,7 +134,7 @@ impl Session {
         let mut must_be_gone = change.is_drop() && change.statements.is_empty();
         for command in commands {
             match self.0.query_drop(command.as_str()).await {
-                Err(error) if has_code(&error, &accepted) => {
+                Err(error) if has_code(&error, accepted) => {
                     must_be_gone |= has_code(&error, &[NO_SUCH_USER]);
                 }
                 other => other.map_err(failure)?,
@@ -120,8 +179,13 @@ impl Session {
 
     /// Returns the first value of a query.
     async fn value(&mut self, query: &str) -> mysql_async::Result<Option<String>> {
-        let row: Option<Row> = self.0.query_first(query).await?;
-        Ok(row.and_then(|row| row.get_opt::<String, usize>(0)?.ok()))
+        Ok(self.column(query).await?.into_iter().next())
+    }
+
+    /// Returns the first column of a query.
+    async fn column(&mut self, query: &str) -> mysql_async::Result<Vec<String>> {
+        let rows: Vec<Row> = self.0.query(query).await?;
+        Ok(rows.iter().filter_map(|row| row.get_opt::<String, usize>(0)?.ok()).collect())
     }
 }
 

@@ -22,8 +22,10 @@ use crate::{
 const CALL_TIME_MAX: Duration = Duration::from_secs(25);
 /// Time in which an idle session must answer. A firewall may have dropped it silently.
 const PING_TIME: Duration = Duration::from_secs(2);
+/// Time for a login that only tries a password.
+const TRIAL_TIME: Duration = Duration::from_secs(5);
 const SESSIONS_DEFAULT: usize = 4;
-const SESSIONS_MAX: usize = 64;
+pub(crate) const SESSIONS_MAX: usize = 64;
 
 /// The pools of a mount, by the name of their connection.
 #[derive(Default)]
@@ -142,6 +144,17 @@ impl Pool {
 pub(crate) async fn working_password(connection: &Connection) -> Result<Sensitive> {
     let logged_in = in_time(log_in(connection)).await;
     Ok(logged_in.map_err(|failure| failure.into_error("the connection fails"))?.1)
+}
+
+/// Reports whether a user can log in from this server with a password.
+pub(crate) async fn accepts(connection: &Connection, user: &str, password: &Sensitive) -> bool {
+    let (connection, user, password) = (connection.clone(), user.to_owned(), password.clone());
+    // The client of MySQL panics for a user with the plugin `ed25519`, so the login has its own task.
+    let trial = tokio::spawn(async move {
+        let login = Box::pin(Session::open_as(&connection, &user, password.expose()));
+        matches!(timeout(TRIAL_TIME, login).await, Ok(Ok(_)))
+    });
+    trial.await.unwrap_or(false)
 }
 
 /// Tries each password that the account of the connection may have.

@@ -8,9 +8,9 @@ use tokio::task::AbortHandle;
 use tokio_postgres::{Client, SimpleQueryMessage, error::SqlState};
 use zeroize::Zeroizing;
 
-pub(crate) use self::options::Options;
+pub(crate) use self::options::{Options, WITHOUT_EFFECT};
 use crate::{
-    session::{Action, Answer, Change, Failure, FailureKind},
+    session::{Action, Answer, Change, Failure, FailureKind, log_step},
     sql::{Dialect, Filler},
 };
 
@@ -42,6 +42,14 @@ const GRANTED: &str = "
     pg_catalog.pg_identify_object(d.classid, d.objid, 0) o
     WHERE d.deptype = 'a' AND d.classid <> 'pg_catalog.pg_default_acl'::regclass
         AND (d.dbid = 0 OR b.datname = pg_catalog.current_database()) AND r.rolname = ";
+/// Lists the roles of which a role is a member. The names are quoted.
+const MEMBERSHIPS: &str = "
+    SELECT m.roleid::regrole FROM pg_catalog.pg_auth_members m
+    JOIN pg_catalog.pg_roles r ON r.oid = m.member WHERE r.rolname = ";
+/// Ends the sessions of a role. It takes the OID, because the sessions of a dropped role have no name.
+const END_SESSIONS: &str = "
+    SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity
+    WHERE pid <> pg_catalog.pg_backend_pid() AND usesysid = ";
 /// Classes of SQLSTATE for passing problems, such as a lack of resources, a lock or a standby.
 const PASSING: [&str; 8] = ["08", "25", "40", "53", "55", "57", "58", "XX"];
 
@@ -64,6 +72,51 @@ impl Session {
     }
 
     pub(crate) async fn apply(&self, change: &Change<'_>) -> Answer<()> {
+        if change.is_drop() { self.revoke(change).await } else { self.commit(change).await }
+    }
+
+    /// Drops a user and ends its sessions. If that fails, as it does for the owner of an object,
+    /// the user still loses its login and its privileges.
+    async fn revoke(&self, change: &Change<'_>) -> Answer<()> {
+        let (user, query) = (change.user, "SELECT oid FROM pg_catalog.pg_roles WHERE rolname = ");
+        let Some(oid) = self.column(query, user).await?.pop() else {
+            return self.commit(change).await;
+        };
+        // The locks of an open session could block the statements.
+        self.end_sessions(user, &oid).await;
+        // The statements of an operator may keep the user on purpose.
+        if change.statements.is_empty() {
+            self.forbid_login(user).await;
+        }
+        let dropped = self.commit(change).await;
+        let remains = dropped.is_err() && self.execute("ROLLBACK").await.is_ok();
+        if remains {
+            self.forbid_login(user).await;
+        }
+        self.end_sessions(user, &oid).await;
+        if remains {
+            let revoked = async {
+                self.execute(BEGIN).await?;
+                self.lock().await?;
+                self.revoke_privileges(user).await?;
+                self.execute("COMMIT").await
+            };
+            log_step(revoked.await, "revoke the privileges of", user);
+        }
+        dropped
+    }
+
+    async fn end_sessions(&self, user: &str, oid: &str) {
+        log_step(self.column(END_SESSIONS, oid).await.map(drop), "end the sessions of", user);
+    }
+
+    async fn forbid_login(&self, user: &str) {
+        let role = escape_identifier(user);
+        let sql = format!("SET LOCAL lock_timeout = '2s'; ALTER ROLE {role} NOLOGIN");
+        log_step(self.execute(&sql).await, "lock", user);
+    }
+
+    async fn commit(&self, change: &Change<'_>) -> Answer<()> {
         let mut filler = change.filler(Dialect::Postgresql);
         let hash = match filler.password.filter(|_| self.hashes_passwords) {
             Some(password) => Some(hash(password).await?),
@@ -75,9 +128,8 @@ impl Session {
             change.check_without_lock()?;
         }
         let changed = self.change(change, &filler).await;
-        let refusal = changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
-        self.execute("COMMIT").await?;
-        refusal.map_or(Ok(()), Err)
+        changed.map_err(|it| it.without(hash.as_deref().unwrap_or_default()))?;
+        self.execute("COMMIT").await
     }
 
     /// Waits for the lock of the engine. Returns `false` if another session keeps it.
@@ -93,8 +145,8 @@ impl Session {
         Ok(!is_kept)
     }
 
-    /// Runs the statements of a change. Returns a failure that is reported after the commit.
-    async fn change(&self, change: &Change<'_>, filler: &Filler<'_>) -> Answer<Option<Failure>> {
+    /// Runs the statements of a change.
+    async fn change(&self, change: &Change<'_>, filler: &Filler<'_>) -> Answer<()> {
         let Change { action, user, statements } = *change;
         let commands =
             |default: &str| filler.fill(&statements.or(default)).map_err(Failure::unavailable);
@@ -114,7 +166,10 @@ impl Session {
             Action::SetPassword(_) => self.execute_all(&commands(SET_PASSWORD)?).await?,
             Action::DropIfExists if !exists => {}
             Action::Drop | Action::DropIfExists if statements.is_empty() => {
-                return if exists { self.drop_user(user).await } else { Ok(None) };
+                if exists {
+                    self.revoke_privileges(user).await?;
+                    self.execute(&format!("DROP ROLE {}", escape_identifier(user))).await?;
+                }
             }
             Action::Drop | Action::DropIfExists => match self.execute_all(&commands("")?).await {
                 // The commit of the failed transaction rolls it back.
@@ -122,21 +177,19 @@ impl Session {
                 other => other?,
             },
         }
-        Ok(None)
+        Ok(())
     }
 
-    /// Revokes the privileges of a user, and drops it. If the user owns objects, it cannot be
-    /// dropped, but it loses its privileges and its login.
-    async fn drop_user(&self, user: &str) -> Answer<Option<Failure>> {
+    /// Revokes the roles of a user, and its privileges in this database.
+    async fn revoke_privileges(&self, user: &str) -> Answer<()> {
         let role = escape_identifier(user);
         for object in self.column(GRANTED, user).await? {
             self.attempt(&format!("REVOKE ALL ON {object} FROM {role} CASCADE")).await?;
         }
-        let refusal = self.attempt(&format!("DROP ROLE {role}")).await?;
-        if refusal.is_some() {
-            self.attempt(&format!("ALTER ROLE {role} NOLOGIN")).await?;
+        for group in self.column(MEMBERSHIPS, user).await? {
+            self.attempt(&format!("REVOKE {group} FROM {role}")).await?;
         }
-        Ok(refusal)
+        Ok(())
     }
 
     async fn is_unlimited(&self, user: &str) -> Answer<bool> {
@@ -151,13 +204,13 @@ impl Session {
         Ok(())
     }
 
-    /// Runs a statement whose refusal does not end the transaction, and returns the refusal.
-    async fn attempt(&self, sql: &str) -> Answer<Option<Failure>> {
+    /// Runs a statement whose refusal does not end the transaction.
+    async fn attempt(&self, sql: &str) -> Answer<()> {
         match self.execute(&format!("SAVEPOINT attempt; {sql}; RELEASE attempt")).await {
             Err(refusal) if refusal.kind == FailureKind::Statement => {
-                self.execute("ROLLBACK TO attempt").await.map(|()| Some(refusal))
+                self.execute("ROLLBACK TO attempt").await
             }
-            other => other.map(|()| None),
+            other => other,
         }
     }
 

@@ -9,7 +9,10 @@ use sdk::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    DatabaseEngine, Named, connection::Connection, rotation::STATIC_ROLES, statements::Statements,
+    DatabaseEngine, Named,
+    connection::{CONNECTIONS, Connection, Plugin},
+    rotation::STATIC_ROLES,
+    statements::Statements,
 };
 
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
@@ -121,7 +124,19 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
     role.renew_statements.check("renew_statements")?;
     role.rollback_statements.check("rollback_statements")?;
     ROLES.put(cx.view, &input.name, &role)?;
-    Ok(Reply::none())
+    let mut reply = Reply::none();
+    if !role.rollback_statements.is_empty() {
+        reply = reply.with_warning(
+            "rollback_statements has no effect. After a failed creation, the revocation runs.",
+        );
+    }
+    if !role.renew_statements.is_empty()
+        && let Some(connection) = CONNECTIONS.get(cx.view, &role.db_name).await?
+        && connection.plugin()? != Plugin::Postgresql
+    {
+        reply = reply.with_warning("renew_statements has no effect on MySQL.");
+    }
+    Ok(reply)
 }
 
 async fn delete(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {

@@ -66,19 +66,29 @@ pub(crate) enum FailureKind {
 impl Session {
     /// Logs in with one password, at the first host that accepts it.
     pub(crate) async fn open(connection: &Connection, password: &Sensitive) -> Answer<Self> {
+        let address = connection.address()?;
+        let (user, password) = (address.user(&connection.details), address.password(password));
+        Self::open_as(connection, &user, &password).await
+    }
+
+    /// Logs in as any user, with the other settings of a connection.
+    pub(crate) async fn open_as(
+        connection: &Connection,
+        user: &str,
+        password: &str,
+    ) -> Answer<Self> {
         let (address, details) = (connection.address()?, &connection.details);
-        let (user, password) = (address.user(details), address.password(password));
         let mut failure = Failure::unavailable("connection_url has no host");
         for host in &address.hosts {
             let opened = async {
                 Ok::<_, Failure>(match connection.plugin()? {
                     Plugin::Postgresql => {
                         let options = postgresql::Options::new(&address, details)?;
-                        Self::Postgresql(options.open(host, &user, &password).await?)
+                        Self::Postgresql(options.open(host, user, password).await?)
                     }
                     Plugin::Mysql | Plugin::MysqlLegacy => {
                         let options = mysql::Options::new(&address, details)?;
-                        Self::Mysql(options.open(host, &user, &password).await?)
+                        Self::Mysql(options.open(host, user, password).await?)
                     }
                 })
             };
@@ -203,5 +213,14 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         Self::unavailable(error.public)
+    }
+}
+
+/// Logs a failed step of a revocation, which goes on with its other steps. `verb` follows "cannot".
+pub(crate) fn log_step(result: Answer<()>, verb: &str, user: &str) {
+    if let Err(failure) = result {
+        let error =
+            failure.into_error(&format!("cannot {verb} the revoked database user {user:?}"));
+        tracing::warn!("{error}; check the privileges of the connection's user");
     }
 }

@@ -7,6 +7,8 @@ use zeroize::Zeroizing;
 
 /// Maximum number of dollar quotes inside each other.
 const DEPTH_MAX: usize = 8;
+/// Maximum size of the statements of one change, with the values of their placeholders.
+const FILLED_BYTES_MAX: usize = 1 << 20;
 const QUOTES: [char; 3] = ['\'', '"', '`'];
 
 /// The result of filling statements. An error is a sentence for the operator.
@@ -48,14 +50,17 @@ struct Quote {
 impl Filler<'_> {
     /// Returns the commands for the database. For MySQL, each has a single statement.
     pub(crate) fn fill(&self, texts: &[String]) -> Filled<Vec<Zeroizing<String>>> {
-        let mut commands = Vec::new();
+        let (mut commands, bytes) = (Vec::new(), texts.iter().map(String::len).sum::<usize>());
+        // All commands share one buffer, so that the limit holds for their sum.
+        let mut all = Zeroizing::new(String::with_capacity(bytes + 4096));
         for text in texts {
             let mut rest = text.as_str();
             while !rest.is_empty() {
-                let mut command = Zeroizing::new(String::with_capacity(rest.len() + 512));
-                rest = self.code(rest, 0, &mut command)?;
+                let start = all.len();
+                rest = self.code(rest, 0, &mut all)?;
+                let command = all.split_at(start).1;
                 if !command.trim().is_empty() {
-                    commands.push(command);
+                    commands.push(command.to_owned().into());
                 }
             }
         }
@@ -94,6 +99,7 @@ impl Filler<'_> {
                 }
                 out.push_str(token);
             }
+            check_size(out)?;
         }
         Ok(text)
     }
@@ -121,6 +127,7 @@ impl Filler<'_> {
                 }
                 out.push(letter);
             }
+            check_size(out)?;
             body = rest;
         }
         out.push(quote.mark);
@@ -240,6 +247,16 @@ impl Quote {
             }
         }
     }
+}
+
+fn check_size(filled: &str) -> Filled<()> {
+    if filled.len() <= FILLED_BYTES_MAX {
+        return Ok(());
+    }
+    Err(format!(
+        "with their values, the statements have more than {FILLED_BYTES_MAX} bytes; use fewer \
+         placeholders"
+    ))
 }
 
 fn is_word(letter: char) -> bool {

@@ -159,7 +159,8 @@ pub(crate) fn generate<'a>(template: &'a str, inputs: Inputs<'a>) -> Evaluated<S
         evaluator.rest = rest;
         let is_active = conditions.iter().all(|condition| condition.is_active);
         let value = evaluator.action(&mut conditions)?;
-        if is_active {
+        // A name that is too long already stops growing, and fails the check at the end.
+        if is_active && name.len() <= NAME_BYTES_MAX {
             name.extend([text, &value]);
         }
         if evaluator.symbol("-}}") {

@@ -1,11 +1,14 @@
 //! Opens sessions of MySQL and MariaDB, with the parameters of the driver of Go.
 
-use std::time::Duration;
+use std::sync::Arc;
 
-use mysql_async::{ClientIdentity, Conn, DriverError, OptsBuilder, SslOpts};
+use mysql_async::{Conn, DriverError, OptsBuilder};
 use sdk::{Error, Result};
+use tls::{Identity, Trust, Verification};
+use tokio::task::spawn_blocking;
+use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
 
-use super::Session;
+use super::{KEEPALIVE_TIME, Session, relay};
 use crate::{
     address::{Address, Host},
     connection::{Details, given},
@@ -13,7 +16,7 @@ use crate::{
 };
 
 /// Parameters that only tune the driver of Vault. Sessions always use UTF-8.
-const WITHOUT_EFFECT: [&str; 18] = [
+pub(crate) const WITHOUT_EFFECT: [&str; 19] = [
     "allowAllFiles",
     "allowFallbackToPlaintext",
     "allowOldPasswords",
@@ -31,26 +34,37 @@ const WITHOUT_EFFECT: [&str; 18] = [
     "parseTime",
     "readTimeout",
     "rejectReadOnly",
+    "timeTruncate",
     "writeTimeout",
 ];
 
 /// The checked settings of a connection.
 pub(crate) struct Options {
     builder: OptsBuilder,
-    tls: Option<SslOpts>,
+    tls: Option<Encryption>,
     /// Whether a server without TLS is accepted.
     is_tls_optional: bool,
     /// SQL statements that prepare a session.
     setup: Vec<String>,
 }
 
+struct Encryption {
+    skips_verification: bool,
+    /// `None` stands for the authorities of the system.
+    authorities: Option<Trust>,
+    identity: Option<Identity>,
+    server_name: Option<String>,
+}
+
+// === impl Options ===
+
 impl Options {
     pub(crate) fn new(address: &Address, details: &Details) -> Result<Self> {
         let mut builder = OptsBuilder::default()
-            .db_name(Some(&address.database).filter(|name| !name.is_empty()))
+            .db_name(Some(address.database(details)).filter(|name| !name.is_empty()))
             // Otherwise the client moves to a Unix socket that the server names.
             .prefer_socket(false)
-            .tcp_keepalive(Some(Duration::from_secs(30)));
+            .tcp_keepalive(Some(KEEPALIVE_TIME));
         let mut setup = Vec::new();
         for (name, value) in &address.parameters {
             let is_true = matches!(value.as_str(), "1" | "true" | "TRUE" | "True");
@@ -68,10 +82,15 @@ impl Options {
         }
         // The escapes are safe only in this character set.
         setup.push("SET NAMES utf8mb4".to_owned());
-        let mode = address.parameters.get("tls").map_or("false", String::as_str);
-        let tls = encryption(mode, details)?;
+        let mode =
+            address.parameters.get("tls").map_or("false", String::as_str).to_ascii_lowercase();
+        let tls = Encryption::new(&mode, details)?;
         let is_tls_optional = mode == "preferred" && !has_tls_settings(details);
         Ok(Self { builder, tls, is_tls_optional, setup })
+    }
+
+    pub(crate) fn has_tls(&self) -> bool {
+        self.tls.is_some()
     }
 
     pub(crate) async fn open(self, host: &Host, user: &str, password: &str) -> Answer<Session> {
@@ -80,14 +99,19 @@ impl Options {
             true => builder.socket(Some(&host.name)),
             false => builder.ip_or_hostname(&host.name).tcp_port(host.port),
         };
-        let tls = match self.tls.filter(|_| !host.is_socket()) {
-            Some(tls) if tls.root_certs().is_empty() && !tls.accept_invalid_certs() => {
-                let trusting = tokio::task::spawn_blocking(|| with_system_authorities(tls));
-                Some(trusting.await.map_err(Error::internal)?)
+        let connected = match self.tls.filter(|_| !host.is_socket()) {
+            Some(tls) => {
+                let name = tls.server_name.clone().unwrap_or_else(|| host.name.clone());
+                let name = ServerName::try_from(name).map_err(|_| {
+                    Failure::unavailable("the host or tls_server_name is no valid name for TLS")
+                })?;
+                let connector =
+                    spawn_blocking(|| tls.connector()).await.map_err(Error::internal)??;
+                Box::pin(relay::connect(plain.clone(), host, connector, name)).await
             }
-            other => other,
+            None => Conn::new(plain.clone()).await,
         };
-        let connected = match Conn::new(plain.clone().ssl_opts(tls)).await {
+        let connected = match connected {
             Err(mysql_async::Error::Driver(DriverError::NoClientSslFlagFromServer))
                 if self.is_tls_optional =>
             {
@@ -109,42 +133,39 @@ impl Options {
     }
 }
 
+// === impl Encryption ===
+
+impl Encryption {
+    /// Returns the settings for the parameter `tls`. A certificate in `details` turns TLS on.
+    fn new(mode: &str, details: &Details) -> Result<Option<Self>> {
+        let skips = match mode {
+            _ if has_tls_settings(details) => false,
+            "false" | "0" | "" => return Ok(None),
+            "true" | "1" => false,
+            "skip-verify" | "preferred" => true,
+            _ => return Err(Error::invalid("tls must be true, false, skip-verify or preferred")),
+        };
+        Ok(Some(Self {
+            skips_verification: skips || details.tls_skip_verify == Some(true),
+            authorities: details.authorities()?,
+            identity: details.identity()?,
+            server_name: given(&details.tls_server_name).map(str::to_owned),
+        }))
+    }
+
+    /// Returns the TLS client. Blocks the thread to read the authorities of the system.
+    fn connector(self) -> Result<TlsConnector> {
+        let unusable = |error: tls::Error| Error::invalid(format!("TLS cannot be used: {error}"));
+        let verification = match self.authorities {
+            _ if self.skips_verification => Verification::Off,
+            Some(trust) => Verification::Full(trust),
+            None => Verification::Full(Trust::system().map_err(unusable)?),
+        };
+        Ok(Arc::new(tls::client_config(verification, self.identity).map_err(unusable)?).into())
+    }
+}
+
 fn has_tls_settings(details: &Details) -> bool {
     given(&details.tls_ca).or(given(&details.tls_server_name)).is_some()
         || details.identity_pem().is_some()
-}
-
-/// Returns the TLS settings for the parameter `tls`. A certificate in `details` turns TLS on.
-fn encryption(mode: &str, details: &Details) -> Result<Option<SslOpts>> {
-    let skips = match mode {
-        _ if has_tls_settings(details) => false,
-        "false" | "0" => return Ok(None),
-        "true" | "1" => false,
-        "skip-verify" | "preferred" => true,
-        _ => return Err(Error::invalid("tls must be true, false, skip-verify or preferred")),
-    };
-    let unusable = |error: tls::Error| Error::invalid(format!("TLS cannot be used: {error}"));
-    let name = given(&details.tls_server_name).map(str::to_owned);
-    let mut options = SslOpts::default()
-        .with_danger_accept_invalid_certs(skips || details.tls_skip_verify == Some(true))
-        .with_danger_tls_hostname_override(name);
-    if let Some(pem) = given(&details.tls_ca) {
-        let pem = tls::certificates_pem(pem.as_bytes()).map_err(unusable)?;
-        options = options.with_root_certs(vec![pem.into_bytes().into()]);
-        options = options.with_disable_built_in_roots(true);
-    }
-    if let Some((chain, key)) = details.identity_pem() {
-        let chain = tls::certificates_pem(chain.as_bytes()).map_err(unusable)?.into_bytes();
-        let key = tls::private_key_pem(key.as_bytes(), None).map_err(unusable)?.as_bytes().to_vec();
-        options = options.with_client_identity(Some(ClientIdentity::new(chain.into(), key.into())));
-    }
-    Ok(Some(options))
-}
-
-/// Replaces the authorities of the client library by those of the system. Blocks the thread.
-fn with_system_authorities(options: SslOpts) -> SslOpts {
-    let found = rustls_native_certs::load_native_certs().certs.into_iter();
-    let usable = found.filter(|der| tls::Trust::from_pem(der).is_ok());
-    let roots = usable.map(|der| der.to_vec().into()).collect();
-    options.with_root_certs(roots).with_disable_built_in_roots(true)
 }

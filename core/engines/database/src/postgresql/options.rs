@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Parameters that only tune the driver of Vault.
-const WITHOUT_EFFECT: [&str; 11] = [
+pub(crate) const WITHOUT_EFFECT: [&str; 11] = [
     "binary_parameters",
     "client_encoding",
     "default_query_exec_mode",
@@ -62,7 +62,7 @@ impl Options {
         let (mut config, mut setup) = (Config::new(), String::new());
         config.application_name("strongroom").keepalives_idle(Duration::from_secs(30));
         if !address.database.is_empty() {
-            config.dbname(&address.database);
+            config.dbname(address.database(details));
         }
         // Users can be changed only on a primary.
         if address.hosts.len() > 1 {
@@ -72,6 +72,7 @@ impl Options {
             match (name.as_str(), value.as_str()) {
                 ("sslmode" | "sslrootcert" | "target_session_attrs", _)
                 | ("sslsni", "1")
+                | ("sslcert" | "sslkey" | "sslpassword", "")
                 | ("gssencmode" | "channel_binding", "disable" | "prefer") => {}
                 ("channel_binding", _) => _ = config.channel_binding(ChannelBinding::Require),
                 ("application_name", _) => _ = config.application_name(value),

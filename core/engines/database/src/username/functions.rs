@@ -47,7 +47,11 @@ pub(super) fn call(function: &str, arguments: &[String], now: Timestamp) -> Eval
         }
         ("uppercase", [text]) => text.to_uppercase(),
         ("lowercase", [text]) => text.to_lowercase(),
-        ("replace", [old, new, text]) => text.replace(old, new),
+        // More replacements than these would exceed the limit anyway.
+        ("replace", [old, new, text]) => {
+            let count = NAME_BYTES_MAX.checked_div(new.len()).map_or(usize::MAX, |most| most + 1);
+            text.replacen(old, new, count)
+        }
         ("sha256", [text]) => hex::encode(sha256(text.as_bytes())),
         ("base64", [text]) => BASE64_STANDARD.encode(text),
         ("hex", [text]) => hex::encode(text),

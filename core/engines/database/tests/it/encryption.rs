@@ -1,6 +1,6 @@
 //! Tests of TLS between the engine and a database.
 
-use std::{env, process::Command};
+use std::{env, fs, process::Command};
 
 use serde_json::{Value, json};
 use testkit::{
@@ -121,5 +121,21 @@ async fn mariadb_is_verified_as_the_settings_say() {
         (with(&trusting, json!({"username": "client", "tls_certificate_key": both})), ""),
     ];
     let login = json!({"plugin_name": MYSQL, "username": "a", "password": "p"});
-    check(&with(&login, url("")), cases).await;
+    let base = with(&login, url(""));
+    check(&base, cases).await;
+
+    let serve = |name: &str| {
+        for kind in ["pem", "key"] {
+            fs::copy(ca.path(&format!("{name}.{kind}")), ca.path(&format!("server.{kind}")))
+                .unwrap();
+        }
+        server.sql("FLUSH SSL").unwrap();
+    };
+    ca.issue("own", "own", "/CN=own", &[AUTHORITY, "subjectAltName=IP:127.0.0.1"]);
+    serve("own");
+    check(&base, [(json!({"tls_ca": ca.read("own.pem")}), ""), (trusting, "certificate")]).await;
+    // Before OpenSSL 3.2, a certificate without extensions has X.509 version 1.
+    ca.openssl("x509 -new -key own.key -subj /CN=old -out own.pem", &[]);
+    serve("own");
+    check(&base, [(url("?tls=skip-verify"), ""), (url("?tls=preferred"), "")]).await;
 }

@@ -31,6 +31,8 @@ async fn all_cases(server: &Server) {
     a_partly_created_user_is_dropped(server).await;
     a_user_with_two_hosts_keeps_its_lease(server).await;
     a_kept_lock_prevents_no_revocation(server).await;
+    a_revoked_user_has_no_access(server).await;
+    the_addresses_of_go_work(server).await;
     passwords_are_rotated(server).await;
     an_account_that_cannot_list_users_works(server).await;
 }
@@ -102,16 +104,53 @@ async fn a_partly_created_user_is_dropped(server: &Server) {
 
 async fn a_user_with_two_hosts_keeps_its_lease(server: &Server) {
     let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
-    mount.role("CREATE USER '{{name}}'@'%', '{{name}}'@'10.%'", "").await;
+    mount.role("CREATE USER '{{name}}'@'%', '{{name}}'@'127.%'", "").await;
     let user = mount.user().await;
+    assert!(accepts(server, &user.name, "").await);
     assert!(failure(mount.revoke(&user.lease).await).contains("another host"));
+    assert!(!accepts(server, &user.name, "").await);
+}
+
+/// MySQL lets this administrator drop no user that has defined a view, while MariaDB does.
+async fn a_revoked_user_has_no_access(server: &Server) {
+    let is_mariadb = server.sql("SELECT VERSION()").unwrap().contains("MariaDB");
+    let kill = if is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+    let setup = format!(
+        "CREATE DATABASE shop; CREATE USER keeper IDENTIFIED BY 'keeper';
+         GRANT SELECT, CREATE USER, PROCESS, {kill} ON *.* TO keeper;
+         GRANT ALL ON shop.* TO keeper WITH GRANT OPTION"
+    );
+    server.sql(&setup).unwrap();
+    let creation = "CREATE USER '{{name}}' IDENTIFIED BY '{{password}}';
+        GRANT ALL ON shop.* TO '{{name}}'";
+    let cases = [("", is_mariadb), ("DROP USER '{{name}}'", is_mariadb), ("wrong", false)];
+    for (number, (revocation, is_dropped)) in cases.into_iter().enumerate() {
+        let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "keeper", "keeper").await;
+        mount.role(creation, revocation).await;
+        let user = mount.user().await;
+        let mut session = log_in(server, &user.name, &user.password).await.unwrap();
+        session.query_drop(format!("CREATE VIEW shop.v{number} AS SELECT 1")).await.unwrap();
+        assert_eq!(mount.revoke(&user.lease).await.is_ok(), is_dropped, "{revocation}");
+        assert!(!accepts(server, &user.name, &user.password).await, "{revocation}");
+        assert!(session.query_drop("DO 1").await.is_err(), "{revocation}");
+        let grants = format!("SELECT db FROM mysql.db WHERE user = '{}'", user.name);
+        assert_eq!(server.sql(&grants).unwrap(), "");
+    }
+}
+
+async fn the_addresses_of_go_work(server: &Server) {
+    for form in ["(127.0.0.1:", "tcp4(127.0.0.1:", "tcp(:"] {
+        let url = url_of(server, "?tls=False&timeTruncate=1s").replace("tcp(127.0.0.1:", form);
+        let mut mount = Mount::connected(MYSQL, &url, USER, PASSWORD).await;
+        mount.refuses("config/db", json!({"password": "wrong"}), "Access denied").await;
+    }
 }
 
 async fn a_kept_lock_prevents_no_revocation(server: &Server) {
     let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
     mount.role(CREATE, "").await;
     let user = mount.user().await;
-    let mut holder = log_in(server, &user.name, &user.password).await.unwrap();
+    let mut holder = log_in(server, USER, PASSWORD).await.unwrap();
     let hash = hex::encode(crypto::hash::sha1(user.name.as_bytes()));
     let lock = format!("SELECT GET_LOCK('strongroom-{hash}', 60)");
     assert_eq!(holder.query_first::<u8, _>(lock).await.unwrap(), Some(1));

@@ -17,6 +17,7 @@ async fn rotations_of_postgresql() {
     schedules_give_the_times(&server).await;
     a_wrong_role_blocks_no_other(&server).await;
     a_role_never_rotates_the_user_of_its_connection(&server).await;
+    a_password_that_does_not_work_replaces_none(&server).await;
     the_root_password_is_replaced(&server).await;
     failed_rotations_lose_no_root_password(&server).await;
     late_commands_are_undone(&server).await;
@@ -116,6 +117,24 @@ async fn a_role_never_rotates_the_user_of_its_connection(server: &Server) {
     mount.write("config/db", as_app).await.unwrap();
     assert!(failure(mount.work().await).contains("use rotate-root"));
     assert!(server.accepts("app", &password));
+}
+
+async fn a_password_that_does_not_work_replaces_none(server: &Server) {
+    server.sql("CREATE ROLE tried LOGIN").unwrap();
+    let mut mount = Mount::on(server).await;
+    mount.set("static-roles/a", role("tried")).await;
+    let first = mount.password("a").await;
+    mount.set("static-roles/a", json!({"rotation_statements": "SELECT '{{password}}'"})).await;
+    mount.write("rotate-role/a", json!({})).await.unwrap();
+    assert!(failure(mount.work().await).contains("the previous one is kept"));
+    assert_eq!(mount.password("a").await, first);
+    // The password of a user that cannot log in from this server is still rotated.
+    server.sql("ALTER ROLE tried NOLOGIN").unwrap();
+    mount.set("static-roles/a", json!({"rotation_statements": SET_PASSWORD})).await;
+    server.sql("ALTER ROLE tried LOGIN").unwrap();
+    assert!(
+        server.accepts("tried", &mount.password("a").await) && !server.accepts("tried", &first)
+    );
 }
 
 async fn the_root_password_is_replaced(server: &Server) {

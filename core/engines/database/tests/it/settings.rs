@@ -23,14 +23,42 @@ async fn a_read_shows_no_password() {
         (POSTGRESQL, "postgres://127.0.0.1:0/d?user=u&password=canary"),
         (POSTGRESQL, "host=127.0.0.1 password=canary port=0"),
         (POSTGRESQL, "postgres://{{username}}:{{password}}@127.0.0.1:0/d"),
-        (MYSQL, "u:canary@tcp(127.0.0.1:0)/d?parseTime=true"),
+        (MYSQL, "u:canary@tcp(127.0.0.1:0)/d?tls=True"),
+        (MYSQL, "u:canary@/d"),
+        (MYSQL, "u:canary@tcp/d"),
+        (MYSQL, "u:canary@tcp6(::1)/d"),
+        (POSTGRESQL, "postgres://127.0.0.1:0/{{username}}?sslcert=&options=-c+a.b%3Dc"),
         (MYSQL, "{{username}}:{{password}}@unix(/nowhere/socket)/"),
     ] {
         let config = unverified(plugin, &format!("\u{feff}{url}\r\n"));
         let written = mount.send(Operation::Update, "config/db", config).await.unwrap();
-        assert_eq!(written.warnings.len(), usize::from(url.contains("canary")), "{url}");
+        assert_eq!(
+            written.warnings.len(),
+            ["canary", "u@srv"].iter().filter(|it| url.contains(**it)).count(),
+            "{url}"
+        );
         let expected = json!({"connection_url": url.replace("canary", "xxxxx"), "username": "u"});
         assert_eq!(mount.read("config/db").await.unwrap()["connection_details"], expected);
+    }
+}
+
+#[tokio::test]
+async fn a_setting_without_effect_gets_a_warning() {
+    let base = unverified(MYSQL, "tcp(127.0.0.1:0)/");
+    for (path, changes, start) in [
+        ("config/db", json!({"connection_url": "tcp(127.0.0.1:0)/?readTimeout=1s"}), "readTimeout"),
+        ("config/db", json!({"connection_url": "other@tcp(127.0.0.1:0)/"}), "username"),
+        ("config/db", json!({"password_authentication": "scram-sha-256"}), "password_auth"),
+        ("config/db", json!({"tls_skip_verify": true}), "tls_skip_verify"),
+        ("config/db", json!({"disable_escaping": true}), "disable_escaping"),
+        ("config/db", json!({"max_open_connections": -1}), "max_open_connections"),
+        ("roles/a", json!({"db_name": "db", "renew_statements": "DO 1"}), "renew_statements"),
+        ("roles/a", json!({"db_name": "db", "rollback_statements": "DO 1"}), "rollback_statements"),
+    ] {
+        let mut mount = Mount::new();
+        mount.set("config/db", base.clone()).await;
+        let warnings = mount.send(Operation::Update, path, changes).await.unwrap().warnings;
+        assert!(warnings.len() == 1 && warnings[0].starts_with(start), "{start}: {warnings:?}");
     }
 }
 
@@ -50,6 +78,8 @@ async fn wrong_connections_are_refused() {
         (json!({"connection_url": "postgres://u:1/canary@127.0.0.1:0"}), "malformed"),
         (json!({"connection_url": "password='canary"}), "malformed"),
         (url("/{{password}}"), "malformed"),
+        (url(&"/{{username}}".repeat(9)), "malformed"),
+        (template(&"{{random 999}}".repeat(200)), "1 to 1024 bytes"),
         (url("?sslmode=maybe"), "sslmode must be"),
         (url("?sslmode=disable&sslrootcert=/ca"), "would ignore"),
         (url("?sslkey=/key"), "cannot have sslkey"),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use sdk::Code;
 use serde_json::json;
-use testkit::postgresql::Server;
+use testkit::postgresql::{PASSWORD, Server, USER};
 
 use crate::mount::{CREATE_ROLE, Mount, POSTGRESQL, User, failure, keep_while};
 
@@ -20,6 +20,8 @@ async fn dynamic_users_of_postgresql() {
     an_existing_user_is_not_taken_over(&server).await;
     an_open_creation_ends_with_its_lease(&server).await;
     a_user_that_cannot_be_dropped_keeps_its_lease(&server).await;
+    a_revoked_owner_has_no_access(&server).await;
+    filled_statements_have_a_limit(&server).await;
     a_name_without_quotes_has_no_capitals(&server).await;
     a_kept_lock_prevents_no_revocation(&server).await;
 }
@@ -205,6 +207,47 @@ async fn a_user_that_cannot_be_dropped_keeps_its_lease(server: &Server) {
     assert!(!exists(server, &user));
 }
 
+async fn log_in(server: &Server, user: &str, password: &str) -> tokio_postgres::Client {
+    let url = format!("postgresql://{}/postgres", server.address());
+    let mut login: tokio_postgres::Config = url.parse().unwrap();
+    login.user(user).password(password);
+    let (client, socket) = login.connect(tokio_postgres::NoTls).await.unwrap();
+    tokio::spawn(socket);
+    client
+}
+
+async fn a_revoked_owner_has_no_access(server: &Server) {
+    let setup = "CREATE ROLE keeper LOGIN CREATEROLE PASSWORD 'keeper' IN ROLE pg_signal_backend;
+        CREATE ROLE readers ADMIN keeper; CREATE TABLE cards (); ALTER TABLE cards OWNER TO keeper;
+        GRANT SELECT ON cards TO readers";
+    server.sql(setup).unwrap();
+    let grants = r#"GRANT readers TO "{{name}}"; GRANT INSERT ON cards TO "{{name}}""#;
+    let (url, rights) =
+        (crate::mount::url_of(server), "has_table_privilege(oid, 'cards', 'SELECT, INSERT')");
+    for revocation in ["", r#"DROP ROLE "{{name}}""#, "SELECT 'unclosed"] {
+        let mut mount = Mount::connected(POSTGRESQL, &url, "keeper", "keeper").await;
+        mount.role(json!([CREATE_ROLE, grants]), revocation).await;
+        let user = mount.user().await;
+        let session = log_in(server, &user.name, &user.password).await;
+        session.batch_execute("SELECT FROM cards; SELECT lo_create(0)").await.unwrap();
+        assert_eq!(mount.revoke(&user.lease).await.unwrap_err().code, Code::Upstream);
+        assert!(!server.accepts(&user.name, &user.password), "{revocation}");
+        assert!(session.batch_execute("SELECT 1").await.is_err(), "{revocation}");
+        assert_eq!(column(server, rights, &user), "f", "{revocation}");
+    }
+}
+
+async fn filled_statements_have_a_limit(server: &Server) {
+    let names = "{{name}}".repeat(2000);
+    for statements in [json!(names), json!(format!("'{names}'")), json!(vec!["{{name}}"; 2000])] {
+        let mut mount = Mount::on(server).await;
+        mount.set("config/db", json!({"username_template": "{{random 999 | lowercase}}"})).await;
+        mount.role(statements, "").await;
+        mount.request_user().await.unwrap();
+        assert!(failure(mount.work().await).contains("more than 1048576 bytes"));
+    }
+}
+
 async fn a_name_without_quotes_has_no_capitals(server: &Server) {
     let mut mount = Mount::on(server).await;
     mount.role("CREATE ROLE {{name}}", "").await;
@@ -220,11 +263,7 @@ async fn a_kept_lock_prevents_no_revocation(server: &Server) {
     mount.role(CREATE_ROLE, "").await;
     other.role(CREATE_ROLE, "").await;
     let (user, waiting) = (mount.user().await, other.request_user().await.unwrap());
-    let url = format!("postgresql://{}/postgres", server.address());
-    let mut login: tokio_postgres::Config = url.parse().unwrap();
-    login.user(&user.name).password(&user.password);
-    let (holder, socket) = login.connect(tokio_postgres::NoTls).await.unwrap();
-    tokio::spawn(socket);
+    let holder = log_in(server, USER, PASSWORD).await;
     holder.batch_execute("SELECT pg_advisory_lock(1937011311, 1)").await.unwrap();
     let keep = async {
         assert!(failure(other.work().await).contains("keeps the lock"));
