@@ -6,7 +6,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use identity::{Identities, Profile};
 use jiff::Timestamp;
 use logical::{Namespace, PeekView, Result, View, Walk, budget};
-use policy::{Acl, Policy, TemplateOptions};
+use policy::{Acl, Policy, TEMPLATE_BYTES_MAX, TemplateOptions};
 
 use crate::{
     Error, Identity, PolicyRecord, PolicyWrite, json,
@@ -226,7 +226,7 @@ impl Policies {
             return Ok(compiled);
         }
         let mut policies = Vec::with_capacity(names.len());
-        let mut expires = None;
+        let (mut expires, mut bytes, mut inserted) = (None, 0, 0);
         for name in names {
             let parsed = match self.cache.parsed(name) {
                 Some(parsed) => parsed,
@@ -240,14 +240,28 @@ impl Policies {
             };
             if let Some(parsed) = parsed.filter(|parsed| parsed.is_live(now)) {
                 expires = earlier(expires, parsed.expiration);
-                policies.push(parsed.filled(profile));
+                bytes += parsed.bytes;
+                let Ok(filled) = parsed.filled(profile, &mut inserted) else {
+                    // Without this policy, the others could allow what it denies.
+                    tracing::warn!(
+                        policy = name,
+                        namespace = %self.namespace.path,
+                        "a token may do nothing, because templates insert more than \
+                         {TEMPLATE_BYTES_MAX} bytes into its policies; shorten the metadata of its \
+                         entity, or use fewer templates"
+                    );
+                    (policies, bytes, inserted) = (Vec::new(), 0, 0);
+                    break;
+                };
+                policies.push(filled);
             }
         }
         let rules: usize = policies.iter().map(|policy| policy.rules.len()).sum();
         budget::spend(rules / RULES_PER_UNIT).await;
         let acl = Acl::at(&policies, now);
         let expires = earlier(expires, acl.expires());
-        let compiled = CompiledAcl { generation, expires, acl: Arc::new(acl) };
+        let compiled =
+            CompiledAcl { generation, expires, acl: Arc::new(acl), bytes: bytes + inserted };
         if cacheable == Cacheable::Yes {
             self.cache.insert_acl(names, serial, &compiled);
         }
@@ -267,7 +281,8 @@ impl Policies {
             tracing::warn!("{warning}");
         }
         let options = TemplateOptions { wildcards: record.wildcards, slashes: record.slashes };
-        Ok(Some(ParsedPolicy { policy: Arc::new(policy), options, expiration: record.expiration }))
+        let (expiration, bytes) = (record.expiration, record.text.len());
+        Ok(Some(ParsedPolicy { policy: Arc::new(policy), options, expiration, bytes }))
     }
 
     /// Removes a policy from the cache after the commit.

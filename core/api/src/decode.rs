@@ -90,6 +90,11 @@ impl RequestHead<'_> {
         self.method == Method::Help || has_parameter()
     }
 
+    /// Reports whether the request is a list or a scan.
+    pub(crate) fn lists(&self) -> bool {
+        self.query().is_ok_and(|mut it| operation(self.method, &mut it).is_ok_and(|it| it.lists()))
+    }
+
     /// Checks the content type of a patch before its body is read.
     pub(crate) fn check_content_type(&self) -> Result<(), Error> {
         if self.method != Method::Patch {

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use logical::path::{is_relative, is_unprintable};
 use percent_encoding::percent_decode_str;
 
 /// Kind of a request's URL path: API path, redirect, browser page, unknown or invalid.
@@ -17,7 +18,7 @@ pub(crate) enum PathKind<'a> {
     NotFound,
     /// The path contains invalid UTF-8 or characters that are invisible.
     Unprintable,
-    /// The path contains a percent-encoded `..` or empty segment.
+    /// The path contains a percent-encoded `.`, `..` or empty segment.
     Relative,
 }
 
@@ -47,10 +48,8 @@ fn api_path<'a, 'b>(path: &'b str, keep: impl Fn(&'b str) -> Cow<'a, str>) -> Pa
     };
     // `normalized` has found nothing in the raw path, so `..` or `//` can only come from
     // percent-encoding.
-    let is_relative = || rest.split('/').any(|segment| segment == "..");
-    let has_empty = || rest.starts_with('/') || rest.contains("//");
     let suspicious = |pair: &[u8]| matches!(pair, b"//" | b"/.");
-    if path.as_bytes().windows(2).any(suspicious) && (is_relative() || has_empty()) {
+    if path.as_bytes().windows(2).any(suspicious) && is_relative(rest) {
         return PathKind::Relative;
     }
     PathKind::Api(keep(rest))
@@ -91,14 +90,6 @@ fn normalized(raw: &str) -> Option<String> {
     }
     let slash = if raw.ends_with('/') && !kept.is_empty() { "/" } else { "" };
     Some(format!("/{}{slash}", kept.join("/")))
-}
-
-/// Reports whether a character is a control character, or invisible. Invisible characters make
-/// different paths look the same.
-fn is_unprintable(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}')
-        || matches!(c, '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e000}'..='\u{f8ff}')
 }
 
 #[cfg(test)]

@@ -16,9 +16,9 @@ const LIMIT: HeaderName = HeaderName::from_static("x-ratelimit-limit");
 const REMAINING: HeaderName = HeaderName::from_static("x-ratelimit-remaining");
 const RESET: HeaderName = HeaderName::from_static("x-ratelimit-reset");
 
-/// Maximum size of a login whose quota depends on its role. Such a login is parsed before it is
-/// counted.
-const LOGIN_BYTES_MAX: usize = 256 << 10;
+/// Maximum size of a request whose quota depends on its body: on the role of a login, or on the
+/// namespace of a token. Such a request is parsed before it is counted.
+const PARSED_BYTES_MAX: usize = 256 << 10;
 
 /// Headers that are added to a response, whatever its status is.
 pub(crate) type AddedHeaders = Vec<(HeaderName, HeaderValue)>;
@@ -33,14 +33,16 @@ impl Router {
     ) -> Result<(), HttpResponse> {
         let decode = |with_body: bool| {
             let body = if with_body { body.clone() } else { Bytes::new() };
-            if body.len() > LOGIN_BYTES_MAX {
-                let text = format!("a login has at most {LOGIN_BYTES_MAX} bytes; send less data");
+            if body.len() > PARSED_BYTES_MAX {
+                let text =
+                    format!("this request has at most {PARSED_BYTES_MAX} bytes; send less data");
                 return Err(Error::new(Code::TooLarge, text));
             }
             Ok(head.request(&body, &self.settings.limits, &mut Reservation::default()).ok())
         };
         let (namespace, client) = (&head.namespace(), head.peer.address.ip());
-        let request = Unparsed { namespace, path: head.path, client, decode: &decode };
+        let request =
+            Unparsed { namespace, path: head.path, lists: head.lists(), client, decode: &decode };
         let Some(RateOutcome { shown, refusal }) = self.node.limit_rate(request).await? else {
             return Ok(());
         };

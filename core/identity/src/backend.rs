@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use logical::{BackgroundCall, Result, View};
-use sdk::{Engine, Routes};
+use sdk::{Engine, Routes, Twins};
 
-use crate::{Identities, Profile, chores, endpoints, oidc, store};
+use crate::{Identities, Profile, chores, endpoints, oidc};
 
 /// The engine of the mount `identity/`.
 pub struct IdentityBackend {
@@ -29,6 +29,10 @@ impl IdentityBackend {
 impl Engine for IdentityBackend {
     const HELP: &'static str = "Manages entities, their aliases and groups, and issues identity \
                                 tokens. An entity is a person or an application that logs in.";
+    const TWINS: &'static [Twins] = &[
+        Twins::Renamed(&["entity-alias", "alias", "persona"]),
+        Twins::Renamed(&["entity-alias/id/:id*", "alias/id/:id*", "persona/id/:id*"]),
+    ];
 
     fn routes(routes: &mut Routes<Self>) {
         endpoints::routes(routes);
@@ -38,15 +42,5 @@ impl Engine for IdentityBackend {
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         oidc::periodic(self, call).await
-    }
-
-    /// Returns the path with a name in lower case, or with the present name of the endpoint. So a
-    /// rule that denies a name holds for all its spellings, and a rule that allows it needs one.
-    fn current_path(path: &str) -> Option<String> {
-        if path.starts_with("entity/name/") || path.starts_with("group/name/") {
-            return Some(store::folded(path)).filter(|folded| folded != path);
-        }
-        let rest = path.strip_prefix("alias").or_else(|| path.strip_prefix("persona"))?;
-        Some(format!("entity-alias{rest}"))
     }
 }

@@ -35,7 +35,9 @@ impl Target<'_> {
 
     /// Writes to an endpoint of the mount, so that the backend checks and stores the settings as it
     /// does for a client. The endpoint must not call another system.
-    pub(crate) async fn write(&self, path: &str, parameters: Data) -> Result<Data> {
+    pub(crate) async fn write(&self, path: &str, mut parameters: Data) -> Result<Data> {
+        // In a record, null marks a setting that was never made.
+        parameters.retain(|_, value| !value.is_null());
         let response = self.call(Operation::Update, path, parameters).await?;
         if let Some(warning) =
             response.warnings.iter().find(|it| it.starts_with(UNKNOWN_PARAMETERS))

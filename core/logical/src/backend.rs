@@ -30,12 +30,11 @@ pub trait Backend: Send + Sync {
         self.describe().endpoints.into_iter().find(|it| it.pattern.matches(path, |_, _| ()))
     }
 
-    /// Returns the current path of an endpoint that was requested under an older or second path. A
-    /// policy that denies the current path then also denies the requested path. Both paths are
-    /// relative to the mount.
-    fn current_path(&self, path: &str) -> Option<String> {
+    /// Returns the paths of other endpoints that reach the same object. A policy that denies one of
+    /// them also denies `path`. All paths are relative to the mount.
+    fn twins(&self, path: &str) -> Vec<crate::Twin> {
         let _ = path;
-        None
+        Vec::new()
     }
 
     /// Reports whether the target of a write exists. `None` means that the endpoint does not

@@ -27,6 +27,8 @@ pub struct EndpointDescription {
     pub is_free_form: bool,
     /// The binary request body that the endpoint takes instead of parameters.
     pub body: Option<BinaryBody>,
+    /// Patterns of the endpoint's [twins](crate::Backend::twins), or `None` without a declaration.
+    pub twins: Option<Vec<String>>,
     /// The operations that the endpoint supports.
     pub operations: Vec<OperationDescription>,
 }

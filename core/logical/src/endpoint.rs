@@ -3,7 +3,7 @@
 use policy::{Parameter, ParameterConverter, PathAuth, Verbatim};
 use serde_json::Value;
 
-use crate::{Field, Operation, duration, field::ValueFormat};
+use crate::{Data, Field, Operation, ValueFormat, comma_separated, duration};
 
 /// The properties of an endpoint. By default it requires a token.
 #[derive(Clone, Copy, Debug, Default)]
@@ -13,8 +13,14 @@ pub struct EndpointInfo {
     /// The known parameters of the endpoint. If this is empty, the endpoint uses all parameters as
     /// they are sent.
     pub fields: &'static [Field],
+    /// A parameter whose text has a syntax of its own, and the parser that the handler uses for it.
+    pub parsed: Option<(&'static str, TextParser)>,
     /// Whether the endpoint ignores the case of the names in its path.
     pub ignores_case: bool,
+    /// Whether the path `a/` never leads to the object `a`.
+    pub keeps_final_slash: bool,
+    /// Whether the requested operation is a patch, which gives `null` another meaning.
+    pub is_patch: bool,
     /// Whether the endpoint takes a wrapping token, either as the parameter `token` or as the token
     /// of the request.
     pub takes_wrapping_token: bool,
@@ -26,7 +32,23 @@ pub struct EndpointInfo {
     pub body: Option<BinaryBody>,
 }
 
+/// A function that returns what a text means, or `None` if the endpoint rejects the text.
+pub type TextParser = fn(&str) -> Option<Value>;
+
 impl EndpointInfo {
+    /// Returns the declaration of a parameter.
+    pub fn field(&self, name: &str) -> Option<&'static Field> {
+        self.fields.iter().find(|field| field.name == name)
+    }
+
+    /// Reports whether `field` is an older name, and the request also has a value under the current
+    /// name. As in Vault, an empty list is such a value, but an empty text is not.
+    pub fn supersedes(&self, field: &Field, given: &Data) -> bool {
+        let current = field.alias_of.and_then(|name| given.get(name));
+        let current = current.and_then(|value| field.decode(value, self.is_patch).ok()?);
+        current.is_some_and(|value| !value.is_null() && *value != "")
+    }
+
     /// Returns the data that a request may change, once it is known whether it creates its target.
     pub fn writes_of(&self, operation: Operation) -> Writes {
         match self.creates_shared && operation == Operation::Create {
@@ -64,40 +86,45 @@ pub struct BinaryBody {
 /// Converts parameters as the endpoint does, so that no other spelling evades a policy rule.
 impl ParameterConverter for EndpointInfo {
     fn convert(&self, name: &str, value: &Value) -> Parameter {
-        let verbatim = Verbatim.convert(name, value);
-        if self.fields.is_empty() {
-            return verbatim;
+        let Some(field) = self.field(name) else {
+            // An endpoint that declares its parameters ignores all others.
+            return Parameter { is_set: self.fields.is_empty(), ..Verbatim.convert(name, value) };
+        };
+        // The endpoint rejects a value that cannot be decoded.
+        let decoded = field.decode(value, self.is_patch).ok().flatten();
+        let used = decoded.map_or_else(|| value.clone(), |it| meaning(field, it.into_owned()));
+        let parser = self.parsed.filter(|(parsed, _)| *parsed == name);
+        let used = parser.and_then(|(_, parse)| parse(used.as_str()?)).unwrap_or(used);
+        let nested = field.format == ValueFormat::Parameters;
+        Parameter {
+            name: field.alias_of.unwrap_or(field.name).to_owned(),
+            is_set: !is_empty(value) && !is_empty(&used),
+            is_interpreted: !nested && field.format != ValueFormat::Path,
+            value: used,
+            nested,
         }
-        match self.fields.iter().find(|field| field.name == name) {
-            // The endpoint ignores unknown parameters.
-            None => Parameter { value: None, ..verbatim },
-            Some(field) => Parameter {
-                name: field.alias_of.unwrap_or(field.name).to_owned(),
-                value: normalize_value(field, value),
-                nested: field.format == ValueFormat::Parameters,
-            },
-        }
+    }
+
+    fn is_superseded(&self, name: &str, all: &Data) -> bool {
+        self.field(name).is_some_and(|field| self.supersedes(field, all))
     }
 }
 
-/// Returns a request parameter's value as the endpoint uses it, or `None` if the value counts as
-/// not set. A value that cannot be converted is returned unchanged, because the endpoint will
-/// reject it.
-fn normalize_value(field: &Field, value: &Value) -> Option<Value> {
-    if value.is_null() {
-        return None;
-    }
-    let converted = field.kind.convert(value).unwrap_or_else(|_| value.clone());
-    let used = match (field.format, converted) {
-        (_, Value::String(text)) if text.is_empty() => return None,
-        (_, Value::Array(items)) if items.is_empty() => return None,
+fn is_empty(value: &Value) -> bool {
+    value.is_null() || value == "" || value.as_array().is_some_and(|all| all.iter().all(is_empty))
+}
+
+/// Returns what a decoded value means in the format of its field.
+fn meaning(field: &Field, decoded: Value) -> Value {
+    match (field.format, decoded) {
         (ValueFormat::Duration, Value::String(text)) => {
             duration::seconds(&text).map_or(Value::String(text), Value::from)
         }
         (ValueFormat::PolicyNames, Value::Array(names)) => names.iter().map(policy_name).collect(),
+        (ValueFormat::CommaSeparated, Value::String(text)) => comma_separated(&text).collect(),
+        (ValueFormat::Path, Value::String(path)) => path.trim_matches('/').into(),
         (_, other) => other,
-    };
-    Some(used)
+    }
 }
 
 fn policy_name(name: &Value) -> Value {

@@ -45,6 +45,9 @@ impl Serialize for Envelope<'_> {
         let warnings = Some(&response.warnings).filter(|warnings| !warnings.is_empty());
         map.serialize_entry("warnings", &warnings)?;
         map.serialize_entry("auth", &response.auth.as_deref().map(AuthMember::new))?;
+        if let Some(kind) = &response.mount_type {
+            map.serialize_entry("mount_type", kind)?;
+        }
         map.end()
     }
 }

@@ -4,6 +4,8 @@
 //! For example, numbers are accepted as strings, digits as numbers, and `"a,b"` or a single value
 //! as a list. A value that cannot be converted causes an error that names the parameter.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
 use crate::{Data, boolean, duration};
@@ -19,8 +21,54 @@ pub struct Field {
     pub format: ValueFormat,
     /// The current name of the parameter, if `name` is an older name.
     pub alias_of: Option<&'static str>,
-    /// Whether the handler tells `null` from a missing parameter.
-    pub keeps_null: bool,
+    /// What `null` means as the value of the parameter.
+    pub null: NullMeaning,
+}
+
+/// The meaning of `null` as the value of a parameter.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum NullMeaning {
+    /// The empty value of the type, as in Vault: `""`, 0, `false`, `[]` or `{}`.
+    Empty,
+    /// The parameter counts as missing.
+    Missing,
+    /// The handler gets `null`.
+    Kept,
+}
+
+impl Field {
+    /// Returns the value that the handler gets and that policies judge, or `None` if the parameter
+    /// counts as missing. In a patch, `null` removes a setting instead of emptying it.
+    pub fn decode<'v>(
+        &self,
+        value: &'v Value,
+        is_patch: bool,
+    ) -> Result<Option<Cow<'v, Value>>, String> {
+        Ok(match (self.kind, value) {
+            (kind, Value::Null) => match self.null {
+                NullMeaning::Kept => Some(Cow::Borrowed(value)),
+                NullMeaning::Empty if !is_patch => kind.empty().map(Cow::Owned),
+                NullMeaning::Empty | NullMeaning::Missing => None,
+            },
+            (_, Value::String(text)) if self.format == ValueFormat::CommaSeparated => {
+                check_items(text)?;
+                Some(Cow::Borrowed(value))
+            }
+            (FieldType::String, Value::String(_))
+            | (FieldType::Map, Value::Object(_))
+            | (FieldType::Any, _) => Some(Cow::Borrowed(value)),
+            // A name in a path may end in a blank.
+            (FieldType::List, Value::Array(items)) if self.format == ValueFormat::Path => {
+                Some(Cow::Owned(convert_all(items, text)?.into()))
+            }
+            (kind, _) => Some(Cow::Owned(kind.convert(value)?)),
+        })
+    }
+}
+
+/// Returns the items of a text with the format [`ValueFormat::CommaSeparated`].
+pub fn comma_separated(text: &str) -> impl Iterator<Item = &str> {
+    text.split(',').map(str::trim).filter(|item| !item.is_empty())
 }
 
 /// The format of a parameter value beyond its type. Policies compare the value in the form that the
@@ -35,6 +83,10 @@ pub enum ValueFormat {
     PolicyNames,
     /// The request parameter is an object whose members are parameters themselves.
     Parameters,
+    /// The parameter is a text that the handler splits with [`comma_separated`].
+    CommaSeparated,
+    /// The parameter is an API path, which means the same with slashes at its ends.
+    Path,
 }
 
 /// Maximum number of items in a comma-separated list. The limits of a JSON body count such a list as
@@ -56,7 +108,7 @@ pub enum FieldType {
     List,
     /// A list of integers, also accepted as one comma-separated string.
     IntList,
-    /// The parameter is a JSON object.
+    /// A JSON object, also accepted as a list of objects, which is how HCL encodes a block.
     Map,
     /// An object with string values, also accepted as a list of `key=value` strings.
     Pairs,
@@ -78,14 +130,41 @@ impl FieldType {
                 other => convert_all(&list(other)?, |text| digits(text)),
             }
             .map(Value::from),
-            Self::Map => match value {
-                Value::Object(_) => Ok(value.clone()),
-                other => Err(unconvertible("map[string]interface {}", other)),
-            },
+            Self::Map => merged(value)
+                .map(Value::Object)
+                .ok_or_else(|| unconvertible("map[string]interface {}", value)),
             Self::Pairs => pairs(value),
             Self::Any => Ok(value.clone()),
         }
     }
+
+    fn empty(self) -> Option<Value> {
+        match self {
+            Self::String => Some("".into()),
+            Self::Int => Some(0.into()),
+            Self::Bool => Some(false.into()),
+            Self::List | Self::IntList => Some(Value::Array(Vec::new())),
+            Self::Map | Self::Pairs => Some(Value::Object(Data::new())),
+            Self::Duration | Self::Any => None,
+        }
+    }
+}
+
+/// Returns the members of an object, or of a list of objects. Of equal names, the last one counts.
+fn merged(value: &Value) -> Option<Data> {
+    match value {
+        Value::Object(members) => Some(members.clone()),
+        Value::Array(items) => {
+            let objects = items.iter().filter(|item| !item.is_null()).map(merged);
+            Some(objects.collect::<Option<Vec<_>>>()?.into_iter().flatten().collect())
+        }
+        _ => None,
+    }
+}
+
+/// Converts an item of a list or a member of an object, where `null` is an empty text.
+fn inner_text(value: &Value) -> Result<String, String> {
+    if value.is_null() { Ok(String::new()) } else { text(value) }
 }
 
 fn text(value: &Value) -> Result<String, String> {
@@ -121,8 +200,14 @@ fn digits(text: &str) -> Result<i64, String> {
     if text.is_empty() {
         return Ok(0);
     }
-    text.trim()
-        .parse()
+    // A leading zero alone does not mean octal, unlike in Vault: "010" is 10.
+    let (digits, radix) = match text.trim().split_at_checked(2) {
+        Some(("0x" | "0X", digits)) => (digits, 16),
+        Some(("0o" | "0O", digits)) => (digits, 8),
+        Some(("0b" | "0B", digits)) => (digits, 2),
+        Some(_) | None => (text.trim(), 10),
+    };
+    i64::from_str_radix(digits, radix)
         .map_err(|_| "'' cannot parse value as 'int': strconv.ParseInt: invalid syntax".to_owned())
 }
 
@@ -151,13 +236,22 @@ fn seconds(value: &Value) -> Result<i64, String> {
 
 fn list(value: &Value) -> Result<Vec<String>, String> {
     match value {
-        Value::Array(items) => convert_all(items, text),
+        Value::Array(items) => convert_all(items, |item| Ok(inner_text(item)?.trim().to_owned())),
+        // Lua and PHP cannot tell an empty list from an empty object.
+        Value::Object(members) if members.is_empty() => Ok(Vec::new()),
         Value::String(text) if text.trim().is_empty() => Ok(Vec::new()),
-        Value::String(text) if text.split(',').nth(LIST_ITEMS_MAX).is_some() => {
-            Err(format!("the list has more than {LIST_ITEMS_MAX} items"))
+        Value::String(text) => {
+            check_items(text)?;
+            Ok(text.split(',').map(|item| item.trim().to_owned()).collect())
         }
-        Value::String(text) => Ok(text.split(',').map(|item| item.trim().to_owned()).collect()),
         other => convert_all(std::slice::from_ref(other), text),
+    }
+}
+
+fn check_items(text: &str) -> Result<(), String> {
+    match text.split(',').nth(LIST_ITEMS_MAX) {
+        Some(_) => Err(format!("the list has more than {LIST_ITEMS_MAX} items")),
+        None => Ok(()),
     }
 }
 
@@ -182,24 +276,15 @@ fn convert_all<T, U>(
 }
 
 fn pairs(value: &Value) -> Result<Value, String> {
-    let mut out = Data::new();
-    match value {
-        Value::Object(members) => {
-            for (key, member) in members {
-                let member = if member.is_null() { String::new() } else { text(member)? };
-                out.insert(key.clone(), member.into());
-            }
-        }
-        Value::String(all) if all.is_empty() => {}
-        other => {
-            for pair in list(other)? {
-                let (key, member) =
-                    pair.split_once('=').ok_or_else(|| format!("invalid key pair \"{pair}\""))?;
-                out.insert(key.to_owned(), member.into());
-            }
-        }
+    if let Some(members) = merged(value) {
+        let pair = |(key, member): (String, Value)| Ok((key, inner_text(&member)?));
+        return members.into_iter().map(pair).collect();
     }
-    Ok(Value::Object(out))
+    let split = |pair: &String| match pair.split_once('=') {
+        Some((key, member)) => Ok((key.to_owned(), member.to_owned())),
+        None => Err(format!("invalid key pair \"{pair}\"")),
+    };
+    list(value)?.iter().filter(|pair| !pair.is_empty()).map(split).collect()
 }
 
 fn unconvertible(want: &str, value: &Value) -> String {

@@ -22,6 +22,7 @@ mod memo;
 mod namespace;
 mod operation;
 mod parsed;
+pub mod path;
 mod pattern;
 mod prefix_view;
 mod request;
@@ -35,7 +36,7 @@ pub use plugin_api::{
     Page,
     walk::{KeyTree, Walk},
 };
-pub use policy::{PathAuth, Spellings};
+pub use policy::{PathAuth, Spellings, Twin};
 
 pub use crate::{
     auth::{Alias, Auth, LockoutRules, Login, LoginTerms, TokenType},
@@ -44,10 +45,10 @@ pub use crate::{
     clock::Clock,
     data::Data,
     description::{BackendDescription, EndpointDescription, OperationDescription},
-    endpoint::{BinaryBody, EndpointInfo, Writes},
+    endpoint::{BinaryBody, EndpointInfo, TextParser, Writes},
     envelope::Envelope,
     error::{Code, Error, Result},
-    field::{Field, FieldType, ValueFormat},
+    field::{Field, FieldType, NullMeaning, ValueFormat, comma_separated},
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
     operation::Operation,

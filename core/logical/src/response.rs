@@ -67,6 +67,8 @@ pub struct Response {
     /// Whether this is an unwrapped response. It is sent as it was stored, and its lease terms are
     /// final.
     pub unwrapped: bool,
+    /// Type of the mount that has answered. The pipeline sets it.
+    pub mount_type: Option<Box<str>>,
     /// Action that the node takes after the request is committed and audited.
     pub then: Option<NodeAction>,
 }

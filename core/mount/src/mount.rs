@@ -52,6 +52,13 @@ impl Mount {
     ) -> Self {
         Self::with_closer(record, self.class, kind, Arc::clone(&self.closer), system)
             .with_lockout(&self.lockout_defaults)
+            .denying_server_identity(self.info.denies_server_identity)
+    }
+
+    /// Sets whether the mount must not use the server's cloud or pod identity.
+    pub(crate) const fn denying_server_identity(mut self, denies: bool) -> Self {
+        self.info.denies_server_identity = denies;
+        self
     }
 
     /// Sets the rules for locking out users, from those of the server and the mount's own.
@@ -78,6 +85,7 @@ impl Mount {
             default_ttl: terms.default,
             max_ttl: terms.max,
             lockout: LockoutRules::default(),
+            denies_server_identity: false,
         };
         Self {
             prefix: data_prefix(class, &record.uuid),
@@ -106,14 +114,16 @@ impl Mount {
     /// Returns the further spellings of a path that policies check. `path` is relative to the mount,
     /// and `endpoint` handles it.
     pub fn spellings(&self, path: &str, endpoint: &logical::EndpointInfo) -> logical::Spellings {
-        let full = |path: &str| match endpoint.ignores_case {
-            true => format!("{}{}", self.path(), path.to_lowercase()),
-            false => format!("{}{path}", self.path()),
-        };
-        let is_lower = |byte: u8| byte.is_ascii() && !byte.is_ascii_uppercase();
+        let mut twins = self.backend.twins(path);
+        let depth = || self.path().matches('/').count();
+        for twin in &mut twins {
+            twin.path.insert_str(0, self.path());
+            twin.older_segments = twin.older_segments.map(|count| count + depth());
+        }
         logical::Spellings {
-            current: self.backend.current_path(path).map(|current| full(&current)),
-            lower_case: (endpoint.ignores_case && !path.bytes().all(is_lower)).then(|| full(path)),
+            twins,
+            ignores_case_after: endpoint.ignores_case.then(depth),
+            keeps_final_slash: endpoint.keeps_final_slash,
         }
     }
 

@@ -58,11 +58,5 @@ fn check_path(path: &str) -> Result<()> {
     if path.len() > MOUNT_PATH_MAX {
         return Err(Error::invalid(format!("'to' path must have at most {MOUNT_PATH_MAX} bytes")));
     }
-    let is_name = |name: &str| !matches!(name, "" | "." | "..") && !name.contains(char::is_control);
-    if !path.split_terminator('/').all(is_name) {
-        return Err(Error::invalid(
-            "'to' path must not contain \"//\", a segment \".\" or \"..\", or a control character",
-        ));
-    }
-    Ok(())
+    logical::path::check("'to' path", path)
 }

@@ -15,7 +15,7 @@ mod headers;
 mod help;
 mod identity_change;
 mod listing;
-mod locate;
+pub(crate) mod locate;
 pub(crate) mod pipeline;
 mod placement;
 pub(crate) mod remote;

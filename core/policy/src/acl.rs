@@ -10,15 +10,16 @@ use jiff::Timestamp;
 
 use crate::{
     AccessRequest, Capability, CapabilitySet, Grant, ListFilter, PathAuth, Policy, Refusal, Rule,
-    Spellings,
     acl::{pattern::Pattern, permissions::Permissions, prefixes::Prefixes},
 };
 
+mod case;
 pub(crate) mod explain;
 mod pattern;
 mod permissions;
 mod prefixes;
 mod resultant;
+mod spellings;
 
 /// Access control list of a set of policies. Tokens with the same policies share one list.
 #[derive(Debug)]
@@ -28,6 +29,8 @@ pub struct Acl {
     policies: Arc<[Arc<Policy>]>,
     /// Text that precedes each checked path. See [`Acl::below`].
     prefix: String,
+    /// Time for which the table was compiled.
+    compiled: Timestamp,
     expires: Option<Timestamp>,
 }
 
@@ -46,6 +49,8 @@ struct Rules {
     prefixes: Prefixes,
     /// Policy path patterns with `+` segments, sorted from the most specific to the least.
     patterns: Vec<(Pattern, Permissions)>,
+    has_denials: bool,
+    has_capitals: bool,
 }
 
 impl Acl {
@@ -67,7 +72,8 @@ impl Acl {
             let expires = builder.expires;
             (Table::Rules(builder.finish()), expires)
         };
-        Self { table: Arc::new(table), policies: policies.into(), prefix: String::new(), expires }
+        let (table, policies) = (Arc::new(table), policies.into());
+        Self { table, policies, prefix: String::new(), compiled: now, expires }
     }
 
     /// Returns this list for requests to a descendant namespace. `prefix`, such as `team/`, is the
@@ -78,6 +84,7 @@ impl Acl {
             table: Arc::clone(&self.table),
             policies: Arc::clone(&self.policies),
             prefix: format!("{}{prefix}", self.prefix),
+            compiled: self.compiled,
             expires: self.expires,
         }
     }
@@ -101,34 +108,9 @@ impl Acl {
         matches!(*self.table, Table::Root(_))
     }
 
-    /// Decides a request to a path that needs a token. Also returns the spelling of the path that
-    /// has decided. Both real decisions and explanations come from here.
-    pub(crate) fn judge<'p>(
-        &self,
-        request: &AccessRequest<'p>,
-        spellings: &'p Spellings,
-    ) -> (&'p str, Result<Grant, Refusal>) {
-        let current = spellings.current.as_deref();
-        if let Some(path) = current.filter(|path| self.denies(path, request.capability)) {
-            return (path, Err(Refusal::Denied));
-        }
-        let grant = |path: &str| match &*self.table {
-            Table::Root(policies) => Ok(Grant::root(Arc::clone(policies))),
-            Table::Rules(rules) => {
-                match rules.grant(&AccessRequest { path: &self.full(path), ..*request }) {
-                    Err(Refusal::NoRule | Refusal::MissingCapability(_))
-                        if request.auth == PathAuth::AnyToken =>
-                    {
-                        Ok(Grant::new(None, None, None))
-                    }
-                    result => result,
-                }
-            }
-        };
-        match (grant(request.path), &spellings.lower_case) {
-            (Ok(_), Some(path)) => (path, grant(path)),
-            (result, _) => (request.path, result),
-        }
+    /// Reports whether any rule has the capability `deny`.
+    pub fn has_denials(&self) -> bool {
+        matches!(&*self.table, Table::Rules(rules) if rules.has_denials)
     }
 
     /// Reports whether a rule with the capability `deny` applies to a path.
@@ -166,8 +148,9 @@ impl Acl {
         let needed = if key.ends_with('/') { Capability::List } else { Capability::Read };
         match &*self.table {
             Table::Root(_) => true,
-            Table::Rules(rules) => rules
-                .find(&filter.path(&self.full(listed), key), needed)
+            Table::Rules(rules) => filter
+                .path(&self.full(listed), key)
+                .and_then(|path| rules.find(&path, needed))
                 .is_some_and(|found| !found.set.denies() && found.set.contains(needed)),
         }
     }
@@ -177,15 +160,15 @@ impl Acl {
 
 impl Rules {
     fn grant(&self, request: &AccessRequest<'_>) -> Result<Grant, Refusal> {
-        let permissions = self.find(request.path, request.capability).ok_or(Refusal::NoRule)?;
-        let set = permissions.set;
-        if set.denies() || request.capability == Capability::Deny {
-            return Err(Refusal::Denied);
-        }
-        if !set.contains(request.capability) {
-            return Err(Refusal::MissingCapability(request.capability));
-        }
-        if request.auth == PathAuth::Sudo && !set.contains(Capability::Sudo) {
+        let permissions = match self.permitting(request.path, request.capability) {
+            Err(Refusal::NoRule | Refusal::MissingCapability(_))
+                if request.auth == PathAuth::AnyToken =>
+            {
+                return Ok(Grant::new(None, None, None));
+            }
+            found => found?,
+        };
+        if request.auth == PathAuth::Sudo && !permissions.set.contains(Capability::Sudo) {
             return Err(Refusal::MissingSudo);
         }
         let page_limit = permissions.restrictions.check(request)?;
@@ -204,6 +187,18 @@ impl Rules {
         Ok(Grant::new(permissions.granting(request.capability), page_limit, list_filter))
     }
 
+    /// Returns the permissions on a path, if they have a capability.
+    fn permitting(&self, path: &str, capability: Capability) -> Result<&Permissions, Refusal> {
+        let permissions = self.find(path, capability).ok_or(Refusal::NoRule)?;
+        if permissions.set.denies() || capability == Capability::Deny {
+            return Err(Refusal::Denied);
+        }
+        if !permissions.set.contains(capability) {
+            return Err(Refusal::MissingCapability(capability));
+        }
+        Ok(permissions)
+    }
+
     /// Returns the capabilities on a path. A path with a slash at the end is looked up as a folder.
     fn set(&self, path: &str) -> Option<CapabilitySet> {
         self.find(path, Capability::List).map(|permissions| permissions.set)
@@ -211,7 +206,7 @@ impl Rules {
 
     /// Returns the permissions of the most specific pattern that matches a path.
     ///
-    /// Endpoints treat `kv/a/` and `kv/a` as the same path, so a deny for either applies to both.
+    /// Most endpoints treat `a/` and `a` as the same path, so a deny for either applies to both.
     fn find(&self, path: &str, capability: Capability) -> Option<&Permissions> {
         let path = path.trim_start_matches('/');
         let Some(bare) = path.strip_suffix('/') else { return self.lookup(path) };
@@ -221,8 +216,7 @@ impl Rules {
                 let exact = self.exact.get(path).or_else(|| self.exact.get(bare));
                 exact.or_else(|| prefer_denial(self.find_wildcard(path), self.find_wildcard(bare)))
             }
-            // Other endpoints ignore the slash, so the rule for the path without a slash applies.
-            _ => prefer_denial(self.lookup(bare), self.lookup(path)),
+            _ => self.lookup(bare).filter(|found| found.set.denies()).or_else(|| self.lookup(path)),
         }
     }
 
@@ -271,25 +265,34 @@ struct RulesBuilder {
     prefixes: BTreeMap<String, Permissions>,
     patterns: BTreeMap<String, Permissions>,
     expires: Option<Timestamp>,
+    has_denials: bool,
+    has_capitals: bool,
 }
 
 impl RulesBuilder {
     fn add(&mut self, policy: &str, rule: &Rule, now: Timestamp) {
-        let Some(path) = matched_path(rule) else { return };
+        if let Some(path) = matched_path(rule) {
+            self.add_at(&path, policy, rule, now);
+        }
+    }
+
+    fn add_at(&mut self, path: &str, policy: &str, rule: &Rule, now: Timestamp) {
         if let Some(expiration) = rule.expiration {
             if expiration <= now {
                 return;
             }
             self.expires = Some(self.expires.map_or(expiration, |first| first.min(expiration)));
         }
-        let permissions = if pattern::has_wildcard_segment(&path) {
+        self.has_denials |= rule.capabilities.denies();
+        self.has_capitals |= case::may_have_capitals(path);
+        let permissions = if pattern::has_wildcard_segment(path) {
             self.patterns.entry(path.to_string()).or_default()
         } else if let Some(prefix) = path.strip_suffix('*') {
             self.prefixes.entry(prefix.to_owned()).or_default()
         } else {
             self.exact.entry(path.to_string()).or_default()
         };
-        permissions.add(policy, &path, rule);
+        permissions.add(policy, path, rule);
     }
 
     fn finish(mut self) -> Rules {
@@ -303,7 +306,8 @@ impl RulesBuilder {
         let mut patterns: Vec<_> =
             self.patterns.into_iter().map(|(path, found)| (Pattern::new(&path), found)).collect();
         patterns.sort_by(|(one, _), (other, _)| other.priority().cmp(&one.priority()));
-        Rules { exact: self.exact, prefixes: Prefixes::new(self.prefixes), patterns }
+        let Self { exact, has_denials, has_capitals, .. } = self;
+        Rules { exact, prefixes: Prefixes::new(self.prefixes), patterns, has_denials, has_capitals }
     }
 }
 

@@ -36,9 +36,7 @@ pub fn decide_spellings(
 ) -> Decision {
     match (request.auth, acl) {
         (PathAuth::None, _) => Decision::Granted(Grant::unauthenticated()),
-        (_, Some(acl)) => {
-            acl.judge(request, spellings).1.map_or(Decision::Denied, Decision::Granted)
-        }
+        (_, Some(acl)) => acl.judge(request, spellings).map_or(Decision::Denied, Decision::Granted),
         (_, None) => Decision::Denied,
     }
 }

@@ -2,13 +2,20 @@
 
 use std::fmt;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 /// Converts request parameters to the form that an endpoint uses, for policy checks.
 pub trait ParameterConverter: Sync {
     /// Converts a request parameter, or a value that a policy rule allows or denies, to the form
     /// that the endpoint uses.
     fn convert(&self, name: &str, value: &Value) -> Parameter;
+
+    /// Reports whether `name` is an older name, and `all` has a value under the current name that
+    /// the endpoint uses instead.
+    fn is_superseded(&self, name: &str, all: &Map<String, Value>) -> bool {
+        let _ = (name, all);
+        false
+    }
 }
 
 /// A request parameter in the form that the endpoint uses.
@@ -17,9 +24,13 @@ pub struct Parameter {
     /// Name of the request parameter in lower case. A deprecated name is replaced by the current
     /// one.
     pub name: String,
-    /// Value of the request parameter as the endpoint uses it. `None` if the endpoint ignores the
-    /// parameter.
-    pub value: Option<Value>,
+    /// Value of the request parameter as the endpoint uses it.
+    pub value: Value,
+    /// Whether the parameter meets `required_parameters`. An ignored or empty one does not.
+    pub is_set: bool,
+    /// Whether the endpoint interprets the value, instead of storing it as a secret. Many such
+    /// values, such as host names, mean the same in any case.
+    pub is_interpreted: bool,
     /// Whether policy rules also check the fields of this parameter's value, as parameters of their
     /// own.
     pub nested: bool,
@@ -31,7 +42,8 @@ pub struct Verbatim;
 
 impl ParameterConverter for Verbatim {
     fn convert(&self, name: &str, value: &Value) -> Parameter {
-        Parameter { name: name.to_lowercase(), value: Some(value.clone()), nested: false }
+        let (name, value) = (name.to_lowercase(), value.clone());
+        Parameter { name, value, is_set: true, is_interpreted: false, nested: false }
     }
 }
 

@@ -13,6 +13,7 @@ use crate::ListFilter;
 pub struct Grant {
     policies: Option<Arc<[String]>>,
     root: bool,
+    pub(crate) controls_twins: bool,
     page_limit: Option<u64>,
     list_filter: Option<Arc<ListFilter>>,
 }
@@ -34,12 +35,18 @@ impl Grant {
         page_limit: Option<u64>,
         list_filter: Option<Arc<ListFilter>>,
     ) -> Self {
-        Self { policies, root: false, page_limit, list_filter }
+        Self { policies, root: false, controls_twins: true, page_limit, list_filter }
     }
 
     /// Reports whether the root policy allowed the request.
     pub fn is_root(&self) -> bool {
         self.root
+    }
+
+    /// Reports whether the rule for the request is too narrow to match a twin of its endpoint, or
+    /// whether the caller may update all twins with any parameters.
+    pub fn controls_twins(&self) -> bool {
+        self.controls_twins
     }
 
     /// Returns the names of the policies that allowed the request.

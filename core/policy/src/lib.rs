@@ -38,8 +38,8 @@ pub use crate::{
     list_filter::ListFilter,
     parameters::Parameters,
     refusal::Refusal,
-    request::{AccessRequest, PathAuth, Spellings},
+    request::{AccessRequest, PathAuth, Spellings, Twin},
     restrictions::Restrictions,
     rule::{Policy, Rule},
-    template::TemplateOptions,
+    template::{TEMPLATE_BYTES_MAX, TemplateOptions, TemplatesTooLarge},
 };

@@ -1,5 +1,8 @@
 //! Filters for the keys in list responses (`list_scan_response_keys_filter_path`).
 
+/// Maximum length of a filled template. No request can have a longer path.
+const PATH_BYTES_MAX: usize = 64 << 10;
+
 /// Template of the path that a caller must be able to access to see a key in a list. `{{ .path }}`
 /// is the listed path, `{{ .key }}` the key.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -40,12 +43,15 @@ impl ListFilter {
     }
 
     /// Returns the path to which the caller needs access to see `key` in a list response.
-    pub fn path(&self, listed: &str, key: &str) -> String {
-        let part = |part: &Part| match part {
-            Part::Text(text) => text.clone(),
-            Part::Path => listed.to_owned(),
-            Part::Key => key.to_owned(),
-        };
-        self.parts.iter().map(part).collect()
+    /// Returns `None` if the path is too long, which hides the key.
+    pub fn path(&self, listed: &str, key: &str) -> Option<String> {
+        self.parts.iter().try_fold(String::new(), |path, part| {
+            let text = match part {
+                Part::Text(text) => text,
+                Part::Path => listed,
+                Part::Key => key,
+            };
+            (path.len() + text.len() <= PATH_BYTES_MAX).then(|| path + text)
+        })
     }
 }

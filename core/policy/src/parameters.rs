@@ -22,11 +22,13 @@ const OTHERS: &str = "*";
 pub(crate) struct RequestParameter<'r> {
     pub(crate) name: String,
     /// Value of the parameter as the client sent it.
-    raw: &'r Value,
+    raw: Cow<'r, Value>,
     /// Value of the request parameter in the form that the endpoint uses.
     converted: Value,
     /// Whether the endpoint uses the request parameter.
     is_used: bool,
+    /// Whether denied values hold in any case.
+    is_interpreted: bool,
     /// Fields of an object-valued request parameter, if policies check each field like a parameter.
     members: Vec<Self>,
 }
@@ -39,16 +41,28 @@ impl<'r> RequestParameter<'r> {
     ) -> Vec<Self> {
         let convert = |(name, raw): (&String, &'r Value)| {
             let parameter = endpoint.convert(name, raw);
-            let members = raw.as_object().filter(|_| parameter.nested);
+            let members = parameter.value.as_object().filter(|_| parameter.nested);
             Self {
+                members: members.into_iter().flatten().map(Self::member).collect(),
                 name: parameter.name,
-                raw,
-                is_used: parameter.value.is_some(),
-                converted: parameter.value.unwrap_or_else(|| raw.clone()),
-                members: members.map(|members| Self::all(members, &Verbatim)).unwrap_or_default(),
+                raw: Cow::Borrowed(raw),
+                is_used: parameter.is_set && !endpoint.is_superseded(name, parameters),
+                is_interpreted: parameter.is_interpreted,
+                converted: parameter.value,
             }
         };
         parameters.iter().map(convert).collect()
+    }
+
+    fn member((name, value): (&String, &Value)) -> Self {
+        Self {
+            name: name.to_lowercase(),
+            raw: Cow::Owned(value.clone()),
+            converted: value.clone(),
+            is_used: true,
+            is_interpreted: false,
+            members: Vec::new(),
+        }
     }
 
     /// Reports whether the request contains a parameter that the endpoint uses.
@@ -143,33 +157,42 @@ impl Parameters {
 /// A parameter value from a policy rule: as written, and as the endpoint would use the value.
 struct RuleValue<'p> {
     raw: &'p Value,
-    converted: Option<Value>,
+    converted: Value,
 }
 
 impl RuleValue<'_> {
     /// Reports whether a request parameter contains this denied value.
     fn denies(&self, parameter: &RequestParameter<'_>) -> bool {
-        let matches = self.converted.as_ref().is_some_and(|denied| match denied {
+        let is_match = |denied, sent| is_untyped_match(denied, sent, parameter.is_interpreted);
+        let matches = match &self.converted {
             // A denied list matches if the parameter contains all of its items, in any order.
             Value::Array(members) if !members.is_empty() => {
-                members.iter().all(|member| is_untyped_match(member, &parameter.converted))
+                members.iter().all(|member| is_match(member, &parameter.converted))
             }
-            denied => is_untyped_match(denied, &parameter.converted),
-        });
-        matches || is_untyped_match(self.raw, parameter.raw)
+            denied => is_match(denied, &parameter.converted),
+        };
+        matches || is_match(self.raw, &parameter.raw)
     }
 
     /// Reports whether a request parameter has this allowed value.
     fn allows(&self, parameter: &RequestParameter<'_>) -> bool {
-        self.converted.as_ref().is_some_and(|allowed| is_typed_match(allowed, &parameter.converted))
-            // If the endpoint splits a text into a list, a pattern must not match the whole text.
-            || (!parameter.converted.is_array() && is_typed_match(self.raw, parameter.raw))
+        // A text such as `team=dev*` has a pattern for each member.
+        if let (Value::String(_), Value::Object(allowed), Value::Object(sent)) =
+            (self.raw, &self.converted, &parameter.converted)
+        {
+            let mut pairs = allowed.values().zip(sent.values());
+            return allowed.keys().eq(sent.keys()) && pairs.all(|it| is_typed_match(it.0, it.1));
+        }
+        let is_split = parameter.converted.is_array() || parameter.converted.is_object();
+        is_typed_match(&self.converted, &parameter.converted)
+            // If the endpoint splits a text, a pattern must not match the whole text.
+            || (!is_split && is_typed_match(self.raw, &parameter.raw))
     }
 
     /// Reports whether this parameter value, which a policy rule allows, is a list whose only item
     /// matches `item`.
     fn allows_item(&self, item: &Value) -> bool {
-        match self.converted.as_ref().and_then(Value::as_array).map(Vec::as_slice) {
+        match self.converted.as_array().map(Vec::as_slice) {
             Some([only]) => is_typed_match(only, item),
             _ => false,
         }
@@ -197,16 +220,30 @@ fn is_typed_match(allowed: &Value, sent: &Value) -> bool {
 }
 
 /// Reports whether a parameter's value matches one that a policy denies. Types are ignored, so that
-/// the text `"5"` matches the number 5. A list matches if one of its items does.
-fn is_untyped_match(denied: &Value, sent: &Value) -> bool {
-    if let Value::Array(elements) = sent {
-        return elements.iter().any(|element| is_untyped_match(denied, element)) || denied == sent;
+/// the text `"5"` matches the number 5. A list matches if one of its items does, and so does a text
+/// with commas. An object matches if it has all denied members.
+fn is_untyped_match(denied: &Value, sent: &Value, ignores_case: bool) -> bool {
+    let is_match = |denied, sent| is_untyped_match(denied, sent, ignores_case);
+    match (denied, sent, scalar(denied).zip(scalar(sent))) {
+        (_, Value::Array(items), _) => {
+            denied == sent || items.iter().any(|it| is_match(denied, it))
+        }
+        (Value::Object(denied), Value::Object(sent), _) if !denied.is_empty() => {
+            denied.iter().all(|(name, value)| sent.get(name).is_some_and(|it| is_match(value, it)))
+        }
+        (Value::Number(_), Value::Number(_), _) | (_, _, None) => is_typed_match(denied, sent),
+        (_, _, Some((glob, text))) if ignores_case => {
+            has_matching_item(&glob.to_lowercase(), &text.to_lowercase())
+        }
+        (_, _, Some((glob, text))) => has_matching_item(&glob, &text),
     }
-    match (denied, scalar(denied), scalar(sent)) {
-        (Value::String(glob), _, Some(text)) => is_glob_match(glob, &text),
-        (_, Some(denied), Some(sent)) if denied == sent => true,
-        _ => is_typed_match(denied, sent),
-    }
+}
+
+fn has_matching_item(glob: &str, text: &str) -> bool {
+    // Endpoints also remove the byte order mark of a value that comes from a file.
+    let is_blank = |it: char| it.is_whitespace() || it == '\u{feff}';
+    is_glob_match(glob, text)
+        || text.split(',').any(|item| is_glob_match(glob, item.trim_matches(is_blank)))
 }
 
 fn scalar(value: &Value) -> Option<Cow<'_, str>> {

@@ -38,12 +38,25 @@ pub struct AccessRequest<'a> {
     pub wrap_ttl: Option<Duration>,
 }
 
-/// Further paths that mean the same as the path of a request. Policies check them too, so that no
-/// spelling evades a rule.
+/// The other paths that lead to the object of a request, as its endpoint declares them. Policies
+/// check them too, so that no spelling evades a rule.
 #[derive(Clone, Debug, Default)]
 pub struct Spellings {
-    /// The current path of an endpoint that is requested under an older one. No rule may deny it.
-    pub current: Option<String>,
-    /// The path in lower case, if the endpoint ignores case. The policies must allow it too.
-    pub lower_case: Option<String>,
+    /// Paths of other endpoints that reach the same object. No rule may deny one of them.
+    pub twins: Vec<Twin>,
+    /// If the endpoint ignores case: the number of segments in the path of its mount, whose case
+    /// counts.
+    pub ignores_case_after: Option<usize>,
+    /// Whether `a/` never leads to the object `a`.
+    pub keeps_final_slash: bool,
+}
+
+/// The path of another endpoint that reaches the object of a request.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Twin {
+    /// The path, with the name of the object.
+    pub path: String,
+    /// For an older endpoint: the number of segments before the name of the object. A rule with no
+    /// further segment closes only that endpoint.
+    pub older_segments: Option<usize>,
 }

@@ -76,10 +76,17 @@ impl Restrictions {
         if long_enough && short_enough { Ok(()) } else { Err(Refusal::Wrapping) }
     }
 
+    /// Reports whether the rule has allowed, denied or required parameters.
+    pub(crate) fn limits_parameters(&self) -> bool {
+        !(self.required_parameters.is_empty()
+            && self.denied_parameters.0.is_empty()
+            && self.allowed_parameters.0.is_empty())
+    }
+
     fn check_parameters(&self, request: &AccessRequest<'_>) -> Result<(), Refusal> {
         let Self { required_parameters: required, denied_parameters: denied, .. } = self;
         let allowed = &self.allowed_parameters;
-        if required.is_empty() && denied.0.is_empty() && allowed.0.is_empty() {
+        if !self.limits_parameters() {
             return Ok(());
         }
         let endpoint = request.endpoint;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::{CapabilitySet, Restrictions, TemplateOptions, template};
+use crate::{CapabilitySet, Restrictions, TemplateOptions, TemplatesTooLarge, template};
 
 /// An ACL policy: a named set of path rules.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,17 +37,29 @@ impl Policy {
     /// missing, empty or contains characters that `options` do not allow, the rule keeps its
     /// template: its pattern could match more paths than its author meant. In an [`crate::Acl`],
     /// such a rule can still deny, but it allows nothing.
-    #[must_use]
-    pub fn fill(&self, value: &dyn Fn(&str) -> Option<String>, options: TemplateOptions) -> Self {
-        let fill = |rule: &Rule| match template::fill(&rule.path, value, options) {
-            Some(path) => Rule { path, ..rule.clone() },
-            None => rule.clone(),
-        };
-        Self {
-            name: self.name.clone(),
-            rules: self.rules.iter().map(fill).collect(),
-            templated: false,
+    ///
+    /// A rule that denies is also filled with such a value, so that it keeps its priority.
+    /// `inserted` counts the bytes of the values in all policies of a token.
+    pub fn fill(
+        &self,
+        value: &dyn Fn(&str) -> Option<String>,
+        options: TemplateOptions,
+        inserted: &mut usize,
+    ) -> Result<Self, TemplatesTooLarge> {
+        let mut rules = Vec::with_capacity(self.rules.len());
+        for rule in &self.rules {
+            let denies = rule.capabilities.denies();
+            let options = TemplateOptions { slashes: options.slashes || denies, ..options };
+            let filled = template::fill(&rule.path, value, options, inserted)?;
+            if !filled.as_ref().is_some_and(|filled| filled.is_safe) {
+                rules.push(rule.clone());
+            }
+            if let Some(filled) = filled.filter(|filled| filled.is_safe || denies) {
+                let path = if denies { filled.path.trim_start_matches('/') } else { &filled.path };
+                rules.push(Rule { path: path.to_owned(), ..rule.clone() });
+            }
         }
+        Ok(Self { name: self.name.clone(), rules, templated: false })
     }
 }
 

@@ -1,5 +1,19 @@
 //! Templates such as `{{identity.entity.id}}` in the paths of rules.
 
+/// Maximum number of bytes that templates insert into all policies of one token.
+pub const TEMPLATE_BYTES_MAX: usize = 1 << 20;
+
+/// The error for templates whose values exceed [`TEMPLATE_BYTES_MAX`].
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct TemplatesTooLarge;
+
+/// A policy path with the values of its templates.
+pub(crate) struct FilledPath {
+    pub(crate) path: String,
+    /// Whether no value is empty or has a character that the options forbid.
+    pub(crate) is_safe: bool,
+}
+
 /// Special characters that the values of policy path templates may contain.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TemplateOptions {
@@ -22,23 +36,30 @@ pub(crate) fn is_balanced(path: &str) -> bool {
     !rest.contains("}}")
 }
 
-/// Replaces the templates in a policy path. Returns `None` if a value is missing or not allowed.
+/// Replaces the templates in a policy path, and adds the length of their values to `inserted`.
+/// Returns `None` if a value is missing.
 pub(crate) fn fill(
     path: &str,
     value: &dyn Fn(&str) -> Option<String>,
     options: TemplateOptions,
-) -> Option<String> {
+    inserted: &mut usize,
+) -> Result<Option<FilledPath>, TemplatesTooLarge> {
     let mut out = String::with_capacity(path.len());
-    let mut rest = path;
+    let (mut rest, mut is_safe) = (path, true);
     while let Some((before, after)) = rest.split_once("{{") {
-        let (name, after) = after.split_once("}}")?;
-        let value = value(name.trim()).filter(|value| is_allowed_value(value, options))?;
+        let Some((name, after)) = after.split_once("}}") else { return Ok(None) };
+        let Some(value) = value(name.trim()) else { return Ok(None) };
+        *inserted += value.len();
+        if *inserted > TEMPLATE_BYTES_MAX {
+            return Err(TemplatesTooLarge);
+        }
+        is_safe &= is_allowed_value(&value, options);
         out.push_str(before);
         out.push_str(&value);
         rest = after;
     }
     out.push_str(rest);
-    (!out.contains("+*")).then_some(out)
+    Ok(Some(FilledPath { is_safe: is_safe && !out.contains("+*"), path: out }))
 }
 
 fn is_allowed_value(value: &str, options: TemplateOptions) -> bool {

@@ -26,6 +26,8 @@ pub struct Place<'a> {
     pub path: &'a str,
     /// Whether the endpoint ignores case, so that another spelling must not evade a quota.
     pub ignores_case: bool,
+    /// Other paths within the mount that reach the same object. Their quotas apply too.
+    pub twins: &'a [logical::Twin],
     /// Role of a login, or empty.
     pub role: &'a str,
 }
@@ -85,12 +87,13 @@ impl Index {
 
 /// Reports whether a scope of the place's mount covers the place.
 fn applies(scope: &Scope, place: &Place<'_>) -> bool {
+    let mut paths = [place.path].into_iter().chain(place.twins.iter().map(|it| it.path.as_str()));
     match (scope.role.as_str(), scope.suffix.as_str()) {
         ("", "") => true,
         ("", suffix) if place.ignores_case => {
-            matches(&suffix.to_lowercase(), &place.path.to_lowercase())
+            paths.any(|path| matches(&suffix.to_lowercase(), &path.to_lowercase()))
         }
-        ("", suffix) => matches(suffix, place.path),
+        ("", suffix) => paths.any(|path| matches(suffix, path)),
         (role, _) => role.eq_ignore_ascii_case(place.role),
     }
 }

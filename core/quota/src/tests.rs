@@ -55,7 +55,8 @@ async fn the_most_specific_quota_applies_also_after_a_restart() {
         ("a root", "m", "x/y", "r", "role"),
     ] {
         let namespaces: Vec<Arc<str>> = namespaces.split(' ').map(Arc::from).collect();
-        let place = Place { namespaces: &namespaces, mount, path, role, ignores_case: true };
+        let place =
+            Place { namespaces: &namespaces, mount, path, role, ignores_case: true, twins: &[] };
         assert_eq!(quotas.find(Kind::LeaseCount, &place).unwrap().name, expected);
         assert!(quotas.find(Kind::RateLimit, &place).is_none());
     }

@@ -54,10 +54,13 @@ impl<E: Engine> Mounted<E> {
 #[async_trait]
 impl<E: Engine> Backend for Mounted<E> {
     fn endpoint(&self, path: &str, operation: Operation) -> EndpointInfo {
-        let endpoint = self.find(path).map(|(endpoint, _)| endpoint);
+        let (endpoint, pattern) = self.find(path).unzip();
         let mut info = endpoint.map(|endpoint| endpoint.info).unwrap_or_default();
         let route = endpoint.and_then(|endpoint| endpoint.route(operation));
         info.writes = route.map_or(Writes::Nothing, |route| route.writes);
+        info.is_patch = operation == Operation::Patch;
+        info.keeps_final_slash =
+            route.is_none() || (E::HAS_FOLDERS && pattern.is_some_and(|it| it.0.ends_with('*')));
         if E::needs_sudo(path, operation) {
             info.auth = PathAuth::Sudo;
         }
@@ -79,14 +82,14 @@ impl<E: Engine> Backend for Mounted<E> {
         })
     }
 
-    fn current_path(&self, path: &str) -> Option<String> {
-        E::current_path(path)
+    fn twins(&self, path: &str) -> Vec<logical::Twin> {
+        crate::twins::of_path(E::TWINS, path)
     }
 
     async fn exists(&self, target: WriteTarget<'_>) -> Result<Option<bool>> {
         let Some((endpoint, pattern)) = self.find(target.path) else { return Ok(None) };
         let Some(exists) = &endpoint.exists else { return Ok(None) };
-        let values = Values::convert(endpoint.info.fields, target.data, pattern, target.path)
+        let values = Values::convert(&endpoint.info, target.data, pattern, target.path)
             .map_err(without_validation_prefix)?;
         exists(&self.engine, target, &values).await.map(Some)
     }
@@ -106,7 +109,8 @@ impl<E: Engine> Backend for Mounted<E> {
         let (endpoint, pattern) = self.find(call.path).ok_or_else(Error::unsupported_path)?;
         let route = endpoint.route(call.operation).ok_or_else(Error::unsupported_operation)?;
         check_body(&endpoint.info, &call)?;
-        let values = Values::convert(endpoint.info.fields, &call.request.data, pattern, call.path)?;
+        let info = EndpointInfo { is_patch: call.operation == Operation::Patch, ..endpoint.info };
+        let values = Values::convert(&info, &call.request.data, pattern, call.path)?;
         let context = Context::new(call, call.memo, &self.queue);
         let mut response = (route.handle)(&self.engine, context, &values).await?;
         route.hide_sensitive(&mut response)?;

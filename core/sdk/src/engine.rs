@@ -3,7 +3,7 @@
 use logical::{BackgroundCall, Call, LoginAttempt, Operation, Result, View};
 use serde::Serialize;
 
-use crate::{Nothing, Reply, Routes, encode};
+use crate::{Nothing, Reply, Routes, Twins, encode};
 
 /// A secrets engine or an auth method. Each mount has one value of this type.
 ///
@@ -18,6 +18,13 @@ pub trait Engine: Send + Sync + Sized + 'static {
 
     /// Whether [`periodic`](Self::periodic) runs every 5 s. It must then ask no other system.
     const HAS_SHORT_PERIOD: bool = false;
+
+    /// The twins of the endpoints. Each endpoint that Vault lacks must be here, unless it needs no
+    /// token, because policies that were written for Vault do not know it.
+    const TWINS: &'static [Twins] = &[];
+
+    /// Whether a last segment `:name*` that ends in a slash is a folder, and never names an object.
+    const HAS_FOLDERS: bool = false;
 
     /// Declares the endpoints. The first pattern that matches a path handles the request. This
     /// function runs once in the life of the server.
@@ -43,13 +50,6 @@ pub trait Engine: Send + Sync + Sized + 'static {
     /// opened anew, and when the node stops being active.
     fn close(&self) -> impl Future<Output = ()> + Send {
         async {}
-    }
-
-    /// Returns the current path of an endpoint that was requested under an older or second path. A
-    /// policy that denies the current path then also denies the requested path.
-    fn current_path(path: &str) -> Option<String> {
-        let _ = path;
-        None
     }
 
     /// Reports whether a request needs `sudo` although its endpoint does not always need it.

@@ -40,7 +40,7 @@ impl Help {
 fn overview(backend: &BackendDescription) -> String {
     let mut paths = BTreeMap::new();
     for endpoint in &backend.endpoints {
-        paths.entry(template(endpoint.pattern)).or_insert(endpoint.help);
+        paths.entry(template(endpoint.pattern.0)).or_insert(endpoint.help);
     }
     let paths = paths.iter().map(|(path, help)| format!("\n\n    {path}\n{}", indented(help)));
     format!(
@@ -53,7 +53,7 @@ fn overview(backend: &BackendDescription) -> String {
 
 fn details(endpoint: &EndpointDescription, path: &str) -> String {
     let mut sections = vec![
-        format!("Request:        {path}\nMatching Route: {}", template(endpoint.pattern)),
+        format!("Request:        {path}\nMatching Route: {}", template(endpoint.pattern.0)),
         endpoint.help.to_owned(),
     ];
     let parameters = parameters(endpoint);

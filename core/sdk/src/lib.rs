@@ -15,6 +15,7 @@ mod engine;
 mod help;
 #[cfg(feature = "http")]
 pub mod http;
+mod ignored;
 mod lease;
 mod login;
 pub mod openapi;
@@ -28,10 +29,12 @@ mod template;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod tools;
+mod twins;
 
 pub use logical::{
     Alias, Backend, BackgroundCall, Code, Data, Error, LeaseCall, LeaseTerms, LoginAttempt,
-    LoginTerms, Outcome, Parse, PathAuth, Result, View, WriteTarget, Writes,
+    LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget, Writes,
+    comma_separated,
 };
 pub use schemars::JsonSchema;
 
@@ -43,8 +46,8 @@ pub use crate::{
     help::Help,
     lease::{Leased, lease_data},
     login::{
-        Accepted, AuthMethod, Lockout, OldTokenParams, Subject, TokenChoice, TokenParams, Verdict,
-        session_data,
+        Accepted, AuthMethod, Lockout, LoginLimit, OldTokenParams, Subject, TokenChoice,
+        TokenParams, Verdict, refuse_automation, session_data,
     },
     params::{
         Base64, Change, Changes, Cidr, DurationText, Input, Nothing, Object, Paging, PolicyNames,
@@ -55,5 +58,6 @@ pub use crate::{
     resource::Resource,
     routes::{Endpoint, Handler, Routes},
     slow::generate_rsa,
-    template::fill_template,
+    template::Templates,
+    twins::Twins,
 };

@@ -70,7 +70,7 @@ impl Document {
                 Operation::Header => "head",
                 Operation::Help => continue,
             };
-            let mut path = format!("/{}{}", place.prefix, template(endpoint.pattern));
+            let mut path = format!("/{}{}", place.prefix, template(endpoint.pattern.0));
             if described.operation.lists() && !path.ends_with('/') {
                 path.push('/');
             }
@@ -89,8 +89,8 @@ impl Document {
 }
 
 /// Returns a pattern with its parameters in braces, such as `data/{path}`.
-pub(crate) fn template(pattern: Pattern) -> String {
-    let segments = pattern.0.split('/').map(|segment| match segment.strip_prefix(':') {
+pub(crate) fn template(pattern: &str) -> String {
+    let segments = pattern.split('/').map(|segment| match segment.strip_prefix(':') {
         Some(name) => format!("{{{}}}", name.trim_end_matches('*')),
         None => segment.to_owned(),
     });
@@ -117,6 +117,10 @@ fn path_item(place: &Placement<'_>, endpoint: &EndpointDescription) -> Data {
     let mut item = Data::from_iter([("description".to_owned(), endpoint.help.into())]);
     if !parameters.is_empty() {
         item.insert("parameters".into(), parameters.into());
+    }
+    if let Some(twins) = &endpoint.twins {
+        let full = |twin: &String| format!("/{}{}", place.prefix, template(twin));
+        item.insert("x-twins".into(), twins.iter().map(full).collect());
     }
     item
 }

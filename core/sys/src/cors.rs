@@ -48,6 +48,7 @@ struct Settings {
     #[serde(flatten)]
     cors: Cors,
     /// Must be true if it is given. A delete request disables CORS.
+    #[schemars(extend("x-keeps-null" = true))]
     enable: Option<bool>,
 }
 

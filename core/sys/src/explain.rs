@@ -57,6 +57,7 @@ impl From<OperationName> for Operation {
 #[derive(Deserialize, JsonSchema)]
 struct Input {
     /// API path of the request, without "/v1/".
+    #[schemars(extend("format" = "path"))]
     path: String,
     /// Operation of the request. The default is read.
     #[serde(default)]
@@ -151,6 +152,7 @@ impl Target {
                 format!("path must have 1 to {PATH_BYTES_MAX} bytes, such as secret/data/app");
             return Err(Error::invalid(text));
         }
+        logical::path::check("path", path)?;
         let (_, mounts, rest) = crate::namespaces::resolve(sys, cx.view, path).await?;
         let prefix = path.strip_suffix(rest).unwrap_or_default().to_owned();
         Ok(Self { prefix, path: rest.to_owned(), mounts })

@@ -72,6 +72,7 @@ fn public_endpoint(
         distinguishes_create: false,
         is_free_form: operations.contains(&Operation::Update),
         body: None,
+        twins: Some(Vec::new()),
         operations: operations.iter().map(describe).collect(),
     }
 }

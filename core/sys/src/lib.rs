@@ -63,6 +63,7 @@ mod sys;
 mod take_over;
 mod token_cipher;
 mod tools;
+mod twins;
 mod unwrapped;
 mod values;
 mod versions;

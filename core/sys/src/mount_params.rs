@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use logical::{FieldType, duration};
 use mount::{EnableRequest, IssuedTokens, LockoutChanges, MountClass, MountConfig, TuneRequest};
-use sdk::{Data, DurationText, Error, JsonSchema, Result};
+use sdk::{Data, DurationText, Error, JsonSchema, Reply, Result};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -28,7 +28,7 @@ pub(crate) struct Enable {
     /// Settings as for tuning, such as lease times, headers and visibility.
     #[schemars(extend("format" = "parameters"))]
     config: Option<Data>,
-    /// Stored, but has no effect: mounts are not replicated.
+    /// Whether performance secondaries do not get the mount.
     #[serde(default)]
     local: bool,
     /// Stored, but has no effect.
@@ -128,6 +128,52 @@ pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
     })
 }
 
+/// Returns the reply to a request that has enabled a mount, with warnings of settings without effect.
+pub(crate) fn enable_reply(request: &Data) -> Reply {
+    const CONFIG: &[&str] = &[
+        "allowed_response_headers",
+        "audit_non_hmac_request_keys",
+        "audit_non_hmac_response_keys",
+        "default_lease_ttl",
+        "listing_visibility",
+        "max_lease_ttl",
+        "passthrough_request_headers",
+        "plugin_version",
+        "token_type",
+    ];
+    Reply::none()
+        .ignoring(
+            request,
+            &["seal_wrap", "external_entropy_access"],
+            "seals protect only the root key",
+        )
+        .ignoring(request, &["default_lease_ttl", "max_lease_ttl"], "it belongs into config")
+        .ignoring_members(request, "config", CONFIG)
+}
+
+/// Returns the reply to a request that has tuned a mount, with warnings of settings without effect.
+pub(crate) fn tune_reply(request: &Data) -> Reply {
+    const MISSING: &[&str] = &[
+        "allowed_managed_keys",
+        "delegated_auth_accessors",
+        "force_no_cache",
+        "identity_token_key",
+        "override_pinned_version",
+        "seal_wrap",
+        "trim_request_trailing_slashes",
+    ];
+    const LOCKOUT: &[&str] = &[
+        "lockout_threshold",
+        "lockout_duration",
+        "lockout_counter_reset_duration",
+        "lockout_disable",
+    ];
+    Reply::none()
+        .ignoring(request, MISSING, "the server lacks this feature")
+        .ignoring(request, &["config"], "tuning takes its members as parameters")
+        .ignoring_members(request, "user_lockout_config", LOCKOUT)
+}
+
 /// Parses a lease time into seconds. `system` gives 0, which selects the system's default.
 fn seconds(text: &str) -> Result<i64> {
     match text {
@@ -170,7 +216,7 @@ impl ConfigParams<'_> {
 
     fn ttl(&self, name: &str, label: &str) -> Result<i64> {
         let text = self.string(name)?;
-        duration::seconds(&text)
+        duration::seconds(if text == "system" { "" } else { &text })
             .map_err(|why| Error::invalid(format!("unable to parse {label} TTL of {text}: {why}")))
     }
 }

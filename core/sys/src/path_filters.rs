@@ -142,7 +142,7 @@ fn checked_paths(given: &[String]) -> Result<Vec<String>> {
         let path = path.trim_matches('/');
         let is_name = |name: &str| {
             !matches!(name, "" | "." | ".." | "+")
-                && !name.contains(|c: char| c.is_control() || c == '*')
+                && !name.contains(|c: char| logical::path::is_unprintable(c) || c == '*')
         };
         if path.len() >= PATH_BYTES_MAX || !path.split('/').all(is_name) {
             return Err(Error::invalid(format!(

@@ -96,6 +96,15 @@ impl Permissions {
         self.check(operation, path, parameters).map(drop)
     }
 
+    /// Fails if a rule denies `path`, which a write to `requested` reaches through a parameter.
+    pub(crate) fn require_no_denial(&self, requested: &str, path: &str) -> Result<()> {
+        let probe = Probe::new(&self.mounts, Operation::Update, path);
+        match self.acl.denies_through(requested, path, &probe.spellings) {
+            true => Err(Error::denied()),
+            false => Ok(()),
+        }
+    }
+
     /// Returns a test for the names that the caller sees in a folder, or an error if the caller may
     /// not list the folder. `folder` ends in a slash.
     pub(crate) fn require_list(&self, folder: &str) -> Result<impl Fn(&str) -> bool + use<'_>> {

@@ -17,9 +17,11 @@ const MOVES_MAX: usize = 32;
 struct Move {
     /// Present path of the mount. The path of an auth method begins with `auth/`.
     #[serde(default)]
+    #[schemars(extend("format" = "path"))]
     from: String,
     /// New path of the mount.
     #[serde(default)]
+    #[schemars(extend("format" = "path"))]
     to: String,
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use logical::{Backend, BackgroundCall, Call, Error, Operation, Result};
-use sdk::{Engine, Reply, Routes};
+use sdk::{Engine, Reply, Routes, Twins};
 
 use crate::{
     Services, audit_devices, autopilot, capabilities, connectivity, explain, host_info, in_flight,
@@ -31,25 +31,10 @@ pub fn backend(services: Services, settings: SysSettings) -> Arc<dyn Backend> {
 /// lists without the slash.
 const NO_TRAILING_SLASH: &[&str] = &["audit/", "auth/", "mounts/"];
 
-/// Deprecated and alternative path prefixes, each with the current prefix. The first match counts.
-const PATH_ALIASES: &[(&str, &str)] = &[
-    ("generate-root/", "generate-root-token/"),
-    ("mounts/auth/", "auth/"),
-    ("policy/", "policies/acl/"),
-    ("rekey/backup/", "rotate/root/backup/"),
-    ("rekey/recovery-key-backup/", "rotate/recovery/backup/"),
-    ("rekey/", "rotate/root/"),
-    ("rekey-recovery-key/", "rotate/recovery/"),
-    ("renew/", "leases/renew/"),
-    ("revoke/", "leases/revoke/"),
-    ("revoke-force/", "leases/revoke-force/"),
-    ("revoke-prefix/", "leases/revoke-prefix/"),
-    ("rotate/keyring/", "rotate/"),
-];
-
 impl Engine for Services {
     const HELP: &'static str = "The system backend administers the server: mounts, policies, \
         leases, audit devices, response wrapping, keys, seals and the cluster.";
+    const TWINS: &'static [Twins] = crate::twins::TWINS;
 
     fn routes(routes: &mut Routes<Self>) {
         mounts::routes(routes);
@@ -100,16 +85,6 @@ impl Engine for Services {
         // Looking up one lease requires its ID, but a list reveals all IDs.
         let lists_leases = operation.lists() && path.starts_with("leases/lookup");
         sets_auth_method || lists_leases
-    }
-
-    fn current_path(path: &str) -> Option<String> {
-        // The slash lets a path without further segments, such as `policy`, match its prefix.
-        let path = format!("{}/", path.strip_suffix('/').unwrap_or(path));
-        let replace = |(alias, current): &(&str, &str)| {
-            path.strip_prefix(alias).map(|rest| format!("{current}{rest}"))
-        };
-        let current = PATH_ALIASES.iter().find_map(replace)?;
-        Some(current.trim_end_matches('/').to_owned())
     }
 
     fn intercept(call: &Call<'_>) -> Option<Result<Reply>> {

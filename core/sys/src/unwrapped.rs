@@ -37,6 +37,7 @@ fn from_json(members: &Data) -> Response {
         lease_id: text(members.get("lease_id")),
         auth: members.get("auth").and_then(Value::as_object).map(auth).map(Box::new),
         warnings: texts(members.get("warnings")),
+        mount_type: members.get("mount_type").and_then(Value::as_str).map(Box::from),
         unwrapped: true,
         ..Response::none()
     }

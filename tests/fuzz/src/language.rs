@@ -86,7 +86,8 @@ pub(crate) fn policy(input: &[u8]) {
         Err(error) => return assert!(!error.to_string().is_empty()),
     };
     drop(Policy::parse_new("fuzzed", &text).map_err(|error| error.to_string()));
-    let filled = policy.fill(&|name| Some(name.to_owned()), TemplateOptions::default());
+    let filled = policy.fill(&|name| Some(name.to_owned()), TemplateOptions::default(), &mut 0);
+    let Ok(filled) = filled else { return };
     let paths: Vec<_> = policy.rules.iter().take(4).map(|rule| rule.path.clone()).collect();
     let acl = Acl::new(&[Arc::new(policy), Arc::new(filled)]);
     drop(acl.resultant());

@@ -75,6 +75,7 @@ mod plugin;
 #[cfg(test)]
 mod replication;
 #[cfg(test)]
+mod requests;
 mod server;
 #[cfg(test)]
 mod setup;

@@ -51,6 +51,15 @@ const COMPARED: &[&str] = &[
     "/auth/token/",
     "/auth/userpass/",
 ];
+/// Endpoints of Vault that its development server leaves out of its document.
+const UNDOCUMENTED: &[&str] = &[
+    "/sys/storage/raft/autopilot/configuration",
+    "/sys/storage/raft/autopilot/state",
+    "/sys/storage/raft/configuration",
+    "/sys/storage/raft/remove-peer",
+    "/sys/storage/raft/snapshot",
+    "/sys/storage/raft/snapshot-force",
+];
 /// The differences from the document of Vault, one a line. `#` begins a reason.
 const DIFFERENCES: &str = include_str!("../corpus/openapi-differences.txt");
 
@@ -99,7 +108,7 @@ fn members(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
 /// Returns the operations and extensions of a path, and the types of the fields that its writes take.
 fn facts(document: &Value, item: &Value) -> BTreeSet<String> {
     let names = members(item).map(|(name, _)| name.clone());
-    let ignored = ["description", "parameters", "x-vault-displayAttrs"];
+    let ignored = ["description", "parameters", "x-twins", "x-vault-displayAttrs"];
     let mut facts: BTreeSet<_> = names.filter(|name| !ignored.contains(&name.as_str())).collect();
     let reference = &item["post"]["requestBody"]["content"]["application/json"]["schema"]["$ref"];
     let schema = reference.as_str().and_then(|reference| document.pointer(&reference[1..]));
@@ -109,14 +118,16 @@ fn facts(document: &Value, item: &Value) -> BTreeSet<String> {
     facts
 }
 
-/// Returns the facts of each compared path. The names of path parameters do not matter.
+/// Returns a path without the names of its parameters.
+fn shape(path: &str) -> String {
+    let segments = path.split('/').map(|it| if it.starts_with('{') { "*" } else { it });
+    segments.collect::<Vec<_>>().join("/")
+}
+
+/// Returns the facts of each compared path.
 fn compared(document: &Value) -> BTreeMap<String, BTreeSet<String>> {
     let all = members(&document["paths"]);
     let compared = all.filter(|(path, _)| COMPARED.iter().any(|mount| path.starts_with(mount)));
-    let shape = |path: &str| {
-        let segments = path.split('/').map(|it| if it.starts_with('{') { "*" } else { it });
-        segments.collect::<Vec<_>>().join("/")
-    };
     compared.map(|(path, item)| (shape(path), facts(document, item))).collect()
 }
 
@@ -141,6 +152,53 @@ async fn paths_and_fields_are_those_of_vault() {
     let known: BTreeSet<_> = known.map(str::to_owned).collect();
     let changed: Vec<_> = found.symmetric_difference(&known).collect();
     assert!(changed.is_empty(), "these differences are new or gone: {changed:#?}");
+}
+
+#[tokio::test]
+async fn each_endpoint_that_vault_lacks_declares_its_twins() {
+    let ((_server, root), theirs) = tokio::join!(TestServer::dev(), document_of_vault());
+    mount_engines(&root).await;
+    let ours = fetch(&root, ApiRequest::get(DOCUMENT)).await;
+    let types = fetch(&root, ApiRequest::get("sys/internal/ui/mount-types")).await;
+    for (class, prefix) in [("secret", "/"), ("auth", "/auth/")] {
+        let names = types["data"][class].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
+        for name in names.filter(|name| !matches!(*name, "oidc" | "kv-v2")) {
+            let is_mounted =
+                members(&ours["paths"]).any(|it| it.0.starts_with(&format!("{prefix}{name}/")));
+            assert!(is_mounted, "add {name} to mount_engines");
+        }
+    }
+    let bare = |path: &str| shape(path.trim_end_matches('/'));
+    let known =
+        members(&theirs["paths"]).map(|it| it.0.as_str()).chain(UNDOCUMENTED.iter().copied());
+    let known: BTreeSet<_> = known.map(bare).collect();
+    let is_decided =
+        |item: &Value| item["x-twins"].is_array() || item["x-vault-unauthenticated"] == true;
+    let open = members(&ours["paths"])
+        .filter(|(path, item)| !known.contains(&bare(path)) && !is_decided(item));
+    let open: Vec<_> = open.map(|(path, _)| path).collect();
+    assert!(open.is_empty(), "add these endpoints to TWINS of their engine: {open:#?}");
+    assert_eq!(ours["paths"]["/sys/policy/{name}"]["x-twins"], json!(["/sys/policies/acl/{name}"]));
+}
+
+#[tokio::test]
+async fn each_text_with_commas_declares_its_format() {
+    let (_server, root) = TestServer::dev().await;
+    mount_engines(&root).await;
+    let document = fetch(&root, ApiRequest::get(DOCUMENT)).await;
+    let requests =
+        members(&document["components"]["schemas"]).filter(|it| it.0.contains("Request"));
+    let has_commas = |field: &Value| {
+        field["type"] == "string" && field["description"].to_string().contains("by commas")
+    };
+    let fields: Vec<_> = requests
+        .flat_map(|it| members(&it.1["properties"]))
+        .filter(|it| has_commas(it.1))
+        .collect();
+    assert!(fields.iter().any(|it| it.0 == "valid_principals"));
+    for (name, field) in fields {
+        assert_eq!(field["format"], "comma-separated", "{name}");
+    }
 }
 
 #[tokio::test]

@@ -11,7 +11,7 @@ use std::{
 use identity::Profile;
 use jiff::Timestamp;
 use parking_lot::RwLock;
-use policy::{Acl, Policy, TemplateOptions};
+use policy::{Acl, Policy, TemplateOptions, TemplatesTooLarge};
 
 /// Maximum number of cached policies. A full cache is emptied.
 const POLICIES_MAX: usize = 4096;
@@ -22,6 +22,12 @@ const ACLS_MAX: usize = 1024;
 /// Maximum number of cached access control lists of entities. Templates give each entity its own.
 const PERSONAL_MAX: usize = 2048;
 
+/// Maximum [size](CompiledAcl::bytes) of all cached access control lists. A full cache is emptied.
+const ACL_BYTES_MAX: usize = 16 << 20;
+
+/// Maximum size of a list that a token keeps after the cache has dropped it.
+const KEPT_BYTES_MAX: usize = 64 << 10;
+
 /// A compiled access control list.
 #[derive(Clone, Debug)]
 pub(crate) struct CompiledAcl {
@@ -30,6 +36,8 @@ pub(crate) struct CompiledAcl {
     /// Earliest expiry time of the policies and their rules.
     pub expires: Option<Timestamp>,
     pub acl: Arc<Acl>,
+    /// Length of the texts of the policies, with the values of their templates.
+    pub bytes: usize,
 }
 
 /// The access control list that a cached token has used last.
@@ -48,6 +56,8 @@ pub(crate) struct ParsedPolicy {
     pub policy: Arc<Policy>,
     pub options: TemplateOptions,
     pub expiration: Option<Timestamp>,
+    /// Length of the text.
+    pub bytes: usize,
 }
 
 /// Cache of parsed policies and of the access control lists that were built from them.
@@ -65,6 +75,16 @@ struct State {
     acls: HashMap<Vec<String>, CompiledAcl>,
     /// Lists by the serial number of a [`Profile`] and the names of all policies.
     personal: HashMap<(u64, Vec<String>), CompiledAcl>,
+    /// Size of the lists that were added since both maps were last empty.
+    acl_bytes: usize,
+}
+
+impl State {
+    fn forget_acls(&mut self) {
+        self.personal.clear();
+        self.acls.clear();
+        self.acl_bytes = 0;
+    }
 }
 
 impl CompiledAcl {
@@ -76,8 +96,8 @@ impl CompiledAcl {
 
 impl KeptAcl {
     pub(crate) fn new(compiled: &CompiledAcl, is_shared: bool) -> Self {
-        let CompiledAcl { generation, expires, ref acl } = *compiled;
-        let shared = is_shared.then(|| Arc::clone(acl));
+        let CompiledAcl { generation, expires, ref acl, bytes } = *compiled;
+        let shared = (is_shared && bytes <= KEPT_BYTES_MAX).then(|| Arc::clone(acl));
         Self { generation, expires, acl: Arc::downgrade(acl), _shared: shared }
     }
 
@@ -90,10 +110,16 @@ impl KeptAcl {
 
 impl ParsedPolicy {
     /// Returns the policy with the values of an entity in its templates.
-    pub(crate) fn filled(self, profile: Option<&Profile>) -> Arc<Policy> {
+    pub(crate) fn filled(
+        self,
+        profile: Option<&Profile>,
+        inserted: &mut usize,
+    ) -> Result<Arc<Policy>, TemplatesTooLarge> {
         match profile.filter(|_| self.policy.templated) {
-            Some(profile) => Arc::new(self.policy.fill(&|name| profile.value(name), self.options)),
-            None => self.policy,
+            Some(profile) => {
+                self.policy.fill(&|name| profile.value(name), self.options, inserted).map(Arc::new)
+            }
+            None => Ok(self.policy),
         }
     }
 
@@ -149,6 +175,11 @@ impl PolicyCache {
         if compiled.generation != self.generation() {
             return;
         }
+        let bytes = compiled.bytes + Profile::bytes_of_names(names);
+        if state.acl_bytes + bytes > ACL_BYTES_MAX {
+            state.forget_acls();
+        }
+        state.acl_bytes += bytes;
         if let Some(serial) = serial {
             if state.personal.len() >= PERSONAL_MAX {
                 state.personal.clear();
@@ -167,7 +198,6 @@ impl PolicyCache {
         let mut state = self.state.write();
         self.generation.fetch_add(1, Ordering::AcqRel);
         state.policies.remove(name);
-        state.personal.clear();
-        state.acls.clear();
+        state.forget_acls();
     }
 }

@@ -38,6 +38,11 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, String>> {
     }
 }
 
+/// Returns the metadata as policies judge it.
+pub(crate) fn meaning(text: &str) -> Option<serde_json::Value> {
+    Some(parse(text).ok()?.into_iter().collect())
+}
+
 fn list(text: &str) -> Option<BTreeMap<String, String>> {
     let pair = |item: &str| {
         let (key, value) = item.split_once('=')?;

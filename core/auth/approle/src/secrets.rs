@@ -112,11 +112,13 @@ pub(crate) fn routes(routes: &mut Routes<AppRole>) {
         .at("role/:role_name/secret-id", "Creates a secret ID, or lists the accessors of all.")
         .ignoring_case()
         .list(list)
+        .parsing("metadata", crate::metadata::meaning)
         .write(generate)
         .writes(Writes::SharedOrLocal);
     routes
         .at("role/:role_name/custom-secret-id", "Stores a secret ID that the client has chosen.")
         .ignoring_case()
+        .parsing("metadata", crate::metadata::meaning)
         .write(create_custom)
         .writes(Writes::SharedOrLocal);
     routes

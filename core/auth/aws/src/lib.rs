@@ -20,7 +20,7 @@ mod sts;
 use std::sync::Arc;
 
 use logical::Call;
-use sdk::{Backend, Engine, Error, LoginAttempt, Nothing, Reply, Resource, Result, Routes};
+use sdk::{Backend, Engine, Error, LoginAttempt, Nothing, Reply, Resource, Result, Routes, Twins};
 
 use crate::connection::Connection;
 
@@ -44,6 +44,7 @@ impl Engine for Aws {
     const HELP: &'static str = "Logs IAM users and roles in with a signed request. Bind them at \
                                 role/<name>. The settings at config/ are optional.";
     const HAS_LOGIN_ROLES: bool = true;
+    const TWINS: &'static [Twins] = &[Twins::Renamed(&["role", "roles"])];
 
     fn routes(routes: &mut Routes<Self>) {
         routes.at("login", "Logs an IAM user or role in.").login(login::login);
@@ -74,10 +75,6 @@ impl Engine for Aws {
 
     async fn login_role(&self, login: LoginAttempt<'_>) -> Result<Option<String>> {
         Ok(login.role_parameter())
-    }
-
-    fn current_path(path: &str) -> Option<String> {
-        matches!(path, "roles" | "roles/").then(|| path.replace("roles", "role"))
     }
 
     fn intercept(call: &Call<'_>) -> Option<Result<Reply<Nothing>>> {

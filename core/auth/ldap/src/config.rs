@@ -23,6 +23,7 @@ const PEM_BYTES_MAX: usize = 256 << 10;
 #[serde(default)]
 pub(crate) struct Config {
     /// URLs of the servers, separated by commas. They are tried in this order.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) url: String,
     /// Encrypts connections to `ldap://` URLs with StartTLS.
     pub(crate) starttls: bool,
@@ -48,6 +49,10 @@ pub(crate) struct Config {
     pub(crate) bindpass: Sensitive,
     /// Kind of the directory, which decides how `config/rotate-root` sets the password.
     pub(crate) schema: Schema,
+    /// Password policy from which `config/rotate-root` generates the password.
+    pub(crate) password_policy: String,
+    /// URLs of the servers at which `config/rotate-root` sets the password. The default is `url`.
+    pub(crate) rotation_url: String,
     /// Searches for users anonymously.
     pub(crate) discoverdn: bool,
     /// DN below which the users are.
@@ -65,7 +70,7 @@ pub(crate) struct Config {
     /// Distinguishes upper and lower case in the names below `users/` and `groups/`.
     pub(crate) case_sensitive_names: bool,
     /// Has no effect: an empty password is always refused.
-    deny_null_bind: bool,
+    pub(crate) deny_null_bind: bool,
     /// DN below which the groups are. Without it, no groups are searched.
     pub(crate) groupdn: String,
     /// Filter for the groups of a user, with `{{.UserDN}}` and `{{.Username}}`.
@@ -120,6 +125,8 @@ impl Default for Config {
             binddn: String::new(),
             bindpass: Sensitive::default(),
             schema: Schema::Openldap,
+            password_policy: String::new(),
+            rotation_url: String::new(),
             discoverdn: false,
             userdn: String::new(),
             userattr: "cn".to_owned(),
@@ -148,6 +155,11 @@ impl Config {
         !self.binddn.is_empty() && !self.bindpass.expose().is_empty()
     }
 
+    /// Reports whether logins search for groups with `groupfilter`.
+    pub(crate) fn uses_group_filter(&self) -> bool {
+        !self.use_token_groups && !self.groupdn.is_empty() && !self.groupfilter.trim().is_empty()
+    }
+
     /// Removes the blanks that come with values from files, and gives empty fields their defaults.
     fn normalize(&mut self) {
         let defaults = Self::default();
@@ -157,6 +169,8 @@ impl Config {
             (&mut self.tls_min_version, &defaults.tls_min_version),
             (&mut self.tls_max_version, &defaults.tls_max_version),
             (&mut self.url, ""),
+            (&mut self.rotation_url, ""),
+            (&mut self.password_policy, ""),
             (&mut self.binddn, ""),
             (&mut self.userdn, ""),
             (&mut self.groupdn, ""),
@@ -172,6 +186,8 @@ impl Config {
     fn check_lengths(&self) -> Result<()> {
         for (name, text, limit) in [
             ("url", self.url.as_str(), TEXT_BYTES_MAX),
+            ("rotation_url", &self.rotation_url, TEXT_BYTES_MAX),
+            ("password_policy", &self.password_policy, TEXT_BYTES_MAX),
             ("binddn", &self.binddn, TEXT_BYTES_MAX),
             ("bindpass", self.bindpass.expose(), TEXT_BYTES_MAX),
             ("userdn", &self.userdn, TEXT_BYTES_MAX),
@@ -205,23 +221,18 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Config>,
 ) -> Result<Reply> {
+    let reply = sdk::refuse_automation(&cx.request.data)?;
     let before = CONFIG.get(cx.view).await?;
     let mut config = changes.apply(before.as_ref())?;
     config.normalize();
     config.check_lengths()?;
     config.token.validate()?;
     let directory = Directory::try_from(config)?;
+    directory.check()?;
     let config = &directory.config;
     if before.is_some_and(|it| it.binddn != config.binddn || it.bindpass != config.bindpass) {
         rotation::cancel(cx.view)?;
     }
     CONFIG.put(cx.view, config)?;
-    Ok(match directory.filters_by_userattr() {
-        true => Reply::none(),
-        // Vault's text.
-        false => Reply::warning(
-            "userfilter configured does not consider userattr and may result in colliding entity \
-             aliases on logins",
-        ),
-    })
+    Ok(directory.warnings().fold(reply, Reply::with_warning))
 }

@@ -3,9 +3,6 @@
 //! Issuers, keys and roles are shared data. Certificates, revocations and the state of ACME are
 //! local data, so each cluster issues and revokes without its primary. See `docs/pki.md`.
 
-// The derive macros of this crate refer to it by its own name.
-extern crate x509_der as der;
-
 mod acme;
 mod crl;
 pub mod import;
@@ -17,7 +14,7 @@ mod store;
 mod urls;
 mod x509;
 
-use sdk::{BackgroundCall, Engine, Result, Routes};
+use sdk::{BackgroundCall, Engine, Result, Routes, Twins};
 use serde::{Deserialize, Serialize};
 
 pub use crate::acme::AddressRules;
@@ -49,6 +46,7 @@ pub fn open() -> std::sync::Arc<dyn sdk::Backend> {
 impl Engine for Pki {
     const HELP: &'static str = "Issues and revokes X.509 certificates. Generate or import an \
                                 issuer first, and then write a role that names what it may sign.";
+    const TWINS: &'static [Twins] = &[Twins::Reaches("certs/detailed", &["certs"])];
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

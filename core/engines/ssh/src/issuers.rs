@@ -155,6 +155,7 @@ async fn set_default(
     cx: Context<'_>,
     input: DefaultIssuer,
 ) -> Result<Reply<DefaultIssuer>> {
+    check_control(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
     let default = issuers.get(&input.default)?.issuer_id.clone();
     issuers.default = Some(default.clone());
@@ -179,6 +180,7 @@ async fn list(_: &Ssh, cx: Context<'_>, paging: Paging) -> Result<Reply<Listed>>
 }
 
 async fn import(_: &Ssh, cx: Context<'_>, input: Import) -> Result<Reply<Issuer>> {
+    check_control(&cx)?;
     let key = input.key.obtain(cx).await?;
     let (public, mut issuers) = (public_key::of_pair(&key)?, Issuers::load(cx.view).await?);
     let is_same = |it: &&Issuer| public_key::parse(&it.public_key).is_ok_and(|it| it == public);
@@ -208,6 +210,7 @@ async fn read(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply<Issuer
 }
 
 async fn rename(_: &Ssh, cx: Context<'_>, input: Rename) -> Result<Reply<Issuer>> {
+    check_control(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
     let id = issuers.get(&input.issuer_ref)?.issuer_id.clone();
     if let Some(name) = input.issuer_name {
@@ -218,11 +221,23 @@ async fn rename(_: &Ssh, cx: Context<'_>, input: Rename) -> Result<Reply<Issuer>
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply> {
+    check_control(&cx)?;
     let mut issuers = Issuers::load(cx.view).await?;
     let Some(issuer) = issuers.find(&input.issuer_ref).cloned() else { return Ok(Reply::none()) };
     issuers.remove(cx.view, &issuer.issuer_id)?;
     issuers.store(cx.view)?;
     warn_about_roles(cx, &issuers, Reply::none()).await
+}
+
+/// Fails if a broad rule allows the request, but the caller may not change `config/ca`. Policies for
+/// Vault protect the issuers at that path alone.
+fn check_control(cx: &Context<'_>) -> Result<()> {
+    let text = "permission denied: this changes the issuers, so it needs update on config/ca, or a \
+                rule for its own path";
+    cx.grant
+        .controls_twins()
+        .then_some(())
+        .ok_or_else(|| Error::new(sdk::Code::PermissionDenied, text))
 }
 
 /// Adds a warning if roles refer to an issuer that does not exist.

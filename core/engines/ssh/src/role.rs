@@ -2,6 +2,7 @@
 
 use keypair::Digest;
 use logical::{MountInfo, network::IpNet};
+pub(crate) use sdk::comma_separated as items;
 use sdk::{Collection, Data, Error, JsonSchema, Result, Seconds};
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +19,10 @@ pub(crate) struct Role {
     /// What the role issues: "ca" for certificates, or "otp" for one-time passwords.
     pub(crate) key_type: String,
     /// User for requests that name none.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) default_user: String,
     /// Users that a request may name, separated by commas, or "*" for all.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_users: String,
     /// Lifetime for requests that set none. The default is that of the mount.
     pub(crate) ttl: Seconds,
@@ -36,8 +39,10 @@ pub(crate) struct Role {
 #[serde(default)]
 pub(crate) struct OtpSettings {
     /// Networks of the hosts for which passwords are issued, separated by commas.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) cidr_list: String,
     /// Networks for which no passwords are issued, separated by commas.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) exclude_cidr_list: String,
     /// SSH port of the hosts, which clients get with a password. The default is 22.
     pub(crate) port: u16,
@@ -56,6 +61,7 @@ pub(crate) struct CaSettings {
     /// Whether allowed_users may contain identity templates.
     pub(crate) allowed_users_template: bool,
     /// Domains of host certificates, separated by commas, or "*" for all.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_domains: String,
     /// Whether allowed_domains may contain identity templates.
     pub(crate) allowed_domains_template: bool,
@@ -68,10 +74,12 @@ pub(crate) struct CaSettings {
     /// Whether a certificate may have no principals. It can then be valid for all users or hosts.
     pub(crate) allow_empty_principals: bool,
     /// Critical options that a request may set, separated by commas. Empty allows all.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_critical_options: String,
     /// Critical options for requests that set none.
     pub(crate) default_critical_options: Options,
     /// Extensions that a request may set, separated by commas, or "*" for all.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) allowed_extensions: String,
     /// Extensions for requests that set none.
     pub(crate) default_extensions: Options,
@@ -195,9 +203,4 @@ impl CaSettings {
             )),
         }
     }
-}
-
-/// Returns the items of a list with commas, without blanks around them.
-pub(crate) fn items(list: &str) -> impl Iterator<Item = &str> {
-    list.split(',').map(str::trim).filter(|item| !item.is_empty())
 }

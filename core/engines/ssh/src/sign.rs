@@ -23,6 +23,7 @@ struct Wanted {
     /// Lifetime of the certificate. The default is that of the role.
     ttl: Seconds,
     /// Names of users or hosts, separated by commas. The default is default_user of the role.
+    #[schemars(extend("format" = "comma-separated"))]
     valid_principals: String,
     /// Type of the certificate: "user" (the default) or "host".
     cert_type: Option<String>,
@@ -196,6 +197,8 @@ impl Approved {
             format => format,
         };
         let hash = hex::encode(crypto::sha256(&key.encode_vec().map_err(Error::internal)?));
+        // The format can repeat the name. A shortened name is still too long for the check below.
+        let name: String = name.chars().take(permissions::TEXT_BYTES_MAX + 1).collect();
         // The display name comes last, so that braces in it stay text.
         let key_id = format
             .replace("{{public_key_hash}}", &hash)

@@ -42,6 +42,8 @@ struct Encrypt {
     /// Name of the key.
     name: String,
     /// Data to encrypt, in base64.
+    // A client whose variable is null must not store the ciphertext of an empty text.
+    #[schemars(extend("x-keeps-null" = true))]
     plaintext: Option<String>,
     /// Context from which a derived key is computed, in base64.
     context: Option<String>,

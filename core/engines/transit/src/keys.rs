@@ -213,7 +213,23 @@ async fn create(_: &Transit, cx: Context<'_>, input: Create) -> Result<Reply<Key
     let mut key = Record::new(KeyType::parse(&input.kind)?);
     // Scripts create their keys on each start, so an existing key is no error.
     if let Some(existing) = KEYS.get_parsed::<Key>(cx.view, &input.name).await? {
-        return describe(&input.name, &existing, &[]).await;
+        let differences = [
+            ("type", key.kind != existing.kind),
+            ("key_size", input.key_size != existing.key_size),
+            ("derived", input.derived != existing.derived),
+            ("convergent_encryption", input.convergent_encryption != existing.convergent),
+            ("exportable", input.exportable != existing.exportable),
+            (
+                "allow_plaintext_backup",
+                input.allow_plaintext_backup != existing.allow_plaintext_backup,
+            ),
+            ("auto_rotate_period", input.auto_rotate_period != existing.auto_rotate_period),
+        ];
+        let names = Vec::from_iter(
+            differences.into_iter().filter_map(|(name, differs)| differs.then_some(name)),
+        );
+        let reply = describe(&input.name, &existing, &[]).await?;
+        return Ok(reply.ignoring(&cx.request.data, &names, "the key exists with another value"));
     }
     key.key_size = input.key_size;
     key.derived = input.derived;
@@ -255,6 +271,12 @@ async fn mark(
     let mut key = record::load_any(cx.view, name).await?.ok_or_else(|| missing(name))?;
     if key.soft_deleted == deleted {
         return Ok(describe(name, &key, &[]).await?.with_warning(warning));
+    }
+    // Policies for Vault rely on `deletion_allowed` when they grant `delete` on `keys/*`.
+    if deleted && !key.deletion_allowed && !cx.grant.controls_twins() {
+        let text = "permission denied: deletion is not allowed for this key; set deletion_allowed, \
+                    or use a policy with a rule for keys/+/soft-delete";
+        return Err(Error::new(sdk::Code::PermissionDenied, text));
     }
     key.soft_deleted = deleted;
     key.store(cx.view, name)?;

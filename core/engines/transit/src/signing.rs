@@ -51,6 +51,7 @@ struct VerifyInput {
     #[serde(flatten)]
     parameters: Parameters,
     /// The signature, with its prefix.
+    #[schemars(extend("x-keeps-null" = true))]
     signature: Option<String>,
     /// The HMAC, with its prefix.
     hmac: Option<String>,

@@ -69,6 +69,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("entity/name", "Lists the names of the entities.").list(list_names);
     routes
         .at("entity/name/:name*", "Manages an entity by its name.")
+        .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)
         .delete(delete_by_name);
@@ -82,7 +83,8 @@ async fn write_by_name(
     input: EntityInput,
 ) -> Result<Reply<Created>> {
     // A policy that allows one name must not allow the change of other entities.
-    write(backend, cx, EntityInput { id: String::new(), ..input }).await
+    let reply = write(backend, cx, EntityInput { id: String::new(), ..input }).await?;
+    Ok(reply.ignoring(&cx.request.data, &["id"], "the path names the entity"))
 }
 
 async fn write(
@@ -112,7 +114,7 @@ async fn write(
         entity.name = input.name;
     }
     backend.identities.update_entity(cx.view, &mut entity, cx.now)?;
-    Ok(Reply::none())
+    Ok(super::updated(cx))
 }
 
 /// Returns the entity that a write changes, or `None` if it creates one.

@@ -75,6 +75,7 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("group/name", "Lists the names of the groups.").list(list_names);
     routes
         .at("group/name/:name*", "Manages a group by its name.")
+        .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)
         .delete(delete_by_name);
@@ -86,7 +87,8 @@ async fn write_by_name(
     input: GroupInput,
 ) -> Result<Reply<Created>> {
     // A policy that allows one name must not allow the change of other groups.
-    write(backend, cx, GroupInput { id: String::new(), ..input }).await
+    let reply = write(backend, cx, GroupInput { id: String::new(), ..input }).await?;
+    Ok(reply.ignoring(&cx.request.data, &["id"], "the path names the group"))
 }
 
 async fn write(
@@ -125,7 +127,11 @@ async fn write(
         set_members(cx.view, &group, input.member_entity_ids, input.member_group_ids).await?;
     }
     backend.identities.put_group(cx.view, &mut group, cx.now).await?;
-    Reply::found(is_new.then_some(Created { id: group.id, name: group.name }))
+    if is_new {
+        Reply::new(&Created { id: group.id, name: group.name })
+    } else {
+        Ok(super::updated(cx))
+    }
 }
 
 /// Returns the group that a write changes, or `None` if it creates one.

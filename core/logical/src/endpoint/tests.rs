@@ -6,13 +6,18 @@ use policy::{AccessRequest, Acl, Capability, PathAuth, Policy};
 use serde_json::{Value, json};
 
 use super::EndpointInfo;
-use crate::{Field, FieldType, field::ValueFormat};
+use crate::{Field, FieldType, NullMeaning, ValueFormat};
 
 const FIELDS: &[Field] = &[
     field("policies", FieldType::List, ValueFormat::PolicyNames),
     field("ttl", FieldType::String, ValueFormat::Duration),
     Field { alias_of: Some("ttl"), ..field("lease", FieldType::String, ValueFormat::Duration) },
     field("period", FieldType::Duration, ValueFormat::Plain),
+    Field { alias_of: Some("policies"), ..field("old", FieldType::List, ValueFormat::PolicyNames) },
+    field("users", FieldType::String, ValueFormat::CommaSeparated),
+    field("host", FieldType::String, ValueFormat::Plain),
+    field("from", FieldType::String, ValueFormat::Path),
+    field("meta", FieldType::Pairs, ValueFormat::Plain),
     field("uses", FieldType::Int, ValueFormat::Plain),
     field("orphan", FieldType::Bool, ValueFormat::Plain),
     field("options", FieldType::Map, ValueFormat::Plain),
@@ -20,7 +25,7 @@ const FIELDS: &[Field] = &[
 ];
 
 const fn field(name: &'static str, kind: FieldType, format: ValueFormat) -> Field {
-    Field { name, kind, format, alias_of: None, keeps_null: false }
+    Field { name, kind, format, alias_of: None, null: NullMeaning::Empty }
 }
 
 /// Asserts whether a policy rule with this condition allows the parameters.
@@ -102,4 +107,55 @@ fn members_of_nested_data_are_parameters() {
     check(rule, data(json!({"pin": "2"})), false);
     check(r#"required_parameters = ["pin"]"#, data(json!({"pin": "2"})), true);
     check(r#"required_parameters = ["pin"]"#, data(json!({"x": "2"})), false);
+}
+
+#[test]
+fn each_item_of_a_text_with_commas_is_judged() {
+    let rule = r#"denied_parameters = { users = ["root"] host = ["root"] other = ["root"] }"#;
+    for name in ["users", "host", "other"] {
+        for text in ["dev,root", " root", "dev , root,", "\u{feff}root\n"] {
+            check(rule, json!({ name: text }), false);
+        }
+        check(rule, json!({ name: "dev,roots" }), true);
+    }
+    check(rule, json!({"host": "ROOT"}), false);
+    check(rule, json!({"data": {"other": "ROOT"}}), true);
+    let rule = r#"allowed_parameters = { users = ["dev-*", "ops"] host = ["a*"] }"#;
+    check(rule, json!({"users": "dev-a, ops", "host": "a, b"}), true);
+    check(rule, json!({"users": "dev-a,root"}), false);
+    check(rule, json!({"users": "OPS"}), false);
+}
+
+#[test]
+fn null_is_judged_as_the_value_that_it_sets() {
+    let rule = r#"denied_parameters = { orphan = [false] uses = [0] host = [""] policies = [""] }"#;
+    for name in ["orphan", "uses", "host", "policies"] {
+        check(rule, json!({ name: null }), false);
+        check(&format!("required_parameters = [{name:?}]"), json!({ name: null }), false);
+    }
+}
+
+#[test]
+fn an_older_name_meets_a_requirement_only_if_the_handler_gets_its_value() {
+    let rule = r#"required_parameters = ["policies"]"#;
+    check(rule, json!({"old": "a"}), true);
+    for empty in [json!([]), json!(null), json!(""), json!([" "])] {
+        check(rule, json!({"old": "a", "policies": empty}), false);
+    }
+    check(r#"required_parameters = ["ttl"]"#, json!({"ttl": "", "lease": "1h"}), true);
+}
+
+#[test]
+fn no_form_of_a_map_or_path_evades_a_rule() {
+    check("denied_parameters = { pin = [] }", json!({"data": [{"a": 1}, {"pin": 1}]}), false);
+    for meta in [json!("a=b,team=ops"), json!({"a": "b", "team": "ops"}), json!([{"team": "ops"}])]
+    {
+        check(r#"denied_parameters = { meta = ["team=ops"] }"#, json!({ "meta": meta }), false);
+    }
+    let rule = r#"allowed_parameters = { meta = ["team=dev*"] }"#;
+    check(rule, json!({"meta": "team=dev-a"}), true);
+    check(rule, json!({"meta": "team=dev,admin=yes"}), false);
+    for from in ["kv", "/kv", "kv//"] {
+        check(r#"denied_parameters = { from = ["kv/"] }"#, json!({ "from": from }), false);
+    }
 }

@@ -32,6 +32,12 @@ fn values_are_converted_to_the_field_type() {
     check(FieldType::IntList, json!(7), Ok(json!([7])));
     check(FieldType::Pairs, json!({"a": 1}), Ok(json!({"a": "1"})));
     check(FieldType::Pairs, json!(["a=1", "b=c=d"]), Ok(json!({"a": "1", "b": "c=d"})));
+    check(FieldType::Pairs, json!([{"a": 1}, {"b": null}]), Ok(json!({"a": "1", "b": ""})));
+    check(FieldType::Map, json!([{"a": 1, "b": 2}, {"a": 3}]), Ok(json!({"a": 3, "b": 2})));
+    check(FieldType::Map, json!([]), Ok(json!({})));
+    check(FieldType::List, json!({}), Ok(json!([])));
+    check(FieldType::List, json!([" a ", "b,c"]), Ok(json!(["a", "b,c"])));
+    check(FieldType::IntList, json!("0x10,010"), Ok(json!([16, 10])));
     check(FieldType::Pairs, json!("x"), Err("invalid key pair \"x\""));
     check(
         FieldType::String,

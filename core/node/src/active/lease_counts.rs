@@ -30,7 +30,8 @@ impl NamespaceQuotas {
         match self.mounts.upgrade().and_then(|mounts| mounts.resolve(path)) {
             Some((mount, path)) => {
                 let ignores_case = mount.backend.endpoint(path, Operation::Update).ignores_case;
-                inspect(&Place { mount: &mount.info.accessor, path, ignores_case, ..place })
+                let twins = &mount.backend.twins(path);
+                inspect(&Place { mount: &mount.info.accessor, path, twins, ignores_case, ..place })
             }
             None => inspect(&place),
         }

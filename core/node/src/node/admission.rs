@@ -1,6 +1,6 @@
 //! The checks that the HTTP layer makes before it parses a request: rate limits and CORS.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{borrow::Cow, net::IpAddr, sync::Arc};
 
 use audit::{AuditedRequest, AuditedResult, Permission};
 use futures_util::future::BoxFuture;
@@ -12,7 +12,7 @@ use sys::Cors;
 use crate::{
     Node,
     active::{Active, namespaces::NamespaceState},
-    request::role,
+    request::{locate, role},
 };
 
 /// A request whose body is not parsed yet.
@@ -22,6 +22,8 @@ pub struct Unparsed<'a> {
     pub namespace: &'a Namespace,
     /// Path of the request, which may begin with further namespaces.
     pub path: &'a str,
+    /// Whether the request is a list or a scan.
+    pub lists: bool,
     /// Address of the client.
     pub client: IpAddr,
     /// Decodes the request, with its body if the argument is true. Returns `None` if it is invalid.
@@ -75,6 +77,8 @@ async fn limit_rate(active: &Active, request: Unparsed<'_>) -> Result<Option<Rat
         Err(error) if error.code == Code::NotFound => (Arc::clone(active.namespaces.root()), ""),
         located => located?,
     };
+    let namespace = locate::foresee(active, namespace, path, request.decode).await?;
+    let path = &*counted_path(path, request.lists);
     let (quotas, config) = (&namespace.quotas.all, namespace.quotas.all.config());
     if config.exempts(&namespace.namespace.path, path) {
         return Ok(None);
@@ -103,6 +107,14 @@ async fn limit_rate(active: &Active, request: Unparsed<'_>) -> Result<Option<Rat
         let _ = audit_refusal(active, &bare, error).await;
     }
     Ok(Some(RateOutcome { shown: config.sends_headers.then_some(decision), refusal }))
+}
+
+/// Returns a path as quotas judge it. It ends in a slash only for a list, whatever the client has sent.
+pub(crate) fn counted_path(path: &str, lists: bool) -> Cow<'_, str> {
+    match path.trim_end_matches('/') {
+        folder if lists && !folder.is_empty() => format!("{folder}/").into(),
+        bare => bare.into(),
+    }
 }
 
 async fn login_role(

@@ -4,7 +4,9 @@
 use std::time::Instant;
 
 use access::{LoginContext, Registration, WrapRequest};
-use logical::{Auth, Envelope, Error, Login, Memo, Outcome, Response, Result, TokenType, View};
+use logical::{
+    Auth, Envelope, Error, Login, Memo, Outcome, PathAuth, Response, Result, TokenType, View,
+};
 use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
@@ -71,7 +73,13 @@ pub(super) async fn deliver(
     memo: &Memo,
     mut response: Response,
 ) -> Result<Response> {
-    let identified = &authorized.identified;
+    let Authorized { identified, target, .. } = authorized;
+    if !response.unwrapped {
+        // As in Vault, the type is empty where a client needs no token.
+        let is_open = target.endpoint.auth == PathAuth::None;
+        response.mount_type =
+            Some(if is_open { "" } else { target.mount.record.kind.as_str() }.into());
+    }
     if response.lease.is_some() || response.login.is_some() {
         response = Box::pin(register(authorized, view, memo, response)).await?;
     }
@@ -203,6 +211,7 @@ async fn wrap(
     let info = identified.namespace().access.wrapping.wrap(view, request).await?;
     Ok(Response {
         wrap_info: Some(Box::new(info)),
+        mount_type: Some("".into()),
         awaited_intent: response.awaited_intent,
         ..Response::default()
     })

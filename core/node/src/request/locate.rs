@@ -76,6 +76,27 @@ async fn enter(
     Ok(namespace)
 }
 
+/// Returns the namespace that [`locate`] will find for a request to `path` in `requested`, without its
+/// checks. `decode` returns the request, with its body if the argument is true.
+pub(crate) async fn foresee(
+    active: &Active,
+    requested: Arc<NamespaceState>,
+    path: &str,
+    decode: impl FnOnce(bool) -> Result<Option<Request>>,
+) -> Result<Arc<NamespaceState>> {
+    let bare = path.strip_suffix('/').unwrap_or(path);
+    let names_token = NAMED_TOKEN.contains(&bare);
+    if (names_token || OWN_TOKEN.contains(&bare))
+        && let Some(request) = decode(names_token)?
+        && let Some(subject) = subject(&request, path)
+    {
+        let transaction = active.begin();
+        let found = home(active, &TransactionView(&transaction), &requested, subject).await?;
+        return Ok(found.unwrap_or(requested));
+    }
+    Ok(requested)
+}
+
 fn subject<'r>(request: &'r Request, path: &str) -> Option<Subject<'r>> {
     let path = path.strip_suffix('/').unwrap_or(path);
     if NAMED_TOKEN.contains(&path) {

@@ -1,7 +1,6 @@
 //! Decides which cluster runs the handler of a request to a performance secondary.
 
 use logical::Writes;
-use policy::ParameterConverter;
 use serde_json::Value;
 
 use crate::{active::Active, request::stages::Authorized};
@@ -71,6 +70,6 @@ fn system_path<'r>(request: &Authorized<'r>) -> Option<&'r str> {
 pub(super) fn parameter(request: &Authorized<'_>, name: &str) -> Option<Value> {
     let given = request.identified.routed.request.data.get(name)?;
     let endpoint = &request.target.endpoint;
-    endpoint.fields.iter().find(|field| field.name == name)?;
-    endpoint.convert(name, given).value
+    let value = endpoint.field(name)?.decode(given, endpoint.is_patch).ok()??;
+    Some(value.into_owned()).filter(|value| value != "")
 }

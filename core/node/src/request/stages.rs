@@ -116,15 +116,10 @@ impl Target<'_> {
         self.mount.spellings(self.path, &self.endpoint)
     }
 
-    /// Returns the current full path of an endpoint that was requested under an older path.
-    pub(crate) fn current_path(&self) -> Option<String> {
-        self.spellings().current
-    }
-
-    /// Returns the full path in lower case, if the endpoint ignores case and the path is not in
-    /// lower case already.
+    /// Returns the full path in lower case, if the endpoint ignores case.
     pub(crate) fn path_in_lower_case(&self) -> Option<String> {
-        self.spellings().lower_case
+        let lower = || format!("{}{}", self.mount.path(), self.path.to_lowercase());
+        self.endpoint.ignores_case.then(lower)
     }
 }
 

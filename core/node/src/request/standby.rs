@@ -12,9 +12,10 @@ use quota::{Kind, Place};
 
 use crate::{
     active::{
-        Active,
+        namespaces::NamespaceState,
         read_state::{Confirmation, Conflict, ReadState, Reads},
     },
+    node::admission::counted_path,
     request::{
         execute::execute,
         headers,
@@ -85,10 +86,10 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
     if !paths::allows_request(&request, active.roles) || !active.performance.has_data() {
         return Err(Forward::Endpoint);
     }
-    if active.namespaces.shared.quotas.has_any(Kind::RateLimit) {
-        Box::pin(check_no_rate_limit(active, &request)).await?;
-    }
     let namespace = locate(active, &mut request).await.map_err(|_| Forward::Refused)?;
+    if namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request) {
+        return Err(Forward::RateLimit);
+    }
     let received = headers::withhold(namespace, request);
     route_read(&received)?;
     let _in_flight = active.metrics.begin();
@@ -204,22 +205,14 @@ fn route_read(received: &Received) -> Result<Routed<'_>, Forward> {
     }
 }
 
-/// Fails if the active node may count a request against a rate limit.
-async fn check_no_rate_limit(active: &Active, request: &Request) -> Result<(), Forward> {
-    let located = active.locate(&request.namespace, &request.path).await;
-    let (namespace, path) = located.map_err(|_| Forward::Refused)?;
-    let (quotas, config) = (&namespace.quotas.all, namespace.quotas.all.config());
+/// Reports whether the active node may count a request against a rate limit.
+fn has_rate_limit(namespace: &NamespaceState, request: &Request) -> bool {
+    let path = &*counted_path(&request.path, request.operation.lists());
+    let quotas = &namespace.quotas.all;
     let has_quota = |place: &Place<'_>| quotas.find(Kind::RateLimit, place).is_some();
-    let is_limited = |path: &str| {
-        !config.exempts(&namespace.namespace.path, path)
-            && (role::matters(&namespace, Kind::RateLimit, path)
-                || namespace.quotas.at(path, "", has_quota))
-    };
-    // The active node counts the path as the client has sent it, but that of a list now ends in `/`.
-    match is_limited(path) || path.strip_suffix('/').is_some_and(is_limited) {
-        true => Err(Forward::RateLimit),
-        false => Ok(()),
-    }
+    !quotas.config().exempts(&namespace.namespace.path, path)
+        && (role::matters(namespace, Kind::RateLimit, path)
+            || namespace.quotas.at(path, "", has_quota))
 }
 
 /// Reports whether a response has a lease or a token, or asks something of the node.

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use crate::{
     AccessRequest, Acl, Capability, ListFilter, PathAuth, Refusal, Rule, Spellings,
-    acl::{RulesBuilder, Table, matched_path},
+    acl::{RulesBuilder, matched_path, spellings::Reading},
 };
 
 /// The decision about a request, with the rules that match its path.
@@ -81,7 +81,7 @@ impl Acl {
         request: &AccessRequest<'_>,
         spellings: &Spellings,
     ) -> Result<Option<ListFilter>, Refusal> {
-        self.judge(request, spellings).1.map(|grant| grant.list_filter().cloned())
+        self.judge(request, spellings).map(|grant| grant.list_filter().cloned())
     }
 
     /// Explains the decision of [`decide_spellings`](crate::decide_spellings) at the time `now`.
@@ -94,17 +94,23 @@ impl Acl {
         if request.auth == PathAuth::None {
             return Explanation { refusal: None, path: request.path.to_owned(), rules: Vec::new() };
         }
-        let (path, result) = self.judge(request, spellings);
-        let path = self.full(path).into_owned();
-        let rules = self.matching(&path, request.capability, now);
+        let (mut path, mut rules) = (self.full(request.path).into_owned(), Vec::new());
+        let result = self.judge_and_report(request, spellings, |reading| {
+            reading.path.clone_into(&mut path);
+            rules = self.matching(reading, request.capability, now);
+        });
         Explanation { refusal: result.err(), path, rules }
     }
 
-    fn matching(&self, path: &str, capability: Capability, now: Timestamp) -> Vec<MatchedRule<'_>> {
-        let Table::Rules(table) = &*self.table else { return Vec::new() };
-        let winner = table.find(path, capability);
+    fn matching(
+        &self,
+        reading: Reading<'_>,
+        capability: Capability,
+        now: Timestamp,
+    ) -> Vec<MatchedRule<'_>> {
+        let winner = reading.rules.find(reading.path, capability);
         let effect = |rule: &Rule| {
-            let pattern = matched_path(rule);
+            let pattern = matched_path(rule).map(|pattern| reading.spell(&pattern));
             match winner.filter(|winner| Some(&*winner.pattern) == pattern.as_deref()) {
                 _ if rule.expiration.is_some_and(|end| end <= now) => Effect::Expired,
                 _ if pattern.is_none() => Effect::Unfilled,
@@ -117,7 +123,7 @@ impl Acl {
         };
         let mut found = Vec::new();
         for policy in self.policies.iter() {
-            for rule in policy.rules.iter().filter(|rule| could_apply(rule, path, capability)) {
+            for rule in policy.rules.iter().filter(|rule| could_apply(rule, reading, capability)) {
                 found.push(MatchedRule { policy: &policy.name, rule, effect: effect(rule) });
             }
         }
@@ -128,12 +134,12 @@ impl Acl {
 
 /// Reports whether a rule would apply to a path if it were the only one and had not expired. A
 /// template without a value counts as any segment.
-fn could_apply(rule: &Rule, path: &str, capability: Capability) -> bool {
+fn could_apply(rule: &Rule, reading: Reading<'_>, capability: Capability) -> bool {
     let pattern = matched_path(rule).map_or_else(|| any_values(&rule.path), Into::into);
-    let alone = Rule { path: pattern, expiration: None, ..rule.clone() };
+    let alone = Rule { path: reading.spell(&pattern), expiration: None, ..rule.clone() };
     let mut builder = RulesBuilder::default();
     builder.add("", &alone, Timestamp::MIN);
-    builder.finish().find(path, capability).is_some()
+    builder.finish().find(reading.path, capability).is_some()
 }
 
 /// Replaces each segment that has a template by `+`.

@@ -298,7 +298,8 @@ fn templates_are_filled_before_they_match() {
     let policy = Policy::parse("default", DEFAULT).unwrap();
     assert!(policy.templated);
     let lookup = |name: &str| (name == "identity.entity.id").then(|| "e1".to_owned());
-    let filled = Acl::new(&[Arc::new(policy.fill(&lookup, TemplateOptions::default()))]);
+    let filled =
+        Acl::new(&[Arc::new(policy.fill(&lookup, TemplateOptions::default(), &mut 0).unwrap())]);
     capabilities(&filled, "identity/entity/id/e1", &["read"]);
     capabilities(&filled, "identity/entity/id/e2", &["deny"]);
     let unfilled = Acl::new(&[Arc::new(policy)]);
@@ -313,17 +314,44 @@ fn a_deny_with_a_missing_template_value_still_applies() {
         path "kv/team/common" { capabilities = ["read"] }"#;
     let policy = Policy::parse("p", text).unwrap();
     let named = |name: &'static str| {
-        let filled = policy.fill(&|_| Some(name.to_owned()), TemplateOptions::default());
+        let filled =
+            policy.fill(&|_| Some(name.to_owned()), TemplateOptions::default(), &mut 0).unwrap();
         Acl::new(&[Arc::new(filled)])
     };
     check_path(&named("ann"), "read", "kv/team/ann/a", false);
     check_path(&named("ann"), "read", "kv/team/bob/a", true);
     // If the name is missing or not allowed, the deny applies to all teams.
-    for acl in [Acl::new(&[Arc::new(policy.clone())]), named(""), named("*"), named("a/b")] {
+    for acl in [Acl::new(&[Arc::new(policy.clone())]), named(""), named("*")] {
         check_path(&acl, "read", "kv/team/ann/a", false);
         check_path(&acl, "read", "kv/team/common", true);
         check_path(&acl, "read", "kv/other", true);
     }
+}
+
+#[test]
+fn a_deny_keeps_its_priority_with_special_characters_in_its_value() {
+    let text = r#"
+        path "kv/shop/*" { capabilities = ["read"] }
+        path "kv/{{identity.entity.name}}/production" { capabilities = ["deny"] }"#;
+    let policy = Policy::parse("p", text).unwrap();
+    for name in ["shop/web", "shop/+", "shop/w*b"] {
+        let filled = policy.fill(&|_| Some(name.to_owned()), TemplateOptions::default(), &mut 0);
+        let acl = Acl::new(&[Arc::new(filled.unwrap())]);
+        check_path(&acl, "read", &format!("kv/{name}/production"), false);
+        check_path(&acl, "read", &format!("kv/{name}/test"), true);
+    }
+}
+
+#[test]
+fn templates_of_all_policies_share_one_limit() {
+    let policy =
+        Policy::parse("p", r#"path "{{identity.entity.name}}" { policy = "read" }"#).unwrap();
+    let (value, mut inserted) = ("x".repeat(crate::TEMPLATE_BYTES_MAX / 2), 0);
+    let mut fits =
+        || policy.fill(&|_| Some(value.clone()), TemplateOptions::default(), &mut inserted).is_ok();
+    assert_eq!([fits(), fits(), fits()], [true, true, false]);
+    let filter = crate::ListFilter::parse(&"{{ .key }}".repeat(100)).unwrap();
+    assert_eq!(filter.path("", &"x".repeat(1000)), None);
 }
 
 #[test]

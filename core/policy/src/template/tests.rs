@@ -7,7 +7,8 @@ const PERMISSIVE: TemplateOptions = TemplateOptions { wildcards: true, slashes: 
 
 fn check(path: &str, value: &str, options: TemplateOptions, want: Option<&str>) {
     let lookup = |name: &str| (name == "x").then(|| value.to_owned());
-    assert_eq!(fill(path, &lookup, options).as_deref(), want, "{path} {value}");
+    let filled = fill(path, &lookup, options, &mut 0).unwrap().filter(|it| it.is_safe);
+    assert_eq!(filled.map(|it| it.path).as_deref(), want, "{path} {value}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The schemas of inputs and outputs, and the parameters that they declare.
 
-use logical::{Data, Field, FieldType, ValueFormat};
+use logical::{Data, Field, FieldType, NullMeaning, ValueFormat};
 use schemars::{JsonSchema, generate::SchemaSettings};
 use serde_json::Value;
 
@@ -42,7 +42,7 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
             kind,
             format,
             alias_of: None,
-            keeps_null: property[KEEPS_NULL] == true,
+            null: null_meaning(schema, name, property),
         };
         let alias = |name: &str| Field {
             name: name.to_owned().leak(),
@@ -53,6 +53,26 @@ pub(crate) fn fields(schema: &Value) -> Vec<Field> {
         fields.extend(aliases(schema, name).map(alias));
     }
     fields
+}
+
+fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {
+    let is_required =
+        input["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
+    if property[KEEPS_NULL] == true {
+        NullMeaning::Kept
+    } else if (is_required && property["type"] != "array") || !has_empty_value(property) {
+        NullMeaning::Missing
+    } else {
+        NullMeaning::Empty
+    }
+}
+
+/// Reports whether the empty value of a schema's type is valid. It is not for a choice of words, a
+/// time, or an object with required members.
+fn has_empty_value(schema: &Value) -> bool {
+    ["enum", "const", "required"].iter().all(|keyword| schema.get(keyword).is_none())
+        && !matches!(schema["format"].as_str(), Some("duration" | "date-time" | "cidr"))
+        && alternatives(schema).next().is_none_or(has_empty_value)
 }
 
 /// Returns the older names of a parameter in the schema of an input.
@@ -84,6 +104,8 @@ fn kind(schema: &Value) -> (FieldType, ValueFormat) {
         (FieldType::String, "duration") => ValueFormat::Duration,
         (_, "policy-names") => ValueFormat::PolicyNames,
         (_, "parameters") => ValueFormat::Parameters,
+        (FieldType::String, "comma-separated") => ValueFormat::CommaSeparated,
+        (_, "path") => ValueFormat::Path,
         _ => ValueFormat::Plain,
     };
     (kind, format)

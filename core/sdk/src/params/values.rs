@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use logical::{Data, Error, Field, FieldType, Operation, Pattern, Result};
+use logical::{Data, EndpointInfo, Error, Operation, Pattern, Result};
 use serde::de::{DeserializeOwned, value::MapDeserializer};
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ pub(crate) struct Values<'a> {
 impl<'a> Values<'a> {
     /// Converts the parameters of a request whose `path` matches `pattern`.
     pub(crate) fn convert(
-        fields: &[Field],
+        endpoint: &EndpointInfo,
         given: &'a Data,
         pattern: Pattern,
         path: &str,
@@ -31,21 +31,22 @@ impl<'a> Values<'a> {
             if pattern.names().any(|segment| segment == name) {
                 continue;
             }
-            match fields.iter().find(|field| field.name == name) {
-                None => values.unknown.push((name, value)),
-                Some(field) if value.is_null() && !field.keeps_null => {}
-                Some(field) => match field.alias_of {
-                    Some(current) => aliased.push((current, convert(field, value)?)),
-                    None => values.known.push((field.name, convert(field, value)?)),
-                },
+            let Some(field) = endpoint.field(name) else {
+                values.unknown.push((name, value));
+                continue;
+            };
+            let decoded = field.decode(value, endpoint.is_patch);
+            match (decoded.map_err(|why| invalid(name, &why))?, field.alias_of) {
+                (Some(value), None) => values.known.push((field.name, value)),
+                (Some(value), Some(current)) if !endpoint.supersedes(field, given) => {
+                    aliased.push((current, value));
+                }
+                _ => {}
             }
         }
         for (current, value) in aliased {
-            match values.known.iter_mut().find(|(name, _)| *name == current) {
-                Some((_, known)) if is_empty(known) => *known = value,
-                Some(_) => {}
-                None => values.known.push((current, value)),
-            }
+            values.known.retain(|(name, _)| *name != current);
+            values.known.push((current, value));
         }
         Ok(values)
     }
@@ -67,22 +68,6 @@ impl<'a> Values<'a> {
         let text =
             || format!("Endpoint ignored these unrecognized parameters: [{}]", names.join(" "));
         (!names.is_empty()).then(text)
-    }
-}
-
-/// Reports whether `required_parameters` counts a value as missing. The handler must then get the
-/// value of the older name, because that value has met the requirement.
-fn is_empty(value: &Value) -> bool {
-    value.is_null() || value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty)
-}
-
-fn convert<'a>(field: &Field, value: &'a Value) -> Result<Cow<'a, Value>> {
-    match (field.kind, value) {
-        (FieldType::String, Value::String(_))
-        | (FieldType::Map, Value::Object(_))
-        | (FieldType::Any, _)
-        | (_, Value::Null) => Ok(Cow::Borrowed(value)),
-        (kind, _) => kind.convert(value).map(Cow::Owned).map_err(|why| invalid(field.name, &why)),
     }
 }
 

@@ -143,10 +143,16 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
-    /// Declares that the handlers ignore the case of the names in the path. Policies then must allow
-    /// the path in lower case, too.
+    /// Declares that the handlers ignore the case of the names in the path. Rules of policies then
+    /// restrict the path in any case.
     pub fn ignoring_case(&mut self) -> &mut Self {
         self.info.ignores_case = true;
+        self
+    }
+
+    /// Declares that the handlers parse the text of a parameter. Policies then judge the result.
+    pub fn parsing(&mut self, name: &'static str, parse: logical::TextParser) -> &mut Self {
+        self.info.parsed = Some((name, parse));
         self
     }
 
@@ -179,7 +185,7 @@ impl<E: Engine> Endpoint<E> {
         let mut fields: Vec<Field> = Vec::new();
         for field in self.routes.iter().flat_map(|route| schema::fields(&(route.input)())) {
             match fields.iter_mut().find(|known| known.name == field.name) {
-                Some(known) => known.keeps_null |= field.keeps_null,
+                Some(known) => known.null = known.null.max(field.null),
                 None if in_path(field.name) => {}
                 None => fields.push(field),
             }
@@ -204,6 +210,7 @@ impl<E: Engine> Endpoint<E> {
             distinguishes_create: self.exists.is_some(),
             is_free_form: self.is_free_form,
             body: self.info.body,
+            twins: crate::twins::of_pattern(E::TWINS, pattern),
             operations: self.routes.iter().map(|route| route.describe(auth(route))).collect(),
         }
     }

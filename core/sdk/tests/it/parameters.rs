@@ -124,11 +124,29 @@ async fn the_current_name_of_a_parameter_wins() {
 }
 
 #[tokio::test]
-async fn an_empty_list_does_not_hide_the_older_name() {
-    for empty in [json!([]), json!("")] {
+async fn an_empty_list_wins_over_the_older_name() {
+    for empty in [json!([]), json!(""), json!(null)] {
         let mut kit = kit();
         kit.write("role/a", json!({ "policies": "old", "token_policies": empty })).await.unwrap();
-        assert_eq!(kit.read("role/a").await.unwrap()["token_policies"], json!(["old"]));
+        assert_eq!(kit.read("role/a").await.unwrap()["token_policies"], json!([]));
+    }
+}
+
+#[tokio::test]
+async fn null_empties_all_but_durations_and_enums() {
+    for (name, before, after) in [
+        ("token_policies", json!("a"), json!([])),
+        ("labels", json!("a=b"), json!({})),
+        ("enabled", json!(true), json!(false)),
+        ("port", json!(1), json!(0)),
+        ("salt", json!("AQI="), json!("")),
+        ("token_ttl", json!(60), json!(60)),
+        ("mode", json!("safe"), json!("safe")),
+    ] {
+        let mut kit = kit();
+        kit.write("role/a", json!({ name: before })).await.unwrap();
+        kit.write("role/a", json!({ name: null })).await.unwrap();
+        assert_eq!(kit.read("role/a").await.unwrap()[name], after, "{name}");
     }
 }
 

@@ -21,12 +21,16 @@ const POLICIES_MAX: usize = 256;
 #[derive(Deserialize, JsonSchema)]
 pub(super) struct SubjectInput {
     /// Accessor of the token that sends the request. The default is the token of the caller.
+    #[schemars(extend("x-keeps-null" = true))]
     accessor: Option<String>,
     /// ID of the entity that sends the request.
+    #[schemars(extend("x-keeps-null" = true))]
     entity_id: Option<String>,
     /// Name of the entity that sends the request.
+    #[schemars(extend("x-keeps-null" = true))]
     entity_name: Option<String>,
     /// Policies of a token that sends the request. They add to those of an entity.
+    #[schemars(extend("x-keeps-null" = true))]
     policies: Option<Vec<String>>,
 }
 

@@ -30,18 +30,23 @@ pub(super) struct PeerConfig {
 #[derive(Deserialize, JsonSchema)]
 struct ConfigChanges {
     /// The storage.
+    #[schemars(extend("x-keeps-null" = true))]
     storage: Option<Provider>,
     /// The HA lock, if the storage does not provide it. An empty kind removes it.
+    #[schemars(extend("x-keeps-null" = true))]
     ha_storage: Option<Provider>,
     /// The main seal.
+    #[schemars(extend("x-keeps-null" = true))]
     seal: Option<Provider>,
     /// Source of the listeners' certificates. The kind "own" needs authority_key and ca_pem.
+    #[schemars(extend("x-keeps-null" = true))]
     tls: Option<Provider>,
     /// Names that the certificates of all data nodes contain, such as that of a load balancer.
     tls_names: Option<Vec<String>>,
     /// Certificate authority that clients trust, in PEM.
     ca_pem: Option<String>,
     /// Private key of the cluster's own authority, in PEM. It cannot be read or replaced later.
+    #[schemars(extend("x-keeps-null" = true))]
     authority_key: Option<Sensitive>,
     /// Lifetime of the certificates that the cluster's own authority issues.
     certificate_ttl: Option<Seconds>,

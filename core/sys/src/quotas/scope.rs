@@ -23,6 +23,7 @@ pub(super) struct Target {
     kind: String,
     /// A namespace, a mount, or a path below a mount that may end in `*`. Empty for all requests.
     #[serde(default)]
+    #[schemars(extend("format" = "path"))]
     path: String,
     /// Role whose logins the quota limits. The path must be that of an auth method.
     #[serde(default)]
@@ -68,6 +69,7 @@ impl Target {
         check_text("path", &self.path, PATH_BYTES_MAX)?;
         sdk::check_name("the name of a quota", &self.name)?;
         let path = self.path.trim_matches('/');
+        logical::path::check("path", path)?;
         let (namespace, mounts, rest) = namespaces::resolve(sys, view, path).await?;
         let (mount, suffix) = match mounts.resolve(rest) {
             Some((mount, suffix)) => (Some(mount), suffix),

@@ -17,11 +17,14 @@ const CASES: &[Case] = &[
         &[
             "{\n  \"request_id\": \"",
             "\",\n  \"lease_id\": \"\",\n  \"lease_duration\": 0,\n  \"renewable\": false,\n  \
-             \"data\": {\n    \"k\": \"v\"\n  },\n  \"warnings\": null\n}\n",
+             \"data\": {\n    \"k\": \"v\"\n  },\n  \"warnings\": null,\n  \"mount_type\": \"cubbyhole\"\n}\n",
         ],
     ),
     ok("read -format=yaml cubbyhole/a", &["data:\n  k: v\nlease_duration: 0\nlease_id: \"\"\n"]),
-    ok("read -format=raw cubbyhole/a", &["{\"request_id\":\"", "\"auth\":null}\n"]),
+    ok(
+        "read -format=raw cubbyhole/a",
+        &["{\"request_id\":\"", "\"auth\":null,\"mount_type\":\"cubbyhole\"}\n"],
+    ),
     ok("read -field=k cubbyhole/a", &["v"]),
     ok("read cubbyhole/a x=y", &["k      v\n"]).err(&["WARNING!", "* Endpoint ignored these"]),
     ok("read cubbyhole/s -format=json", &["\"a\": 1"]),

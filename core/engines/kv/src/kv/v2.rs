@@ -4,7 +4,9 @@
 //! change versions. `subkeys/` returns the keys inside a secret without the values.
 
 use logical::{Call, Operation};
-use sdk::{BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Writes};
+use sdk::{
+    BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Twins, Writes,
+};
 
 mod background;
 mod cas;
@@ -37,6 +39,9 @@ impl Engine for Kv2 {
     const HELP: &'static str = "Stores secrets as JSON objects, and keeps their earlier versions. \
         A deleted version can be restored until it is destroyed. With check-and-set, a write \
         succeeds only if nobody has changed the secret in the meantime.";
+    const HAS_FOLDERS: bool = true;
+    const TWINS: &'static [Twins] =
+        &[Twins::Reaches("detailed-metadata/:path*", &["metadata/:path*"])];
 
     fn routes(routes: &mut Routes<Self>) {
         data::routes(routes);
@@ -55,11 +60,6 @@ impl Engine for Kv2 {
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
         if call.is_primary { background::upgrade(&self.store, call.view).await } else { Ok(()) }
-    }
-
-    fn current_path(path: &str) -> Option<String> {
-        // Both endpoints list the same names.
-        path.strip_prefix("detailed-metadata/").map(|rest| format!("metadata/{rest}"))
     }
 
     fn intercept(call: &Call<'_>) -> Option<Result<Reply>> {

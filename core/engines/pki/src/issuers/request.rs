@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{DEFAULT, Records, keys::NewKey, records::KeyRecord, signer::private_key};
 use crate::{
     output::{Format, KeyFormat},
+    roles::check_texts,
     x509::{
         self, AltNames, Constraints, Key, KeyUsage, Name, NameLimits, OtherName, Subject, Template,
     },
@@ -28,6 +29,7 @@ pub(super) struct Names {
     /// Common name of the subject.
     pub(super) common_name: String,
     /// DNS names and e-mail addresses, separated by commas.
+    #[schemars(extend("format" = "comma-separated"))]
     alt_names: String,
     /// IP addresses among the alternative names.
     ip_sans: Vec<String>,
@@ -73,9 +75,9 @@ impl Names {
     }
 
     pub(super) fn alt_names(&self) -> Result<AltNames> {
-        let given = self.alt_names.split(',').map(str::trim).filter(|it| !it.is_empty());
+        let given = sdk::comma_separated(&self.alt_names);
         let lists = self.ip_sans.len() + self.uri_sans.len() + self.other_sans.len();
-        if given.clone().count() + lists > ALT_NAMES_MAX {
+        if sdk::comma_separated(&self.alt_names).count() + lists > ALT_NAMES_MAX {
             let text = format!("a CA can have at most {ALT_NAMES_MAX} alternative names");
             return Err(Error::invalid(text));
         }
@@ -239,7 +241,7 @@ impl CaFields {
             not_before,
             not_after,
             alt_names: self.names.alt_names()?,
-            key_usage: self.key_usage(warnings),
+            key_usage: self.key_usage(warnings)?,
             ext_key_usage: self.ext_key_usage()?,
             constraints: Constraints::Ca { path_length },
             extensions: self.limits.to_extension()?.into_iter().collect(),
@@ -247,15 +249,17 @@ impl CaFields {
         })
     }
 
-    fn key_usage(&self, warnings: &mut Vec<String>) -> KeyUsage {
+    fn key_usage(&self, warnings: &mut Vec<String>) -> Result<KeyUsage> {
         let always = KeyUsage::CERT_SIGN.with(KeyUsage::CRL_SIGN);
         let given = KeyUsage::from_names(&self.key_usage);
+        check_texts("key_usage", &self.key_usage)?;
+        warnings.extend(KeyUsage::warnings(&self.key_usage));
         let ignored = given.without(always).without(KeyUsage::DIGITAL_SIGNATURE);
         if !ignored.is_empty() {
             let text = "key_usage of a CA can add only DigitalSignature; other values are ignored";
             warnings.push(text.to_owned());
         }
-        always.with(given.without(ignored))
+        Ok(always.with(given.without(ignored)))
     }
 
     fn ext_key_usage(&self) -> Result<Vec<x509::Oid>> {
@@ -324,6 +328,19 @@ impl KeySource {
             }
             _ => Err(Error::invalid("the path must end in internal, exported or existing")),
         }
+    }
+
+    /// Returns a warning if a parameter does not apply to the source of the key in `record`.
+    pub(super) fn warning(&self, record: &KeyRecord) -> Option<String> {
+        let name = &self.new.key_name;
+        let text = match (self.exported.as_str(), self.key_ref.as_deref()) {
+            ("existing", _) if !name.is_empty() && *name != record.name => {
+                "key_name has no effect, because the key exists; select it with key_ref"
+            }
+            ("existing", _) | (_, None | Some("" | DEFAULT)) => return None,
+            _ => "key_ref has no effect, because the path does not end in existing",
+        };
+        Some(text.to_owned())
     }
 
     pub(super) fn export(&self, key: &Key, format: Format) -> Result<ExportedKey> {

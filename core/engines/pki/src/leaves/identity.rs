@@ -23,6 +23,7 @@ pub(super) struct Names {
     /// Whether the common name is left out of the alternative names.
     exclude_cn_from_sans: bool,
     /// Further DNS names and e-mail addresses, separated by commas.
+    #[schemars(extend("format" = "comma-separated"))]
     alt_names: String,
     /// IP addresses, as alternative names.
     ip_sans: Vec<String>,
@@ -119,7 +120,7 @@ impl Names {
     }
 
     fn alt_names(&self) -> Result<AltNames> {
-        let given = self.alt_names.split(',').map(str::trim).filter(|name| !name.is_empty());
+        let given = sdk::comma_separated(&self.alt_names);
         let given: Vec<&str> = given.collect();
         check_texts("alt_names", &given)?;
         check_texts("ip_sans", &self.ip_sans)?;
@@ -146,7 +147,7 @@ impl Identity {
     /// Checks every name against the role.
     pub(super) fn check(&self, role: &Role, requester: Requester<'_>) -> Result<()> {
         self.check_forms()?;
-        let (rules, names) = (NameRules::new(role, requester), &self.alt_names);
+        let (rules, names) = (NameRules::new(role, requester)?, &self.alt_names);
         let refuse = |kind: &str, name: &dyn std::fmt::Display| -> Result<()> {
             Err(Error::invalid(format!("{kind} {name} not allowed by this role")))
         };

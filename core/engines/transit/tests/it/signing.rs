@@ -104,7 +104,6 @@ async fn wrong_parameters_are_refused_with_their_cause() {
         ("verify/ecdsa-p256", json!({ "hmac": "vault:v2:AAAA" }), "version is too new"),
         ("verify/ecdsa-p256", mixed, "must all provide"),
         ("hmac/ed25519/none", json!({}), "invalid hash algorithm"),
-        ("hmac/ed25519", json!({ "input": null }), "missing input for HMAC"),
         ("hash", json!({ "input": null }), "input missing"),
         ("random/0", json!({}), "cannot be less than 1"),
     ] {

@@ -34,7 +34,7 @@ fn joined(
 
 fn policies() -> impl Strategy<Value = Vec<Arc<Policy>>> {
     let pattern =
-        joined(&["a", "a", "b", "+", "{{identity.entity.id}}"], &["", "", "/", "*", "/*"]);
+        joined(&["a", "a", "b", "B", "+", "{{identity.entity.id}}"], &["", "", "/", "*", "/*"]);
     let rule =
         (pattern, select(RULES)).prop_map(|(path, body)| format!("path {path:?} {{ {body} }}\n"));
     vec(vec(rule, 1..5), 1..4).prop_map(|texts| {
@@ -51,14 +51,16 @@ proptest! {
     #[test]
     fn explanations_agree_with_decisions(
         policies in policies(),
-        path in joined(&["a", "b"], &["", "/"]),
-        current in proptest::option::weighted(0.2, joined(&["a", "b"], &[""])),
-        lower_case in proptest::option::weighted(0.2, joined(&["a", "b"], &[""])),
+        path in joined(&["a", "b", "B"], &["", "/"]),
+        twin in proptest::option::weighted(0.2, joined(&["a", "b"], &[""])),
+        ignores_case_after in proptest::option::weighted(0.3, 0..2_usize),
+        keeps_final_slash in any::<bool>(),
         capability in select(&[Capability::Read, Capability::Update, Capability::List][..]),
         auth in select(&[PathAuth::Token, PathAuth::Token, PathAuth::Sudo][..]),
         parameters in select(vec![json!({}), json!({"x": "1"}), json!({"y": 2})]),
     ) {
-        let (acl, spellings) = (Acl::new(&policies), Spellings { current, lower_case });
+        let twins = Vec::from_iter(twin.map(|path| crate::Twin { path, older_segments: None }));
+        let (acl, spellings) = (Acl::new(&policies), Spellings { twins, ignores_case_after, keeps_final_slash });
         let parameters = &object(parameters);
         let request =
             AccessRequest { path: &path, capability, auth, parameters, endpoint: &Verbatim, wrap_ttl: None };
@@ -74,10 +76,12 @@ proptest! {
         }
         // The rules that are said to apply decide in the same way without all others.
         let applying = told.rules.iter().filter(|rule| rule.effect <= Effect::LacksCapability);
-        let rules = applying.map(|found| found.rule.clone()).collect();
+        let fold = |path: &str| crate::acl::case::fold(path, ignores_case_after.unwrap_or(usize::MAX));
+        let rules = applying.map(|it| crate::Rule { path: fold(&it.rule.path), ..it.rule.clone() }).collect();
         let only = Acl::new(&[Arc::new(Policy { name: "p".into(), rules, templated: false })]);
-        let request = AccessRequest { path: &told.path, ..request };
-        let again = only.explain(&request, &Spellings::default(), Timestamp::now()).refusal;
+        let request = AccessRequest { path: &fold(&told.path), ..request };
+        let alone = Spellings { keeps_final_slash: true, ..Spellings::default() };
+        let again = only.explain(&request, &alone, Timestamp::now()).refusal;
         prop_assert_eq!(again.as_ref().map(Refusal::name), told.refusal.as_ref().map(Refusal::name));
     }
 }

@@ -54,7 +54,7 @@ fn wildcards_match_segments_and_prefixes() {
     check_path(&acl, "list", "g/x/", true);
     check_path(&acl, "scan", "g/x/", true);
     check_path(&acl, "list", "g/x/y/", false);
-    check_path(&acl, "read", "h/x/", true);
+    check_path(&acl, "read", "h/x/", false);
     check_path(&acl, "read", "h/x/y/z", true);
     check_path(&acl, "read", "h/x", false);
     check_path(&acl, "list", "i/", true);

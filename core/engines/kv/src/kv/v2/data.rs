@@ -6,10 +6,7 @@ use sdk::{
     WriteTarget,
 };
 use serde::Deserialize;
-use serde_json::{
-    Value,
-    value::{RawValue, to_raw_value},
-};
+use serde_json::value::{RawValue, to_raw_value};
 
 use crate::{
     kv::v2::{
@@ -76,8 +73,9 @@ pub(super) fn nothing_to_patch<T>() -> Reply<T> {
 }
 
 /// Returns the reply to a write of a KV secret: the metadata of its current version.
-fn write_reply<D>(record: &Record<D>) -> Result<Reply<VersionMetadata>> {
-    Reply::found(VersionMetadata::of(record, record.current)).map(audited)
+fn write_reply<D>(cx: Context<'_>, record: &Record<D>) -> Result<Reply<VersionMetadata>> {
+    let reply = audited(Reply::found(VersionMetadata::of(record, record.current))?);
+    Ok(reply.ignoring_members(&cx.request.data, "options", &["cas"]))
 }
 
 fn no_data() -> Error {
@@ -109,14 +107,14 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     let mut record = record.unwrap_or_else(|| Record::new(cx.now));
     cas::check(cas, &config, &record)?;
     add_version(kv, &cx, path, &mut record, data, &config)?;
-    write_reply(&record)
+    write_reply(cx, &record)
 }
 
 /// Creates a new version of a secret by merging the request's data into the current version.
 async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionMetadata>> {
     let path = path::writable(&input.path)?;
-    // The input has the data as text, and the request has it parsed.
-    let change = cx.request.data.get("data").and_then(Value::as_object).ok_or_else(no_data)?;
+    let Object(change) = input.data.value().ok_or_else(no_data)?;
+    let change: &sdk::Data = &serde_json::from_str(change.get()).map_err(Error::internal)?;
     let cas = cas::expected(input.options)?;
     let config = Config::load(cx.view).await?;
     let Some(mut record) = kv.store.load::<Box<RawValue>>(cx.view, path).await? else {
@@ -127,7 +125,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     };
     cas::check(cas, &config, &record)?;
     if gone {
-        return Ok(write_reply(&record)?.with_outcome(Outcome::NotFound));
+        return Ok(write_reply(cx, &record)?.with_outcome(Outcome::NotFound));
     }
     let before: Option<Data> = sdk::decode(path, record.data.get().as_bytes())?;
     let mut after =
@@ -135,7 +133,7 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     merge(&mut after, change);
     let after = to_raw_value(&after).map_err(Error::internal)?;
     add_version(kv, &cx, path, &mut record, after, &config)?;
-    write_reply(&record)
+    write_reply(cx, &record)
 }
 
 /// Writes a new version of a secret.

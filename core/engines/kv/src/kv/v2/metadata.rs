@@ -23,6 +23,7 @@ struct Write {
     /// Path of the secret.
     path: String,
     /// Expected current version of the metadata.
+    #[schemars(extend("x-keeps-null" = true))]
     metadata_cas: Option<i64>,
     /// Number of versions to keep. 0 means the setting of the mount.
     #[serde(default)]
@@ -44,7 +45,7 @@ struct Write {
 impl Write {
     /// Changes the settings in the record of a secret. Reports whether the request gives any.
     fn apply<D>(&self, record: &mut Record<D>, is_patch: bool) -> Result<bool> {
-        let mut given = Given { is_patch, any: false };
+        let mut given = Given { any: false };
         if let Some(count) = given.value(&self.max_versions) {
             record.max_versions = count.0;
         }
@@ -54,7 +55,10 @@ impl Write {
         if let Some(required) = given.value(&self.metadata_cas_required) {
             record.metadata_cas_required = required;
         }
-        if let Some(after) = given.value(&self.delete_version_after) {
+        // In a write, a duration that is null counts as missing.
+        if (is_patch || self.delete_version_after != Change::Clear)
+            && let Some(after) = given.value(&self.delete_version_after)
+        {
             record.delete_version_after = non_negative(after.0)?;
         }
         if let Some(mut pairs) = given.value(&self.custom_metadata) {
@@ -71,7 +75,6 @@ impl Write {
 
 /// Reader of the settings that a request gives.
 struct Given {
-    is_patch: bool,
     /// Whether a setting had a new value.
     any: bool,
 }
@@ -81,7 +84,7 @@ impl Given {
     fn value<T: Clone + Default>(&mut self, change: &Change<T>) -> Option<T> {
         let value = match change {
             Change::Keep => None,
-            Change::Clear => self.is_patch.then(T::default),
+            Change::Clear => Some(T::default()),
             Change::Set(value) => Some(value.clone()),
         };
         self.any |= value.is_some();

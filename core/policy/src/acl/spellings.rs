@@ -1,0 +1,180 @@
+//! Judges a request in all spellings that lead to its object.
+//!
+//! The rules must allow the path as it was sent, as in Vault. They must also allow the path as the
+//! endpoint reads it: without a final slash, and in any case. No rule may deny a twin.
+
+use crate::{
+    AccessRequest, Acl, Capability, Grant, Refusal, Spellings, Twin,
+    acl::{Rules, RulesBuilder, Table, case, matched_path, pattern::Pattern},
+};
+
+/// One spelling of a path, with the rules in the same spelling.
+#[derive(Clone, Copy)]
+pub(super) struct Reading<'a> {
+    pub(super) rules: &'a Rules,
+    pub(super) path: &'a str,
+    /// Number of segments after which the path and the rules are in lower case.
+    pub(super) folded_after: Option<usize>,
+}
+
+impl Reading<'_> {
+    /// Converts a path or a pattern to the case of this reading.
+    pub(super) fn spell(&self, path: &str) -> String {
+        self.folded_after.map_or_else(|| path.to_owned(), |kept| case::fold(path, kept))
+    }
+}
+
+impl Acl {
+    /// Decides a request to a path that needs a token. Both real decisions and explanations come
+    /// from here.
+    pub(crate) fn judge(
+        &self,
+        request: &AccessRequest<'_>,
+        spellings: &Spellings,
+    ) -> Result<Grant, Refusal> {
+        self.judge_and_report(request, spellings, |_| ())
+    }
+
+    /// Decides a request, and calls `report` with readings. The last of them has decided.
+    pub(super) fn judge_and_report(
+        &self,
+        request: &AccessRequest<'_>,
+        spellings: &Spellings,
+        mut report: impl FnMut(Reading<'_>),
+    ) -> Result<Grant, Refusal> {
+        let AccessRequest { path, capability, .. } = *request;
+        let rules = match &*self.table {
+            Table::Root(policies) => return Ok(Grant::root(policies.clone())),
+            Table::Rules(rules) => rules,
+        };
+        for twin in &spellings.twins {
+            self.check_twin(path, twin, capability, spellings, &mut report)?;
+        }
+        let mut grant = None;
+        self.each_reading(path, capability, spellings, |reading| {
+            report(reading);
+            grant = Some(reading.rules.grant(&AccessRequest { path: reading.path, ..*request })?);
+            Ok(())
+        })?;
+        let mut grant = grant.ok_or(Refusal::NoRule)?;
+        let find = |path: &str, capability| rules.permitting(&self.full(path), capability);
+        let may_change = |twin: &Twin| {
+            find(&twin.path, Capability::Update)
+                .is_ok_and(|it| !it.restrictions.limits_parameters())
+        };
+        let covers_twin = |pattern: &str| {
+            spellings.twins.iter().any(|twin| Pattern::new(pattern).matches(&self.full(&twin.path)))
+        };
+        grant.controls_twins = spellings.twins.iter().all(may_change)
+            || find(path, capability).is_ok_and(|found| !covers_twin(&found.pattern));
+        Ok(grant)
+    }
+
+    /// Reports whether a capability that [`capabilities`](Self::capabilities) names also holds in the
+    /// other spellings of the path.
+    pub fn keeps(&self, path: &str, capability: Capability, spellings: &Spellings) -> bool {
+        // A path that can only name a folder has all capabilities of the rule for that folder.
+        let kind = if spellings.keeps_final_slash { Capability::List } else { capability };
+        let has = |reading: Reading<'_>| {
+            let set = reading.rules.find(reading.path, kind).map(|found| found.set);
+            let set = set.filter(|set| !set.denies() && set.contains(capability));
+            set.map(drop).ok_or(Refusal::Denied)
+        };
+        let is_open = |twin: &Twin| self.check_twin(path, twin, kind, spellings, |_| ()).is_ok();
+        spellings.twins.iter().all(is_open) && self.each_reading(path, kind, spellings, has).is_ok()
+    }
+
+    /// Reports whether a rule denies an object that an allowed request to `requested` reaches, such
+    /// as an entry of a list. `spellings` are those of `object`.
+    pub fn denies_through(&self, requested: &str, object: &str, spellings: &Spellings) -> bool {
+        let requested = requested.trim_end_matches('/');
+        let own = Twin { path: object.to_owned(), older_segments: None };
+        let mut paths = [&own].into_iter().chain(&spellings.twins);
+        paths.any(|it| self.check_twin(requested, it, Capability::List, spellings, |_| ()).is_err())
+    }
+
+    /// Fails if a rule denies a twin of the requested path.
+    ///
+    /// A rule for everything that begins like both paths does not count. It either denies the request
+    /// itself, or the policy makes an exception from it, as with `sys/policy/*` from `sys/*`.
+    fn check_twin(
+        &self,
+        requested: &str,
+        twin: &Twin,
+        capability: Capability,
+        spellings: &Spellings,
+        mut refusing: impl FnMut(Reading<'_>),
+    ) -> Result<(), Refusal> {
+        if !self.has_denials() {
+            return Ok(());
+        }
+        self.each_reading(&twin.path, capability, spellings, |reading| {
+            let denial = reading.rules.find(reading.path, capability).filter(|it| it.set.denies());
+            let Some(denial) = denial else { return Ok(()) };
+            let (requested, start) = (self.full(requested), denial.pattern.trim_end_matches('*'));
+            let shared = common_start(&reading.spell(&requested), reading.path);
+            let is_broad = Pattern::new(&denial.pattern).matches(&shared);
+            let closes_endpoint = |older: usize| {
+                start.split_terminator('/').count() <= older + self.prefix.matches('/').count()
+            };
+            if is_broad || twin.older_segments.is_some_and(closes_endpoint) {
+                return Ok(());
+            }
+            refusing(reading);
+            Err(Refusal::Denied)
+        })
+    }
+
+    /// Calls `check` for each spelling of a path, until it fails. The root policy needs no check.
+    fn each_reading(
+        &self,
+        path: &str,
+        capability: Capability,
+        spellings: &Spellings,
+        mut check: impl FnMut(Reading<'_>) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
+        let Table::Rules(rules) = &*self.table else { return Ok(()) };
+        let lists = matches!(capability, Capability::List | Capability::Scan);
+        let mut with_and_without_slash = |reading: Reading<'_>| {
+            check(reading)?;
+            // A rule that ends in the slash names the object. A rule for `a/*` does not name `a`.
+            let is_named = || {
+                let found = reading.rules.find(reading.path, capability);
+                found.is_some_and(|found| found.pattern.ends_with('/'))
+            };
+            match reading.path.strip_suffix('/') {
+                Some(path) if !(lists || spellings.keeps_final_slash || is_named()) => {
+                    check(Reading { path, ..reading })
+                }
+                Some(_) | None => Ok(()),
+            }
+        };
+        let path = &*self.full(path);
+        with_and_without_slash(Reading { rules, path, folded_after: None })?;
+        match spellings.ignores_case_after {
+            Some(kept) if rules.has_capitals || case::may_have_capitals(path) => {
+                let kept = kept + self.prefix.matches('/').count();
+                let (rules, path) = (&self.folded(path, kept), &case::fold(path, kept));
+                with_and_without_slash(Reading { rules, path, folded_after: Some(kept) })
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Compiles the rules that may match a path, in lower case after `kept` segments.
+    fn folded(&self, path: &str, kept: usize) -> Rules {
+        let mut builder = RulesBuilder::default();
+        for policy in self.policies.iter() {
+            for rule in &policy.rules {
+                if let Some(pattern) = matched_path(rule).filter(|it| case::may_match(it, path)) {
+                    builder.add_at(&case::fold(&pattern, kept), &policy.name, rule, self.compiled);
+                }
+            }
+        }
+        builder.finish()
+    }
+}
+
+fn common_start(one: &str, other: &str) -> String {
+    one.chars().zip(other.chars()).map_while(|(one, other)| (one == other).then_some(one)).collect()
+}
