@@ -76,6 +76,7 @@ mod plugin;
 mod replication;
 #[cfg(test)]
 mod requests;
+#[cfg(test)]
 mod server;
 #[cfg(test)]
 mod setup;
