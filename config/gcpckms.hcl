@@ -28,3 +28,6 @@ audit "file" "main" {
     file_path = "/var/log/strongroom/audit.log"
   }
 }
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

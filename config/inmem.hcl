@@ -13,3 +13,6 @@ api_addr = "http://127.0.0.1:8200"
 
 # Serves the web UI at /ui/.
 ui = true
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

@@ -23,3 +23,6 @@ listener "tcp" {
     unauthenticated_metrics_access = true
   }
 }
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

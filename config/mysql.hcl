@@ -33,3 +33,6 @@ listener "tcp" {
 # URLs of this node: the first one for clients, the second one for the other nodes.
 api_addr     = "http://127.0.0.1:8200"
 cluster_addr = "https://127.0.0.1:8201"
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

@@ -29,3 +29,6 @@ cluster_addr = "https://127.0.0.1:8201"
 
 # Serves the web UI at /ui/.
 ui = true
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

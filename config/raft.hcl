@@ -36,3 +36,6 @@ audit "file" "main" {
 }
 
 log_level = "info"
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

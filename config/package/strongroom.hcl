@@ -62,3 +62,6 @@ ui = true
 
 # The log goes to the journal: journalctl -u strongroom
 log_level = "info"
+
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true

@@ -4,7 +4,7 @@ use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http::{Request, Response, Uri};
-use outbound::{BoundedClient, Limits, Pause, Proxies};
+use outbound::{BoundedClient, Limits, Pause, Proxies, Retries};
 use plugin_api::{Op, Result};
 
 use crate::{Variables, failed, invalid};
@@ -19,17 +19,7 @@ const REASON_CHARS_MAX: usize = 500;
 pub struct Http {
     client: BoundedClient,
     pause: Option<Arc<Pause>>,
-}
-
-/// The rules for repeating a request that has failed for a temporary reason.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Retries {
-    /// Maximum number of repetitions.
-    pub count: u32,
-    /// Delay before the first repetition. Each further delay is twice as long.
-    pub delay: Duration,
-    /// Maximum delay.
-    pub delay_max: Duration,
+    retries: Retries,
 }
 
 impl Http {
@@ -41,7 +31,8 @@ impl Http {
         let trust = tokio::task::spawn_blocking(read).await;
         let trust = trust.map_err(|error| failed(error.to_string()))??;
         let limits = Limits { response_bytes_max: RESPONSE_BYTES_MAX, ..Limits::default() };
-        Ok(Self { client: BoundedClient::new(trust, None, proxies, limits)?, pause: None })
+        let retries = Retries { count: 0, ..Retries::default() };
+        Ok(Self { client: BoundedClient::new(trust, None, proxies, limits)?, pause: None, retries })
     }
 
     /// Returns a client that sends nothing while the service has asked for a pause.
@@ -50,34 +41,24 @@ impl Http {
         Self { pause: Some(pause), ..self }
     }
 
-    /// Sends a request once, and returns the response, whatever its status is.
+    /// Returns a client that repeats its requests, also those for credentials.
+    #[must_use]
+    pub fn with_retries(&self, retries: Retries) -> Self {
+        Self { retries, ..self.clone() }
+    }
+
+    /// Sends a request, and returns the response, whatever its status is.
     pub async fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {
+        self.retries.run(|| Box::pin(self.send_once(request.clone()))).await
+    }
+
+    async fn send_once(&self, request: Request<Bytes>) -> Result<Response<Bytes>> {
         let Some(pause) = &self.pause else { return self.client.send(request).await };
         pause.wait(Op::within(Duration::ZERO), "the service").await?;
         let response = self.client.send(request).await?;
         let header = |name| response.headers().get(name)?.to_str().ok();
         pause.note(response.status().as_u16(), header);
         Ok(response)
-    }
-
-    /// Sends a request that changes nothing. Repeats it after a network error and after the
-    /// statuses 429 and 5xx.
-    pub async fn send_with(
-        &self,
-        retries: Retries,
-        request: Request<Bytes>,
-    ) -> Result<Response<Bytes>> {
-        let mut delay = retries.delay;
-        for _ in 0..retries.count {
-            match self.send(request.clone()).await {
-                Ok(response) if matches!(response.status().as_u16(), 429 | 500..) => {}
-                Err(error) if error.retryable => {}
-                result => return result,
-            }
-            tokio::time::sleep(delay.min(retries.delay_max)).await;
-            delay = delay.saturating_mul(2);
-        }
-        self.send(request).await
     }
 }
 

@@ -11,9 +11,10 @@ mod client;
 
 use std::collections::HashMap;
 
+pub use outbound::Retries;
 use plugin_api::{Error, ErrorKind};
 
-pub use crate::client::{Http, Retries, endpoint, reason};
+pub use crate::client::{Http, endpoint, reason};
 
 /// Environment variables by their names.
 pub type Variables = HashMap<String, String>;

@@ -68,6 +68,8 @@ pub struct Config {
     pub max_lease_ttl: Duration,
     /// Rules for locking out users after failed logins.
     pub user_lockout: UserLockout,
+    /// Whether only mounts of the root namespace may use the server's cloud or pod identity.
+    pub disable_server_identity_in_namespaces: bool,
     /// Whether the storage has no cache.
     pub disable_cache: bool,
     /// Number of entries in the cache of the storage.
@@ -154,6 +156,7 @@ const WITHOUT_EFFECT: &[&str] = &[
 const WITH_CONSEQUENCE: &[(&str, &str)] =
     &[("initialize", "the server does not initialize itself; run \"strongroom operator init\"")];
 
+const SERVER_IDENTITY: &str = "disable_server_identity_in_namespaces";
 const LEASE_TTL: Duration = Duration::from_secs(768 * 3600);
 const REQUEST_DURATION: Duration = RequestLimits::DEFAULT.max_request_duration;
 const CACHE_SIZE: u64 = 131_072;
@@ -190,6 +193,7 @@ impl Config {
             default_lease_ttl,
             max_lease_ttl,
             user_lockout: lockout::read(root, env, &mut warnings)?,
+            disable_server_identity_in_namespaces: is_on(root, SERVER_IDENTITY)?,
             disable_cache: is_on(root, "disable_cache")?,
             cache_size: root.limit("cache_size", CACHE_SIZE)?,
             ui: ui(root, env)?,

@@ -69,7 +69,7 @@ impl Issuer {
         };
         let fetch = async {
             let url = format!("{}/.well-known/openid-configuration", base.trim_end_matches('/'));
-            http::json("the discovery endpoint of the issuer", &self.client.get(&url).await?)
+            http::json("the discovery endpoint of the issuer", &self.client.get_public(&url).await?)
         };
         // Each level of async functions copies an unboxed future, which can overflow the stack.
         self.discovery.get(Box::pin(fetch)).await
@@ -106,7 +106,7 @@ impl Issuer {
             Source::Jwks(url) => url.clone(),
             Source::Discovery(_) => self.discovery().await?.jwks_uri.clone(),
         };
-        let response = self.client.get(&url).await?;
+        let response = self.client.get_public(&url).await?;
         let document: Document = http::json("the JWKS endpoint of the issuer", &response)?;
         if document.keys.len() > KEYS_MAX {
             let text = format!("the issuer has more than {KEYS_MAX} keys; remove its old keys");

@@ -65,6 +65,22 @@ pub struct MountInfo {
     pub max_ttl: Duration,
     /// Rules of an auth method for locking out users.
     pub lockout: LockoutRules,
+    /// Whether the operator forbids this mount to use the server's cloud or pod identity.
+    pub denies_server_identity: bool,
+}
+
+impl MountInfo {
+    /// Fails if the mount must not use credentials from the server's variables, files or metadata
+    /// service. A backend calls this before each such use. `remedy` names the mount's own settings.
+    pub fn check_server_identity(&self, remedy: &str) -> crate::Result<()> {
+        if !self.denies_server_identity {
+            return Ok(());
+        }
+        Err(crate::Error::invalid(format!(
+            "a mount in a namespace may not use the identity of the server \
+             (disable_server_identity_in_namespaces); {remedy}"
+        )))
+    }
 }
 
 /// The authenticated caller of a request, with the accessor and policies of its token.

@@ -34,5 +34,6 @@ pub fn info(class: MountClass, record: &MountRecord, system: SystemTtls) -> Moun
         default_ttl: terms.default,
         max_ttl: terms.max,
         lockout: LockoutDefaults::default().rules(record),
+        denies_server_identity: false,
     }
 }

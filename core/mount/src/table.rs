@@ -27,6 +27,7 @@ pub struct MountTable {
     catalog: ArcSwapOption<BackendCatalog>,
     pub(crate) system: SystemTtls,
     lockout: Arc<LockoutDefaults>,
+    denies_server_identity: bool,
 }
 
 impl MountTable {
@@ -38,6 +39,7 @@ impl MountTable {
             catalog: ArcSwapOption::empty(),
             system,
             lockout: Arc::default(),
+            denies_server_identity: false,
         }
     }
 
@@ -45,6 +47,13 @@ impl MountTable {
     #[must_use]
     pub fn with_lockout(mut self, defaults: Arc<LockoutDefaults>) -> Self {
         self.lockout = defaults;
+        self
+    }
+
+    /// Sets whether the mounts must not use the server's cloud or pod identity.
+    #[must_use]
+    pub const fn denying_server_identity(mut self, denies: bool) -> Self {
+        self.denies_server_identity = denies;
         self
     }
 
@@ -176,7 +185,8 @@ impl MountTable {
             .find(class, &record.kind)
             .ok_or_else(|| crate::catalog::unknown(&record.kind))?;
         let backend = (kind.open)(&record)?;
-        Ok(Mount::new(record, class, Some(kind), backend, self.system).with_lockout(&self.lockout))
+        let mount = Mount::new(record, class, Some(kind), backend, self.system);
+        Ok(mount.with_lockout(&self.lockout).denying_server_identity(self.denies_server_identity))
     }
 
     /// Opens the backend of a stored mount record. If this fails, the mount stays in the table, and

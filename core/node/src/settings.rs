@@ -43,6 +43,8 @@ pub struct NodeSettings {
     pub ttls: SystemTtls,
     /// Rules for locking out users after failed logins.
     pub lockout: Arc<LockoutDefaults>,
+    /// Whether only mounts of the root namespace may use the server's cloud or pod identity.
+    pub disable_server_identity_in_namespaces: bool,
     /// Storage type, as reported by `sys/seal-status`.
     pub storage_kind: String,
     /// Whether this node is a witness, which votes but is never unsealed.

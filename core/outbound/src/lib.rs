@@ -2,13 +2,14 @@
 //!
 //! [`client`] creates a client that trusts the configured authorities, and uses the [`Proxies`] of
 //! the environment. A [`Pause`] holds calls back while the service has asked for this with
-//! `Retry-After`. Nothing here repeats a call, because the server does that. Engines use a
-//! [`BoundedClient`].
+//! `Retry-After`. The server repeats the calls of providers. Engines use a [`BoundedClient`], and
+//! repeat their reads with [`Retries`].
 
 mod bounded;
 mod client;
 mod pause;
 mod proxy;
+mod retries;
 mod text;
 
 pub use crate::{
@@ -16,5 +17,6 @@ pub use crate::{
     client::{builder, builder_with, client, cloud_builder, connection_error, trust},
     pause::Pause,
     proxy::Proxies,
+    retries::Retries,
     text::{excerpt, read_credentials},
 };

@@ -64,7 +64,9 @@ impl Pause {
 }
 
 /// Returns the length of the pause in the headers. `Retry-After` contains seconds or a date.
-fn requested_length<'h>(header: impl Fn(&'static str) -> Option<&'h str>) -> Option<Duration> {
+pub(crate) fn requested_length<'h>(
+    header: impl Fn(&'static str) -> Option<&'h str>,
+) -> Option<Duration> {
     let number = |name| header(name)?.trim().parse().ok();
     if let Some(milliseconds) = MILLISECOND_HEADERS.into_iter().find_map(number) {
         return Some(Duration::from_millis(milliseconds));

@@ -10,9 +10,12 @@ use bytes::Bytes;
 pub use http::{Method, Request, Response, StatusCode, header};
 use logical::{Code, Error, Result};
 pub use outbound::Limits;
-use outbound::{BoundedClient, Proxies};
+use outbound::{BoundedClient, Proxies, Retries};
 use serde::de::DeserializeOwned;
 use tls::{Identity, Trust};
+
+/// Maximum number of redirects to other origins for one public document.
+const REDIRECTS_MAX: usize = 5;
 
 /// The authorities of the system. They are read once, because this blocks the thread.
 static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(|| Trust::system().unwrap_or_default());
@@ -34,7 +37,7 @@ pub struct Settings<'a> {
     pub limits: Limits,
 }
 
-/// An HTTP client with limits. It never repeats a request. Clones share the connections.
+/// An HTTP client with limits. Clones share the connections.
 #[derive(Clone)]
 pub struct Client(BoundedClient);
 
@@ -56,18 +59,50 @@ impl Client {
         client.map(Self).map_err(translate)
     }
 
-    /// Sends a request, and returns the response, whatever its status is. If no complete response
+    /// Sends a request once, and returns the response, whatever its status is. If no complete one
     /// arrives, the error has the code `Upstream`. It contains no path, query, header or body.
     pub async fn send(&self, request: Request<impl Into<Bytes>>) -> Result<Response<Bytes>> {
         self.0.send(request.map(Into::into)).await.map_err(translate)
     }
 
-    /// Sends a GET request.
-    pub async fn get(&self, url: &str) -> Result<Response<Bytes>> {
-        let request = Request::get(url).body(Bytes::new());
-        self.send(request.map_err(|why| Error::invalid(format!("the URL is invalid: {why}")))?)
-            .await
+    /// Sends a request that changes nothing. Repeats it twice after a network error, throttling or
+    /// a server error, and obeys `Retry-After`.
+    pub async fn query(&self, request: Request<impl Into<Bytes>>) -> Result<Response<Bytes>> {
+        let request: Request<Bytes> = request.map(Into::into);
+        Retries::default().run(|| Box::pin(self.0.send(request.clone()))).await.map_err(translate)
     }
+
+    /// Sends a GET request once.
+    pub async fn get(&self, url: &str) -> Result<Response<Bytes>> {
+        self.send(get_request(url)?).await
+    }
+
+    /// Fetches a document that needs no credentials, with the retries of [`query`](Self::query).
+    /// Also follows redirects to other origins, but never from HTTPS to HTTP.
+    pub async fn get_public(&self, url: &str) -> Result<Response<Bytes>> {
+        let (mut url, mut redirects) = (url.to_owned(), 0);
+        loop {
+            let response = self.query(get_request(&url)?).await?;
+            match redirect(&url, &response) {
+                Some(next) if redirects < REDIRECTS_MAX => (url, redirects) = (next, redirects + 1),
+                _ => return Ok(response),
+            }
+        }
+    }
+}
+
+fn get_request(url: &str) -> Result<Request<Bytes>> {
+    let request = Request::get(url).body(Bytes::new());
+    request.map_err(|why| Error::invalid(format!("the URL is invalid: {why}")))
+}
+
+/// Returns the target of a redirect that names a host, unless it has less protection than `from`.
+fn redirect(from: &str, response: &Response<Bytes>) -> Option<String> {
+    let location = response.headers().get(header::LOCATION)?.to_str().ok()?;
+    let ((before, _), (scheme, rest)) = (from.split_once("//")?, location.split_once("//")?);
+    let scheme = if scheme.is_empty() { before } else { scheme };
+    let is_safe = scheme.eq_ignore_ascii_case("https:") || scheme.eq_ignore_ascii_case(before);
+    (is_safe && response.status().is_redirection()).then(|| format!("{scheme}//{rest}"))
 }
 
 /// Parses the JSON body of a successful response. `service` names the other system in errors, which

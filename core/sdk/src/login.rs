@@ -5,10 +5,14 @@ use logical::{
 };
 use serde::Deserialize;
 
+mod automation;
+mod limits;
 mod lockout;
 mod token_params;
 
 pub use self::{
+    automation::refuse_automation,
+    limits::LoginLimit,
     lockout::Lockout,
     token_params::{OldTokenParams, Subject, TokenChoice, TokenParams},
 };
@@ -67,6 +71,7 @@ impl<S: Record> Verdict<S> {
                 Response { refusal: Some(Box::new(refusal)), ..Response::none() }
             }
             Self::Accepted(accepted) => {
+                limits::check(&accepted.login)?;
                 let login = Login { internal: session_data(&accepted.session)?, ..accepted.login };
                 Response { login: Some(Box::new(login)), ..Response::none() }
             }

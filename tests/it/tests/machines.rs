@@ -5,6 +5,7 @@
 pub(crate) mod aws;
 pub(crate) mod azure;
 pub(crate) mod kubernetes;
+mod server_identity;
 
 use std::{
     fs,

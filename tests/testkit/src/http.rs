@@ -1,8 +1,9 @@
-//! Sends JSON requests to the services that tests have started.
+//! Sends JSON requests to the services that tests have started, and serves scripted responses.
 
 use std::{
-    io::{self, Read, Write},
-    net::TcpStream,
+    io::{self, BufRead, BufReader, Read, Write},
+    net::{TcpListener, TcpStream},
+    sync::mpsc::{Receiver, channel},
     time::Duration,
 };
 
@@ -31,4 +32,31 @@ pub fn call(address: &str, line: &str, token: &str, body: &Value) -> io::Result<
         .zip(response.split_once("\r\n\r\n"))
         .ok_or_else(|| io::Error::other(format!("no HTTP response: {response}")))?;
     Ok((status, serde_json::from_str(body).unwrap_or_default()))
+}
+
+/// Starts a server on loopback that sends these responses in order, and then refuses connections.
+/// Each has a status, which further header lines may follow, and a body. Returns the URL of the
+/// server, and the heads of its requests.
+pub fn scripted(responses: &[(&str, &str)]) -> io::Result<(String, Receiver<String>)> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let (url, (sender, heads)) = (format!("http://{}", listener.local_addr()?), channel());
+    let text = |(status, body): &(&str, &str)| {
+        let length = body.len();
+        format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}")
+    };
+    let responses: Vec<String> = responses.iter().map(text).collect();
+    std::thread::spawn(move || -> io::Result<()> {
+        for response in responses {
+            let (mut stream, mut head) = (BufReader::new(listener.accept()?.0), String::new());
+            while stream.read_line(&mut head)? > 2 {}
+            let length =
+                head.lines().find_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+            stream.read_exact(&mut vec![0; length.unwrap_or(0)])?;
+            // A test need not look at the requests.
+            let _ = sender.send(head);
+            stream.get_mut().write_all(response.as_bytes())?;
+        }
+        Ok(())
+    });
+    Ok((url, heads))
 }

@@ -48,6 +48,8 @@ ui = true
 disable_mlock = true
 # The pod has no private folder that outlasts it, apart from the data.
 disable_plugin_cache = true
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true
 
 log_level  = {{ quote .Values.logLevel }}
 log_format = {{ quote .Values.logFormat }}

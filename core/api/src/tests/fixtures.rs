@@ -72,6 +72,7 @@ pub(super) async fn node(
         identity,
         ttls: SystemTtls { default: month, max: month },
         lockout: Arc::default(),
+        disable_server_identity_in_namespaces: false,
         storage_kind: "inmem".to_owned(),
         is_witness: false,
         join: JoinSettings::default(),

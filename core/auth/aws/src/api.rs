@@ -2,20 +2,21 @@
 
 use bytes::Bytes;
 use cloud::aws::{self, Credentials, FORM, Signer, xml};
-use sdk::{Code, Error, Result, View};
+use sdk::{Code, Error, MountInfo, Result, View};
 
 use crate::{
     accounts::ACCOUNTS,
     arn::{Arn, Kind},
     config::{Config, endpoint},
     connection::{Access, Connection, upstream},
-    sts::{explanation, is_throttled},
+    sts::{explanation, is_temporary},
 };
 
 /// A client for one account. It refuses each answer that is about another account.
 pub(crate) struct Api<'a> {
     connection: &'a Connection,
     config: &'a Config,
+    mount: &'a MountInfo,
     pub(crate) access: Access,
 }
 
@@ -51,6 +52,7 @@ impl<'a> Api<'a> {
     pub(crate) async fn of(
         connection: &'a Connection,
         config: &'a Config,
+        mount: &'a MountInfo,
         view: &dyn View,
         arn: &Arn<'_>,
     ) -> Result<Self> {
@@ -61,7 +63,7 @@ impl<'a> Api<'a> {
             role: ACCOUNTS.get(view, arn.account).await?,
             settings: settings.map(String::clone),
         };
-        Ok(Self { connection, config, access })
+        Ok(Self { connection, config, mount, access })
     }
 
     /// Looks up a user, a role or an instance profile by its name.
@@ -168,13 +170,14 @@ impl<'a> Api<'a> {
 
     /// Returns the credentials of the account's role, or else those of the server.
     async fn credentials(&self) -> Result<Credentials> {
+        self.config.check_credentials(self.mount)?;
         if let Some(credentials) = self.connection.assumed.get(&self.access) {
             return Ok(credentials);
         }
         let Config { access_key, secret_key, sts_region, sts_endpoint, .. } = self.config;
         let region = if sts_region.is_empty() { self.home()?.0 } else { sts_region.as_str() };
         let own = match access_key.as_str() {
-            "" => self.connection.own_credentials(region).await?,
+            "" => self.connection.own_credentials(self.config, region).await?,
             id => Credentials::new(id, secret_key.expose(), None, None, "config/client"),
         };
         let Some(role) = &self.access.role else { return Ok(own) };
@@ -205,12 +208,12 @@ impl<'a> Api<'a> {
             .finish();
         let signer = Signer { credentials, service, region };
         let request = signer.post(&format!("{}/", call.url), &[FORM], form).map_err(upstream)?;
-        let sending = self.connection.http().await?.send_with(self.config.retries(), request);
-        let response = sending.await.map_err(upstream)?;
+        let http = self.connection.http(self.config).await?;
+        let response = http.send(request).await.map_err(upstream)?;
         let status = response.status().as_u16();
         let (code, remedy) = match status {
             200 => return Ok(response.into_body()),
-            _ if is_throttled(&response) => (Code::Upstream, "try again later"),
+            _ if is_temporary(&response) => (Code::Upstream, "try again later"),
             401 | 403 => (Code::InvalidRequest, "check the server's credentials and permissions"),
             400 | 404 => (Code::InvalidRequest, "check the name, and config/sts for its account"),
             _ => (Code::Upstream, "check the endpoint, or try again later"),

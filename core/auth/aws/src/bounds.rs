@@ -90,6 +90,12 @@ impl Bounds {
         Ok(())
     }
 
+    /// Reports whether logins need calls to IAM or EC2.
+    pub(crate) fn needs_lookups(&self) -> bool {
+        !self.inferred_entity_type.is_empty()
+            || self.bound_iam_principal_arn.iter().any(|it| it.ends_with('*'))
+    }
+
     /// Reports whether the role binds a caller. `ids` are the resolved ARNs, if the role has them.
     pub(crate) async fn has_principal(
         &self,

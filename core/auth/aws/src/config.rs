@@ -1,24 +1,22 @@
 //! The settings at `config/client`: credentials, endpoints, and the checks of signed requests.
 
-use std::time::Duration;
-
 use cloud::Retries;
 use http::HeaderName;
 use sdk::{
-    Changes, Context, Error, Item, JsonSchema, Nothing, Reply, Result, Sensitive, View, WriteTarget,
+    Changes, Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View,
+    WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Aws, arn::is_region};
+use crate::{Aws, arn::is_region, sts::is_temporary};
 
 const CONFIG: Item<Config> = Item::new("config/client");
+/// The remedy for a mount that cannot use the credentials of the server.
+pub(crate) const OWN_KEY: &str = "set access_key and secret_key at config/client";
 /// Maximum of `max_retries`.
 const RETRIES_MAX: u32 = 10;
 /// Maximum number of `allowed_sts_header_values`.
 const HEADERS_MAX: usize = 64;
-/// Parameters of Vault Enterprise.
-const UNSUPPORTED: [&str; 4] =
-    ["identity_token_audience", "role_arn", "rotation_period", "rotation_schedule"];
 
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
@@ -71,8 +69,16 @@ impl Config {
     pub(crate) fn retries(&self) -> Retries {
         Retries {
             count: u32::try_from(self.max_retries).unwrap_or(2).min(RETRIES_MAX),
-            delay: Duration::from_millis(100),
-            delay_max: Duration::from_secs(2),
+            is_temporary,
+            ..Retries::default()
+        }
+    }
+
+    /// Fails if the mount has no credentials that it may use for IAM and EC2.
+    pub(crate) fn check_credentials(&self, mount: &MountInfo) -> Result<()> {
+        match self.access_key.as_str() {
+            "" => mount.check_server_identity(OWN_KEY),
+            _ => Ok(()),
         }
     }
 
@@ -129,7 +135,7 @@ pub(crate) async fn read(_: &Aws, cx: Context<'_>, _: Nothing) -> Result<Reply<C
 }
 
 pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    sdk::refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
+    let reply = sdk::refuse_automation(&cx.request.data)?;
     let mut config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
     // An empty `access_key` removes the whole key.
     if config.access_key.is_empty() && !cx.request.data.contains_key("secret_key") {
@@ -137,7 +143,7 @@ pub(crate) async fn write(_: &Aws, cx: Context<'_>, changes: Changes<Config>) ->
     }
     config.validate()?;
     CONFIG.put(cx.view, &config)?;
-    Ok(Reply::none())
+    Ok(reply)
 }
 
 pub(crate) async fn delete(_: &Aws, cx: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -14,7 +14,10 @@ use parking_lot::Mutex;
 use sdk::{Code, Error, Result};
 use tokio::sync::OnceCell;
 
-use crate::accounts::AccountRole;
+use crate::{
+    accounts::AccountRole,
+    config::{Config, OWN_KEY},
+};
 
 /// Maximum number of entries of a cache.
 const ENTRIES_MAX: usize = 10_000;
@@ -73,24 +76,29 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
 }
 
 impl Connection {
-    pub(crate) async fn http(&self) -> Result<&Http> {
+    pub(crate) async fn http(&self, config: &Config) -> Result<Http> {
         let create = || async {
             let variables = cloud::process_variables();
             Http::new(aws::ca_file(&variables).await, &variables).await
         };
-        self.http.get_or_try_init(create).await.map_err(upstream)
+        let http = self.http.get_or_try_init(create).await.map_err(upstream)?;
+        Ok(http.with_retries(config.retries()))
     }
 
     /// Returns the credentials that the server finds in its environment.
-    pub(crate) async fn own_credentials(&self, region: &str) -> Result<Credentials> {
+    pub(crate) async fn own_credentials(
+        &self,
+        config: &Config,
+        region: &str,
+    ) -> Result<Credentials> {
         if let Some(credentials) = self.own.get(&()) {
             return Ok(credentials);
         }
         let mut variables = cloud::process_variables();
         // The SDK would ask the instance for a region.
         variables.entry("AWS_REGION".to_owned()).or_insert_with(|| region.to_owned());
-        let environment = Environment::load(self.http().await?, variables).await;
-        let found = environment.credentials("set access_key and secret_key at config/client");
+        let environment = Environment::load(&self.http(config).await?, variables).await;
+        let found = environment.credentials(OWN_KEY);
         let credentials = found.await.map_err(upstream)?;
         self.own.insert((), credentials.clone(), credentials.expiry());
         Ok(credentials)

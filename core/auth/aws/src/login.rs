@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use sdk::{
-    Alias, AuthMethod, Context, Error, JsonSchema, LoginTerms, Renewal, Result, Subject, Verdict,
-    View,
+    Alias, AuthMethod, Context, Error, JsonSchema, LoginTerms, MountInfo, Renewal, Result, Subject,
+    Verdict, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -44,13 +44,12 @@ pub(crate) async fn login(
     }
     let config = Config::of(cx.view).await?;
     let request = given.request.check(&config)?;
-    let asking =
-        async { sts::identify(aws.connection.http().await?, config.retries(), request).await };
+    let asking = async { sts::identify(&aws.connection.http(&config).await?, request).await };
     let caller = Caller::clone(&*cx.once(config.clone(), asking).await?);
     let parts = caller.parts()?;
     let name = if given.role.is_empty() { parts.name } else { &given.role }.to_lowercase();
     let session = Session { role: name, caller: caller.clone() };
-    let (role, instance) = admit(aws, &cx, cx.view, &config, &session).await?;
+    let (role, instance) = admit(aws, &cx, cx.mount, cx.view, &config, &session).await?;
 
     let identity = Identity::of(cx.view).await?;
     let mut metadata = facts(&caller, &role, (*instance).as_ref())?;
@@ -75,6 +74,7 @@ pub(crate) async fn login(
 async fn admit<C: Sync>(
     aws: &Aws,
     cx: &Context<'_, C>,
+    mount: &MountInfo,
     view: &dyn View,
     config: &Config,
     session: &Session,
@@ -82,7 +82,7 @@ async fn admit<C: Sync>(
     let Session { role: name, caller } = session;
     let role = ROLES.get(view, name).await?;
     let role = role.ok_or_else(|| Error::invalid(format!("entry for role {name} not found")))?;
-    let api = Api::of(&aws.connection, config, view, &caller.parts()?).await?;
+    let api = Api::of(&aws.connection, config, mount, view, &caller.parts()?).await?;
     let (bounds, ids) = (&role.settings.bounds, role.unique_ids());
     let checking = async {
         if !bounds.has_principal(ids, caller, &api).await? {
@@ -124,7 +124,7 @@ impl AuthMethod for Aws {
 
     async fn renew(&self, cx: Renewal<'_>, session: Session) -> Result<LoginTerms> {
         let config = Config::of(cx.view).await?;
-        let (role, _) = admit(self, &cx, cx.view, &config, &session).await?;
+        let (role, _) = admit(self, &cx, cx.mount, cx.view, &config, &session).await?;
         role.settings.token.renew(&cx, &[])
     }
 }

@@ -79,6 +79,20 @@ impl Role {
 }
 
 impl Settings {
+    /// Returns a warning if a bound ARN is compared as text, and no caller can have this text.
+    fn warning(&self) -> Option<String> {
+        let is_useless = |text: &&String| {
+            !text.ends_with('*') && Arn::parse(text).is_none_or(|arn| arn.canonical() != **text)
+        };
+        let arn = self.bounds.bound_iam_principal_arn.iter().find(is_useless)?;
+        (!self.resolve_aws_unique_ids).then(|| {
+            format!(
+                "{arn:?} in bound_iam_principal_arn matches nobody; give the ARN of a user or role \
+                 without its path, or set resolve_aws_unique_ids"
+            )
+        })
+    }
+
     fn validate(&mut self) -> Result<()> {
         match self.auth_type.as_str() {
             "" | "iam" => self.auth_type = "iam".to_owned(),
@@ -105,7 +119,7 @@ async fn resolve(aws: &Aws, cx: Context<'_>, arns: &[String]) -> Result<Vec<Stri
         };
         let arn = Arn::parse(text);
         let arn = arn.ok_or_else(|| Error::invalid(failed("it is not that of a user or role")))?;
-        let api = Api::of(&aws.connection, &config, cx.view, &arn).await?;
+        let api = Api::of(&aws.connection, &config, cx.mount, cx.view, &arn).await?;
         let found = cx.once((text.clone(), api.access.clone()), api.principal(&arn)).await;
         ids.push(found.map_err(|it| Error::new(it.code, failed(&it.public)))?.unique_id.clone());
     }
@@ -131,6 +145,10 @@ pub(crate) async fn write(aws: &Aws, cx: Context<'_>, input: Write) -> Result<Re
     let has_arns = input.changes.has("bound_iam_principal_arn");
     let mut settings = input.changes.apply(before.as_ref().map(|role| &role.settings))?;
     settings.validate()?;
+    if settings.bounds.needs_lookups() {
+        Config::of(cx.view).await?.check_credentials(cx.mount)?;
+    }
+    let reply = settings.warning().map_or_else(Reply::none, Reply::warning);
     let kept = before.as_ref().and_then(Role::unique_ids);
     let ids = match (settings.resolve_aws_unique_ids, kept) {
         (false, None) => Vec::new(),
@@ -148,7 +166,7 @@ pub(crate) async fn write(aws: &Aws, cx: Context<'_>, input: Write) -> Result<Re
     };
     old.update(&settings.token, &cx.request.data);
     ROLES.put(cx.view, &name, &Role { role_id, bound_iam_principal_id: ids, settings, old })?;
-    Ok(Reply::none())
+    Ok(reply)
 }
 
 pub(crate) async fn delete(_: &Aws, cx: Context<'_>, name: Named) -> Result<Reply> {

@@ -1,12 +1,21 @@
 //! Asks STS who has signed a request.
 
 use bytes::Bytes;
-use cloud::{Http, Retries, aws::xml};
+use cloud::{Http, aws::xml};
 use http::{Request, Response, StatusCode, header};
 use sdk::{Code, Error, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::{arn::Arn, connection::upstream};
+
+/// Starts of the error codes after which a call is repeated.
+const TEMPORARY_CODES: [&str; 5] = [
+    "Throttling",
+    "RequestLimitExceeded",
+    "RequestThrottled",
+    "RequestTimeout",
+    "IDPCommunicationError",
+];
 
 /// The user or role that has signed a request.
 #[derive(Clone, Deserialize, PartialEq, Serialize)]
@@ -26,12 +35,8 @@ impl Caller {
 }
 
 /// Sends a checked request to STS.
-pub(crate) async fn identify(
-    http: &Http,
-    retries: Retries,
-    request: Request<Bytes>,
-) -> Result<Caller> {
-    let response = http.send_with(retries, request).await.map_err(upstream)?;
+pub(crate) async fn identify(http: &Http, request: Request<Bytes>) -> Result<Caller> {
+    let response = http.send(request).await.map_err(upstream)?;
     let status = response.status();
     if status == StatusCode::OK {
         return parse(&response).ok_or_else(|| {
@@ -39,7 +44,7 @@ pub(crate) async fn identify(
             Error::new(Code::Upstream, text)
         });
     }
-    let is_refusal = status.is_client_error() && !is_throttled(&response);
+    let is_refusal = status.is_client_error() && !is_temporary(&response);
     let text = format!(
         "error making upstream request: received error code {} from STS: {}",
         status.as_u16(),
@@ -48,10 +53,11 @@ pub(crate) async fn identify(
     Err(Error::new(if is_refusal { Code::InvalidRequest } else { Code::Upstream }, text))
 }
 
-/// Reports whether a service has refused a call because of its rate. STS and IAM use the status 400.
-pub(crate) fn is_throttled(response: &Response<Bytes>) -> bool {
+/// Reports whether a service asks its client to try again. STS and IAM use the status 400 for that.
+pub(crate) fn is_temporary(response: &Response<Bytes>) -> bool {
+    let text = explanation(response.body());
     response.status() == StatusCode::TOO_MANY_REQUESTS
-        || explanation(response.body()).starts_with("Throttling")
+        || TEMPORARY_CODES.iter().any(|code| text.starts_with(code))
 }
 
 /// Returns the code and the message of an error of STS, IAM or EC2.

@@ -7,15 +7,13 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Azure, tenant::Tenant};
+use crate::{Azure, roles, tenant::Tenant};
 
 pub(crate) const CONFIG: Item<Config> = Item::new("config");
 /// Maximum of `max_retries`.
 const RETRIES_MAX: u32 = 10;
 /// Maximum of the delays between retries.
 const DELAY_MAX: Seconds = Seconds(3600);
-/// Parameters of Vault Enterprise.
-const UNSUPPORTED: [&str; 3] = ["identity_token_audience", "rotation_period", "rotation_schedule"];
 
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 #[serde(default)]
@@ -30,7 +28,7 @@ pub(crate) struct Config {
     pub(crate) client_id: String,
     /// Secret of the application. Without it, the server uses its managed or workload identity.
     pub(crate) client_secret: Sensitive,
-    /// Number of retries of a call to Resource Manager after a temporary error.
+    /// Number of retries of a call to Resource Manager, or for its token, after a temporary error.
     max_retries: i64,
     /// Delay before the first retry. A read returns nanoseconds, as in Vault.
     retry_delay: Seconds,
@@ -71,6 +69,7 @@ impl Config {
             count: u32::try_from(self.max_retries).unwrap_or(0).min(RETRIES_MAX),
             delay: self.retry_delay.into(),
             delay_max: self.max_retry_delay.into(),
+            ..Retries::default()
         }
     }
 }
@@ -89,13 +88,16 @@ pub(crate) async fn read(_: &Azure, cx: Context<'_>, _: Nothing) -> Result<Reply
 }
 
 pub(crate) async fn write(_: &Azure, cx: Context<'_>, changes: Changes<Config>) -> Result<Reply> {
-    sdk::refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
+    let mut reply = sdk::refuse_automation(&cx.request.data)?;
     let config = changes.apply(CONFIG.get(cx.view).await?.as_ref())?;
     config.check_delays()?;
     // This checks the settings, and asks no other system.
-    Tenant::new(config.clone())?;
+    let tenant = Tenant::new(config.clone())?;
+    if roles::any_binds_resource(cx.view).await? {
+        reply = tenant.check_for_places(cx.mount, reply)?;
+    }
     CONFIG.put(cx.view, &config)?;
-    Ok(Reply::none())
+    Ok(reply)
 }
 
 pub(crate) async fn delete(_: &Azure, cx: Context<'_>, _: Nothing) -> Result<Reply> {

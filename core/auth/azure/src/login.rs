@@ -71,7 +71,7 @@ pub(crate) async fn login(
         }
         // The server reads only resources that the role could admit.
         role.admit_names(names)?;
-        let confirming = names.confirm(&token, &tenant.manager);
+        let confirming = names.confirm(&token, tenant.manager(cx.mount)?);
         Placement::clone(&*cx.once(tenant.config.clone(), confirming).await?)
     } else {
         Placement { names: names.in_claims(&token), location: String::new() }

@@ -7,7 +7,10 @@ use cloud::{
     Http, Retries,
     azure::{AccessToken, Login, encode, same_origin},
 };
-use sdk::{Code, Error, Result, http::Request};
+use sdk::{
+    Code, Error, Result,
+    http::{Request, Response},
+};
 use serde_json::Value;
 use tokio::sync::{Mutex, OnceCell};
 
@@ -95,7 +98,7 @@ impl Manager {
         let request = Request::get(url).header("authorization", bearer).body(Bytes::new());
         let request =
             request.map_err(|_| Error::invalid("the name of the resource is too long"))?;
-        let response = http.send_with(self.retries, request).await.map_err(upstream)?;
+        let response = http.with_retries(self.retries).send(request).await.map_err(upstream)?;
         match response.status().as_u16() {
             404 => Err(denied("Azure Resource Manager does not know the resource")),
             403 => Err(denied(format!(
@@ -111,10 +114,19 @@ impl Manager {
         if let Some(token) = kept.as_ref().filter(|it| it.expires > SystemTime::now() + MARGIN) {
             return Ok(token.clone());
         }
+        let http = http.with_retries(Retries { is_temporary: has_no_token_yet, ..self.retries });
         let token =
-            self.login.token(http, "client_id and client_secret").await.map_err(upstream)?;
+            self.login.token(&http, "client_id and client_secret").await.map_err(upstream)?;
         Ok(kept.insert(token).clone())
     }
+}
+
+/// Reports whether a request for a token should be repeated. The metadata service answers 404 and
+/// 410 during its updates.
+fn has_no_token_yet(response: &Response<Bytes>) -> bool {
+    let body = serde_json::from_slice(response.body()).unwrap_or_default();
+    matches!(response.status().as_u16(), 404 | 410)
+        || text(&body, "/error") == "temporarily_unavailable"
 }
 
 /// Returns the text at a JSON pointer, or an empty text.

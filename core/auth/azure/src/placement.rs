@@ -4,7 +4,7 @@
 //! places. So the names must be those in the token's claims (CVE-2025-3879), and Resource Manager
 //! must confirm that the resource still has the identity.
 
-use sdk::{Error, JsonSchema, Result};
+use sdk::{Code, Error, JsonSchema, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use crate::{
     login::denied,
     manager::{Manager, text},
     resource_id::{MACHINE, ResourceId, SCALE_SET, is_segment, same},
-    tenant::Token,
+    tenant::{NO_PLACE, Token},
 };
 
 /// The names of a resource. In a request, they are only what the client says.
@@ -65,7 +65,11 @@ impl Names {
     /// Returns the names that the claims of a token confirm. Policy templates can use them.
     pub(crate) fn in_claims(&self, token: &Token) -> Self {
         let claimed = token.host.as_ref().or(token.identity.as_ref());
-        let Some(claimed) = claimed.filter(|it| self.contains(it)) else { return Self::default() };
+        claimed.filter(|it| self.contains(it)).map(|it| self.confirmed_by(it)).unwrap_or_default()
+    }
+
+    /// Returns the names that agree with the ID of a resource in the named resource group.
+    fn confirmed_by(&self, claimed: &ResourceId) -> Self {
         let name = |given: &str, kind| match claimed.name_as(kind) {
             Some(name) if same(name, given) => given.to_owned(),
             _ => String::new(),
@@ -106,8 +110,9 @@ impl Names {
         Ok(Placement { names, location: text(&resource, "/location").to_owned() })
     }
 
-    /// Confirms the resource group for a token that names no host, as with workload identity. The
-    /// holder of such a token can be anywhere, so it has no location and no scale set.
+    /// Confirms the place for a token that names no host. A system-assigned identity is where its
+    /// resource is. The holder of a workload identity can be anywhere, so the resource group of the
+    /// identity counts, and it has no location and no scale set.
     async fn without_host(
         &self,
         named: Option<ResourceId>,
@@ -115,14 +120,24 @@ impl Names {
         manager: &Manager,
     ) -> Result<Placement> {
         let (subscription, group) = (&self.subscription_id, &self.resource_group_name);
-        let is_in_group = match named.filter(|it| !it.is_identity()) {
-            // A pod gives the names of its node, which does not have the pod's identity.
-            Some(id) => {
-                manager.resource(&id).await.is_ok_and(|it| has_identity(&it, &token.object_id))
+        if let Some(id) = named.filter(|it| !it.is_identity()) {
+            match manager.resource(&id).await {
+                Ok(it) if same(text(&it, "/identity/principalId"), &token.object_id) => {
+                    let location = text(&it, "/location").to_owned();
+                    return Ok(Placement { names: self.confirmed_by(&id), location });
+                }
+                Err(error) if error.code == Code::Upstream || !token.is_for_manager => {
+                    return Err(error);
+                }
+                // A pod gives the names of its node, which does not have the pod's identity.
+                _ => {}
             }
-            None => false,
-        };
-        if !is_in_group && !manager.has_identity(subscription, group, &token.object_id).await? {
+        }
+        // With another audience, the holder may be a machine elsewhere that shares the identity.
+        if !token.is_for_manager {
+            return Err(denied(NO_PLACE));
+        }
+        if !manager.has_identity(subscription, group, &token.object_id).await? {
             return Err(denied(
                 "token object id does not match the identities of the resource group",
             ));

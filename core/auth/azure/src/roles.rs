@@ -1,22 +1,27 @@
 //! The roles of a mount, and the endpoints that manage them.
 
+use logical::PeekView;
 use sdk::{
     Changes, Collection, Context, Error, JsonSchema, Keys, OldTokenParams, Paging, Reply, Result,
-    TokenParams, WriteTarget,
+    TokenParams, View, WriteTarget,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Azure,
+    config::CONFIG,
     login::denied,
     placement::{Names, Placement},
     resource_id::same,
+    tenant::Tenant,
 };
 
 /// The roles, by their names in lower case.
 pub(crate) const ROLES: Collection<Role> = Collection::new("role/");
 /// Maximum number of values in each list of a role.
 const ITEMS_MAX: usize = 1000;
+/// Maximum number of roles that a write of the configuration checks. Logins check each role.
+const CHECKED_MAX: usize = 1000;
 const NO_PRINCIPALS: &str =
     "expected specific bound_group_ids or bound_service_principal_ids; both cannot be empty or '*'";
 
@@ -148,6 +153,20 @@ fn admits(bound: &[String], value: &str) -> bool {
     bound.is_empty() || !value.is_empty() && bound.iter().any(|it| same(it, value))
 }
 
+/// Reports whether a role has conditions for the resource that logs in.
+pub(crate) async fn any_binds_resource(view: &dyn View) -> Result<bool> {
+    for name in ROLES.page(view, "", CHECKED_MAX).await?.keys {
+        if ROLES
+            .get(&PeekView(view), &name)
+            .await?
+            .is_some_and(|role| role.settings.binds_resource())
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 pub(crate) async fn list(_: &Azure, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {
     Ok(Reply::keys(ROLES.page(cx.view, &paging.after, paging.limit()).await?.keys))
 }
@@ -168,10 +187,16 @@ pub(crate) async fn write(_: &Azure, cx: Context<'_>, input: Write) -> Result<Re
     settings.validate()?;
     let mut old = before.map(|role| role.old).unwrap_or_default();
     old.update(&settings.token, &cx.request.data);
-    let reply = match settings.names_principals() {
+    let mut reply = match settings.names_principals() {
         true => Reply::none(),
         false => Reply::warning(format!("nobody can log in with this role: {NO_PRINCIPALS}")),
     };
+    // A role may be written before the configuration, whose write then makes this check.
+    if settings.binds_resource()
+        && let Some(tenant) = CONFIG.get(cx.view).await?.and_then(|it| Tenant::new(it).ok())
+    {
+        reply = tenant.check_for_places(cx.mount, reply)?;
+    }
     ROLES.put(cx.view, &name, &Role { settings, old })?;
     Ok(reply)
 }

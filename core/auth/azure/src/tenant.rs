@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use cloud::azure::{self, Identity, Login};
 use jose::{Algorithm, Claims, Issuer, Jwt, Source};
 use sdk::{
-    Error, Result,
+    Error, MountInfo, Reply, Result,
     http::{Client, Settings},
 };
 use serde_json::Value;
@@ -15,10 +15,25 @@ use crate::{Azure, config::Config, manager::Manager, resource_id::ResourceId};
 /// Difference of the clocks that the server tolerates.
 pub(crate) const LEEWAY: Duration = Duration::from_secs(60);
 
+/// The audiences of Resource Manager in all clouds. Their tokens name the machine that has asked for
+/// them. Tokens for an application of the tenant do not.
+const MANAGER_AUDIENCES: [&str; 6] = [
+    "https://management.azure.com",
+    "https://management.core.windows.net",
+    "https://management.chinacloudapi.cn",
+    "https://management.core.chinacloudapi.cn",
+    "https://management.usgovcloudapi.net",
+    "https://management.core.usgovcloudapi.net",
+];
+/// The consequence of another audience.
+pub(crate) const NO_PLACE: &str = "a token that does not name its machine proves a subscription, \
+    resource group, location or scale set only for the system-assigned identity of the named \
+    resource; for other identities, set resource to the URL of Azure Resource Manager";
+
 /// The clients for one configuration.
 pub(crate) struct Tenant {
     pub(crate) config: Config,
-    pub(crate) manager: Manager,
+    manager: Manager,
     issuer: Issuer,
     audience: String,
 }
@@ -31,6 +46,8 @@ pub(crate) struct Token {
     pub(crate) host: Option<ResourceId>,
     /// The user-assigned identity that the token is for.
     pub(crate) identity: Option<ResourceId>,
+    /// Whether the audience is Resource Manager, so that the token of a machine has a `host`.
+    pub(crate) is_for_manager: bool,
     pub(crate) claims: Claims,
 }
 
@@ -87,6 +104,25 @@ impl Tenant {
         })
     }
 
+    /// Returns the client of Resource Manager, if the mount may use its identity.
+    pub(crate) fn manager(&self, mount: &MountInfo) -> Result<&Manager> {
+        if self.config.client_secret.expose().trim().is_empty() {
+            mount.check_server_identity("set client_id and client_secret at config")?;
+        }
+        Ok(&self.manager)
+    }
+
+    /// Checks that roles can bind the place of a resource. Adds a warning to the reply if only some
+    /// identities can prove their place.
+    pub(crate) fn check_for_places(&self, mount: &MountInfo, reply: Reply) -> Result<Reply> {
+        self.manager(mount)?;
+        Ok(if self.is_for_manager() { reply } else { reply.with_warning(NO_PLACE) })
+    }
+
+    fn is_for_manager(&self) -> bool {
+        MANAGER_AUDIENCES.contains(&self.audience.trim_end_matches('/'))
+    }
+
     /// Checks the signature, the issuer and the audience of a token. The caller checks its times.
     pub(crate) async fn verify(&self, jwt: &Jwt) -> Result<Token> {
         let claims = self.issuer.verify(jwt, &[Algorithm::Rs256]).await?;
@@ -116,6 +152,13 @@ impl Tenant {
         let groups = claims.0.get("groups").and_then(Value::as_array).into_iter().flatten();
         let groups = groups.filter_map(Value::as_str).filter(|it| !it.is_empty());
         let groups = groups.map(str::to_owned).collect();
-        Ok(Token { object_id, groups, host, identity, claims })
+        Ok(Token {
+            object_id,
+            groups,
+            host,
+            identity,
+            is_for_manager: self.is_for_manager(),
+            claims,
+        })
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use jose::Claims;
-use sdk::{Alias, Error, NAME_BYTES_MAX, Result, SignedSeconds, Subject};
+use sdk::{Alias, Error, LoginLimit, NAME_BYTES_MAX, Result, SignedSeconds, Subject};
 use serde_json::Value;
 
 use crate::{config::Config, roles::Rules};
@@ -14,7 +14,7 @@ const CLOCK_SKEW: i64 = 60;
 /// Default of `expiration_leeway` and `not_before_leeway`, in seconds.
 const LIFETIME: i64 = 150;
 /// Maximum number of groups of a user.
-const GROUPS_MAX: usize = 10_000;
+pub(crate) const GROUPS_MAX: usize = 10_000;
 
 /// Checks the standard claims: issuer, subject, audience and times.
 pub(crate) fn check_standard(
@@ -90,10 +90,14 @@ pub(crate) fn subject(claims: &Claims, rules: &Rules, role: &str) -> Result<Subj
         return Err(Error::invalid(text));
     };
     let mut metadata = BTreeMap::from([("role".to_owned(), role.to_owned())]);
+    // Many pointers can name the same claim.
+    let mut limit = LoginLimit::metadata();
     for (claim, key) in rules.claim_mappings.iter().flatten() {
         let Some(value) = find(claims, claim) else { continue };
         let no_text = || Error::invalid(format!("error converting claim '{claim}' to string"));
-        metadata.insert(key.clone(), value.as_str().ok_or_else(no_text)?.to_owned());
+        let text = value.as_str().ok_or_else(no_text)?;
+        limit.count(key.len() + text.len())?;
+        metadata.insert(key.clone(), text.to_owned());
     }
     let alias = Alias { name: name.to_owned(), metadata: metadata.clone() };
     Ok(Subject { alias, metadata, groups: groups(claims, rules)?, ..Subject::named(name) })

@@ -131,6 +131,21 @@ impl Prepared {
         Self::try_from(config)
     }
 
+    /// Returns a setting that the other settings leave without effect.
+    fn unused_field(&self) -> Option<String> {
+        let (config, is_azure) = (&self.config, matches!(self.dialect, Dialect::Azure { .. }));
+        let is_used = |key: &str| key == "provider" || (is_azure && key == "fetch_groups");
+        if let Some(key) = config.provider_config.keys().find(|key| !is_used(key)) {
+            return Some(format!("{key:?} in 'provider_config'"));
+        }
+        let has_provider = is_azure || !config.oidc_discovery_url.is_empty();
+        if !config.oidc_discovery_ca_pem.is_empty() && !has_provider {
+            return Some("'oidc_discovery_ca_pem'".to_owned());
+        }
+        (!config.jwks_ca_pem.is_empty() && config.jwks_url.is_empty())
+            .then(|| "'jwks_ca_pem'".to_owned())
+    }
+
     /// Returns the configuration of a mount, which logins need.
     pub(crate) async fn load(view: &dyn View) -> Result<Arc<Self>> {
         CONFIG.get_parsed(view).await?.ok_or_else(|| Error::invalid("could not load configuration"))
@@ -168,6 +183,14 @@ pub(crate) async fn write(_: &JwtAuth, cx: Context<'_>, mut config: Config) -> R
     config.namespace_in_state = config.namespace_in_state.or(kept).or(Some(true));
     let prepared = Prepared::checked(config)?;
     cx.once(prepared.config.clone(), prepared.keys.check()).await?;
+    let mut reply = Reply::none();
+    if let Err(why) = cx.once(prepared.config.clone(), prepared.keys.check_discovered()).await {
+        reply =
+            reply.with_warning(format!("nobody can log in until the keys can be fetched: {why}"));
+    }
+    if let Some(field) = prepared.unused_field() {
+        reply = reply.with_warning(format!("{field} has no effect in this configuration"));
+    }
     CONFIG.put(cx.view, &prepared.config)?;
-    Ok(Reply::none())
+    Ok(reply)
 }

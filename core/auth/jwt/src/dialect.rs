@@ -3,16 +3,19 @@
 use jose::Claims;
 use sdk::{
     Context, Data, Error, Result,
-    http::{self, Client, Request, header},
+    http::{self, Client, Method, Request, header},
 };
 use serde::Deserialize;
 use serde_json::Value;
 use url::Url;
 
-use crate::{claims::find, keys};
+use crate::{
+    claims::{GROUPS_MAX, find},
+    keys,
+};
 
-/// The users in Microsoft Graph.
-const USERS: &str = "https://graph.microsoft.com/v1.0/users";
+/// URL of Microsoft Graph.
+const GRAPH: &str = "https://graph.microsoft.com/v1.0";
 /// Hosts of the retired Azure AD Graph, which tokens still name, and their successors.
 const GRAPH_HOSTS: [(&str, &str); 2] = [
     ("graph.windows.net", "graph.microsoft.com"),
@@ -38,7 +41,9 @@ impl Dialect {
             Some("ibmisam") => Ok(Self::Separated(' ')),
             Some("secureauth") => Ok(Self::Separated(',')),
             Some("azure") => {
-                let flag = settings.get("fetch_groups").map_or(Some(false), Value::as_bool);
+                let flag = settings
+                    .get("fetch_groups")
+                    .map_or(Some(false), |it| logical::FieldType::Bool.convert(it).ok()?.as_bool());
                 let always_fetches = flag.ok_or_else(|| invalid("'fetch_groups' is no boolean"))?;
                 let client = keys::client(ca_pem, "oidc_discovery_ca_pem")?;
                 Ok(Self::Azure { client, always_fetches })
@@ -58,13 +63,16 @@ impl Dialect {
         let groups: Value = match (self, find(claims, name)) {
             _ if name.is_empty() => return Ok(()),
             (Self::Separated(separator), Some(Value::String(all))) => {
-                all.split(*separator).collect()
+                // One group beyond the limit is enough for the refusal.
+                all.split(*separator).filter(|it| !it.is_empty()).take(GROUPS_MAX + 1).collect()
             }
-            (Self::Azure { client, always_fetches }, given)
-                if *always_fetches || given.is_none() =>
-            {
-                let url = always_fetches.then(|| groups_of_user(claims)).transpose()?;
-                let Some(url) = url.or_else(|| claim_source(claims, name)) else { return Ok(()) };
+            (Self::Azure { client, always_fetches: true }, _) => {
+                let user = object_id(claims)?;
+                let fetching = Box::pin(groups_of_user(client, GRAPH, user, access_token));
+                cx.once(user.to_owned(), fetching).await?.to_vec().into()
+            }
+            (Self::Azure { client, .. }, None) => {
+                let Some(url) = claim_source(claims, name) else { return Ok(()) };
                 cx.once(url.clone(), Box::pin(fetch_groups(client, &url, access_token)))
                     .await?
                     .to_vec()
@@ -84,14 +92,33 @@ impl Dialect {
     }
 }
 
-/// Returns the URL of the groups of the JWT's user. The access token may belong to somebody else.
-fn groups_of_user(claims: &Claims) -> Result<String> {
+/// Returns the ID of the JWT's user in Microsoft Graph.
+fn object_id(claims: &Claims) -> Result<&str> {
     let is_id =
         |id: &&str| !id.is_empty() && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
     let missing =
         || Error::invalid("fetch_groups needs the claim 'oid'; request the scope 'profile'");
-    let user = claims.text("oid").filter(is_id).ok_or_else(missing)?;
-    Ok(format!("{USERS}/{user}/getMemberObjects"))
+    claims.text("oid").filter(is_id).ok_or_else(missing)
+}
+
+/// Fetches the groups of a user. Only the path `me` works with the permission `User.Read`. The access
+/// token may belong to somebody else, so Graph must first confirm its owner.
+pub(crate) async fn groups_of_user(
+    client: &Client,
+    graph: &str,
+    user: &str,
+    access_token: &str,
+) -> Result<Vec<String>> {
+    let request = graph_request(Method::GET, &format!("{graph}/me?$select=id"), access_token, "")?;
+    let response = client.query(request).await?;
+    let owner = match response.status().as_u16() {
+        // The token of an application has no user.
+        400 | 403 | 404 => Value::Null,
+        _ => http::json("Microsoft Graph", &response)?,
+    };
+    let is_own = owner.get("id").is_some_and(|id| id == user);
+    let path = if is_own { "me".to_owned() } else { format!("users/{user}") };
+    fetch_groups(client, &format!("{graph}/{path}/getMemberObjects"), access_token).await
 }
 
 /// Returns the URL that the issuer has named as the source of a claim.
@@ -111,15 +138,27 @@ async fn fetch_groups(client: &Client, url: &str, access_token: &str) -> Result<
     struct Groups {
         value: Vec<String>,
     }
-    let request = Request::post(url)
+    let request =
+        graph_request(Method::POST, url, access_token, r#"{"securityEnabledOnly":false}"#)?;
+    Ok(http::json::<Groups>("Microsoft Graph", &client.query(request).await?)?.value)
+}
+
+fn graph_request(
+    method: Method,
+    url: &str,
+    access_token: &str,
+    body: &str,
+) -> Result<Request<String>> {
+    let request = Request::builder()
+        .method(method)
+        .uri(url)
         .header(header::AUTHORIZATION, format!("Bearer {access_token}"))
         .header(header::CONTENT_TYPE, "application/json")
-        .body(r#"{"securityEnabledOnly":false}"#);
-    let Some(request) = request.ok().filter(|_| !access_token.is_empty()) else {
-        return Err(Error::invalid(
+        .body(body.to_owned());
+    request.ok().filter(|_| !access_token.is_empty()).ok_or_else(|| {
+        Error::invalid(
             "failed to fetch groups: Microsoft Graph needs an access token; give it as \
              'distributed_claim_access_token'",
-        ));
-    };
-    Ok(http::json::<Groups>("Microsoft Graph", &client.send(request).await?)?.value)
+        )
+    })
 }

@@ -13,7 +13,7 @@ use crate::config::Config;
 
 /// Maximum number of items of `jwt_validation_pubkeys`, and of `jwks_pairs`.
 const SOURCES_MAX: usize = 100;
-/// Maximum number of redirects of a provider, which must stay within its origin.
+/// Maximum number of redirects within a provider's origin. Only public documents may leave it.
 const REDIRECTS_MAX: usize = 3;
 
 pub(crate) enum Keys {
@@ -66,6 +66,14 @@ impl Keys {
                 .map_err(|why| refusal("error checking jwks URL", &why)),
             Self::Provider(provider) => (provider.discovery().await.map(drop))
                 .map_err(|why| refusal("error checking oidc discovery URL", &why)),
+        }
+    }
+
+    /// Checks the keys that a discovery document names. A new issuer may publish them later.
+    pub(crate) async fn check_discovered(&self) -> Result<()> {
+        match self {
+            Self::Provider(provider) => provider.issuer.check_keys().await,
+            Self::Static(_) | Self::Sets(_) => Ok(()),
         }
     }
 

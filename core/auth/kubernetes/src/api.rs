@@ -10,7 +10,7 @@ use sdk::{
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::{account::Account, config::Config};
+use crate::{account::Account, config::Config, login::denied};
 
 const SERVICE: &str = "the Kubernetes API";
 
@@ -20,6 +20,20 @@ pub(crate) struct Api {
     url: String,
     /// The server's own token. Without one, each call uses the token of the login.
     reviewer: Option<Sensitive>,
+}
+
+/// The reason why the cluster has not confirmed an account.
+pub(crate) enum Failure {
+    /// The cluster has answered that the token, the account or its namespace is not acceptable.
+    Refused(Error),
+    /// The cluster cannot be reached, or does not allow the question.
+    Unanswered(Error),
+}
+
+impl From<Failure> for Error {
+    fn from((Failure::Refused(error) | Failure::Unanswered(error)): Failure) -> Self {
+        error
+    }
 }
 
 /// The metadata of an object.
@@ -95,7 +109,7 @@ impl Api {
         jwt: &Sensitive,
         account: &Account,
         audiences: &[&str],
-    ) -> Result<()> {
+    ) -> Result<(), Failure> {
         let review = json!({
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenReview",
@@ -114,27 +128,35 @@ impl Api {
             status.user.username == account.username() && status.user.uid == account.uid;
         match status.authenticated && has_audience && is_account {
             true => Ok(()),
-            false => Err(Error::no_token()),
+            false => Err(refused()),
         }
     }
 
     /// Returns the metadata of the account's namespace.
-    pub(crate) async fn namespace(&self, jwt: &Sensitive, account: &Account) -> Result<Metadata> {
+    pub(crate) async fn namespace(
+        &self,
+        jwt: &Sensitive,
+        account: &Account,
+    ) -> Result<Metadata, Failure> {
         let path = format!("namespaces/{}", account.namespace);
         self.get(&path, jwt, "the verb get on namespaces").await
     }
 
     /// Returns the metadata of a service account. Fails if the account was deleted or created anew.
-    pub(crate) async fn account(&self, jwt: &Sensitive, account: &Account) -> Result<Metadata> {
+    pub(crate) async fn account(
+        &self,
+        jwt: &Sensitive,
+        account: &Account,
+    ) -> Result<Metadata, Failure> {
         let path = format!("namespaces/{}/serviceaccounts/{}", account.namespace, account.name);
         let metadata = self.get(&path, jwt, "the verb get on serviceaccounts").await?;
-        if metadata.uid == account.uid { Ok(metadata) } else { Err(Error::no_token()) }
+        if metadata.uid == account.uid { Ok(metadata) } else { Err(refused()) }
     }
 
-    async fn get(&self, path: &str, jwt: &Sensitive, right: &str) -> Result<Metadata> {
+    async fn get(&self, path: &str, jwt: &Sensitive, right: &str) -> Result<Metadata, Failure> {
         let request = Request::get(format!("{}/api/v1/{path}", self.url));
         let object = self.call::<Object>(request, String::new(), jwt, right).await?;
-        object.map(|it| it.metadata).ok_or_else(Error::no_token)
+        object.map(|it| it.metadata).ok_or_else(refused)
     }
 
     /// Sends a request, and returns `None` for the status 404. `right` is what the caller needs.
@@ -144,13 +166,14 @@ impl Api {
         body: String,
         jwt: &Sensitive,
         right: &str,
-    ) -> Result<Option<T>> {
+    ) -> Result<Option<T>, Failure> {
         let bearer = format!("Bearer {}", self.reviewer.as_ref().unwrap_or(jwt).expose().trim());
         let request = request.header(header::AUTHORIZATION, bearer).body(body);
-        let response = self.client.send(request.map_err(|_| Error::no_token())?).await?;
+        let response = self.client.query(request.map_err(|_| refused())?).await;
+        let response = response.map_err(Failure::Unanswered)?;
         let text = match (response.status(), self.has_reviewer()) {
             (StatusCode::NOT_FOUND, _) => return Ok(None),
-            (StatusCode::UNAUTHORIZED, false) => return Err(Error::no_token()),
+            (StatusCode::UNAUTHORIZED, false) => return Err(refused()),
             (StatusCode::UNAUTHORIZED, true) => {
                 format!("{SERVICE} does not accept the server's token; replace token_reviewer_jwt")
             }
@@ -158,12 +181,17 @@ impl Api {
                 format!("the service account needs {right}, unless token_reviewer_jwt is set")
             }
             (StatusCode::FORBIDDEN, true) => format!("the server's service account needs {right}"),
-            _ => return parse(SERVICE, &response).map(Some),
+            _ => return parse(SERVICE, &response).map(Some).map_err(Failure::Unanswered),
         };
-        Err(Error::new(Code::PermissionDenied, format!("permission denied: {text}")))
+        Err(Failure::Unanswered(denied(format!("permission denied: {text}"))))
     }
 }
 
-fn unknown_path(what: &str) -> Error {
-    Error::new(Code::Upstream, format!("{SERVICE} has no {what}; check kubernetes_host"))
+fn refused() -> Failure {
+    Failure::Refused(Error::no_token())
+}
+
+fn unknown_path(what: &str) -> Failure {
+    let text = format!("{SERVICE} has no {what}; check kubernetes_host");
+    Failure::Unanswered(Error::new(Code::Upstream, text))
 }

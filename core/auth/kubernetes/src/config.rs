@@ -8,7 +8,7 @@ use std::{
 use http::Uri;
 use jose::PublicKey;
 use parking_lot::Mutex;
-use sdk::{Context, Error, Item, JsonSchema, Nothing, Reply, Result, Sensitive, View};
+use sdk::{Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{Kubernetes, api::Api};
@@ -110,8 +110,18 @@ impl Cluster {
         (!disable_iss_validation && !issuer.is_empty()).then_some(issuer)
     }
 
-    /// Returns the client of the API server.
-    pub(crate) async fn api(&self) -> Result<Arc<Api>> {
+    /// Returns the client of the API server, if the mount may use its token.
+    pub(crate) async fn api(&self, mount: &MountInfo) -> Result<Arc<Api>> {
+        let api = self.cached_api().await?;
+        if api.has_reviewer() && self.config.token_reviewer_jwt.expose().is_empty() {
+            mount.check_server_identity(
+                "set token_reviewer_jwt or disable_local_ca_jwt at config",
+            )?;
+        }
+        Ok(api)
+    }
+
+    async fn cached_api(&self) -> Result<Arc<Api>> {
         let kept = self.api.lock().clone();
         if let Some((_, api)) = kept.filter(|(created, _)| created.elapsed() < FILES_AGE_MAX) {
             return Ok(api);
@@ -148,7 +158,7 @@ pub(crate) async fn read(_: &Kubernetes, cx: Context<'_>, _: Nothing) -> Result<
 pub(crate) async fn write(_: &Kubernetes, cx: Context<'_>, config: Config) -> Result<Reply> {
     let cluster = Cluster::checked(config)?;
     // This checks the certificates, and asks no other system.
-    cluster.api().await?;
+    cluster.api(cx.mount).await?;
     CONFIG.put(cx.view, &cluster.config)?;
     let Config { issuer, disable_iss_validation, .. } = &cluster.config;
     Ok(match *disable_iss_validation && !issuer.is_empty() {

@@ -4,15 +4,15 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jose::{Algorithm, Claims, Jwt};
 use sdk::{
-    Alias, AuthMethod, Code, Context, Error, JsonSchema, LoginTerms, Renewal, Result, Sensitive,
-    Subject, Verdict,
+    Alias, AuthMethod, Code, Context, Error, JsonSchema, LoginTerms, MountInfo, Renewal, Result,
+    Sensitive, Subject, Verdict,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Kubernetes,
     account::Account,
-    api::Api,
+    api::{Api, Failure},
     config::{Cluster, Config},
     roles::{AliasSource, ROLES, Settings},
     selector::Selector,
@@ -20,6 +20,8 @@ use crate::{
 
 /// Difference of the clocks that the API server tolerates, too.
 const LEEWAY: Duration = Duration::from_secs(60);
+/// Time for which a renewal waits for the API server.
+const RENEWAL_TIME_MAX: Duration = Duration::from_secs(5);
 /// Start of the annotations that become metadata of the alias.
 const ANNOTATION: &str = "vault.hashicorp.com/alias-metadata-";
 
@@ -76,7 +78,7 @@ impl<'a> Candidate<'a> {
         Ok(Self { selector: role.admit(&account)?, jwt, claims, account, role })
     }
 
-    async fn review(&self, api: &Api) -> Result<()> {
+    async fn review(&self, api: &Api) -> Result<(), Failure> {
         let audiences = match self.role.audience.as_str() {
             "" => self.claims.audiences(),
             audience => vec![audience],
@@ -84,18 +86,22 @@ impl<'a> Candidate<'a> {
         api.review(self.jwt, &self.account, &audiences).await
     }
 
-    async fn check_namespace(&self, api: &Api) -> Result<()> {
+    async fn check_namespace(&self, api: &Api) -> Result<(), Failure> {
         let Some(selector) = self.selector else { return Ok(()) };
         let labels = api.namespace(self.jwt, &self.account).await?.labels;
-        match Selector::parse(selector)?.matches(&labels) {
+        match Selector::parse(selector).map_err(Failure::Refused)?.matches(&labels) {
             true => Ok(()),
-            false => Err(denied("namespace not authorized")),
+            false => Err(Failure::Refused(denied("namespace not authorized"))),
         }
     }
 
     /// Asks the API server about a login. Returns the metadata from the account's annotations.
-    async fn confirm(&self, cluster: &Cluster) -> Result<BTreeMap<String, String>> {
-        let api = cluster.api().await?;
+    async fn confirm(
+        &self,
+        cluster: &Cluster,
+        mount: &MountInfo,
+    ) -> Result<BTreeMap<String, String>> {
+        let api = cluster.api(mount).await?;
         self.review(&api).await?;
         self.check_namespace(&api).await?;
         if !cluster.config.use_annotations_as_alias_metadata {
@@ -109,14 +115,44 @@ impl<'a> Candidate<'a> {
 
     /// Asks the API server about a renewal. It cannot review a token that has expired, so the
     /// server then reads the account.
-    async fn confirm_again(&self, cluster: &Cluster, has_expired: bool) -> Result<()> {
-        let api = cluster.api().await?;
-        match (has_expired, api.has_reviewer()) {
-            (false, _) => self.review(&api).await?,
-            (true, true) => drop(api.account(self.jwt, &self.account).await?),
-            (true, false) => return Err(denied("the token of the login has expired")),
+    async fn ask_again(&self, api: &Api, has_expired: bool) -> Result<(), Failure> {
+        let account = match (has_expired, api.has_reviewer()) {
+            (false, _) => self.review(api).await,
+            (true, true) => api.account(self.jwt, &self.account).await.map(drop),
+            // No valid token is left with which the server could ask.
+            (true, false) => return Ok(()),
+        };
+        match account {
+            Err(Failure::Refused(_)) => account,
+            _ => self.check_namespace(api).await.and(account),
         }
-        self.check_namespace(&api).await
+    }
+
+    /// Fails only if the cluster refuses the account. Vault does not ask at all, so its reviewers
+    /// lack the permission, and an outage of the cluster must not end the leases of running pods.
+    async fn confirm_again(
+        &self,
+        cluster: &Cluster,
+        mount: &MountInfo,
+        has_expired: bool,
+    ) -> Result<()> {
+        let asking = async {
+            let api = cluster.api(mount).await.map_err(Failure::Unanswered)?;
+            self.ask_again(&api, has_expired).await
+        };
+        let cause = match tokio::time::timeout(RENEWAL_TIME_MAX, asking).await {
+            Ok(Err(Failure::Refused(error))) => return Err(error),
+            // The usual reviewer may not read accounts, which would fill the log.
+            Ok(Err(Failure::Unanswered(error)))
+                if !has_expired || error.code != Code::PermissionDenied =>
+            {
+                error.public
+            }
+            Ok(_) => return Ok(()),
+            Err(_) => "the Kubernetes API did not answer in time".into(),
+        };
+        tracing::warn!("{} renews a token without a check of its account: {cause}", mount.path);
+        Ok(())
     }
 
     /// Returns the input of the calls, for [`Context::once`].
@@ -143,7 +179,8 @@ pub(crate) async fn login(
     let cluster = Cluster::of(cx.view).await?;
     let candidate = Candidate::new(&cluster, &role.settings, &jwt)?;
     candidate.claims.check_times(cx.now, LEEWAY).map_err(|error| denied(error.public))?;
-    let annotated = cx.once(candidate.question(&cluster), candidate.confirm(&cluster)).await?;
+    let annotated =
+        cx.once(candidate.question(&cluster), candidate.confirm(&cluster, cx.mount)).await?;
 
     let Candidate { account, claims, .. } = candidate;
     let mut metadata = account.metadata(&claims);
@@ -181,8 +218,11 @@ impl AuthMethod for Kubernetes {
         let cluster = Cluster::of(cx.view).await?;
         let candidate = Candidate::new(&cluster, &role.settings, &session.jwt)?;
         let has_expired = candidate.claims.time("exp")?.is_some_and(|it| it <= cx.now.as_second());
-        cx.once(candidate.question(&cluster), candidate.confirm_again(&cluster, has_expired))
-            .await?;
+        cx.once(
+            candidate.question(&cluster),
+            candidate.confirm_again(&cluster, cx.mount, has_expired),
+        )
+        .await?;
         Ok(terms)
     }
 }

@@ -7,6 +7,8 @@ use serde::Deserialize;
 
 /// Maximum length of a selector, in bytes.
 const SELECTOR_BYTES_MAX: usize = 8 << 10;
+/// Maximum number of YAML aliases, which multiply the size of a selector.
+const ALIASES_MAX: usize = 16;
 
 /// A label selector. An unknown field is an error, because it would drop a condition.
 #[derive(Default, Deserialize)]
@@ -42,6 +44,10 @@ impl Selector {
         };
         if text.len() > SELECTOR_BYTES_MAX {
             return Err(invalid(&format!("the limit is {SELECTOR_BYTES_MAX} bytes")));
+        }
+        // Each alias begins with a star, and needs an anchor. No label has these characters.
+        if text.contains('&') && text.matches('*').count() > ALIASES_MAX {
+            return Err(invalid(&format!("use at most {ALIASES_MAX} YAML aliases (*)")));
         }
         let text = text.trim_start_matches('\u{feff}');
         let parsed: Result<Self, _> =

@@ -147,9 +147,6 @@ impl Connection {
     /// Returns the entries that a search finds. A base that does not exist has none.
     pub(crate) async fn search(&self, search: Search<'_>) -> Result<Vec<Entry>> {
         let Search { fields, base, scope, filter, attributes, page_size } = search;
-        if ldap3::parse_filter(filter).is_err() {
-            return Err(failed(format!("a filter has a syntax error; check {fields}")));
-        }
         let mut adapters: Vec<Box<dyn Adapter<'static, String, Vec<String>>>> =
             vec![Box::new(EntriesOnly::new())];
         if page_size > 0 {
@@ -180,13 +177,29 @@ impl Connection {
         }
     }
 
+    /// Returns the entry at `base` with one attribute, or no entry. Errors name `fields`.
+    pub(crate) async fn read(
+        &self,
+        base: &str,
+        attribute: &str,
+        fields: &'static str,
+    ) -> Result<Vec<Entry>> {
+        let (filter, attributes) = ("(objectClass=*)", vec![attribute.to_owned()]);
+        self.search(Search { fields, base, scope: Scope::Base, filter, attributes, page_size: 0 })
+            .await
+    }
+
     /// Changes an entry.
     pub(crate) async fn modify(&self, dn: &str, changes: Vec<Change>) -> Result<()> {
         let mut ldap = self.ldap.clone();
         let result = self.request("a change", ldap.modify(dn, changes)).await?;
         match result.rc {
             SUCCESS => Ok(()),
-            _ => Err(refused("a change", &result, "schema and the permissions of binddn")),
+            _ => Err(refused(
+                "a change",
+                &result,
+                "schema, password_policy and the permissions of binddn",
+            )),
         }
     }
 

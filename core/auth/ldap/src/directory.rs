@@ -15,9 +15,15 @@ use crate::{
     config::{Config, USER_FILTER},
     connection::{Connection, Entry, Search, failed},
     groups, names,
-    servers::{Server, servers},
+    servers::{Encryption, Server, servers},
     template::Template,
 };
+
+/// The problem of a configuration that is not complete yet.
+pub(crate) const NO_USERS: &str =
+    "the mount cannot find users; set userdn or upndomain in its config";
+/// Maximum size of the values of an entry in which a login looks for the name.
+const NAMES_BYTES_MAX: usize = 64 << 10;
 
 /// A checked configuration.
 pub(crate) struct Directory {
@@ -25,6 +31,7 @@ pub(crate) struct Directory {
     pub(crate) group_filter: Template,
     user_filter: Template,
     servers: Vec<Server>,
+    rotation_servers: Vec<Server>,
     /// Attributes that can have the name with which a user logs in.
     name_attributes: Vec<String>,
 }
@@ -38,6 +45,8 @@ pub(crate) struct Member {
     pub(crate) alias: Option<String>,
     pub(crate) groups: BTreeSet<String>,
     pub(crate) password_changed: String,
+    /// Whether a renewal, which does not have the password, can see these facts too.
+    pub(crate) is_renewable: bool,
 }
 
 /// The result of the check of a password.
@@ -78,15 +87,91 @@ impl TryFrom<Config> for Directory {
             name_attributes.extend(["userprincipalname", "samaccountname"].map(str::to_owned));
         }
         name_attributes.push(config.userattr.clone());
-        Ok(Self { servers: servers(&config)?, config, group_filter, user_filter, name_attributes })
+        let rotation_servers = match config.rotation_url.as_str() {
+            "" => Vec::new(),
+            urls => servers(&config, "rotation_url", urls)?,
+        };
+        let servers = servers(&config, "url", &config.url)?;
+        Ok(Self { config, group_filter, user_filter, servers, rotation_servers, name_attributes })
     }
 }
 
 impl Directory {
-    /// Reports whether `userfilter` has the attribute after which aliases are named.
-    pub(crate) fn filters_by_userattr(&self) -> bool {
-        self.user_filter.uses("UserAttr")
-            || self.user_filter.name_attributes("").contains(&self.config.userattr)
+    /// Refuses a new configuration with a value that makes each login fail.
+    pub(crate) fn check(&self) -> Result<()> {
+        if self.servers.iter().all(|it| matches!(it.encryption, Encryption::Obsolete)) {
+            return Err(Error::invalid(
+                "TLS before 1.2 is never used; set tls_max_version to tls12 or tls13",
+            ));
+        }
+        if self.config.uses_group_filter() {
+            self.group_filter.render(&[("UserDN", "cn=name"), ("Username", "name")])?;
+        }
+        self.filter("name").map(drop)
+    }
+
+    /// Returns the problems of a new configuration that a later write can complete.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = &'static str> {
+        let (config, compared) = (&self.config, self.user_filter.name_attributes(""));
+        let has_only_principals = !config.upndomain.is_empty()
+            && self.searches_first()
+            && !config.enable_samaccountname_login;
+        let warnings = [
+            (
+                !self.user_filter.uses("UserAttr") && !compared.contains(&config.userattr),
+                // Vault's text.
+                "userfilter configured does not consider userattr and may result in colliding \
+                 entity aliases on logins",
+            ),
+            (!self.can_find_users(), NO_USERS),
+            (
+                has_only_principals && compared == ["samaccountname"],
+                "userfilter compares sAMAccountName with NAME@upndomain, which finds nobody; set \
+                 enable_samaccountname_login",
+            ),
+            (
+                !config.deny_null_bind,
+                "deny_null_bind has no effect; an empty password always fails",
+            ),
+        ];
+        warnings.into_iter().filter_map(|(applies, text)| applies.then_some(text))
+    }
+
+    pub(crate) fn can_find_users(&self) -> bool {
+        !self.config.userdn.is_empty() || !self.config.upndomain.is_empty() || self.searches_first()
+    }
+
+    /// Returns the filter that finds the user with this name.
+    fn filter(&self, name: &str) -> Result<String> {
+        let config = &self.config;
+        let render = |attribute: &str, value: &str| {
+            self.user_filter.render(&[("UserAttr", attribute), ("Username", value)])
+        };
+        if config.upndomain.is_empty() {
+            return render(&config.userattr, name);
+        }
+        let principal = format!("{name}@{}", config.upndomain);
+        let mut filters = vec![("userPrincipalName", principal.as_str())];
+        filters.extend(config.enable_samaccountname_login.then_some(("sAMAccountName", name)));
+        let alternative = |(attribute, value): (&str, &str)| {
+            let filter = render(attribute, value)?;
+            if self.searches_first() {
+                return Ok(filter);
+            }
+            // The entry must be the one whose password the bind has checked. `userfilter` only
+            // restricts it, and may compare the name without its domain.
+            let (value, short) = (ldap_escape(value), render(attribute, name)?);
+            Ok(format!("(&({attribute}={value})(|{filter}{short}))"))
+        };
+        Ok(format!("(|{})", filters.into_iter().map(alternative).collect::<Result<String>>()?))
+    }
+
+    /// Connects to a server that takes the new password of `binddn`.
+    pub(crate) async fn connect_for_rotation(&self) -> Result<Connection> {
+        match self.rotation_servers.as_slice() {
+            [] => self.connect().await,
+            servers => Connection::open(servers, &self.config).await,
+        }
     }
 
     pub(crate) async fn connect(&self) -> Result<Connection> {
@@ -107,9 +192,14 @@ impl PartialEq for Question {
 
 impl Question {
     /// Checks a password, which must not be empty: directories accept that as an anonymous bind.
-    pub(crate) async fn check_password(self, password: Sensitive) -> Result<Check> {
+    pub(crate) async fn check_password(self, password: Sensitive, now: Timestamp) -> Result<Check> {
         let connection = self.directory.connect().await?;
-        let check = self.check_on(&connection, password.expose()).await;
+        let mut check = self.check_on(&connection, password.expose()).await;
+        if let Ok(Check::Correct(member)) = &mut check
+            && !self.directory.config.has_account()
+        {
+            member.is_renewable = self.is_public(&connection, member, now).await;
+        }
         connection.close().await;
         check
     }
@@ -118,14 +208,31 @@ impl Question {
     pub(crate) async fn look_up(self, now: Timestamp) -> Result<Option<Member>> {
         let connection = self.directory.connect().await?;
         self.bind_account(&connection).await?;
-        let member = match self.find(&connection).await? {
-            Some((entry, name)) if !account::is_closed(&entry, now) => {
-                Some(self.member(&connection, &entry, name).await?)
-            }
-            _ => None,
-        };
+        let member = self.open_member(&connection, now).await;
         connection.close().await;
-        Ok(member)
+        match member {
+            // Many directories refuse anonymous searches, so a retry would not help the client.
+            Err(_) if !self.directory.config.has_account() => Ok(None),
+            member => member,
+        }
+    }
+
+    async fn open_member(&self, connection: &Connection, now: Timestamp) -> Result<Option<Member>> {
+        match self.find(connection).await? {
+            Some((entry, name)) if !account::is_closed(&entry, now) => {
+                self.member(connection, &entry, name).await.map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Reports whether anonymous searches show a user as the login has seen them.
+    async fn is_public(&self, connection: &Connection, member: &Member, now: Timestamp) -> bool {
+        // A refused bind also leaves the connection anonymous (RFC 4511, section 4.2.1).
+        connection.bind("", "").await.is_ok()
+            && self.open_member(connection, now).await.ok().flatten().is_some_and(|seen| {
+                seen.groups == member.groups && seen.password_changed == member.password_changed
+            })
     }
 
     /// Sends the same requests for an unknown user as for a wrong password.
@@ -195,7 +302,7 @@ impl Question {
         attributes.extend(account::ATTRIBUTES.map(str::to_owned));
         attributes.sort();
         attributes.dedup();
-        let (fields, filter) = ("userdn, userfilter and binddn", self.filter());
+        let (fields, filter) = ("userdn, userfilter and binddn", directory.filter(&self.name)?);
         let search =
             Search { fields, base: &base, scope, filter: &filter, attributes, page_size: 0 };
         let Ok([entry]) = <[Entry; 1]>::try_from(connection.search(search).await?) else {
@@ -206,28 +313,13 @@ impl Question {
         // The name may be a part of a value, as in `(mail={{.Username}}@example.org)`. A value that
         // is the name alone comes first.
         values.sort_by_key(|value| value.len());
+        let mut bytes = 0;
+        values.retain(|value| {
+            bytes += value.len();
+            bytes <= NAMES_BYTES_MAX
+        });
         let name = values.into_iter().find_map(|value| names::spelling(value, &self.name));
         Ok(name.filter(|_| !entry.dn.is_empty()).map(|name| (entry, name)))
-    }
-
-    fn filter(&self) -> String {
-        let Directory { config, user_filter, .. } = &*self.directory;
-        let render = |attribute: &str, value: &str| {
-            user_filter.render(&[("UserAttr", attribute), ("Username", value)])
-        };
-        if config.upndomain.is_empty() {
-            return render(&config.userattr, &self.name);
-        }
-        let principal = format!("{}@{}", self.name, config.upndomain);
-        let mut filters = vec![("userPrincipalName", principal.as_str())];
-        filters
-            .extend(config.enable_samaccountname_login.then_some(("sAMAccountName", &*self.name)));
-        let alternative = |(attribute, value): (&str, &str)| match self.directory.searches_first() {
-            true => render(attribute, value),
-            // The entry must be the one whose password the bind has checked.
-            false => format!("(&({attribute}={}){})", ldap_escape(value), render(attribute, value)),
-        };
-        format!("(|{})", filters.into_iter().map(alternative).collect::<String>())
     }
 
     async fn member(&self, connection: &Connection, entry: &Entry, name: String) -> Result<Member> {
@@ -243,6 +335,7 @@ impl Question {
             name,
             alias: entry.texts(&config.userattr).next().map(str::to_owned),
             password_changed: account::password_changed(entry),
+            is_renewable: true,
         })
     }
 }

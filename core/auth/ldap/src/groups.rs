@@ -25,10 +25,10 @@ pub(crate) async fn of_user(
     let config = &directory.config;
     let entries = if config.use_token_groups {
         token_groups(connection, dn).await?
-    } else if config.groupdn.is_empty() || config.groupfilter.trim().is_empty() {
+    } else if !config.uses_group_filter() {
         Vec::new()
     } else {
-        let filter = directory.group_filter.render(&[("UserDN", dn), ("Username", name)]);
+        let filter = directory.group_filter.render(&[("UserDN", dn), ("Username", name)])?;
         let search = Search {
             fields: "groupdn, groupfilter and max_page_size",
             base: &config.groupdn,
@@ -77,15 +77,7 @@ async fn token_groups(connection: &Connection, dn: &str) -> Result<Vec<Entry>> {
 }
 
 async fn read(connection: &Connection, base: String, attribute: &str) -> Result<Vec<Entry>> {
-    let search = Search {
-        fields: "use_token_groups, which needs Active Directory",
-        base: &base,
-        scope: Scope::Base,
-        filter: "(objectClass=*)",
-        attributes: vec![attribute.to_owned()],
-        page_size: 0,
-    };
-    connection.search(search).await
+    connection.read(&base, attribute, "use_token_groups, which needs Active Directory").await
 }
 
 /// Returns a binary security identifier in the form `S-1-5-21-…` (MS-DTYP, section 2.4.2).

@@ -4,6 +4,7 @@ mod account;
 mod config;
 mod connection;
 mod directory;
+mod filter;
 mod groups;
 pub mod import;
 mod login;

@@ -13,7 +13,7 @@ use crate::{
     LdapMethod, account,
     config::{CONFIG, Config},
     connection::isolated,
-    directory::{Check, Directory, Member, Question},
+    directory::{Check, Directory, Member, NO_USERS, Question},
     mappings::{self, Rights},
     names, rotation,
 };
@@ -94,7 +94,7 @@ pub(crate) async fn login(
     if Lockout::read(&cx, &lower_case, is_known).await?.is_locked() {
         return Ok(Verdict::denied());
     }
-    let checking = isolated(question.clone().check_password(given.password.clone()));
+    let checking = isolated(question.clone().check_password(given.password.clone(), cx.now));
     let check = cx.once(question.clone(), checking).await?;
     let is_found = !matches!(*check, Check::Wrong { is_found: false });
     if is_found && !is_marked {
@@ -128,10 +128,8 @@ async fn question(view: &dyn View, name: String) -> Result<Question> {
     let directory = CONFIG.get_parsed::<Directory>(view).await?;
     let directory = directory
         .ok_or_else(|| Error::invalid("ldap backend not configured; write its config first"))?;
-    let config = &directory.config;
-    if config.userdn.is_empty() && config.upndomain.is_empty() && !directory.searches_first() {
-        let text = "the mount cannot find users; set userdn or upndomain in its config";
-        return Err(Error::invalid(text));
+    if !directory.can_find_users() {
+        return Err(Error::invalid(NO_USERS));
     }
     Ok(Question { next_bindpass: rotation::next_password(view).await?, directory, name })
 }
@@ -163,7 +161,11 @@ async fn accept(cx: Context<'_>, config: &Config, member: &Member) -> Result<Ver
         groups_hash: hash(&member.groups),
         imported: None,
     };
-    Ok(config.token.accept(&cx, subject, session))
+    let mut verdict = config.token.accept(&cx, subject, session);
+    if let Verdict::Accepted(accepted) = &mut verdict {
+        accepted.login.renewable = member.is_renewable;
+    }
+    Ok(verdict)
 }
 
 fn aliases(groups: BTreeSet<String>) -> Vec<Alias> {

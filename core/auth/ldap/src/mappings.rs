@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use logical::PeekView;
 use sdk::{
-    Collection, Context, Error, JsonSchema, Keys, Paging, PolicyNames, Record, Reply, Result, View,
+    Collection, Context, Error, JsonSchema, Keys, LoginLimit, Paging, PolicyNames, Record, Reply,
+    Result, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -84,10 +85,16 @@ pub(crate) async fn rights(view: &dyn View, config: &Config, member: &Member) ->
     let User { groups, policies } = user.unwrap_or_default();
     let groups: BTreeSet<_> = member.groups.iter().cloned().chain(groups).collect();
     let mut policies = BTreeSet::from_iter(policies.0);
+    let mut limit = LoginLimit::policies();
     for group in &groups {
         // A group whose name cannot be stored has no policies.
         let Ok(key) = names::key(&folded(config, group)) else { continue };
-        policies.extend(GROUPS.get(&PeekView(view), &key).await?.unwrap_or_default().policies.0);
+        for name in GROUPS.get(&PeekView(view), &key).await?.unwrap_or_default().policies.0 {
+            if !policies.contains(&name) {
+                limit.count(name.len())?;
+                policies.insert(name);
+            }
+        }
     }
     Ok(Rights { groups, policies: policies.into_iter().collect() })
 }

@@ -1,25 +1,29 @@
 //! The rotation of `bindpass`, after which only the server knows the password.
 //!
 //! The new password is stored before a task sets it in the directory. Until the task has committed,
-//! logins try both passwords. So no crash can lose the account.
+//! logins try both passwords. So no crash can lose the account. The task commits only after a bind
+//! with the new password.
 
 use std::sync::Arc;
 
 use ldap3::Mod;
 use sdk::{
-    BackgroundCall, Context, Error, Item, Nothing, Reply, Result, Sensitive, View, add_task,
+    BackgroundCall, Context, Error, Item, Nothing, PasswordPolicy, Reply, Result, Sensitive, View,
+    add_task,
 };
 
 use crate::{
     LdapMethod,
     config::{CONFIG, Config, Schema},
-    connection::{Change, failed, isolated, one_value},
+    connection::{Connection, failed, isolated, one_value},
     directory::Directory,
 };
 
 /// The new password of an unfinished rotation.
 const NEXT: Item<Sensitive> = Item::new("next-bindpass");
 const TASK: &str = "rotate-root";
+/// The capability by which a domain controller of Active Directory identifies itself.
+const ACTIVE_DIRECTORY: &str = "1.2.840.113556.1.4.800";
 
 /// Returns the password that the directory may have instead of `bindpass`.
 pub(crate) async fn next_password(view: &dyn View) -> Result<Option<Sensitive>> {
@@ -32,16 +36,31 @@ pub(crate) fn cancel(view: &dyn View) -> Result<()> {
 }
 
 pub(crate) async fn start(_: &LdapMethod, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    if !CONFIG.get(cx.view).await?.is_some_and(|config| config.has_account()) {
+    let Some(config) = CONFIG.get(cx.view).await?.filter(Config::has_account) else {
         return Err(Error::invalid("the mount has no account; set binddn and bindpass first"));
+    };
+    if !config.binddn.contains('=') {
+        let text = "a rotation needs the entry of the account; set binddn to its DN, not its name";
+        return Err(Error::invalid(text));
     }
     if NEXT.get(cx.view).await?.is_none() {
-        // The prefix has the kinds of characters that password rules ask for.
-        let password = format!("Sr-0{}", hex::encode(crypto::random::bytes::<30>()));
-        NEXT.put(cx.view, &password.into())?;
+        NEXT.put(cx.view, &generate(cx.view, &config.password_policy).await?)?;
     }
     add_task(cx.view, TASK, &Nothing {})?;
     Ok(Reply::none().awaiting(TASK))
+}
+
+async fn generate(view: &dyn View, policy: &str) -> Result<Sensitive> {
+    if policy.is_empty() {
+        // The prefix has the kinds of characters that password rules ask for. Active Directory also
+        // refuses a password that contains a word of the account's name with 3 or more characters.
+        let pairs = crypto::random::bytes::<20>().map(|byte| format!("-{byte:02x}"));
+        return Ok(format!("Sr-0{}", pairs.concat()).into());
+    }
+    let found = PasswordPolicy::named(view, policy).await?.ok_or_else(|| {
+        Error::invalid(format!("password_policy {policy:?} does not exist; create it first"))
+    })?;
+    Ok(found.generate().expose().clone().into())
 }
 
 pub(crate) async fn run(_: &LdapMethod, call: BackgroundCall<'_>, _: Nothing) -> Result<()> {
@@ -57,30 +76,56 @@ pub(crate) async fn run(_: &LdapMethod, call: BackgroundCall<'_>, _: Nothing) ->
 }
 
 async fn set_password(directory: Arc<Directory>, next: Sensitive) -> Result<()> {
-    let (config, connection) = (&directory.config, directory.connect().await?);
+    let (config, connection) = (&directory.config, directory.connect_for_rotation().await?);
     // Active Directory accepts the old password for an hour after a change, so the new one is first.
     if !connection.bind(&config.binddn, next.expose()).await? {
         if !connection.bind(&config.binddn, config.bindpass.expose()).await? {
             return Err(failed("the server refused binddn and bindpass; configure valid ones"));
         }
-        connection.modify(&config.binddn, changes(config, next.expose())).await?;
+        change(&connection, config, next.expose()).await?;
     }
     connection.close().await;
-    Ok(())
+    // Logins may use another server, and a directory may store an attribute that binds ignore.
+    let connection = directory.connect().await?;
+    let is_accepted = connection.bind(&config.binddn, next.expose()).await?;
+    connection.close().await;
+    match is_accepted {
+        true => Ok(()),
+        false => Err(failed(
+            "the server refuses the new password after the change, so the old one is kept; check \
+             schema, or wait until the directory has replicated the change",
+        )),
+    }
 }
 
-fn changes(config: &Config, next: &str) -> Vec<Change> {
-    match config.schema {
-        Schema::Openldap => vec![Mod::Replace(b"userPassword".to_vec(), one_value(next))],
-        // An account may change its own password in this form, without the right to reset it.
-        Schema::Ad => {
-            let quoted = |text: &str| -> Vec<u8> {
-                format!("\"{text}\"").encode_utf16().flat_map(u16::to_le_bytes).collect()
-            };
-            vec![
-                Mod::Delete(b"unicodePwd".to_vec(), one_value(quoted(config.bindpass.expose()))),
-                Mod::Add(b"unicodePwd".to_vec(), one_value(quoted(next))),
-            ]
-        }
+async fn change(connection: &Connection, config: &Config, next: &str) -> Result<()> {
+    let dn = &config.binddn;
+    if config.schema == Schema::Openldap && !is_active_directory(connection).await {
+        let replace = Mod::Replace(b"userPassword".to_vec(), one_value(next));
+        return connection.modify(dn, vec![replace]).await;
     }
+    let name = || b"unicodePwd".to_vec();
+    let quoted = |text: &str| {
+        let bytes: Vec<u8> =
+            format!("\"{text}\"").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        one_value(bytes)
+    };
+    // Each account may change its own password in this form, but only after the minimum password
+    // age. A reset ignores the age, and needs a permission.
+    let own =
+        vec![Mod::Delete(name(), quoted(config.bindpass.expose())), Mod::Add(name(), quoted(next))];
+    let Err(refusal) = connection.modify(dn, own).await else { return Ok(()) };
+    connection.modify(dn, vec![Mod::Replace(name(), quoted(next))]).await.map_err(|_| {
+        let remedy = "Active Directory needs TLS, and before the minimum password age also the \
+                      permission to reset the password";
+        Error::new(refusal.code, format!("{refusal}; {remedy}"))
+    })
+}
+
+/// Reports whether the server is Active Directory. By default, it stores `userPassword` as a readable
+/// text that is not the password.
+async fn is_active_directory(connection: &Connection) -> bool {
+    const ATTRIBUTE: &str = "supportedCapabilities";
+    let root = connection.read("", ATTRIBUTE, "url").await.unwrap_or_default();
+    root.iter().flat_map(|it| it.texts(ATTRIBUTE)).any(|it| it == ACTIVE_DIRECTORY)
 }

@@ -35,12 +35,12 @@ pub(crate) enum Encryption {
         /// Whether the connection begins without TLS, and asks for it with StartTLS.
         needs_start: bool,
     },
-    /// `tls_max_version` is older than TLS 1.2. Vault's clients may store such a configuration.
+    /// `tls_max_version` is older than TLS 1.2. Earlier releases have stored such configurations.
     Obsolete,
 }
 
-/// Returns the servers of a configuration, in their order.
-pub(crate) fn servers(config: &Config) -> Result<Vec<Server>> {
+/// Returns the servers in `urls`, which is the value of `field`, in their order.
+pub(crate) fn servers(config: &Config, field: &str, urls: &str) -> Result<Vec<Server>> {
     let (versions, identity) = (versions(config)?, identity(config)?);
     let own_trust = match config.certificate.trim() {
         "" => None,
@@ -49,7 +49,7 @@ pub(crate) fn servers(config: &Config) -> Result<Vec<Server>> {
         })?),
     };
     let server = |text: &str| -> Result<Server> {
-        let (is_ldaps, address, name) = parse_url(text).ok_or_else(invalid_url)?;
+        let (is_ldaps, address, name) = parse_url(text).ok_or_else(|| invalid_url(field))?;
         let encryption = if !is_ldaps && !config.starttls {
             Encryption::None
         } else if versions.is_empty() {
@@ -67,9 +67,9 @@ pub(crate) fn servers(config: &Config) -> Result<Vec<Server>> {
         };
         Ok(Server { address, encryption })
     };
-    let urls: Vec<_> = config.url.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
+    let urls: Vec<_> = urls.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
     if urls.is_empty() || urls.len() > SERVERS_MAX {
-        return Err(invalid_url());
+        return Err(invalid_url(field));
     }
     urls.into_iter().map(server).collect()
 }
@@ -89,10 +89,10 @@ fn parse_url(text: &str) -> Option<(bool, String, ServerName<'static>)> {
     Some((url.scheme() == "ldaps", address, name))
 }
 
-fn invalid_url() -> Error {
+fn invalid_url(field: &str) -> Error {
     Error::invalid(format!(
-        "url must have 1 to {SERVERS_MAX} URLs such as ldaps://host or ldap://host:389, separated \
-         by commas"
+        "{field} must have 1 to {SERVERS_MAX} URLs such as ldaps://host or ldap://host:389, \
+         separated by commas"
     ))
 }
 

@@ -3,11 +3,17 @@
 use ldap3::ldap_escape;
 use sdk::{Error, Result};
 
+use crate::filter;
+
+/// Maximum length of a filter with its values.
+const FILTER_BYTES_MAX: usize = 256 << 10;
 /// Maximum depth of parentheses. The parser of filters is recursive.
 const DEPTH_MAX: usize = 32;
 
 /// A filter such as `(uid={{.Username}})`.
 pub(crate) struct Template {
+    /// Name of the field of the configuration.
+    field: &'static str,
     parts: Vec<Part>,
 }
 
@@ -19,7 +25,11 @@ enum Part {
 
 impl Template {
     /// Parses the value of `field`, which may use `variables`.
-    pub(crate) fn parse(field: &str, text: &str, variables: [&'static str; 2]) -> Result<Self> {
+    pub(crate) fn parse(
+        field: &'static str,
+        text: &str,
+        variables: [&'static str; 2],
+    ) -> Result<Self> {
         let invalid = |why: &str| Error::invalid(format!("invalid {field}: {why}"));
         let mut parts = Vec::new();
         let mut rest = text.trim_start_matches('\u{feff}').trim();
@@ -41,13 +51,23 @@ impl Template {
             parts.push(Part::Variable(found));
         }
         parts.push(Part::Text(joined(rest)));
-        let template = Self { parts };
-        check_parentheses(&template.render(&[])).map_err(|why| invalid(&why))?;
+        let template = Self { field, parts };
+        check_parentheses(&template.fill(&[])?).map_err(|why| invalid(&why))?;
         Ok(template)
     }
 
     /// Returns the filter. The values are escaped, so they cannot change its structure.
-    pub(crate) fn render(&self, values: &[(&str, &str)]) -> String {
+    pub(crate) fn render(&self, values: &[(&str, &str)]) -> Result<String> {
+        filter::standard(&self.fill(values)?).ok_or_else(|| {
+            Error::invalid(format!(
+                "invalid {}: it has a syntax error; write one filter such as (&(a=b)(!(c=d))), \
+                 with \\28, \\29 and \\5c for parentheses and backslashes in values",
+                self.field
+            ))
+        })
+    }
+
+    fn fill(&self, values: &[(&str, &str)]) -> Result<String> {
         let mut filter = String::new();
         for part in &self.parts {
             match part {
@@ -57,8 +77,14 @@ impl Template {
                     filter.push_str(&ldap_escape(value));
                 }
             }
+            if filter.len() > FILTER_BYTES_MAX {
+                return Err(Error::invalid(format!(
+                    "{} has over {FILTER_BYTES_MAX} bytes with its values; use fewer variables",
+                    self.field
+                )));
+            }
         }
-        filter
+        Ok(filter)
     }
 
     /// Reports whether the filter contains a variable.
@@ -69,10 +95,10 @@ impl Template {
     /// Returns the attributes that the filter compares with the name of the user, in lower case.
     pub(crate) fn name_attributes(&self, userattr: &str) -> Vec<String> {
         const MARK: &str = "\u{1}";
-        let filter = self.render(&[("UserAttr", userattr), ("Username", MARK)]);
+        let filter = self.fill(&[("UserAttr", userattr), ("Username", MARK)]).unwrap_or_default();
         let comparisons = filter.split('(').filter(|comparison| comparison.contains(MARK));
         let attributes = comparisons.filter_map(|it| it.split(['=', ':', '~', '<', '>']).next());
-        attributes.map(str::to_ascii_lowercase).collect()
+        attributes.map(|it| it.trim_start_matches(['!', ' ']).to_ascii_lowercase()).collect()
     }
 }
 

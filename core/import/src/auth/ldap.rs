@@ -30,7 +30,9 @@ const CONFIG_FIELDS: &[&str] = &[
     "groupdn",
     "insecure_tls",
     "max_page_size",
+    "password_policy",
     "request_timeout",
+    "rotation_url",
     "schema",
     "starttls",
     "tls_min_version",
@@ -82,11 +84,6 @@ fn config(part: &Part<'_>, mut record: Record) -> Result<Data> {
         (record.take("groupfilter")?, record.take("tls_max_version")?);
     record.set("groupfilter", filter);
     record.set("tls_max_version", if version.is_empty() { "tls13" } else { &version });
-    for field in ["password_policy", "rotation_url"] {
-        if !record.take::<String>(field)?.is_empty() {
-            part.note(&format!("{field} stays behind; config/rotate-root works without it."));
-        }
-    }
     record
         .keep(CONFIG_FIELDS)
         .rename("ClientTLSCert", "client_tls_cert")

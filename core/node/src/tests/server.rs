@@ -144,6 +144,7 @@ impl Server {
             identity: NodeAddresses::default(),
             ttls: SystemTtls { default: MONTH, max: MONTH },
             lockout: Arc::default(),
+            disable_server_identity_in_namespaces: false,
             storage_kind: "inmem".to_owned(),
             is_witness: false,
             join: JoinSettings::default(),

@@ -65,7 +65,13 @@ async fn a_mount_trusts_its_own_authorities() {
     let url = format!("https://127.0.0.1:{}/a", serve(Some(Arc::new(config).into())).await);
     let trusting = Client::new(&Settings { ca_pem: &made.cert.pem(), ..Settings::default() });
     let request = Request::delete(&url).header("x-a", "b").body("").unwrap();
-    let body = trusting.unwrap().send(request).await.unwrap().into_body();
+    let trusting = trusting.unwrap();
+    let plain = format!("http://127.0.0.1:{}", serve(None).await);
+    let upgrade = trusting.get_public(&format!("{plain}/redirect?{url}")).await.unwrap();
+    let downgrade = url.replace("/a", &format!("/redirect?{plain}/a"));
+    let downgrade = trusting.get_public(&downgrade).await.unwrap();
+    assert_eq!([upgrade.status(), downgrade.status()], [200, 307]);
+    let body = trusting.send(request).await.unwrap().into_body();
     let text = String::from_utf8_lossy(&body);
     assert!(text.starts_with("DELETE /a ") && text.contains("x-a: b"), "{text}");
     let error = client(Limits::default()).get(&url).await.unwrap_err();

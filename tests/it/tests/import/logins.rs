@@ -19,13 +19,11 @@ const FOREIGN_FIELDS: &[&str] = &[
     "disable_automated_rotation",
     "identity_token_audience",
     "identity_token_ttl",
-    "password_policy",
     "role_arn",
     "root_password_ttl",
     "rotation_period",
     "rotation_policy",
     "rotation_schedule",
-    "rotation_url",
     "rotation_window",
 ];
 

@@ -58,6 +58,7 @@ async fn users_and_roles_log_in() {
     let aws = Aws::start().await;
     with_wrong_settings(&aws).await;
     by_unique_id_or_name(&aws).await;
+    after_throttling(&aws).await;
     with_each_alias(&aws).await;
     with_each_client(&aws).await;
     as_an_instance(&aws).await;
@@ -95,6 +96,9 @@ async fn by_unique_id_or_name(aws: &Aws) {
     assert_eq!(aws.bind("alice", &format!("{HOME}:user/people/alice")).await.0, 204);
     let by_name = json!({"bound_iam_principal_arn": format!("{HOME}:user/alice"), "resolve_aws_unique_ids": false});
     mount.write("role/named", by_name).await;
+    let with_path = json!({"bound_iam_principal_arn": format!("{HOME}:user/a/b"), "resolve_aws_unique_ids": false});
+    let answer = mount.try_write("role/useless", with_path).await;
+    assert!(answer.1["warnings"].to_string().contains("matches nobody"), "{answer:?}");
     // Without a role, the name of the user chooses it.
     let auth = aws.login("", "alice").await.auth();
     aws.login_with("alice", "alice", json!({"presigned": true})).await.auth();
@@ -114,6 +118,19 @@ async fn by_unique_id_or_name(aws: &Aws) {
     aws.bind("web", &format!("{HOME}:role/apps/*")).await;
     aws.login("web", "web").await.auth();
     aws.login("web", "node").await.refused(400, "does not belong to the role");
+}
+
+async fn after_throttling(aws: &Aws) {
+    let body = "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>";
+    let throttle = || aws.control(json!({"reply": {"status": 400, "headers": {}, "body": body}}));
+    aws.mount.write("config/client", json!({"max_retries": 1})).await;
+    throttle();
+    aws.login("web", "web").await.auth();
+    throttle();
+    assert_eq!(aws.bind("retried", &format!("{HOME}:role/node")).await.0, 204);
+    aws.mount.write("config/client", json!({"max_retries": 0})).await;
+    throttle();
+    aws.login("web", "web").await.refused(502, "Throttling");
 }
 
 async fn with_each_alias(aws: &Aws) {

@@ -115,6 +115,7 @@ async fn identities_log_in() {
     from_each_kind_of_resource(&azure).await;
     with_each_client(&azure).await;
     with_a_group_and_a_quota(&azure).await;
+    with_an_own_audience(&azure).await;
     with_each_identity_of_the_server(&azure).await;
 }
 
@@ -249,16 +250,36 @@ async fn with_a_group_and_a_quota(azure: &Azure) {
     azure.login("Limited", &claims, json!({})).await.refused(429, "");
 }
 
+/// Tokens for an application of the tenant do not name their machine.
+async fn with_an_own_audience(azure: &Azure) {
+    for (path, body) in [("config", json!({"resource": "api://own"})), ("role/west", json!({}))] {
+        let answer = azure.mount.try_write(path, body).await;
+        assert!(answer.1["warnings"].to_string().contains("system-assigned"), "{answer:?}");
+    }
+    let login = async |role, identity, name| {
+        let claims = json!({"aud": "api://own", "oid": identity});
+        azure.login(role, &claims, json!({ "vm_name": name })).await
+    };
+    assert_eq!(login("west", "own", "web").await.auth()["metadata"]["vm_name"], "web");
+    login("west", "own", "web2").await.refused(403, "location not authorized");
+    for (identity, name) in [("shared", "web"), ("pod", "web"), ("pod", "")] {
+        login("group", identity, name).await.refused(403, "system-assigned");
+    }
+    azure.mount.write("config", json!({"resource": ""})).await;
+}
+
 async fn with_each_identity_of_the_server(azure: &Azure) {
     let (mount, claims) = (&azure.mount, on(&id("prod", MACHINE, "web")));
     let login = async || azure.login("west", &claims, json!({"vm_name": "web"})).await;
     azure.control(json!({"identities": ["node"], "applications": {"app": {"secret": "canary"}}}));
     mount.write("config", json!({"client_id": "node"})).await;
+    azure.control(json!({"faults": {"identity": {"status": 410, "times": 2}}}));
     login().await.auth();
     mount.write("config", json!({"client_id": "app", "client_secret": "wrong"})).await;
     login().await.refused(502, "Invalid client secret");
     mount.write("config", json!({"client_secret": "canary"})).await;
     assert!(!mount.read("config").await.to_string().contains("canary"));
+    azure.control(json!({"faults": {"token": {"status": 429, "times": 2}}}));
     login().await.auth();
     let before = azure.control(json!({"faults": {"manager": {"status": 429, "times": 3}}}));
     login().await.auth();

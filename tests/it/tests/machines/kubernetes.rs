@@ -5,6 +5,7 @@ use std::{fs, net::TcpListener, process::Command};
 use serde_json::{Value, json};
 use testkit::{
     emulation::python,
+    http::scripted,
     kubernetes::{Account, ApiServer},
 };
 
@@ -285,6 +286,7 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
         ("role/a", json!({"bound_service_account_names": ""}), "can not be empty"),
         ("role/a", json!({"bound_service_account_namespaces": "*,a"}), "can not mix"),
         ("role/a", json!({"alias_name_source": "x"}), "alias_name_source"),
+        ("role/a", json!({selector: format!("[&a a{}]", ", *a".repeat(17))}), "16 YAML aliases"),
         ("role/a", json!({selector: "{}"}), "needs matchLabels"),
         ("role/a", json!({selector: "matchLabel: {a: b}"}), "unknown field"),
         (
@@ -299,12 +301,7 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
     }
     mount.write("config", config).await;
     mount.write("role/a", role).await;
-    let account = json!({"namespace": "b", "serviceaccount": {"name": "a", "uid": "1"}});
-    let parts = [json!({"alg": "ES256"}), json!({"kubernetes.io": account}), json!("signature")];
-    let encode = |part: Value| {
-        base64::Engine::encode(&base64::prelude::BASE64_URL_SAFE_NO_PAD, part.to_string())
-    };
-    let login = mount.login("a", json!({"jwt": parts.map(encode).join(".")}));
+    let login = mount.login("a", json!({"jwt": unsigned_token()}));
     let meanwhile = async {
         let connection = tokio::task::spawn_blocking(move || silent.accept()).await.unwrap();
         assert_eq!(mount.read("role/a").await["alias_name_source"], "serviceaccount_uid");
@@ -313,4 +310,33 @@ async fn wrong_settings_are_not_stored_and_a_silent_cluster_delays_only_its_logi
     };
     tokio::join!(login, meanwhile).0.refused(502, "http://127.0.0.1");
     assert_eq!(mount.read("role/a").await, Value::Null);
+}
+
+/// Returns a token of the account `b/a` that only a scripted API server accepts.
+pub(super) fn unsigned_token() -> String {
+    let account = json!({"namespace": "b", "serviceaccount": {"name": "a", "uid": "1"}});
+    let parts = [json!({"alg": "ES256"}), json!({"kubernetes.io": account}), json!("signature")];
+    let encode = |part: Value| {
+        base64::Engine::encode(&base64::prelude::BASE64_URL_SAFE_NO_PAD, part.to_string())
+    };
+    parts.map(encode).join(".")
+}
+
+#[tokio::test]
+async fn throttling_delays_a_login_and_an_outage_ends_no_token() {
+    let user = json!({"username": "system:serviceaccount:b:a", "uid": "1"});
+    let valid = json!({"status": {"authenticated": true, "user": user}}).to_string();
+    let (host, _) =
+        scripted(&[("429", ""), ("201", &valid), ("201", r#"{"status": {}}"#)]).unwrap();
+    let mount = Mount::start("kubernetes", &closed_proxy().0, Vec::new()).await;
+    mount.write("config", json!({"kubernetes_host": host, "disable_local_ca_jwt": true})).await;
+    let role = json!({"bound_service_account_names": "a", "bound_service_account_namespaces": "b"});
+    mount.write("role/a", role).await;
+    let auth = mount.login("a", json!({"jwt": unsigned_token()})).await.auth();
+    mount.renew(&auth).await.refused(403, "permission denied");
+    // The API server has stopped after its last response.
+    mount.renew(&auth).await.auth();
+    mount.server.logged("renews a token without a check of its account").await;
+    mount.write("role/a", json!({"bound_service_account_names": "other"})).await;
+    mount.renew(&auth).await.refused(403, "name not authorized");
 }

@@ -91,7 +91,7 @@ pub(super) async fn user_info(prepared: &Prepared, access_token: &str) -> Result
     let Some(url) = &discovery.userinfo_endpoint else { return Ok(None) };
     let request = Request::get(url).header(header::AUTHORIZATION, format!("Bearer {access_token}"));
     let request = request.body("").map_err(|_| unusable("userinfo"))?;
-    let response = provider.issuer.client().send(request).await?;
+    let response = provider.issuer.client().query(request).await?;
     let media_type = response.headers().get(header::CONTENT_TYPE);
     if media_type.is_some_and(|it| it.as_bytes().starts_with(b"application/jwt")) {
         let jwt = Jwt::parse(&String::from_utf8_lossy(response.body()))?;

@@ -1,8 +1,9 @@
 //! Tests of logins with keys that are fetched from an issuer.
 
+use jose::{Algorithm, Jwk, PrivateKey};
 use logical::Operation;
 use serde_json::{Value, json};
-use testkit::oidc::Provider;
+use testkit::{http::scripted, oidc::Provider};
 
 use super::{assert_refused, claims, groups, login, mount, set_role};
 
@@ -44,4 +45,36 @@ async fn the_groups_of_azure_are_fetched_from_the_source_in_the_token() {
     let given = json!({"role": "r", "jwt": jwt, "distributed_claim_access_token": "graph-token"});
     let response = kit.send(Operation::Update, "login", given).await.unwrap();
     assert_eq!(groups(&response.login.unwrap()), ["far", "away"]);
+}
+
+#[tokio::test]
+async fn keys_are_fetched_through_redirects_and_temporary_errors() {
+    let key = PrivateKey::generate(Algorithm::Es256).unwrap();
+    let set = json!({"keys": [Jwk::new(&key.public_key(), "k", Algorithm::Es256)]}).to_string();
+    let attempts = [("503", ""), ("429\r\nretry-after: 0", ""), ("200", set.as_str())];
+    let moved = format!("302\r\nlocation: {}/keys", scripted(&attempts.repeat(2)).unwrap().0);
+    let (url, _) = scripted(&[(moved.as_str(), ""); 2]).unwrap();
+    let mut kit = mount(json!({ "jwks_url": url })).await;
+    let jwt = jose::sign(&key, Algorithm::Es256, None, &claims(&kit, json!({}))).unwrap();
+    assert_eq!(login(&mut kit, &jwt).await.unwrap().alias.unwrap().name, "ada");
+    // A final error is not repeated, and no request follows within a pause that is too long.
+    for (status, text) in [("404", "status 404"), ("429\r\nretry-after: 60", "status 429")] {
+        let (url, _) = scripted(&[(status, ""), ("200", &set)]).unwrap();
+        assert_refused(kit.write("config", json!({ "jwks_url": url })).await, text);
+    }
+}
+
+#[tokio::test]
+async fn graph_is_asked_for_the_own_groups_only_with_the_token_of_the_user() {
+    let client = crate::keys::client("", "").unwrap();
+    for (owner, path) in [
+        (("200", r#"{"id": "1"}"#), "me"),
+        (("200", r#"{"id": "2"}"#), "users/1"),
+        (("400", ""), "users/1"),
+    ] {
+        let (url, heads) = scripted(&[owner, ("429", ""), ("200", r#"{"value": ["g"]}"#)]).unwrap();
+        assert_eq!(crate::dialect::groups_of_user(&client, &url, "1", "t").await.unwrap(), ["g"]);
+        let last = heads.try_iter().last().unwrap();
+        assert!(last.starts_with(&format!("POST /{path}/getMemberObjects ")), "{last}");
+    }
 }

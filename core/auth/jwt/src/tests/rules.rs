@@ -192,3 +192,28 @@ async fn wrong_settings_are_refused_and_not_stored() {
     }
     assert_eq!(kit.storage.entries(), stored);
 }
+
+#[tokio::test]
+async fn a_setting_without_effect_gets_a_warning() {
+    let mut it = Signed::new(json!({})).await;
+    for (changes, name) in [
+        (json!({"provider_config": {"provider": "azure", "fetch_group": true}}), "fetch_group"),
+        (json!({"jwks_ca_pem": "a"}), "jwks_ca_pem"),
+        (json!({"oidc_discovery_ca_pem": "a"}), "oidc_discovery_ca_pem"),
+    ] {
+        let config = with(it.config.clone(), changes);
+        let warnings = it.kit.send(Operation::Update, "config", config).await.unwrap().warnings;
+        assert!(warnings.concat().contains(name), "{name}: {warnings:?}");
+    }
+}
+
+#[tokio::test]
+async fn mapped_claims_and_separated_groups_have_a_limit() {
+    let mut it = Signed::new(json!({"provider_config": {"provider": "secureauth"}})).await;
+    let mappings = json!({"~~": "a", "/~~": "b", "/~0~": "c", "/~~0": "d", "/~0~0": "e"});
+    set_role(&mut it.kit, json!({ "claim_mappings": mappings })).await;
+    assert_eq!(it.login(json!({"~~": "x".repeat(20_000)})).await.unwrap().metadata.len(), 6);
+    assert_refused(it.login(json!({"~~": "x".repeat(30_000)})).await, "131072 bytes of metadata");
+    set_role(&mut it.kit, json!({"groups_claim": "g"})).await;
+    assert_refused(it.login(json!({"g": "x,".repeat(20_000)})).await, "more than 10000 groups");
+}

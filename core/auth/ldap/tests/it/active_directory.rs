@@ -1,11 +1,12 @@
 //! The features of Active Directory, with a scripted server.
 
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 use testkit::slapd::PASSWORD;
 
 use crate::{
     scripted::{BIND, Request, SEARCH, Scripted, ber, done, entry},
-    support::{REFUSAL, groups, login, login_with, mount},
+    support::{REFUSAL, assert_fails, groups, login, login_with, mount},
 };
 
 const ADA: &str = "CN=Ada L,DC=corp";
@@ -69,19 +70,70 @@ async fn an_unknown_user_causes_the_requests_of_a_wrong_password() {
     }
 }
 
+fn quoted(password: &[u8]) -> Vec<u8> {
+    [b"\"", password, b"\""].concat().into_iter().flat_map(|byte| [byte, 0]).collect()
+}
+
+/// Starts a domain controller that allows changes of a password, resets, or neither.
+async fn controller(allows_change: bool, allows_reset: bool) -> Scripted {
+    let current = Mutex::new(quoted(PASSWORD.as_bytes()));
+    Scripted::start(move |request| {
+        let (mut current, last) = (current.lock(), request.values.last()?);
+        let is_allowed = if request.has(&*current) { allows_change } else { allows_reset };
+        Some(match request.operation {
+            BIND => vec![done(0x61, if quoted(last) == *current { 0 } else { 49 })],
+            SEARCH => {
+                let root = entry("", &[("supportedCapabilities", &[b"1.2.840.113556.1.4.800"])]);
+                vec![root, done(0x65, 0)]
+            }
+            _ if is_allowed && request.has("unicodePwd") => {
+                current.clone_from(last);
+                vec![done(0x67, 0)]
+            }
+            _ => vec![done(0x67, 19)],
+        })
+    })
+    .await
+}
+
 #[tokio::test]
-async fn a_rotation_changes_the_unicode_password() {
-    let server = Scripted::start(answer).await;
-    let mut kit = mount(config(&server), account()).await;
-    kit.write("config/rotate-root", Value::Null).await.unwrap();
-    kit.work().await.unwrap();
-    let stored: Value = serde_json::from_slice(&kit.storage.entries()["config"]).unwrap();
-    let change = server.take_requests().pop().unwrap();
-    assert_ne!(stored["bindpass"], PASSWORD);
-    for password in [json!(PASSWORD), stored["bindpass"].clone()] {
-        let quoted: Vec<u8> = password.to_string().bytes().flat_map(|byte| [byte, 0]).collect();
-        assert!(change.has("unicodePwd") && change.has(quoted));
+async fn a_rotation_changes_or_resets_the_unicode_password() {
+    for (schema, allows_change, allows_reset) in
+        [("ad", true, false), ("ad", false, true), ("openldap", true, true), ("ad", false, false)]
+    {
+        let server = controller(allows_change, allows_reset).await;
+        let mut kit = mount(config(&server), account()).await;
+        kit.write("config", json!({ "schema": schema })).await.unwrap();
+        kit.write("config/rotate-root", Value::Null).await.unwrap();
+        let is_possible = allows_change || allows_reset;
+        match is_possible {
+            true => kit.work().await.unwrap(),
+            false => assert_fails(kit.work().await, "minimum password age"),
+        }
+        let stored: Value = serde_json::from_slice(&kit.storage.entries()["config"]).unwrap();
+        assert_eq!(stored["bindpass"] != PASSWORD, is_possible);
+        assert!(!server.take_requests().iter().any(|it| it.has("userPassword")));
     }
+}
+
+#[tokio::test]
+async fn without_an_account_a_filter_gets_the_short_name_and_the_token_is_not_renewable() {
+    let is_bound = Mutex::new(false);
+    let server = Scripted::start(move |request| match request.operation {
+        BIND => {
+            *is_bound.lock() = request.has(PASSWORD);
+            answer(request)
+        }
+        _ if !*is_bound.lock() => Some(vec![done(0x65, 1)]),
+        _ if request.has("sAMAccountName") && !request.has("ada") => Some(vec![done(0x65, 0)]),
+        _ => answer(request),
+    })
+    .await;
+    let more = json!({"userfilter": "(sAMAccountName={{.Username}})"});
+    let mut kit = mount(config(&server), more).await;
+    let token = login(&mut kit, "ada").await.unwrap();
+    assert!(!token.renewable);
+    assert_fails(kit.renew_login("login/ada", &token).await, "set binddn and bindpass");
 }
 
 #[tokio::test]

@@ -23,10 +23,6 @@ async fn servers_are_verified_with_starttls_and_ldaps() {
             (json!({"insecure_tls": true}), None),
             (json!({"insecure_tls": false, "certificate": saved}), None),
             (json!({"tls_min_version": "tls13", "tls_max_version": "tls13"}), None),
-            (
-                json!({"tls_min_version": "tls10", "tls_max_version": "tls11"}),
-                Some("set tls_max_version"),
-            ),
         ] {
             kit.write("config", change).await.unwrap();
             match (login(&mut kit, "ada").await, failure) {

@@ -115,6 +115,21 @@ async fn userfilter_restricts_every_mode() {
 }
 
 #[tokio::test]
+async fn filters_may_have_the_forms_that_vault_takes() {
+    let slapd = Slapd::start();
+    for filter in [
+        "(&(uid={{.Username}})(!sn=bob))",
+        "((&((uid={{.Username}}))(!((sn=bob)))))",
+        "(&(!|(sn=b**)(sn=cy))(uid={{.Username}}))",
+    ] {
+        let more = json!({"userfilter": filter, "groupfilter": "(&(member={{.UserDN}})(!cn=x))"});
+        let mut kit = mount(slapd.config(), more).await;
+        assert_eq!(groups(&login(&mut kit, "ada").await.unwrap()), ["Staff"], "{filter}");
+        assert_eq!(login(&mut kit, "bob").await.unwrap_err().public, REFUSAL, "{filter}");
+    }
+}
+
+#[tokio::test]
 async fn users_are_found_by_other_attributes() {
     let slapd = Slapd::start();
     for (more, name, alias) in [
@@ -220,6 +235,7 @@ async fn a_renewal_without_an_account_needs_the_same_groups() {
     let slapd = Slapd::start();
     let mut kit = mount(slapd.config(), json!({"binddn": ""})).await;
     let (ada, bob) = (login(&mut kit, "ada").await.unwrap(), login(&mut kit, "bob").await.unwrap());
+    assert_eq!([ada.renewable, bob.renewable], [false, true]);
     kit.renew_login("login/bob", &bob).await.unwrap();
     assert_fails(kit.renew_login("login/ada", &ada).await, "set binddn and bindpass");
 }
@@ -243,4 +259,34 @@ async fn logins_work_at_each_step_of_a_rotation() {
     kit.work().await.unwrap();
     login(&mut kit, "ada").await.unwrap();
     assert_eq!(kit.storage.keys(), ["config", "local/known/ada"]);
+}
+
+#[tokio::test]
+async fn a_rotation_uses_the_policy_and_its_url_and_waits_for_the_servers_of_logins() {
+    let (replica, primary) = (Slapd::start(), Slapd::start());
+    let more = json!({"password_policy": "p", "rotation_url": primary.url()});
+    let mut kit = mount(replica.config(), more).await;
+    assert_fails(kit.write("config/rotate-root", Value::Null).await, "\"p\" does not exist");
+    let policy = json!({"policy": "length = 8\nrule \"charset\" { charset = \"a\" }"});
+    sdk::View::put(&kit.storage, "sys/password_policy/p", policy.to_string().into()).unwrap();
+    kit.write("config/rotate-root", Value::Null).await.unwrap();
+    assert_fails(kit.work().await, "the old one is kept");
+    login(&mut kit, "ada").await.unwrap();
+    let mut direct = mount(primary.config(), json!({"bindpass": "aaaaaaaa"})).await;
+    login(&mut direct, "ada").await.unwrap();
+    set(&replica, replica.config()["binddn"].as_str().unwrap(), "userPassword", &["aaaaaaaa"])
+        .await;
+    kit.work().await.unwrap();
+    login(&mut kit, "ada").await.unwrap();
+}
+
+#[tokio::test]
+async fn the_policies_of_a_login_have_a_limit() {
+    let slapd = Slapd::start();
+    let mut kit = mount(slapd.config(), json!({})).await;
+    let names: Vec<_> = (0..1000).map(|it| format!("{it:0300}")).collect();
+    for (path, user) in [("groups/staff", "ada"), ("users/bob", "bob")] {
+        kit.write(path, json!({ "policies": names })).await.unwrap();
+        assert_fails(login(&mut kit, user).await, "262144 bytes of policy names");
+    }
 }

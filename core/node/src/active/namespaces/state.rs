@@ -38,6 +38,24 @@ pub(crate) struct SharedServices {
     pub(crate) settings: NodeSettings,
 }
 
+/// Reports whether the mounts of a namespace must not use the server's identity. Warns at the first
+/// namespace below the root whose mounts may.
+fn denies_server_identity(namespace: &Namespace, settings: &NodeSettings) -> bool {
+    static WARNING: std::sync::Once = std::sync::Once::new();
+    if namespace.is_root() {
+        return false;
+    }
+    if !settings.disable_server_identity_in_namespaces {
+        WARNING.call_once(|| {
+            tracing::warn!(
+                "administrators of namespaces can use the cloud or pod identity of this server; \
+                 set disable_server_identity_in_namespaces = true"
+            );
+        });
+    }
+    settings.disable_server_identity_in_namespaces
+}
+
 impl NamespaceState {
     /// Loads a namespace from its view, except for its leases. An empty namespace gets the default
     /// mounts and policies. The caller must commit the transaction.
@@ -48,7 +66,8 @@ impl NamespaceState {
         shared: &SharedServices,
         now: Timestamp,
     ) -> Result<Self> {
-        let mounts = MountTable::new(shared.settings.ttls);
+        let mounts = MountTable::new(shared.settings.ttls)
+            .denying_server_identity(denies_server_identity(&namespace, &shared.settings));
         let mounts = Arc::new(mounts.with_lockout(Arc::clone(&shared.settings.lockout)));
         let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts) });
         let cipher = NamespaceCipher::new(shared.barrier.clone(), &namespace);

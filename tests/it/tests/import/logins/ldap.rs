@@ -22,6 +22,7 @@ async fn fill_with_account(vault: &Api, slapd: &Slapd) {
     let config = with_token_params(json!({
         "starttls": true, "certificate": authority.pem(&["root"]), "tls_max_version": "tls13",
         "client_tls_cert": authority.pem(&["client"]), "client_tls_key": authority.read("client.key"),
+        "password_policy": "logins-long", "rotation_url": slapd.url(),
         "connection_timeout": 50, "request_timeout": 80, "max_page_size": 2,
         "dereference_aliases": "always", "username_as_alias": true, "case_sensitive_names": true,
         "userfilter": "(&({{.UserAttr}}={{.Username}})(objectClass=inetOrgPerson))",

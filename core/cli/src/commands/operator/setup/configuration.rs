@@ -11,6 +11,10 @@ use crate::failure::Outcome;
 
 const HEADER: &str = "# Configuration of the Strongroom server, written by \"strongroom operator \
                       setup\".\n# You can edit this file. The command never overwrites it.\n";
+const SERVER_IDENTITY: &str = "
+# Mounts in namespaces cannot use the cloud or pod identity of this server.
+disable_server_identity_in_namespaces = true
+";
 
 /// Writes the files that the server needs at its start. Keeps a configuration that exists, unless
 /// it is the unchanged one of the package.
@@ -92,7 +96,7 @@ fn top_level(layout: &Layout, plan: &Plan) -> String {
     } else if cfg!(feature = "ui") {
         settings.insert("ui".to_owned(), "true".to_owned());
     }
-    assignments(&settings, 0)
+    assignments(&settings, 0) + SERVER_IDENTITY
 }
 
 fn listener(layout: &Layout, plan: &Plan) -> String {

@@ -1,0 +1,72 @@
+//! Repetition of requests that change nothing, for callers that the server does not retry.
+
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http::Response;
+use plugin_api::Result;
+
+use crate::pause::requested_length;
+
+/// Time after the first attempt at which no further one begins. A login gives up after 30 s, and its
+/// client should get the error of the service before that.
+const TIME_MAX: Duration = Duration::from_secs(20);
+
+/// The rules for repeating a request after a network error, and after the statuses 408, 429 and 5xx.
+#[derive(Clone, Copy, Debug)]
+pub struct Retries {
+    /// Maximum number of repetitions.
+    pub count: u32,
+    /// Delay before the first repetition. Each further delay is twice as long.
+    pub delay: Duration,
+    /// Maximum delay, unless the service asks for a longer one with `Retry-After`.
+    pub delay_max: Duration,
+    /// Recognizes the temporary errors that a service reports with other statuses.
+    pub is_temporary: fn(&Response<Bytes>) -> bool,
+}
+
+impl Default for Retries {
+    fn default() -> Self {
+        Self {
+            count: 2,
+            delay: Duration::from_millis(100),
+            delay_max: Duration::from_secs(2),
+            is_temporary: |_| false,
+        }
+    }
+}
+
+impl Retries {
+    /// Calls `send` until its result is final, and returns the last result.
+    pub async fn run<F>(self, send: impl Fn() -> F) -> Result<Response<Bytes>>
+    where
+        F: Future<Output = Result<Response<Bytes>>>,
+    {
+        let (start, mut delay) = (Instant::now(), self.delay);
+        for _ in 0..self.count {
+            let result = send().await;
+            let requested = match &result {
+                Ok(response) if self.repeats(response) => {
+                    requested_length(|name| response.headers().get(name)?.to_str().ok())
+                }
+                Err(error) if error.retryable => None,
+                _ => return result,
+            };
+            let pause = delay.min(self.delay_max).max(requested.unwrap_or_default());
+            if start.elapsed().saturating_add(pause) > TIME_MAX {
+                return result;
+            }
+            tokio::time::sleep(pause).await;
+            delay = delay.saturating_mul(2);
+        }
+        send().await
+    }
+
+    fn repeats(&self, response: &Response<Bytes>) -> bool {
+        match response.status().as_u16() {
+            ..400 => false,
+            408 | 429 | 500.. => true,
+            _ => (self.is_temporary)(response),
+        }
+    }
+}
