@@ -2,7 +2,9 @@
 
 use std::io;
 
-use crate::{key::PASSPHRASE_VARIABLE, pem::FILE_BYTES_MAX, x509::RSA_BITS_MIN};
+use x509::RSA_BITS_MIN;
+
+use crate::{key::PASSPHRASE_VARIABLE, pem::FILE_BYTES_MAX};
 
 /// Result of reading certificates or keys.
 pub type Result<T, E = Error> = std::result::Result<T, E>;

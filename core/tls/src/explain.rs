@@ -1,6 +1,6 @@
 //! Causes and remedies of failed TLS handshakes.
 
-use std::{error::Error as StdError, io, time::Duration};
+use std::{error::Error as StdError, io};
 
 use rustls::{
     AlertDescription, CertificateError, InvalidMessage, PeerIncompatible, pki_types::UnixTime,
@@ -113,17 +113,15 @@ fn certificate(error: &CertificateError) -> String {
         }
         Error::NotValidForName => "is not valid for this host; add the host to its subjectAltName",
         Error::InvalidPurpose | Error::InvalidPurposeContext { .. } => {
-            "has the wrong extended key usage; a server needs serverAuth, and a client clientAuth"
+            "or one of its issuers has the wrong extended key usage; a server needs serverAuth, \
+             and a client clientAuth"
         }
         Error::BadSignature => {
             "has a signature that cannot be verified; check that the CA file has the current \
-             authority, and that RSA keys of authorities have at least 2048 bits"
+             authority"
         }
         Error::BadEncoding => "is damaged; issue a new one",
-        Error::Other(other) => match other.0.downcast_ref::<webpki::Error>() {
-            Some(error) => chain(error),
-            None => return other.to_string(),
-        },
+        Error::Other(other) => return other.to_string(),
         _ => UNSUPPORTED,
     };
     format!("the certificate {text}")
@@ -131,30 +129,6 @@ fn certificate(error: &CertificateError) -> String {
 
 const UNSUPPORTED: &str = "has an unsupported form or algorithm; issue an X.509 version 3 \
                            certificate with RSA or ECDSA, and SHA-256";
-
-fn chain(error: &webpki::Error) -> &'static str {
-    use webpki::Error;
-    match error {
-        Error::UnsupportedSignatureAlgorithmContext(_)
-        | Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-            "or one of its issuers is signed with an unsupported algorithm, such as SHA-1 or MD5; \
-             issue it again with SHA-256"
-        }
-        Error::EndEntityUsedAsCa | Error::PathLenConstraintViolated => {
-            "has an issuer that may not issue it; check the basicConstraints of the authorities"
-        }
-        Error::NameConstraintViolation => {
-            "has a name that the name constraints of its authority forbid; issue a new one"
-        }
-        Error::UnsupportedCriticalExtension => {
-            "or one of its issuers has an unknown critical extension; issue it without that"
-        }
-        Error::UnsupportedCertVersion => {
-            "has an intermediate authority of X.509 version 1; add this authority to the CA file"
-        }
-        _ => UNSUPPORTED,
-    }
-}
 
 fn wrong_name(expected: &str, presented: &[String]) -> String {
     // The library writes a name as `DnsName("a.example")` or `IpAddress(192.0.2.1)`.
@@ -175,6 +149,5 @@ fn wrong_name(expected: &str, presented: &[String]) -> String {
 }
 
 fn date(time: UnixTime) -> String {
-    let date = der::DateTime::from_unix_duration(Duration::from_secs(time.as_secs()));
-    date.map_or_else(|_| format!("Unix time {}", time.as_secs()), |date| date.to_string())
+    x509::der::format_time(time.as_secs().try_into().unwrap_or(i64::MAX))
 }

@@ -7,8 +7,9 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer},
     sign::CertifiedKey,
 };
+use x509::Certificate;
 
-use crate::{Error, Result, certificates, private_key, x509::Certificate};
+use crate::{Error, Result, certificates, private_key};
 
 /// Certificate chain and private key of a TLS server or client. The key belongs to the first
 /// certificate.

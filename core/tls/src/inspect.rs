@@ -1,14 +1,17 @@
-//! Checks of a server's own certificate, before a client sees it.
+//! Facts about a certificate, and checks of a server's own certificate before a client sees it.
 
-use std::{ops::Range, time::SystemTime};
+use std::{
+    ops::Range,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use rustls::{
     CertificateError,
     pki_types::{ServerName, UnixTime},
 };
-use webpki::KeyUsage;
+use x509::{Certificate, Purpose};
 
-use crate::{Identity, Trust, explain, x509::Certificate};
+use crate::{Identity, Trust, explain};
 
 /// Reason why clients would refuse a server's certificate.
 #[derive(Debug)]
@@ -21,7 +24,22 @@ pub struct Rejection {
 
 /// Returns the validity period of a certificate in DER, or `None` if it cannot be parsed.
 pub fn validity(certificate: &[u8]) -> Option<Range<SystemTime>> {
-    Certificate::parse(certificate)?.validity()
+    let (start, end) = Certificate::parse(certificate)?.validity.into_inner();
+    let time = |seconds: i64| UNIX_EPOCH.checked_add(Duration::from_secs(seconds.unsigned_abs()));
+    Some(time(start)?..time(end)?)
+}
+
+/// Returns the serial number of a certificate in the form `1a:2b:…`, or `None` if the certificate
+/// cannot be parsed.
+pub fn serial_number(certificate: &[u8]) -> Option<String> {
+    let serial = Certificate::parse(certificate)?.serial;
+    let number = match serial.as_slice() {
+        // DER puts a zero byte before a positive number whose highest bit is set.
+        [0, digits @ ..] if !digits.is_empty() => digits,
+        digits => digits,
+    };
+    let bytes: Vec<_> = number.iter().map(|byte| format!("{byte:02x}")).collect();
+    Some(bytes.join(":"))
 }
 
 impl Identity {
@@ -46,11 +64,9 @@ impl Identity {
         let Some((own, issuers)) = key.cert.split_first() else { return Ok(()) };
         let itself = Trust::from_pem(own).map_err(|error| rejection(error.to_string()))?;
         let (trust, now) = (trust.unwrap_or(&itself), UnixTime::now());
-        trust.verify(own, issuers, KeyUsage::server_auth(), name.as_ref(), now).map_err(|error| {
-            Rejection {
-                message: explain(&error).unwrap_or_default(),
-                is_issuer_unknown: error == CertificateError::UnknownIssuer.into(),
-            }
+        trust.verify(own, issuers, Purpose::Server, name.as_ref(), now).map_err(|error| Rejection {
+            message: explain(&error).unwrap_or_default(),
+            is_issuer_unknown: error == CertificateError::UnknownIssuer.into(),
         })
     }
 }

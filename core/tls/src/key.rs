@@ -10,12 +10,12 @@ use der::Decode;
 use md5::{Digest, Md5};
 use pkcs5::EncryptionScheme;
 use rustls::pki_types::PrivateKeyDer;
+use x509::der::{content, items};
 use zeroize::Zeroizing;
 
 use crate::{
     Error, Result,
     pem::{self, Block},
-    x509::{content, items},
 };
 
 /// Environment variable with the passphrase of private keys.

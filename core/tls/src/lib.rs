@@ -9,32 +9,31 @@
 //!   into settings of rustls.
 //! - [`explain`] gives the cause and the remedy of a failed handshake.
 
+mod carrier;
 mod error;
 mod explain;
 mod identity;
 mod inspect;
 mod key;
-mod leaf;
 mod pem;
 mod trust;
 mod verifier;
-mod x509;
 
 pub use error::{Error, Result};
 pub use explain::explain;
 pub use identity::Identity;
-pub use inspect::{Rejection, validity};
+pub use inspect::{Rejection, serial_number, validity};
 pub use key::{private_key, private_key_pem, remember_passphrase};
 pub use pem::{
-    PemBlock, certificates, certificates_pem, encode as pem_encode, is_pem, pem_blocks,
+    PemBlock, certificates, certificates_pem, encode as pem_encode, files, is_pem, pem_blocks,
     pem_contents, public_key, public_key_pem, read,
 };
 pub use trust::Trust;
 pub use verifier::{
-    Verification, client_config, client_config_of, client_verifier, is_signed, server_verifier,
+    Verification, client_config, client_config_of, client_verifier, server_verifier,
     tls13_client_config,
 };
-pub use x509::serial_number;
+pub use x509::is_signed;
 
 #[cfg(test)]
 mod tests;

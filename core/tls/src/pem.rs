@@ -4,13 +4,18 @@
 //! and blocks without a line end between them. A damaged block is an error, so a chain never loses
 //! a certificate unnoticed.
 
-use std::{fs::File, io::Read, path::Path};
+use std::{
+    fs::{self, File},
+    io::Read,
+    path::{Path, PathBuf},
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use rustls::pki_types::CertificateDer;
+use x509::Certificate;
 use zeroize::Zeroizing;
 
-use crate::{Error, Result, x509::Certificate};
+use crate::{Error, Result};
 
 /// Maximum size of a file with certificates or a key.
 pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
@@ -25,6 +30,19 @@ pub fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>> {
     let file = File::open(path).map_err(Error::Read)?;
     let length = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content).map_err(Error::Read)?;
     if length as u64 > FILE_BYTES_MAX { Err(Error::TooLarge) } else { Ok(content) }
+}
+
+/// Returns the files that a setting such as `ca_path` names: the file itself, or those in the folder,
+/// sorted by name and without subfolders. Blocks the thread.
+pub fn files(path: &Path) -> Result<Vec<PathBuf>> {
+    if !fs::metadata(path).map_err(Error::Read)?.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let entries = fs::read_dir(path).and_then(|all| all.map(|it| Ok(it?.path())).collect());
+    let mut found: Vec<PathBuf> = entries.map_err(Error::Read)?;
+    found.retain(|path| path.is_file());
+    found.sort();
+    Ok(found)
 }
 
 /// Reports whether the input has the start of a PEM block.
@@ -61,7 +79,7 @@ pub fn public_key(input: &[u8]) -> Result<Vec<u8>> {
             "CERTIFICATE" | "X509 CERTIFICATE" => {
                 let der = block.decode()?;
                 let certificate = Certificate::parse(&der).ok_or(Error::DamagedCertificate(1))?;
-                return Ok(certificate.public_key.to_vec());
+                return Ok(certificate.public_key);
             }
             _ => {}
         }

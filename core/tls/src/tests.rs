@@ -6,6 +6,7 @@ use tempfile::TempDir;
 
 use crate::{Identity, Trust};
 
+mod chains;
 mod files;
 mod handshakes;
 

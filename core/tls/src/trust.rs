@@ -1,36 +1,28 @@
 //! Trusted certificates, and the verification of a peer's chain against them.
 
-use std::{env, net::IpAddr, path::Path, sync::Arc};
+use std::{env, net::IpAddr, path::Path, sync::Arc, time::Duration};
 
 use rustls::{
-    CertificateError, DistinguishedName, OtherError, RootCertStore,
+    CertificateError, DistinguishedName, OtherError,
     client::verify_server_name,
-    pki_types::{CertificateDer, ServerName, SignatureVerificationAlgorithm, UnixTime},
+    pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
-use webpki::{EndEntityCert, KeyUsage};
+use x509::{Cause, Certificate, GeneralName, Purpose, Refusal, Validation, oid};
 
-use crate::{Error, Result, leaf::Leaf, pem, verifier::ALGORITHMS, x509::Certificate};
+use crate::{Error, Result, carrier::carrier, pem};
 
 /// A set of trusted certificates. The default is empty.
 ///
 /// A peer is trusted if an authority in the set has issued its certificate, or if the certificate
 /// itself is in the set. In both cases, it must be valid now and for its purpose. A server's
 /// certificate in the set is trusted only for itself: it cannot issue others.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Trust {
-    authorities: RootCertStore,
-    certificates: Vec<CertificateDer<'static>>,
+    certificates: Arc<Vec<Certificate>>,
     accepts_common_names: bool,
     /// Address that replaces the host of a connection in the check of the name.
     address: Option<IpAddr>,
-}
-
-impl Default for Trust {
-    fn default() -> Self {
-        let authorities = RootCertStore::empty();
-        Self { authorities, certificates: Vec::new(), accepts_common_names: false, address: None }
-    }
 }
 
 impl Trust {
@@ -44,7 +36,7 @@ impl Trust {
         let mut trust = Self::default();
         for certificate in found {
             // One damaged certificate of the system must not disable the others.
-            trust.add(certificate);
+            trust.add(&certificate);
         }
         if trust.certificates.is_empty() { Err(Error::NoSystemTrust) } else { Ok(trust) }
     }
@@ -59,7 +51,7 @@ impl Trust {
     /// Adds the certificates in PEM or DER input.
     pub fn add_pem(&mut self, input: &[u8]) -> Result<()> {
         for (index, certificate) in pem::certificates(input)?.into_iter().enumerate() {
-            self.add(certificate).ok_or(Error::DamagedCertificate(index + 1))?;
+            self.add(&certificate).ok_or(Error::DamagedCertificate(index + 1))?;
         }
         Ok(())
     }
@@ -81,7 +73,7 @@ impl Trust {
     /// Verifies the chain that a TLS client has sent, which starts with its own certificate.
     pub fn verify_client(&self, chain: &[CertificateDer<'_>]) -> Result<(), rustls::Error> {
         let (own, others) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-        self.verify(own, others, KeyUsage::client_auth(), None, UnixTime::now())
+        self.verify(own, others, Purpose::Client, None, UnixTime::now())
     }
 
     /// Verifies a client's chain for the time `now`. Returns the certificates that link the first
@@ -92,23 +84,20 @@ impl Trust {
         now: UnixTime,
     ) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
         let (own, others) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-        self.path(own, others, KeyUsage::client_auth(), None, now)
+        self.path(own, others, Purpose::Client, None, now)
     }
 
     /// Returns `None` if the certificate is damaged.
-    fn add(&mut self, der: CertificateDer<'static>) -> Option<()> {
-        if Certificate::parse(&der)?.is_authority() {
-            self.authorities.add(der.clone()).ok()?;
-        }
-        self.certificates.push(der);
+    fn add(&mut self, der: &[u8]) -> Option<()> {
+        Arc::make_mut(&mut self.certificates).push(Certificate::parse(der)?);
         Some(())
     }
 
     /// Returns the names from which a TLS client chooses its certificate. An empty list means any.
     pub(crate) fn issuer_names(&self) -> Vec<DistinguishedName> {
         // A client would not send a certificate that is trusted by itself, if its issuer is missing.
-        let has_only_authorities = self.authorities.len() == self.certificates.len();
-        if has_only_authorities { self.authorities.subjects() } else { Vec::new() }
+        let name = |it: &Certificate| it.can_be_root().then(|| it.subject.der.clone().into());
+        self.certificates.iter().map(name).collect::<Option<_>>().unwrap_or_default()
     }
 
     /// Verifies a peer's certificate, and its name if one is given.
@@ -116,7 +105,7 @@ impl Trust {
         &self,
         der: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        purpose: KeyUsage,
+        purpose: Purpose,
         name: Option<&ServerName<'_>>,
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
@@ -128,44 +117,35 @@ impl Trust {
         &self,
         der: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        purpose: KeyUsage,
+        purpose: Purpose,
         name: Option<&ServerName<'_>>,
         now: UnixTime,
     ) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
-        let leaf = Leaf::new(&parse_peer(der)?, self.accepts_common_names && name.is_some());
-        let leaf = leaf.ok_or(CertificateError::BadEncoding)?;
-        let adapted: Vec<_> = ALGORITHMS.all.iter().map(|inner| leaf.algorithm(*inner)).collect();
-        let algorithms: Vec<_> = adapted
-            .iter()
-            .map(|algorithm| algorithm as &dyn SignatureVerificationAlgorithm)
-            .collect();
-        let parsed = EndEntityCert::try_from(&leaf.der).map_err(convert)?;
-        let verified = if self.certificates.iter().any(|trusted| trusted.as_ref() == der.as_ref()) {
-            // `webpki` looks for the issuer only after all other checks have passed.
-            match parsed.verify_for_usage(&algorithms, &[], &[], now, purpose, None, None) {
-                Err(webpki::Error::UnknownIssuer) => Ok(Vec::new()),
-                other => other.map(|_| Vec::new()),
-            }
-        } else {
-            let roots = &self.authorities.roots;
-            parsed
-                .verify_for_usage(&algorithms, roots, intermediates, now, purpose, None, None)
-                .map(|path| {
-                    path.intermediate_certificates().map(|it| it.der().into_owned()).collect()
-                })
+        let own = parse_peer(der)?;
+        let sent: Vec<_> = intermediates.iter().filter_map(|it| Certificate::parse(it)).collect();
+        let implied = implied_host(&own).filter(|_| self.accepts_common_names && name.is_some());
+        let validation = Validation {
+            trusted: &self.certificates,
+            intermediates: &sent,
+            purpose,
+            implied_name: implied.as_ref(),
+            now: now.as_secs().try_into().unwrap_or(i64::MAX),
         };
-        let used = verified.map_err(convert)?;
+        let mut path = validation.path(&own).map_err(|refusal| convert(refusal, now))?;
+        path.pop();
+        let used = path.iter().skip(1).map(|it| it.der.clone().into()).collect();
         if let Some(name) = name {
             let address = self.address.map(|address| ServerName::IpAddress(address.into()));
             let name = address.as_ref().unwrap_or(name);
-            verify_server_name(&ParsedCertificate::try_from(&leaf.der)?, name)?;
+            let hosts = carrier(&own, &implied.map_or_else(|| own.alt_names(), |host| vec![host]));
+            verify_server_name(&ParsedCertificate::try_from(&hosts)?, name)?;
         }
         Ok(used)
     }
 }
 
 /// Parses a peer's certificate. Refuses a short key here, because later only a signature fails.
-pub(crate) fn parse_peer(der: &[u8]) -> Result<Certificate<'_>, CertificateError> {
+pub(crate) fn parse_peer(der: &[u8]) -> Result<Certificate, CertificateError> {
     let certificate = Certificate::parse(der).ok_or(CertificateError::BadEncoding)?;
     match certificate.short_key_bits() {
         Some(bits) => Err(CertificateError::Other(OtherError(Arc::new(Error::ShortKey(bits))))),
@@ -173,21 +153,24 @@ pub(crate) fn parse_peer(der: &[u8]) -> Result<Certificate<'_>, CertificateError
     }
 }
 
-/// Converts an error of `webpki`. From the variant, rustls chooses the alert for the peer.
-fn convert(error: webpki::Error) -> CertificateError {
-    use webpki::Error as Pki;
-    match error {
-        Pki::BadDer | Pki::BadDerTime | Pki::TrailingData(_) => CertificateError::BadEncoding,
-        Pki::CertExpired { time, not_after } => {
-            CertificateError::ExpiredContext { time, not_after }
+/// Returns the first common name as a host, if the certificate has no alternative names.
+fn implied_host(own: &Certificate) -> Option<GeneralName> {
+    let name = own.subject.values(oid::COMMON_NAME).next();
+    let name = name.filter(|_| own.extension(oid::SUBJECT_ALT_NAME).is_none())?;
+    Some(name.parse::<IpAddr>().map_or_else(|_| GeneralName::Dns(name.to_owned()), Into::into))
+}
+
+/// Converts a refusal. From the variant, rustls chooses the alert for the peer.
+fn convert(refusal: Refusal, time: UnixTime) -> CertificateError {
+    let at = |seconds: i64| UnixTime::since_unix_epoch(Duration::from_secs(seconds.unsigned_abs()));
+    match refusal.cause {
+        Cause::Expired(end) => CertificateError::ExpiredContext { time, not_after: at(end) },
+        Cause::NotValidYet(start) => {
+            CertificateError::NotValidYetContext { time, not_before: at(start) }
         }
-        Pki::CertNotValidYet { time, not_before } => {
-            CertificateError::NotValidYetContext { time, not_before }
-        }
-        Pki::InvalidCertValidity => CertificateError::Expired,
-        Pki::UnknownIssuer => CertificateError::UnknownIssuer,
-        Pki::InvalidSignatureForPublicKey => CertificateError::BadSignature,
-        Pki::RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
-        other => CertificateError::Other(OtherError(Arc::new(other))),
+        Cause::UnknownIssuer(_) => CertificateError::UnknownIssuer,
+        Cause::BadSignature => CertificateError::BadSignature,
+        Cause::WrongPurpose => CertificateError::InvalidPurpose,
+        _ => CertificateError::Other(OtherError(Arc::new(refusal))),
     }
 }

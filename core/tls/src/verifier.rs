@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, SignatureScheme,
+    ClientConfig, DigitallySignedStruct, DistinguishedName, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::{
         WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
@@ -12,16 +12,12 @@ use rustls::{
     server::danger::{ClientCertVerified, ClientCertVerifier},
     sign::SingleCertAndKey,
 };
-use webpki::KeyUsage;
+use x509::Purpose;
 
-use crate::{
-    Error, Identity, Result, Trust,
-    trust::parse_peer,
-    x509::{content, items},
-};
+use crate::{Error, Identity, Result, Trust, carrier::carrier, trust::parse_peer};
 
-/// The signature algorithms that peers and authorities may use.
-pub(crate) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
+/// The signature algorithms that peers may use in a handshake.
+static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| aws_lc_rs::default_provider().signature_verification_algorithms);
 
 /// How strictly a TLS client verifies the certificate of the server.
@@ -82,27 +78,6 @@ pub fn client_verifier(trust: Arc<Trust>, required: bool) -> Arc<dyn ClientCertV
     Arc::new(ClientVerifier { issuers: trust.issuer_names(), trust, required })
 }
 
-/// Reports whether a signature is valid, and of a kind that TLS peers may use. `public_key` is a
-/// `SubjectPublicKeyInfo` and `algorithm` an `AlgorithmIdentifier`, both in DER.
-pub fn is_signed(public_key: &[u8], algorithm: &[u8], message: &[u8], signature: &[u8]) -> bool {
-    let parts = items(public_key).unwrap_or_default();
-    let [key_algorithm, key] = parts.as_slice() else { return false };
-    // A bit string starts with the number of its unused bits.
-    let Some([0, key @ ..]) = content(key) else { return false };
-    ALGORITHMS.all.iter().any(|it| {
-        content(key_algorithm) == Some(it.public_key_alg_id().as_ref())
-            && content(algorithm) == Some(it.signature_alg_id().as_ref())
-            && it.verify_signature(key, message, signature).is_ok()
-    })
-}
-
-/// Returns a copy of a certificate from which rustls can read the public key, whatever the version
-/// and the extensions of the original are.
-fn key_carrier(der: &CertificateDer<'_>) -> Result<CertificateDer<'static>, CertificateError> {
-    let (_, copy) = parse_peer(der)?.with_extensions(&[]).ok_or(CertificateError::BadEncoding)?;
-    Ok(copy.into())
-}
-
 /// The methods that both verifiers share. They check that the peer has the key of its certificate.
 macro_rules! handshake_signature_methods {
     () => {
@@ -112,7 +87,12 @@ macro_rules! handshake_signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            verify_tls12_signature(message, &key_carrier(certificate)?, signature, &ALGORITHMS)
+            verify_tls12_signature(
+                message,
+                &carrier(&parse_peer(certificate)?, &[]),
+                signature,
+                &ALGORITHMS,
+            )
         }
 
         fn verify_tls13_signature(
@@ -121,7 +101,12 @@ macro_rules! handshake_signature_methods {
             certificate: &CertificateDer<'_>,
             signature: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, rustls::Error> {
-            verify_tls13_signature(message, &key_carrier(certificate)?, signature, &ALGORITHMS)
+            verify_tls13_signature(
+                message,
+                &carrier(&parse_peer(certificate)?, &[]),
+                signature,
+                &ALGORITHMS,
+            )
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -147,7 +132,7 @@ impl ServerCertVerifier for ServerVerifier {
             Verification::Chain(trust) => (trust, None),
             Verification::Off => return Ok(ServerCertVerified::assertion()),
         };
-        trust.verify(certificate, intermediates, KeyUsage::server_auth(), name, now)?;
+        trust.verify(certificate, intermediates, Purpose::Server, name, now)?;
         Ok(ServerCertVerified::assertion())
     }
 
@@ -177,7 +162,7 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         if self.required {
-            self.trust.verify(certificate, intermediates, KeyUsage::client_auth(), None, now)?;
+            self.trust.verify(certificate, intermediates, Purpose::Client, None, now)?;
         }
         Ok(ClientCertVerified::assertion())
     }

@@ -50,5 +50,6 @@ pub(crate) async fn write(
         return Err(Error::invalid(text));
     }
     CONFIG.put(cx.view, &config)?;
-    Ok(Reply::none())
+    let why = "the server has one cache for all stored values";
+    Ok(Reply::none().ignoring(&cx.request.data, &["role_cache_size"], why))
 }

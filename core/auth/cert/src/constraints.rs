@@ -2,9 +2,13 @@
 
 use sdk::{Error, JsonSchema, Result};
 use serde::{Deserialize, Serialize};
-use x509_cert::der::oid::ObjectIdentifier;
+use x509::{
+    Certificate, Oid,
+    der::text,
+    oid::{ORGANIZATION, ORGANIZATIONAL_UNIT},
+};
 
-use crate::x509::{Certificate, ORGANIZATION, ORGANIZATIONAL_UNIT, text};
+use crate::certificates::AltNames;
 
 /// Maximum number of items in a list of a role, and the maximum length of an item.
 const ITEMS_MAX: usize = 1000;
@@ -57,18 +61,29 @@ impl Constraints {
         }
     }
 
-    pub(crate) fn admit(&self, client: &Certificate) -> bool {
+    /// Returns the first field that a certificate with these alternative names does not meet.
+    pub(crate) fn unmet(&self, client: &Certificate, names: &AltNames) -> Option<&'static str> {
         let (subject, common_name) = (&client.subject, [client.subject.common_name()]);
-        let dns_names = || client.dns_names.iter().map(String::as_str);
-        let emails = || client.emails.iter().map(String::as_str);
-        allows(&self.allowed_names, dns_names().chain(emails()).chain(common_name))
-            && allows(&self.allowed_common_names, common_name.into_iter())
-            && allows(&self.allowed_dns_sans, dns_names())
-            && allows(&self.allowed_email_sans, emails())
-            && allows(&self.allowed_uri_sans, client.uris.iter().map(String::as_str))
-            && allows(&self.allowed_organizational_units, subject.values(ORGANIZATIONAL_UNIT))
-            && allows(&self.allowed_organizations, subject.values(ORGANIZATION))
-            && self.required_extensions.iter().flatten().all(|it| has_extension(client, it))
+        let dns = || names.dns.iter().map(String::as_str);
+        let emails = || names.emails.iter().map(String::as_str);
+        let uris = names.uris.iter().map(String::as_str);
+        let [units, organizations] =
+            [ORGANIZATIONAL_UNIT, ORGANIZATION].map(|it| subject.values(it));
+        let mut extensions = self.required_extensions.iter().flatten();
+        let results = [
+            (
+                "allowed_names",
+                allows(&self.allowed_names, dns().chain(emails()).chain(common_name)),
+            ),
+            ("allowed_common_names", allows(&self.allowed_common_names, common_name.into_iter())),
+            ("allowed_dns_sans", allows(&self.allowed_dns_sans, dns())),
+            ("allowed_email_sans", allows(&self.allowed_email_sans, emails())),
+            ("allowed_uri_sans", allows(&self.allowed_uri_sans, uris)),
+            ("allowed_organizational_units", allows(&self.allowed_organizational_units, units)),
+            ("allowed_organizations", allows(&self.allowed_organizations, organizations)),
+            ("required_extensions", extensions.all(|it| has_extension(client, it))),
+        ];
+        results.into_iter().find(|(_, is_met)| !is_met).map(|(field, _)| field)
     }
 }
 
@@ -83,7 +98,7 @@ pub(crate) fn check_size(field: &str, list: &List) -> Result<()> {
 }
 
 /// Returns the text of an extension. As in Vault, a value of another type counts as empty.
-pub(crate) fn extension_text(client: &Certificate, id: ObjectIdentifier) -> Option<String> {
+pub(crate) fn extension_text(client: &Certificate, id: Oid) -> Option<String> {
     client.extension(id).map(|value| text(value).unwrap_or_default())
 }
 
@@ -93,10 +108,10 @@ fn allows<'a>(patterns: &List, mut names: impl Iterator<Item = &'a str>) -> bool
 }
 
 /// Returns whether a required extension is compared in hex, its identifier, and its pattern.
-fn requirement(item: &str) -> Option<(bool, ObjectIdentifier, &str)> {
+fn requirement(item: &str) -> Option<(bool, Oid, &str)> {
     let without_prefix = item.strip_prefix("hex:");
     let (id, pattern) = without_prefix.unwrap_or(item).split_once(':')?;
-    Some((without_prefix.is_some(), ObjectIdentifier::new(id).ok()?, pattern))
+    Some((without_prefix.is_some(), Oid::new(id).ok()?, pattern))
 }
 
 fn has_extension(client: &Certificate, item: &str) -> bool {

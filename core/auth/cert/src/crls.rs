@@ -11,14 +11,15 @@ use sdk::{
     http::{Client, Limits, Settings},
 };
 use serde::{Deserialize, Serialize};
+use x509::{Certificate, Crl, Signed};
 
 use crate::{
     CertMethod,
+    certificates::{decimal, lookup_key},
     responders::check_url,
     revoked::{self, CATALOG, Description, Prepared, Source},
     roles::{self, Named, ROLES},
     trusted::TrustedRole,
-    x509::{Certificate, Crl, decimal},
 };
 
 const DOWNLOAD_BYTES_MAX: usize = 16 << 20;
@@ -228,11 +229,12 @@ impl ParsedFile {
             let Some(role) = ROLES.get_parsed::<TrustedRole>(&PeekView(view), &name).await? else {
                 continue;
             };
-            let named = role.issuers().filter(|it| it.subject.lookup_key() == *issuer);
+            let named = role.issuers().filter(|it| lookup_key(&it.subject) == *issuer);
             authorities.extend(named.map(|it| (it.fingerprint(), it.clone())));
         }
-        if authorities.is_empty() || authorities.values().any(|it| Crl::is_issued_by(&self.der, it))
-        {
+        let is_trusted =
+            |list: Signed<'_>| authorities.values().any(|it| list.is_by(&it.public_key));
+        if authorities.is_empty() || Signed::parse(&self.der).is_some_and(is_trusted) {
             return Ok(());
         }
         Err(Error::invalid(

@@ -1,16 +1,23 @@
 //! What an import writes in addition to the endpoints.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use jiff::Timestamp;
-use sdk::{Data, Error, Result, View};
+use sdk::{Backend, Data, Error, Result, View};
 
 use crate::{
+    CertMethod,
     crls::NAME_BYTES_MAX,
     login::Session,
     responders::check_url,
     revoked::{Prepared, Serial, Source},
 };
+
+/// Returns a backend that also stores roles which admit nobody, such as those with an expired
+/// certificate. They must not stop an import.
+pub fn open() -> Arc<dyn Backend> {
+    sdk::backend(CertMethod { is_import: true, ..CertMethod::default() })
+}
 
 /// The place from which a revocation list was downloaded.
 pub struct Download {
@@ -63,8 +70,7 @@ pub fn session(
     certificate: Option<&[u8]>,
     metadata: BTreeMap<String, String>,
 ) -> Result<Data> {
-    let fingerprint =
-        certificate.and_then(crate::x509::Certificate::parse).map(|it| it.fingerprint());
+    let fingerprint = certificate.and_then(x509::Certificate::parse).map(|it| it.fingerprint());
     sdk::session_data(&Session {
         role: role.to_ascii_lowercase(),
         described: fingerprint.is_none().then_some(metadata),

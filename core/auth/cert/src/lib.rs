@@ -1,15 +1,16 @@
 //! The auth method `cert`: logins with the certificate of a TLS client.
 
+mod certificates;
 mod config;
 mod constraints;
 mod crls;
 pub mod import;
 mod login;
+mod refusals;
 mod responders;
 mod revoked;
 mod roles;
 mod trusted;
-mod x509;
 
 use std::sync::Arc;
 
@@ -22,6 +23,9 @@ pub fn open() -> Arc<dyn Backend> {
 
 #[derive(Default)]
 struct CertMethod {
+    /// Whether an import writes the roles, and not a client.
+    is_import: bool,
+    refusals: refusals::RefusalLog,
     responders: responders::Responders,
 }
 

@@ -12,17 +12,17 @@ use sdk::{
     Subject, Verdict, View, check_name,
 };
 use serde::{Deserialize, Serialize};
-use x509_cert::der::oid::ObjectIdentifier;
+use x509::{Certificate, Oid};
 
 use crate::{
     CertMethod,
+    certificates::{AltNames, decimal},
     config::Config,
     constraints::extension_text,
     responders::Check,
     revoked,
     roles::{self, ROLES, Role},
     trusted::{Presented, TrustedRole},
-    x509::{Certificate, decimal},
 };
 
 /// OpenBao's texts. They do not tell which roles exist.
@@ -69,6 +69,8 @@ struct Admission<'a> {
     /// Names of the roles that may trust the client and are not tried yet.
     candidates: BTreeSet<String>,
     reads: usize,
+    /// Why the roles that were tried have refused the client.
+    causes: Vec<String>,
 }
 
 impl<'a> Admission<'a> {
@@ -87,14 +89,18 @@ impl<'a> Admission<'a> {
         } else if check_name("name", name).is_ok() {
             candidates.insert(name.to_ascii_lowercase());
         }
-        Ok(Self { view, client, now, candidates, reads: 0 })
+        Ok(Self { view, client, now, candidates, reads: 0, causes: Vec::new() })
     }
 
     /// Returns the next role whose constraints the client meets. The chain is not verified yet.
     async fn next(&mut self) -> Result<Option<(String, Arc<TrustedRole>)>> {
         while let Some(name) = self.candidates.pop_first() {
             self.reads += 1;
-            let admits = |role: &Role| role.constraints.admit(&self.client.own);
+            let mut admits = |role: &Role| {
+                let unmet = role.constraints.unmet(&self.client.own, &self.client.names);
+                self.causes.extend(unmet.map(|it| format!("role {name}: it does not match {it}")));
+                unmet.is_none()
+            };
             let role = if self.reads <= CACHED_READS_MAX {
                 ROLES.get_parsed(self.view, &name).await?
             } else {
@@ -118,11 +124,20 @@ impl<'a> Admission<'a> {
         mut self,
         method: &CertMethod,
         cx: &Context<'_, C>,
+        mount: &str,
         config: &Config,
     ) -> Result<Result<(String, Arc<TrustedRole>), String>> {
         let (mut refusal, now) = (NO_ROLE.to_owned(), self.now);
         while let Some((name, role)) = self.next().await? {
             for path in role.paths(self.client, now) {
+                let path = match path {
+                    Ok(path) => path,
+                    Err(why) => {
+                        // This role is nearer to a match than those whose constraints have failed.
+                        self.causes.insert(0, format!("role {name}: {why}"));
+                        continue;
+                    }
+                };
                 let check = Check {
                     role: &role,
                     path: &path,
@@ -134,12 +149,12 @@ impl<'a> Admission<'a> {
                     true => Some("a CRL revokes the certificate or its issuer".to_owned()),
                     false => method.responders.objection(cx, check).await?,
                 };
-                match objection {
-                    Some(why) => refusal = format!("{NO_ROLE}: {why}"),
-                    None => return Ok(Ok((name, Arc::clone(&role)))),
-                }
+                let Some(why) = objection else { return Ok(Ok((name, Arc::clone(&role)))) };
+                self.causes.insert(0, format!("role {name}: {why}"));
+                refusal = format!("{NO_ROLE}: {why}");
             }
         }
+        method.refusals.write(mount, &self.client.own, &self.causes, now);
         Ok(Err(refusal))
     }
 }
@@ -147,7 +162,8 @@ impl<'a> Admission<'a> {
 fn presented(peer: &Peer) -> Result<Presented, &'static str> {
     let (own, others) = peer.certificates.split_first().ok_or(NO_CERTIFICATE)?;
     let others = others.iter().filter_map(|der| Certificate::parse(der)).collect();
-    Ok(Presented { own: Certificate::parse(own).ok_or(NO_ROLE)?, others })
+    let own = Certificate::parse(own).ok_or(NO_ROLE)?;
+    Ok(Presented { names: AltNames::of(&own), own, others })
 }
 
 pub(crate) async fn login(
@@ -159,7 +175,7 @@ pub(crate) async fn login(
     let config = Config::of(cx.view).await?;
     let admission = Admission::new(cx.view, &client, &given.name, cx.now).await?;
     let (own, mut metadata) = (&client.own, metadata(&client.own));
-    let (name, trusted) = match admission.decide(method, &cx, &config).await? {
+    let (name, trusted) = match admission.decide(method, &cx, &cx.mount.path, &config).await? {
         Ok(admitted) => admitted,
         Err(text) if config.enable_metadata_on_failures => {
             return Ok(Verdict::refused(Code::InvalidRequest, format!("{text}; {metadata:?}")));
@@ -168,12 +184,14 @@ pub(crate) async fn login(
     };
     let role = &trusted.stored.role;
     metadata.insert("cert_name".to_owned(), name.clone());
-    metadata.extend(role.allowed_metadata_extensions.iter().flatten().filter_map(|id| {
-        Some((id.replace('.', "-"), extension_text(own, ObjectIdentifier::new(id).ok()?)?))
-    }));
+    metadata.extend(
+        role.allowed_metadata_extensions.iter().flatten().filter_map(|id| {
+            Some((id.replace('.', "-"), extension_text(own, Oid::new(id).ok()?)?))
+        }),
+    );
     let subject = Subject {
         alias: Alias {
-            name: alias_name(own),
+            name: alias_name(&client),
             metadata: if config.enable_identity_alias_metadata {
                 metadata.clone()
             } else {
@@ -200,7 +218,7 @@ pub(crate) async fn role_of(login: LoginAttempt<'_>) -> Result<Option<String>> {
     // The time only decides which quota counts the login, so the clock of the system will do.
     let mut admission = Admission::new(login.view, &client, &name, Timestamp::now()).await?;
     while let Some((name, role)) = admission.next().await? {
-        if !role.paths(&client, admission.now).is_empty() {
+        if role.paths(&client, admission.now).iter().any(Result::is_ok) {
             return Ok(Some(name));
         }
     }
@@ -208,19 +226,19 @@ pub(crate) async fn role_of(login: LoginAttempt<'_>) -> Result<Option<String>> {
 }
 
 /// Returns the common name. Certificates without one, as those of SPIFFE, use their first other name.
-fn alias_name(own: &Certificate) -> String {
-    let others = own.uris.iter().chain(&own.dns_names).chain(&own.emails).map(String::as_str);
+fn alias_name(Presented { own, names, .. }: &Presented) -> String {
+    let others = names.uris.iter().chain(&names.dns).chain(&names.emails).map(String::as_str);
     let mut names = [own.subject.common_name()].into_iter().chain(others);
     names.find(|name| !name.is_empty()).map_or_else(|| own.fingerprint(), str::to_owned)
 }
 
 fn metadata(own: &Certificate) -> BTreeMap<String, String> {
-    let pairs = |id: Vec<u8>| id.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":");
+    let pairs = |id: &[u8]| id.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":");
     [
         ("common_name", own.subject.common_name().to_owned()),
         ("serial_number", decimal(&own.serial)),
-        ("subject_key_id", pairs(own.subject_key_id())),
-        ("authority_key_id", pairs(own.authority_key_id())),
+        ("subject_key_id", pairs(own.subject_key_id().unwrap_or_default())),
+        ("authority_key_id", pairs(own.authority_key_id().unwrap_or_default())),
     ]
     .map(|(name, value)| (name.to_owned(), value))
     .into()
@@ -243,7 +261,7 @@ impl AuthMethod for CertMethod {
                 ));
             };
             let admission = Admission::new(cx.view, &client, &session.role, cx.now).await?;
-            admission.decide(self, &cx, &config).await?.map_err(Error::invalid)?;
+            admission.decide(self, &cx, &cx.mount.path, &config).await?.map_err(Error::invalid)?;
         }
         role.stored.role.token.renew(&cx, &[])
     }

@@ -4,22 +4,19 @@ use std::{collections::HashMap, sync::OnceLock, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use parking_lot::Mutex;
 use sdk::{
     Context, Error, JsonSchema, Result, Seconds,
     http::{Client, Limits, Request, Settings, header},
 };
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    constraints::List,
-    trusted::TrustedRole,
-    x509::{
-        Certificate,
-        ocsp::{Answer, Query, Status},
-    },
+use x509::{
+    Certificate,
+    ocsp::{Answer, Query, Status},
 };
+
+use crate::{certificates::timestamp, constraints::List, trusted::TrustedRole};
 
 const SERVERS_MAX: usize = 8;
 const RETRIES_MAX: u32 = 10;
@@ -75,12 +72,21 @@ impl OcspSettings {
         urls.iter().try_for_each(|url| check_url("ocsp_servers_override", url))
     }
 
+    /// Reports whether a certificate is always refused, because no server can be asked about it.
+    pub(crate) fn lacks_server(&self, own: &Certificate) -> bool {
+        self.ocsp_enabled && !self.ocsp_fail_open && self.servers(own).is_empty()
+    }
+
+    fn servers(&self, own: &Certificate) -> Vec<String> {
+        let overrides = self.ocsp_servers_override.clone().filter(|urls| !urls.is_empty());
+        overrides.unwrap_or_else(|| own.ocsp_urls()).into_iter().take(SERVERS_MAX).collect()
+    }
+
     /// Returns the time from which an answer is outdated, if there is one.
     fn end_of(&self, answer: &Answer) -> Option<Timestamp> {
         let age = i64::try_from(self.ocsp_this_update_max_age.0).ok().filter(|age| *age > 0);
-        let too_old =
-            age.and_then(|it| answer.this_update.checked_add(SignedDuration::from_secs(it)).ok());
-        answer.next_update.into_iter().chain(too_old).min()
+        let too_old = age.and_then(|age| answer.this_update.checked_add(age));
+        answer.next_update.into_iter().chain(too_old).min().map(timestamp)
     }
 }
 
@@ -156,9 +162,7 @@ impl Responders {
         if let Some((answer, _)) = cached.filter(|(_, end)| check.now < *end) {
             return Ok(Ok(answer));
         }
-        let overrides = settings.ocsp_servers_override.clone().filter(|urls| !urls.is_empty());
-        let mut urls = overrides.unwrap_or_else(|| own.ocsp_urls());
-        urls.truncate(SERVERS_MAX);
+        let urls = settings.servers(own);
         let client = self.client()?;
         let asking = async { Ok(ask_all(&client, &urls, query, check).await) };
         let outcome = Outcome::clone(&*cx.once(key, asking).await?);
@@ -204,7 +208,7 @@ async fn ask_all(
             }
         }
     }
-    let rank = |outcome: &Outcome| outcome.as_ref().ok().map(|it| it.status == Status::Revoked);
+    let rank = |outcome: &Outcome| outcome.as_ref().ok().map(|it| it.status != Status::Good);
     let none = "the certificate names no OCSP server; set ocsp_servers_override";
     outcomes.into_iter().max_by_key(rank).unwrap_or_else(|| Err(none.to_owned()))
 }
@@ -229,11 +233,11 @@ async fn ask(
     };
     let response = tokio::time::timeout(time, sending).await;
     let response = response.map_err(|_| format!("the server did not answer within {time:?}"))??;
-    let answer = query.verify(&response, &check.role.ocsp_signers, check.now);
+    let answer = query.verify(&response, &check.role.ocsp_signers, check.now.as_second());
     let answer = answer.map_err(|why| format!("the server {why}"))?;
     match answer.status {
         // A revocation is final, so its age does not matter.
-        Status::Revoked => Ok(answer),
+        Status::Revoked(_) => Ok(answer),
         Status::Unknown => Err("the server does not know the certificate".to_owned()),
         Status::Good if settings.end_of(&answer).is_some_and(|end| end < check.now) => {
             Err("the server sent an outdated response".to_owned())

@@ -10,8 +10,9 @@ use jiff::Timestamp;
 use logical::PeekView;
 use sdk::{Error, Item, Parse, Result, View, decode};
 use serde::{Deserialize, Serialize};
+use x509::{Certificate, Crl};
 
-use crate::x509::{Certificate, Crl};
+use crate::certificates::{lookup_key, timestamp};
 
 const CATALOG_KEY: &str = "crls";
 pub(crate) const CATALOG: Item<Catalog> = Item::new(CATALOG_KEY);
@@ -92,7 +93,8 @@ impl Prepared {
             return Err(Error::invalid(text));
         }
         let serials = crl.serials.iter().map(|bytes| serial(bytes)).collect();
-        Self::of_serials(serials, crl.issuer.lookup_key(), crl.this_update, crl.next_update)
+        let (start, end) = (timestamp(crl.this_update), crl.next_update.map(timestamp));
+        Self::of_serials(serials, lookup_key(&crl.issuer), start, end)
     }
 
     pub(crate) fn of_serials(
@@ -182,9 +184,12 @@ pub(crate) async fn contains_any(view: &dyn View, path: &[&Certificate]) -> Resu
     let Some(catalog) = view.get_parsed::<Catalog>(CATALOG_KEY).await? else { return Ok(false) };
     let (uncached, mut reads) = (PeekView(view), 0);
     for certificate in path {
-        let (issuer, wanted) = (certificate.issuer.lookup_key(), serial(&certificate.serial));
+        // The issuer may write its own name with other spaces than this certificate has.
+        let spellings = path.iter().map(|it| &it.subject).filter(|it| **it == certificate.issuer);
+        let issuers: Vec<_> = spellings.chain([&certificate.issuer]).map(lookup_key).collect();
+        let wanted = serial(&certificate.serial);
         for (name, list) in &catalog.lists {
-            if !list.applies_to(&issuer) {
+            if !issuers.iter().any(|issuer| list.applies_to(issuer)) {
                 continue;
             }
             reads += 1;

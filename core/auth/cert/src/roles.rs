@@ -8,7 +8,7 @@ use sdk::{
     Seconds, TokenParams, View, check_name,
 };
 use serde::{Deserialize, Serialize};
-use x509_cert::der::oid::ObjectIdentifier;
+use x509::Oid;
 
 use crate::{
     CertMethod,
@@ -26,6 +26,15 @@ const INDEX: &str = "index/";
 /// Maximum length of the certificates in one field, and of the display name.
 const PEM_BYTES_MAX: usize = 128 << 10;
 const DISPLAY_NAME_BYTES_MAX: usize = 1024;
+
+/// The fields that need `ocsp_enabled`. Terraform always sends `ocsp_max_retries`.
+const OCSP_FIELDS: &[&str] = &[
+    "ocsp_ca_certificates",
+    "ocsp_servers_override",
+    "ocsp_fail_open",
+    "ocsp_query_all_servers",
+    "ocsp_this_update_max_age",
+];
 
 #[derive(Default, Deserialize, JsonSchema, Serialize)]
 #[serde(default)]
@@ -92,12 +101,7 @@ impl Role {
             }
         }
         check_size("allowed_metadata_extensions", &self.allowed_metadata_extensions)?;
-        if self
-            .allowed_metadata_extensions
-            .iter()
-            .flatten()
-            .any(|it| ObjectIdentifier::new(it).is_err())
-        {
+        if self.allowed_metadata_extensions.iter().flatten().any(|it| Oid::new(it).is_err()) {
             return Err(Error::invalid(
                 "allowed_metadata_extensions has an invalid item; write each like 1.3.6.1.4.1.9",
             ));
@@ -140,7 +144,7 @@ pub(crate) async fn read(_: &CertMethod, cx: Context<'_>, name: Named) -> Result
     Reply::found(ROLES.get(cx.view, &name.key()?).await?)
 }
 
-pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Result<Reply> {
+pub(crate) async fn write(method: &CertMethod, cx: Context<'_>, input: Write) -> Result<Reply> {
     let name = input.name.key()?;
     let before = ROLES.get_parsed::<TrustedRole>(cx.view, &name).await?;
     let lease = input.lease.filter(|_| !input.changes.has("token_ttl"));
@@ -153,11 +157,16 @@ pub(crate) async fn write(_: &CertMethod, cx: Context<'_>, input: Write) -> Resu
     let mut old = before.as_ref().map(|it| it.stored.old.clone()).unwrap_or_default();
     old.update(&role.token, &cx.request.data);
     let trusted = TrustedRole::try_from(Stored { role, old })?;
-    trusted.check_usable()?;
+    // A role with an expired certificate can still be changed, because its tokens may be renewed.
+    let role = &trusted.stored.role;
+    let is_new = before.as_ref().is_none_or(|it| it.stored.role.certificate != role.certificate);
+    let warnings = trusted.check_usable(is_new && !method.is_import, cx.now)?;
     let keys_before = before.map(|it| it.lookup_keys()).unwrap_or_default();
     index(cx.view, &name, &keys_before, &trusted.lookup_keys())?;
     ROLES.put(cx.view, &name, &trusted.stored)?;
-    Ok(Reply::none())
+    let reply = warnings.into_iter().fold(Reply::none(), Reply::with_warning);
+    let unused = if role.ocsp.ocsp_enabled { &[] } else { OCSP_FIELDS };
+    Ok(reply.ignoring(&cx.request.data, unused, "ocsp_enabled is false"))
 }
 
 pub(crate) async fn delete(_: &CertMethod, cx: Context<'_>, name: Named) -> Result<Reply> {

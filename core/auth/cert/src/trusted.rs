@@ -1,43 +1,40 @@
 //! The certificates that a role trusts, and the verification of a client's chain against them.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, slice};
 
 use jiff::Timestamp;
-use rustls::pki_types::{CertificateDer, UnixTime};
 use sdk::{Error, Result};
-use tls::Trust;
+use x509::{Cause, Certificate, Purpose, Refusal, Validation};
 
-use crate::{roles::Stored, x509::Certificate};
+use crate::{
+    certificates::{AltNames, lookup_key, parse_pem},
+    roles::Stored,
+};
 
 /// A role with its parsed certificates.
 pub(crate) struct TrustedRole {
     pub(crate) stored: Stored,
     /// The certificates with which a client's chain may end.
-    anchors: Vec<Anchor>,
+    anchors: Vec<Certificate>,
     /// The certificates in `certificate`, if the first one is no authority. OCSP and CRLs need them.
     pub(crate) others: Vec<Certificate>,
     /// The certificates in `ocsp_ca_certificates`.
     pub(crate) ocsp_signers: Vec<Certificate>,
 }
 
-struct Anchor {
-    certificate: Certificate,
-    /// Whether the certificate may have issued others.
-    is_authority: bool,
-    trust: Trust,
-}
-
 /// The certificates that a client has sent.
 pub(crate) struct Presented {
     /// The certificate whose key the client has.
     pub(crate) own: Certificate,
+    /// The alternative names of `own`.
+    pub(crate) names: AltNames,
     pub(crate) others: Vec<Certificate>,
 }
 
 impl Presented {
     /// Returns the keys under which the index has the roles that may trust the client.
     pub(crate) fn lookup_keys(&self) -> BTreeSet<String> {
-        let issuers = self.all().map(|certificate| certificate.issuer.lookup_key());
+        let issuers = self.all().map(|certificate| lookup_key(&certificate.issuer));
         issuers.chain([self.own.fingerprint()]).collect()
     }
 
@@ -58,7 +55,7 @@ impl TryFrom<Stored> for TrustedRole {
     fn try_from(stored: Stored) -> Result<Self> {
         let invalid =
             |why: tls::Error| Error::invalid(format!("failed to parse certificate: {why}"));
-        let mut trusted = Certificate::parse_pem(&stored.role.certificate).map_err(invalid)?;
+        let mut trusted = parse_pem(&stored.role.certificate).map_err(invalid)?;
         // A client's file often has the authorities after the client's own certificate. Trusting them
         // would admit all their other clients.
         let others = match trusted.first().is_some_and(Certificate::is_authority) {
@@ -66,28 +63,58 @@ impl TryFrom<Stored> for TrustedRole {
             false => std::mem::take(&mut trusted),
         };
         trusted.extend(others.first().cloned());
-        let anchor = |certificate: Certificate| -> Result<Anchor> {
-            let trust = Trust::from_pem(&certificate.der).map_err(invalid)?;
-            Ok(Anchor { is_authority: certificate.is_authority(), certificate, trust })
-        };
-        let anchors = trusted.into_iter().map(anchor).collect::<Result<_>>()?;
         let ocsp_signers = match stored.role.ocsp.ocsp_ca_certificates.trim() {
             "" => Vec::new(),
-            pem => Certificate::parse_pem(pem).map_err(|why| {
+            pem => parse_pem(pem).map_err(|why| {
                 Error::invalid(format!("failed to parse ocsp_ca_certificates: {why}"))
             })?,
         };
-        Ok(Self { stored, anchors, others, ocsp_signers })
+        Ok(Self { stored, anchors: trusted, others, ocsp_signers })
     }
 }
 
 impl TrustedRole {
-    /// Refuses a role with which no client could log in.
-    pub(crate) fn check_usable(&self) -> Result<()> {
-        let Some(Anchor { certificate, is_authority: false, .. }) = self.anchors.first() else {
-            return Ok(());
-        };
-        if !certificate.is_for_clients() {
+    /// Returns a warning for each trusted certificate that admits nobody. Fails if the certificates
+    /// are new, and no client could ever log in.
+    pub(crate) fn check_usable(&self, is_new: bool, now: Timestamp) -> Result<Vec<String>> {
+        self.check_single_client()?;
+        let obstacles = self.anchors.iter().filter_map(|it| self.obstacle(it, now));
+        let mut warnings: Vec<_> = obstacles.collect();
+        if is_new && warnings.len() == self.anchors.len() {
+            let why = warnings.pop().unwrap_or_default();
+            return Err(Error::invalid(format!("no client could log in with this role: {why}")));
+        }
+        // The holder of such a certificate can still log in.
+        let limited = self.authorities().filter(|it| !it.may_sign_certificates());
+        warnings.extend(limited.map(|it| Cause::NoCertSign.of(it).to_string()));
+        Ok(warnings)
+    }
+
+    /// Returns the reason why a trusted certificate admits nobody, now or later.
+    fn obstacle(&self, anchor: &Certificate, now: Timestamp) -> Option<String> {
+        let (role, name) = (&self.stored.role, anchor.subject.label());
+        let earliest = now.as_second().max(*anchor.validity.start());
+        if let Err(cause) = anchor.check(Purpose::Client, earliest) {
+            Some(cause.of(anchor).to_string())
+        } else if anchor.is_authority() {
+            None
+        } else if role.ocsp.lacks_server(anchor) {
+            Some(format!(
+                "the certificate {name:?} names no OCSP server; set ocsp_servers_override"
+            ))
+        } else {
+            let field = role.constraints.unmet(anchor, &AltNames::of(anchor))?;
+            Some(format!(
+                "the certificate {name:?} is no authority, and does not match {field}; \
+                 correct this field"
+            ))
+        }
+    }
+
+    /// Checks a role that trusts the certificate of one client.
+    fn check_single_client(&self) -> Result<()> {
+        let Some(certificate) = self.others.first() else { return Ok(()) };
+        if !certificate.allows(Purpose::Client) {
             // Vault's text.
             return Err(Error::invalid(
                 "non-CA certificates should have TLS client authentication set as an extended key \
@@ -104,12 +131,12 @@ impl TrustedRole {
 
     /// Returns the keys under which the index has this role.
     pub(crate) fn lookup_keys(&self) -> BTreeSet<String> {
-        let key = |anchor: &Anchor| match anchor.is_authority {
-            true => anchor.certificate.subject.lookup_key(),
-            false => anchor.certificate.fingerprint(),
+        let key = |anchor: &Certificate| match anchor.is_authority() {
+            true => lookup_key(&anchor.subject),
+            false => anchor.fingerprint(),
         };
         let issuers = self.others.iter().filter(|it| it.is_authority());
-        let issuers = issuers.map(|issuer| untrusted_issuer_key(&issuer.subject.lookup_key()));
+        let issuers = issuers.map(|issuer| untrusted_issuer_key(&lookup_key(&issuer.subject)));
         self.anchors.iter().map(key).chain(issuers).collect()
     }
 
@@ -120,7 +147,7 @@ impl TrustedRole {
 
     /// Returns the trusted authorities.
     pub(crate) fn authorities(&self) -> impl Iterator<Item = &Certificate> {
-        self.anchors.iter().filter(|it| it.is_authority).map(|anchor| &anchor.certificate)
+        self.anchors.iter().filter(|it| it.is_authority())
     }
 
     /// Returns the certificate of this role that has signed another one.
@@ -129,45 +156,31 @@ impl TrustedRole {
         known.find(|issuer| certificate.is_issued_by(issuer))
     }
 
-    /// Returns each valid path from the client's own certificate to a trusted one, with both ends.
+    /// Returns for each trusted certificate that the client names the path to it, with both ends,
+    /// or the reason why there is no valid one. The list is never empty.
     pub(crate) fn paths<'a>(
         &'a self,
         client: &'a Presented,
         now: Timestamp,
-    ) -> Vec<Vec<&'a Certificate>> {
-        self.anchors.iter().filter_map(|anchor| anchor.path(client, now)).collect()
-    }
-}
-
-impl Anchor {
-    fn path<'a>(&'a self, client: &'a Presented, now: Timestamp) -> Option<Vec<&'a Certificate>> {
-        let trusted = &self.certificate;
-        // A certificate that is no authority is compared as a whole. Anybody can copy its fields.
-        let is_own = trusted.der == client.own.der;
-        let is_named = || client.all().any(|it| it.issuer.der == trusted.subject.der);
-        if !(is_own || (self.is_authority && is_named())) {
-            return None;
+    ) -> Vec<Result<Vec<&'a Certificate>, Refusal>> {
+        let is_named = |anchor: &&Certificate| {
+            anchor.der == client.own.der
+                || anchor.is_authority() && client.all().any(|it| it.issuer == anchor.subject)
+        };
+        let validate = |anchor: &'a Certificate| {
+            let validation = Validation {
+                trusted: slice::from_ref(anchor),
+                intermediates: &client.others,
+                purpose: Purpose::Client,
+                implied_name: None,
+                now: now.as_second(),
+            };
+            validation.path(&client.own)
+        };
+        let mut paths: Vec<_> = self.anchors.iter().filter(is_named).map(validate).collect();
+        if paths.is_empty() {
+            paths.push(Err(Cause::UnknownIssuer(client.own.issuer.label()).of(&client.own)));
         }
-        let chain: Vec<_> =
-            client.all().map(|it| CertificateDer::from(it.der.as_slice())).collect();
-        let time =
-            UnixTime::since_unix_epoch(Duration::from_secs(now.as_second().try_into().ok()?));
-        let verified = self.trust.client_intermediates(&chain, time);
-        let between = verified
-            .inspect_err(|why| tracing::debug!("a client's chain is invalid: {why}"))
-            .ok()?;
-        // `webpki` takes only the name, the key and the name constraints from a trusted certificate.
-        if !trusted.validity.contains(&now)
-            || !trusted.is_for_clients()
-            || between.len() > trusted.intermediates_max()
-        {
-            return None;
-        }
-        let mut path = vec![&client.own];
-        for der in &between {
-            path.push(client.others.iter().find(|it| it.der == der.as_ref())?);
-        }
-        path.extend((!is_own).then_some(trusted));
-        Some(path)
+        paths
     }
 }

@@ -128,6 +128,7 @@ async fn issue(_: &Pki, cx: Context<'_>, order: Order) -> Result<Reply<Issued>> 
     let template = Template { public_key: key.public_key().to_vec(), ..template };
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
     let issued = Issued::new(&order, &signer, &certificate, Some(&*key))?;
+    warnings.extend(order.unused_issuer(&cx, &role));
     issued.deliver(&cx, &role, &signer, &certificate, warnings)
 }
 
@@ -148,7 +149,10 @@ async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<Issued>> {
     let template = Template { public_key: csr.public_key, ..template };
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    issued.deliver(&cx, &role, &signer, &certificate, warnings)
+    warnings.extend(order.unused_issuer(&cx, &role));
+    let reply = issued.deliver(&cx, &role, &signer, &certificate, warnings)?;
+    let unused: &[&str] = if role.use_csr_sans { &["ip_sans", "uri_sans"] } else { &[] };
+    Ok(reply.ignoring(&cx.request.data, unused, "the role has use_csr_sans"))
 }
 
 impl Order {
@@ -159,6 +163,13 @@ impl Order {
         let reference = if is_in_path { &self.issuer_ref } else { &role.issuer_ref };
         let issuers = Issuers::load(cx.view).await?;
         Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
+    }
+
+    /// Returns a warning if a parameter names another issuer than the role.
+    fn unused_issuer(&self, cx: &Context<'_>, role: &Role) -> Option<String> {
+        let is_other = !self.issuer_ref.is_empty() && self.issuer_ref != role.issuer_ref;
+        let text = "issuer_ref has no effect, because it is not in the path; use issuer/REF/";
+        (is_other && !cx.path.starts_with("issuer/")).then(|| format!("{text}{}", cx.path))
     }
 
     fn validity(

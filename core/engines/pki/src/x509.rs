@@ -1,4 +1,5 @@
-//! Certificates, signing requests and keys, on top of the crates `x509-cert` and `keypair`.
+//! Certificates, signing requests and keys, as this engine writes them with `x509-cert` and
+//! `keypair`. The crate `x509` reads certificates, and has the rules for their names.
 //!
 //! Times are seconds since 1970, because the end of the year 9999 is outside the range of `jiff`.
 
@@ -13,10 +14,12 @@ mod template;
 mod times;
 mod usage;
 
+use ::x509::Signed;
+pub(crate) use ::x509::{NameConstraints, oid};
 use sdk::{Error, Result};
 use x509_cert::der::{
-    Decode, Encode, Reader, SliceReader, Tag, TagNumber,
-    asn1::{AnyRef, BitStringRef, Ia5String, OctetString},
+    Decode, Encode, Tag, TagNumber,
+    asn1::{AnyRef, Ia5String, OctetString},
 };
 pub(crate) use x509_cert::{der::asn1::ObjectIdentifier as Oid, ext::Extension, name::Name};
 
@@ -25,7 +28,7 @@ pub(crate) use self::{
     certificate::Certificate,
     csr::Csr,
     key::{Key, KeySpec, KeyType, Scheme},
-    name_constraints::{NameConstraints, NameLimits},
+    name_constraints::NameLimits,
     serial::Serial,
     subject::Subject,
     template::{Constraints, Parent, Policy, Template, Urls, key_id},
@@ -37,27 +40,6 @@ pub(crate) use self::{
 const PEM_BYTES_MAX: usize = 512 << 10;
 /// Maximum size of a certificate or a signing request, in DER.
 const DER_BYTES_MAX: usize = 64 << 10;
-
-/// Object identifiers of extensions and of extended key usages.
-pub(crate) mod oid {
-    use super::Oid;
-
-    pub(crate) const SERVER_AUTH: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.1");
-    pub(crate) const CLIENT_AUTH: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.2");
-    pub(crate) const CODE_SIGNING: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.3");
-    pub(crate) const EMAIL_PROTECTION: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.3.4");
-    pub(crate) const SUBJECT_KEY_ID: Oid = Oid::new_unwrap("2.5.29.14");
-    pub(crate) const KEY_USAGE: Oid = Oid::new_unwrap("2.5.29.15");
-    pub(crate) const SUBJECT_ALT_NAME: Oid = Oid::new_unwrap("2.5.29.17");
-    pub(crate) const BASIC_CONSTRAINTS: Oid = Oid::new_unwrap("2.5.29.19");
-    pub(crate) const NAME_CONSTRAINTS: Oid = Oid::new_unwrap("2.5.29.30");
-    pub(crate) const CRL_DISTRIBUTION_POINTS: Oid = Oid::new_unwrap("2.5.29.31");
-    pub(crate) const POLICIES: Oid = Oid::new_unwrap("2.5.29.32");
-    pub(crate) const AUTHORITY_KEY_ID: Oid = Oid::new_unwrap("2.5.29.35");
-    pub(crate) const EXT_KEY_USAGE: Oid = Oid::new_unwrap("2.5.29.37");
-    pub(crate) const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
-    pub(crate) const AUTHORITY_INFO_ACCESS: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.1.1");
-}
 
 /// Parses an object identifier in dotted form.
 pub(crate) fn parse_oid(field: &str, text: &str) -> Result<Oid> {
@@ -99,19 +81,11 @@ pub(crate) fn hex_colons(bytes: &[u8]) -> String {
 pub(crate) fn is_signed_by(signed: &[u8], public_key: &[u8]) -> bool {
     let verify = || {
         let key = keypair::PublicKey::from_der(public_key).ok()?;
-        // The signature covers the original bytes, which a decoded value may not reproduce.
-        let mut fields = SliceReader::new(AnyRef::from_der(signed).ok()?.value()).ok()?;
-        let content = fields.tlv_bytes().ok()?;
-        let algorithm = x509_cert::AlgorithmIdentifier::decode(&mut fields).ok()?;
-        let signature = BitStringRef::decode(&mut fields).ok()?.as_bytes()?;
-        Some(keypair::x509::verify(&key, &algorithm, content, signature))
+        let signed = Signed::parse(signed)?;
+        let algorithm = x509_cert::AlgorithmIdentifier::from_der(signed.algorithm).ok()?;
+        Some(keypair::x509::verify(&key, &algorithm, signed.data, signed.signature))
     };
     verify().unwrap_or(false)
-}
-
-/// Returns the part of a certificate that its signature covers.
-fn signed_content(signed: &[u8]) -> Option<&[u8]> {
-    SliceReader::new(AnyRef::from_der(signed).ok()?.value()).ok()?.tlv_bytes().ok()
 }
 
 fn hex_with(separator: char, bytes: &[u8]) -> String {

@@ -117,3 +117,13 @@ fn truncated_or_changed_input_never_panics() {
         assert!(pki.trust("ca").verify_client(&[changed.into()]).is_err(), "byte {end}");
     }
 }
+
+#[test]
+fn a_path_names_a_file_or_the_files_in_a_folder() {
+    let pki = Pki::new();
+    let [key, file, folder] = ["ca.key", "ca.pem", "more"].map(|name| pki.0.path().join(name));
+    assert_refused(crate::files(&folder), "No such file");
+    std::fs::create_dir(folder).unwrap();
+    assert_eq!(crate::files(&file).unwrap(), [file.as_path()]);
+    assert_eq!(crate::files(pki.0.path()).unwrap(), [key, file]);
+}

@@ -9,13 +9,13 @@ use rustls::{
     sign::{CertifiedKey, SingleCertAndKey},
     version::{TLS12, TLS13},
 };
+use x509::Certificate;
 
 use super::{EC, Pki, SERVER, assert_refused};
 use crate::{
     Identity, Trust,
     Verification::{self, Chain, Full, Off},
     certificates, client_config, client_verifier, explain, server_verifier,
-    x509::Certificate,
 };
 
 const AUTHORITY: &str = "basicConstraints=critical,CA:TRUE";

@@ -9,7 +9,7 @@ use crate::support::repository;
 
 /// The crates of `core/`, layer by layer. A crate may depend on crates of lower layers.
 const LAYERS: [(&str, &[&str]); 6] = [
-    ("foundation", &["config", "hcl", "logical", "policy", "crypto", "tls", "plugin-api"]),
+    ("foundation", &["config", "hcl", "logical", "policy", "crypto", "x509", "tls", "plugin-api"]),
     (
         "infrastructure",
         &[
@@ -49,7 +49,7 @@ const LAYERS: [(&str, &[&str]); 6] = [
 ];
 
 /// Allowed dependencies within a layer: the first crate may use the others.
-const SAME_LAYER: [(&str, &[&str]); 22] = [
+const SAME_LAYER: [(&str, &[&str]); 23] = [
     ("cli", &["server", "plugin-tools", "client"]),
     ("server", &["api", "client", "enrollment"]),
     ("api", &["ui"]),
@@ -72,6 +72,7 @@ const SAME_LAYER: [(&str, &[&str]); 22] = [
     ("logical", &["hcl", "policy", "plugin-api"]),
     ("hcl", &["plugin-api"]),
     ("crypto", &["plugin-api"]),
+    ("tls", &["x509"]),
 ];
 
 /// Forbidden dependencies on lower layers: the first crate must not use the others.
@@ -111,7 +112,7 @@ const LARGE: [(&str, &[&str]); 19] = [
             "seal-transit",
         ],
     ),
-    ("aws-lc-rs", &["crypto", "keypair", "engines"]),
+    ("aws-lc-rs", &["crypto", "x509", "keypair", "engines"]),
     ("pgp", &["crypto"]),
     (
         "rustls",

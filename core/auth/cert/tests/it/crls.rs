@@ -153,3 +153,16 @@ async fn an_imported_list_applies_to_all_issuers_until_its_next_download() {
     assert_fails(mount.login(&["ada"]).await, REVOKED);
     mount.login(&["bob", "middle"]).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_list_revokes_a_certificate_that_spells_its_issuer_differently() {
+    let mut mount = Mount::new();
+    mount.ca.issue("team", "root", "/CN=a team", &[AUTHORITY]);
+    let line = "req -x509 -key team.key -nodes -keyout twin.key -out twin.pem";
+    mount.ca.openssl(line, &["-subj", "/CN=A  Team"]);
+    mount.ca.issue("cy", "twin", "/CN=cy", &[]);
+    mount.role("r", &["root"], json!({})).await;
+    mount.login(&["cy", "team"]).await.unwrap();
+    mount.kit.write("crls/team", json!({"crl": mount.crl("team", &["cy"])})).await.unwrap();
+    assert_fails(mount.login(&["cy", "team"]).await, REVOKED);
+}

@@ -221,3 +221,60 @@ async fn wrong_roles_are_not_stored() {
     }
     assert!(mount.kit.storage.keys().is_empty());
 }
+
+#[tokio::test]
+async fn the_limits_of_authorities_hold_and_the_log_names_the_cause() {
+    testkit::log::record(tracing::level_filters::LevelFilter::INFO);
+    let mut mount = Mount::new();
+    mount.role("r", &["root"], json!({"allowed_common_names": "web"})).await;
+    let names = "nameConstraints=critical,permitted;URI:a.test,permitted;email:a.test";
+    for (limit, own, cause) in [
+        (names, "subjectAltName=URI:spiffe://a.test/web,email:web@a.test", ""),
+        ("inhibitAnyPolicy=critical,0", "extendedKeyUsage=anyExtendedKeyUsage", ""),
+        (names, "subjectAltName=URI:spiffe://b.test", r#""spiffe://b.test" is not permitted"#),
+        ("keyUsage=cRLSign", CLIENT, r#"role r: the certificate "team" may not issue others"#),
+    ] {
+        mount.ca.issue("team", "root", "/CN=team", &[AUTHORITY, limit]);
+        mount.ca.issue("web", "team", "/CN=web", &[own]);
+        let error = mount.login(&["web", "team"]).await.err().map(|it| it.public.to_string());
+        assert_eq!(error.as_deref(), (!cause.is_empty()).then_some(NO_ROLE), "{limit} {own}");
+        assert!(testkit::log::recorded().contains(cause), "{cause}");
+    }
+    assert_fails(mount.login(&["ada"]).await, NO_ROLE);
+    assert!(testkit::log::recorded().contains("role r: it does not match allowed_common_names"));
+    mount.kit.now += DAY;
+    for _ in 0..70 {
+        assert_fails(mount.login(&["web"]).await, NO_ROLE);
+    }
+    assert_eq!(testkit::log::recorded().matches(r#""web" of "team": no role trusts"#).count(), 60);
+}
+
+#[tokio::test]
+async fn a_role_that_admits_nobody_is_refused_unless_it_exists_or_is_imported() {
+    let mut mount = Mount::new();
+    mount.ca.issue("brief", "root", "/CN=brief", &[AUTHORITY, "-days 1"]);
+    mount.ca.issue("web", "root", "/CN=web", &[AUTHORITY, "extendedKeyUsage=serverAuth"]);
+    mount.role("old", &["brief"], json!({})).await;
+    mount.kit.now += DAY * 2;
+    let mut import = sdk::testing::Kit::new(auth_cert::import::open());
+    import.now = mount.kit.now;
+    for (trusted, mut fields, cause) in [
+        (&["brief"][..], json!({}), "expired at"),
+        (&["web"], json!({}), "wrong extended key usage"),
+        (&["ada"], json!({"allowed_names": "bob"}), "does not match allowed_names"),
+        (&["ada", "root"], json!({"ocsp_enabled": true}), "names no OCSP server"),
+    ] {
+        fields["certificate"] = mount.ca.pem(trusted).into();
+        assert_fails(mount.kit.write("certs/r", fields.clone()).await, cause);
+        import.write("certs/r", fields).await.unwrap();
+    }
+    for (path, fields, warning) in [
+        ("certs/old", json!({"token_ttl": 60}), "expired at"),
+        ("certs/old", json!({"certificate": mount.ca.pem(&["brief", "root"])}), "expired at"),
+        ("certs/old", json!({"ocsp_fail_open": true}), "ocsp_fail_open has no effect"),
+        ("config", json!({"role_cache_size": 9}), "role_cache_size has no effect"),
+    ] {
+        let response = mount.kit.send(Operation::Update, path, fields).await.unwrap();
+        assert!(response.warnings.concat().contains(warning), "{warning}");
+    }
+}

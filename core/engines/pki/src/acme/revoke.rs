@@ -3,13 +3,12 @@
 use jose::PublicKey;
 use sdk::Reply;
 use serde::Deserialize;
-use serde_json::json;
 
 use super::{
     finalize::OWNERS,
     jws::decode_field,
     problem::{Cause, Result},
-    protocol::{Signed, document},
+    protocol::Signed,
 };
 use crate::{crl, store, x509::Certificate};
 
@@ -49,7 +48,8 @@ pub(super) async fn revoke(request: &Signed<'_>) -> Result<Reply> {
         return Cause::AlreadyRevoked.fail("the certificate is revoked already");
     }
     match crl::revoke(view, request.cx.now, &certificate).await.map_err(blame)? {
-        Some(_) => Ok(document(200, &json!({ "state": "revoked" }))),
+        // acme.sh takes any body for an error.
+        Some(_) => Ok(Reply::raw(200, "", "")),
         None => Cause::Malformed.fail("refusing to revoke expired certificate"),
     }
 }

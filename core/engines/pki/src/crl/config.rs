@@ -146,5 +146,6 @@ async fn write(_: &Pki, cx: Context<'_>, changes: Changes<Config>) -> Result<Rep
     config.validate()?;
     CONFIG.put(cx.view, &config)?;
     Journal::load(cx.view).await?.save(cx.view, cx.now)?;
-    Reply::new(&config)
+    let why = "a delta CRL contains each revocation at once";
+    Ok(Reply::new(&config)?.ignoring(&cx.request.data, &["delta_rebuild_interval"], why))
 }

@@ -10,6 +10,7 @@ use super::{
 use crate::{
     Pki,
     output::Format,
+    roles::check_texts,
     store,
     x509::{
         Certificate, Constraints, Csr, KeySpec, KeyUsage, Scheme, Subject, Template, Urls, oid,
@@ -18,6 +19,21 @@ use crate::{
 
 /// Maximum length of a subject key identifier.
 const KEY_ID_BYTES_MAX: usize = 64;
+/// The parameters that `use_csr_values` overrides.
+const NAMES_OF_CSR: &[&str] = &[
+    "common_name",
+    "alt_names",
+    "ip_sans",
+    "uri_sans",
+    "serial_number",
+    "ou",
+    "organization",
+    "country",
+    "locality",
+    "province",
+    "street_address",
+    "postal_code",
+];
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
@@ -59,6 +75,7 @@ pub(super) async fn generate(
     if input.add_basic_constraints {
         extensions.extend(Constraints::Ca { path_length: None }.to_extension()?);
     }
+    check_texts("key_usage", &input.key_usage)?;
     let usage = KeyUsage::from_names(&input.key_usage);
     if !usage.is_empty() {
         extensions.push(usage.to_extension()?);
@@ -70,7 +87,11 @@ pub(super) async fn generate(
     let csr = Csr { subject, public_key: key.public_key().to_vec(), alt_names, extensions };
     let der = cx.compute((csr, key, scheme), |(csr, key, scheme)| csr.sign(key, *scheme)).await?;
     let csr = exported.bundle(input.format, input.format.encode("CERTIFICATE REQUEST", &der));
-    Reply::new(&Request { csr, key_id: record.id, exported })
+    let warnings = KeyUsage::warnings(&input.key_usage).chain(input.key.warning(&record));
+    let reply = Reply::new(&Request { csr, key_id: record.id, exported })?;
+    let times = ["ttl", "not_after", "not_before", "not_before_duration"];
+    let reply = reply.ignoring(&cx.request.data, &times, "the signer of a CSR sets the validity");
+    Ok(warnings.fold(reply, Reply::with_warning))
 }
 
 pub(super) async fn cross_sign(
@@ -117,6 +138,7 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
     let signer = load_signer(&cx, input.issuer_ref.as_deref()).await?;
     let (scheme, format) = (input.fields.scheme()?, input.fields.format);
     let mut warnings = Vec::from_iter((signer.urls == Urls::default()).then(|| NO_URLS.to_owned()));
+    let overridden = if input.use_csr_values { NAMES_OF_CSR } else { &[] };
     let template = input.template(&cx, &signer.issuer, &mut warnings)?;
     let certificate = signer.issue(&cx, template, scheme).await?;
     store::put(cx.view, &certificate, &signer.issuer.record.id)?;
@@ -132,6 +154,11 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Sign) -> Result<Reply<
         serial_number: certificate.serial.to_string(),
         expiration: certificate.not_after,
     })?;
+    let reply = reply.ignoring(&cx.request.data, overridden, "use_csr_values is set").ignoring(
+        &cx.request.data,
+        &["issuer_name"],
+        "the mount that imports an issuer names it",
+    );
     Ok(warnings.into_iter().fold(reply, Reply::with_warning))
 }
 

@@ -81,9 +81,6 @@ impl Signer {
         scheme: Scheme,
         serial: Option<Serial>,
     ) -> Result<Arc<Certificate>> {
-        for constraints in &self.issuer.name_constraints {
-            constraints.check(&template.effective_alt_names()?)?;
-        }
         if !self.is_slow() {
             return self.certify(&template, scheme, serial).map(Arc::new);
         }
@@ -106,7 +103,10 @@ impl Signer {
             key: &self.key,
             urls: &self.urls,
         };
-        template.sign(serial.unwrap_or_else(Serial::random), &parent, scheme)
+        let certificate = template.sign(serial.unwrap_or_else(Serial::random), &parent, scheme)?;
+        // The check reads the result, so it sees the same names as a client.
+        self.issuer.name_constraints.iter().try_for_each(|it| certificate.check_names(it))?;
+        Ok(certificate)
     }
 
     /// Reports whether signatures belong into `cx.compute`.

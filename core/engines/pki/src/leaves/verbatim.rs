@@ -52,6 +52,7 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     order.names.warn_of_overrides(&role, &mut warnings);
     let validity = order.validity(&cx, &role, &signer, &mut warnings)?;
 
+    let unused = overridden_parameters(&csr);
     let Csr { subject, public_key, mut alt_names, mut extensions } = csr;
     let others = order.names.other_names()?;
     let replaced = [oid::BASIC_CONSTRAINTS, oid::AUTHORITY_KEY_ID];
@@ -64,7 +65,9 @@ pub(super) async fn sign(_: &Pki, cx: Context<'_>, input: Verbatim) -> Result<Re
     let template = Template { subject, public_key, alt_names, extensions, ..defaults };
     let certificate = signer.issue(&cx, template, scheme(&role)?).await?;
     let issued = Issued::new(order, &signer, &certificate, None)?;
-    issued.deliver(&cx, &role, &signer, &certificate, warnings)
+    warnings.extend(order.unused_issuer(&cx, &role));
+    let reply = issued.deliver(&cx, &role, &signer, &certificate, warnings)?;
+    Ok(reply.ignoring(&cx.request.data, &unused, "sign-verbatim takes this value from the CSR"))
 }
 
 impl Verbatim {
@@ -88,6 +91,19 @@ impl Verbatim {
             ..Role::verbatim()
         }
     }
+}
+
+/// Returns the parameters over which a CSR takes precedence, and of which Vault does not warn.
+fn overridden_parameters(csr: &Csr) -> Vec<&'static str> {
+    let mut names = vec!["ip_sans", "uri_sans", "serial_number", "user_ids"];
+    let has = |id| csr.extensions.iter().any(|it| it.extn_id == id);
+    if has(oid::KEY_USAGE) {
+        names.push("key_usage");
+    }
+    if has(oid::EXT_KEY_USAGE) {
+        names.extend(["ext_key_usage", "ext_key_usage_oids"]);
+    }
+    names
 }
 
 /// Reports whether a CSR asks for `CA:FALSE`. Fails if it asks to become an authority.

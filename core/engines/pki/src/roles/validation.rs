@@ -64,6 +64,15 @@ impl Role {
             "default".clone_into(&mut self.issuer_ref);
         }
         let mut warnings = self.unknown_usages();
+        let uses_domains =
+            self.allow_bare_domains || self.allow_subdomains || self.allow_glob_domains;
+        if !self.allowed_domains.is_empty() && (self.allow_any_name || !uses_domains) {
+            let why = match self.allow_any_name {
+                true => "allow_any_name is set",
+                false => "allow_bare_domains, allow_subdomains and allow_glob_domains are false",
+            };
+            warnings.push(format!("allowed_domains has no effect, because {why}"));
+        }
         if self.no_store && std::mem::take(&mut self.generate_lease) {
             warnings.push("generate_lease is turned off, because no_store is set.".to_owned());
         }
@@ -95,14 +104,10 @@ impl Role {
 
     /// Returns a warning for each key usage that is unknown. Vault accepts such names too.
     pub(crate) fn unknown_usages(&self) -> Vec<String> {
-        let is_unknown = |name: &&String| KeyUsage::from_names(&[(*name).clone()]).is_empty();
-        let basic = self.key_usage.iter().filter(is_unknown);
         let extended =
             self.ext_key_usage.iter().filter(|it| x509::ext_key_usage(it.trim()).is_none());
-        let unknown = basic.chain(extended).filter(|name| !name.is_empty());
-        unknown
-            .map(|name| format!("The key usage \"{name}\" is unknown and has no effect."))
-            .collect()
+        let extended = extended.filter_map(|name| KeyUsage::warning(name));
+        KeyUsage::warnings(&self.key_usage).chain(extended).collect()
     }
 
     /// Checks the limits of all lists.

@@ -3,12 +3,15 @@
 use std::net::IpAddr;
 
 use sdk::{Error, Result};
+use x509::GeneralName as Parsed;
 use x509_cert::{
-    der::{Any, Decode, Tag, Tagged},
+    der::{Any, Tag},
     ext::pkix::name::{self, GeneralName},
 };
 
 use super::{Extension, Oid, extension, find_extension, ia5, oid, parse_oid};
+
+const UTF8_STRING: u8 = 0x0c;
 
 /// The subject alternative names of a certificate or a signing request.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -57,17 +60,17 @@ impl AltNames {
             return Ok(names);
         };
         let malformed = || Error::invalid("the subject alternative names are malformed");
-        for name in Vec::<GeneralName>::from_der(value).map_err(|_| malformed())? {
+        let ascii = |text: String| text.is_ascii().then_some(text).ok_or_else(malformed);
+        for name in Parsed::parse_all(value).ok_or_else(malformed)? {
             match name {
-                GeneralName::DnsName(it) => names.dns.push(it.to_string()),
-                GeneralName::Rfc822Name(it) => names.emails.push(it.to_string()),
-                GeneralName::UniformResourceIdentifier(it) => names.uris.push(it.to_string()),
-                GeneralName::IpAddress(it) => {
-                    names.ips.push(address(it.as_bytes()).ok_or_else(malformed)?);
-                }
-                GeneralName::OtherName(it) if it.value.tag() == Tag::Utf8String => {
-                    let value = str::from_utf8(it.value.value()).map_err(|_| malformed())?;
-                    names.others.push(OtherName { oid: it.type_id, value: value.to_owned() });
+                Parsed::Dns(it) => names.dns.push(ascii(it)?),
+                Parsed::Email(it) => names.emails.push(ascii(it)?),
+                Parsed::Uri(it) => names.uris.push(ascii(it)?),
+                Parsed::Ip(_) => names.ips.push(name.address().ok_or_else(malformed)?),
+                Parsed::Other(id, value) if value.starts_with(&[UTF8_STRING]) => {
+                    let parts = Oid::from_bytes(&id).ok().zip(x509::der::text(&value));
+                    let (oid, value) = parts.ok_or_else(malformed)?;
+                    names.others.push(OtherName { oid, value });
                 }
                 _ => names.has_unsupported = true,
             }
@@ -94,9 +97,4 @@ impl AltNames {
         }
         extension(oid::SUBJECT_ALT_NAME, critical, &names)
     }
-}
-
-fn address(bytes: &[u8]) -> Option<IpAddr> {
-    let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
 }

@@ -1,16 +1,15 @@
-//! Parsed certificates.
+//! Certificates, with their fields in the types from which the engine builds new ones.
 
 use sdk::{Error, Result};
+use x509::Signed;
 use x509_cert::{
     der::{Decode, asn1::OctetString},
-    ext::pkix::{self, AuthorityKeyIdentifier, BasicConstraints},
     spki::SubjectPublicKeyInfoRef,
 };
 
 use super::{
     AltNames, Constraints, DER_BYTES_MAX, Extension, KeyUsage, Name, NameConstraints, Oid, Serial,
-    Subject, check_size, check_unique, encode, find_extension, invalid, is_signed_by, oid, pem,
-    pem_blocks, signed_content, times::seconds,
+    check_size, check_unique, invalid, is_signed_by, oid, pem, pem_blocks,
 };
 
 /// A certificate in DER, with its fields.
@@ -25,26 +24,39 @@ pub(crate) struct Certificate {
     pub(crate) not_before: i64,
     pub(crate) not_after: i64,
     pub(crate) extensions: Vec<Extension>,
+    parsed: x509::Certificate,
 }
 
 impl Certificate {
     /// Parses a certificate. Nothing is verified.
     pub(crate) fn from_der(der: &[u8]) -> Result<Self> {
         check_size("the certificate", der.len(), DER_BYTES_MAX)?;
-        let parsed = x509_cert::Certificate::from_der(der)
-            .map_err(|error| Error::invalid(format!("error parsing certificate: {error}")))?;
-        let fields = parsed.tbs_certificate();
-        let extensions = fields.extensions().cloned().unwrap_or_default();
-        check_unique("error parsing certificate", &extensions)?;
-        Ok(Self {
-            der: der.to_vec(),
-            serial: Serial::from_bytes(fields.serial_number().as_bytes()),
-            subject: fields.subject().clone(),
-            issuer: fields.issuer().clone(),
-            public_key: encode(fields.subject_public_key_info())?,
-            not_before: seconds(fields.validity().not_before),
-            not_after: seconds(fields.validity().not_after),
-            extensions,
+        let certificate = x509::Certificate::parse(der).and_then(Self::new).ok_or_else(|| {
+            Error::invalid("error parsing certificate: it is damaged or is not X.509; get it again")
+        })?;
+        check_unique("error parsing certificate", &certificate.extensions)?;
+        Ok(certificate)
+    }
+
+    fn new(parsed: x509::Certificate) -> Option<Self> {
+        let extension = |it: &x509::Extension| {
+            let extn_value = OctetString::new(it.value.as_slice()).ok()?;
+            Some(Extension {
+                extn_id: Oid::from_bytes(&it.id).ok()?,
+                critical: it.is_critical,
+                extn_value,
+            })
+        };
+        Some(Self {
+            der: parsed.der.clone(),
+            serial: Serial::from_bytes(&parsed.serial),
+            subject: Name::from_der(&parsed.subject.der).ok()?,
+            issuer: Name::from_der(&parsed.issuer.der).ok()?,
+            public_key: parsed.public_key.clone(),
+            not_before: *parsed.validity.start(),
+            not_after: *parsed.validity.end(),
+            extensions: parsed.extensions.iter().map(extension).collect::<Option<_>>()?,
+            parsed,
         })
     }
 
@@ -71,7 +83,7 @@ impl Certificate {
     }
 
     pub(crate) fn common_name(&self) -> String {
-        Subject::of(&self.subject).common_name
+        self.parsed.subject.common_name().to_owned()
     }
 
     pub(crate) fn alt_names(&self) -> Result<AltNames> {
@@ -79,8 +91,10 @@ impl Certificate {
     }
 
     pub(crate) fn constraints(&self) -> Constraints {
-        match self.decode::<BasicConstraints>(oid::BASIC_CONSTRAINTS) {
-            Some(it) if it.ca => Constraints::Ca { path_length: it.path_len_constraint },
+        match self.parsed.basic_constraints() {
+            Some((true, length)) => {
+                Constraints::Ca { path_length: length.map(|it| it.try_into().unwrap_or(u8::MAX)) }
+            }
             Some(_) => Constraints::Leaf,
             None => Constraints::Absent,
         }
@@ -92,24 +106,33 @@ impl Certificate {
 
     /// Returns the limits that a CA sets for the names below it. Fails if they are malformed.
     pub(crate) fn name_constraints(&self) -> Result<Option<NameConstraints>> {
-        let value = find_extension(&self.extensions, oid::NAME_CONSTRAINTS);
-        value.map(NameConstraints::from_der).transpose()
+        let malformed = || Error::invalid("the name constraints of the certificate are malformed");
+        let value = self.parsed.extension(oid::NAME_CONSTRAINTS);
+        value.map(|it| NameConstraints::parse(it).ok_or_else(malformed)).transpose()
+    }
+
+    /// Fails if clients would refuse this certificate because of the constraints of an issuer.
+    pub(crate) fn check_names(&self, constraints: &NameConstraints) -> Result<()> {
+        constraints.check(&self.parsed.constrained_names(!self.is_ca())).map_err(|violation| {
+            Error::invalid(format!(
+                "{violation} of the issuer or its parents; use another name or issuer"
+            ))
+        })
     }
 
     pub(crate) fn key_usage(&self) -> Option<KeyUsage> {
-        self.decode::<pkix::KeyUsage>(oid::KEY_USAGE).map(|it| KeyUsage(it.0.bits()))
+        self.parsed.key_usage().map(KeyUsage)
     }
 
     pub(crate) fn subject_key_id(&self) -> Option<Vec<u8>> {
-        self.decode::<OctetString>(oid::SUBJECT_KEY_ID).map(|it| it.as_bytes().to_vec())
+        self.parsed.subject_key_id().map(Vec::from)
     }
 
     pub(crate) fn authority_key_id(&self) -> Option<Vec<u8>> {
-        let found = self.decode::<AuthorityKeyIdentifier>(oid::AUTHORITY_KEY_ID)?;
-        Some(found.key_identifier?.as_bytes().to_vec())
+        self.parsed.authority_key_id().map(Vec::from)
     }
 
-    /// Returns the public key without its algorithm, which is what OCSP hashes.
+    /// Returns the public key without its algorithm.
     pub(crate) fn public_key_bits(&self) -> Vec<u8> {
         let info = SubjectPublicKeyInfoRef::from_der(&self.public_key);
         info.map(|it| it.subject_public_key.raw_bytes().to_vec()).unwrap_or_default()
@@ -123,10 +146,6 @@ impl Certificate {
     /// Reports whether `der` is this certificate. The signatures may differ, because anybody can turn
     /// an ECDSA signature into a second valid one.
     pub(crate) fn is_same(&self, der: &[u8]) -> bool {
-        signed_content(&self.der).is_some_and(|own| Some(own) == signed_content(der))
-    }
-
-    fn decode<'a, T: Decode<'a>>(&'a self, oid: Oid) -> Option<T> {
-        T::from_der(find_extension(&self.extensions, oid)?).ok()
+        Signed::parse(&self.der).zip(Signed::parse(der)).is_some_and(|(a, b)| a.data == b.data)
     }
 }

@@ -5,11 +5,11 @@ use std::net::IpAddr;
 use sdk::{Cidr, Error, JsonSchema, Result};
 use serde::Deserialize;
 use x509_cert::{
-    der::{Decode, asn1::OctetString},
+    der::asn1::OctetString,
     ext::pkix::{self, constraints::name::GeneralSubtree, name::GeneralName},
 };
 
-use super::{AltNames, Extension, extension, ia5, oid};
+use super::{Extension, extension, ia5, oid};
 
 /// The parameters that give a new CA its name constraints.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -90,98 +90,6 @@ fn subtrees(
     }
     let subtree = |base| GeneralSubtree { base, minimum: 0, maximum: None };
     Ok((!names.is_empty()).then(|| names.into_iter().map(subtree).collect()))
-}
-
-/// The name constraints of a CA. Only those for DNS names, IP addresses, e-mail addresses and URIs
-/// are checked here. Clients check the others.
-#[derive(Clone, Debug)]
-pub(crate) struct NameConstraints(pkix::NameConstraints);
-
-/// One alternative name.
-#[derive(Clone, Copy)]
-enum AltName<'a> {
-    Dns(&'a str),
-    Email(&'a str),
-    Uri(&'a str),
-    Ip(IpAddr),
-}
-
-impl NameConstraints {
-    pub(super) fn from_der(der: &[u8]) -> Result<Self> {
-        let parsed = pkix::NameConstraints::from_der(der).map(Self);
-        parsed.map_err(|_| Error::invalid("the name constraints of the certificate are malformed"))
-    }
-
-    /// Fails if a name is excluded, or lies outside the permitted names of its type.
-    pub(crate) fn check(&self, names: &AltNames) -> Result<()> {
-        names.dns.iter().try_for_each(|it| self.check_name(AltName::Dns(it), it))?;
-        names.emails.iter().try_for_each(|it| self.check_name(AltName::Email(it), it))?;
-        names.uris.iter().try_for_each(|it| self.check_name(AltName::Uri(it), it))?;
-        names.ips.iter().try_for_each(|it| self.check_name(AltName::Ip(*it), &it.to_string()))
-    }
-
-    fn check_name(&self, name: AltName<'_>, text: &str) -> Result<()> {
-        let results = |subtrees: &Option<Vec<GeneralSubtree>>, is_excluded| -> Vec<bool> {
-            subtrees.iter().flatten().filter_map(|it| name.is_in(&it.base, is_excluded)).collect()
-        };
-        let permitted = results(&self.0.permitted_subtrees, false);
-        let problem = if results(&self.0.excluded_subtrees, true).contains(&true) {
-            "is excluded by a name constraint"
-        } else if !permitted.is_empty() && !permitted.contains(&true) {
-            "is not permitted by any name constraint"
-        } else {
-            return Ok(());
-        };
-        Err(Error::invalid(format!(
-            "the name {text:?} {problem} of the issuer or its parents; use another name or issuer"
-        )))
-    }
-}
-
-impl AltName<'_> {
-    /// Reports whether the name lies in a subtree. Returns `None` for a subtree of another type.
-    fn is_in(self, base: &GeneralName, is_excluded: bool) -> Option<bool> {
-        Some(match (self, base) {
-            (Self::Dns(name), GeneralName::DnsName(base)) => {
-                let (name, base) = (normal(name), normal(base.as_str()));
-                // `*.example.com` also stands for an excluded `secret.example.com`.
-                let parent = base.split_once('.').map(|(_, parent)| parent);
-                let covers = name.strip_prefix("*.").is_some_and(|rest| Some(rest) == parent);
-                is_host(&name, &base)
-                    || is_host(&name, &format!(".{base}"))
-                    || is_excluded && covers
-            }
-            (Self::Email(address), GeneralName::Rfc822Name(base)) => {
-                let (user, host) = address.rsplit_once('@').unwrap_or(("", address));
-                match base.as_str().rsplit_once('@') {
-                    Some((only, base)) => user == only && normal(host) == normal(base),
-                    None => is_host(&normal(host), &normal(base.as_str())),
-                }
-            }
-            (Self::Uri(uri), GeneralName::UniformResourceIdentifier(base)) => {
-                // RFC 5280, 4.2.1.10: a URI without a domain never meets a constraint.
-                let url = url::Url::parse(uri).ok();
-                let domain = url.as_ref().and_then(url::Url::domain);
-                domain.map_or(is_excluded, |it| is_host(&normal(it), &normal(base.as_str())))
-            }
-            (Self::Ip(address), GeneralName::IpAddress(base)) => {
-                let address = octets(address.to_canonical());
-                let (network, mask) = base.as_bytes().split_at(base.as_bytes().len() / 2);
-                let mut bytes = address.iter().zip(network).zip(mask);
-                address.len() == network.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0)
-            }
-            _ => return None,
-        })
-    }
-}
-
-/// Reports whether `host` is `base`, or lies below a `base` that starts with a dot.
-fn is_host(host: &str, base: &str) -> bool {
-    base.is_empty() || host == base || base.starts_with('.') && host.ends_with(base)
-}
-
-fn normal(domain: &str) -> String {
-    domain.trim_end_matches('.').to_ascii_lowercase()
 }
 
 fn octets(address: IpAddr) -> Vec<u8> {

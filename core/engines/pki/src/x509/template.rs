@@ -14,11 +14,10 @@ use x509_cert::{
 };
 
 use super::{
-    AltNames, Certificate, DER_BYTES_MAX, Extension, Key, KeyUsage, Name, Oid, Scheme, Serial,
-    check_size, check_unique, encode, extension, field_tag, format_time, ia5, oid, time, wrap,
+    AltNames, Certificate, Extension, Key, KeyUsage, Name, Oid, Scheme, Serial, check_unique,
+    encode, extension, field_tag, format_time, ia5, oid, time, wrap,
 };
 
-const OCSP: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.48.1");
 const CA_ISSUERS: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.48.2");
 const CPS: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.2.1");
 const USER_NOTICE: Oid = Oid::new_unwrap("1.3.6.1.5.5.7.2.2");
@@ -124,26 +123,7 @@ impl Template {
             &self.public_key,
             &wrap(field_tag(3), &[&encode(&extensions)?])?,
         ];
-        let der = parent.key.seal(scheme, &wrap(Tag::Sequence, &fields)?)?;
-        check_size("the certificate", der.len(), DER_BYTES_MAX)?;
-        Ok(Certificate {
-            der,
-            serial,
-            subject: self.subject.clone(),
-            issuer: parent.name.clone(),
-            public_key: self.public_key.clone(),
-            not_before: self.not_before,
-            not_after: self.not_after,
-            extensions,
-        })
-    }
-
-    /// Returns the alternative names that the certificate will have.
-    pub(crate) fn effective_alt_names(&self) -> Result<AltNames> {
-        match self.extensions.iter().any(|it| it.extn_id == oid::SUBJECT_ALT_NAME) {
-            true => AltNames::of(&self.extensions),
-            false => Ok(self.alt_names.clone()),
-        }
+        Certificate::from_der(&parent.key.seal(scheme, &wrap(Tag::Sequence, &fields)?)?)
     }
 
     fn all_extensions(&self, parent: &Parent<'_>) -> Result<Vec<Extension>> {
@@ -188,7 +168,7 @@ impl Urls {
         let name = |url: &str| ia5("the URL", url).map(GeneralName::UniformResourceIdentifier);
         let mut access = Vec::new();
         for (access_method, urls) in
-            [(OCSP, &self.ocsp_servers), (CA_ISSUERS, &self.issuing_certificates)]
+            [(oid::OCSP, &self.ocsp_servers), (CA_ISSUERS, &self.issuing_certificates)]
         {
             for url in urls {
                 access.push(AccessDescription { access_method, access_location: name(url)? });

@@ -38,10 +38,6 @@ pub(crate) fn time(seconds: i64) -> Result<Time> {
     })
 }
 
-pub(super) fn seconds(time: Time) -> i64 {
-    time.to_unix_duration().as_secs().try_into().unwrap_or(i64::MAX)
-}
-
 fn date_time(seconds: i64) -> Option<DateTime> {
     DateTime::from_unix_duration(Duration::from_secs(seconds.try_into().ok()?)).ok()
 }

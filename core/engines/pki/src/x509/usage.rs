@@ -46,6 +46,18 @@ impl KeyUsage {
     pub(crate) const CERT_SIGN: Self = Self(1 << 5);
     pub(crate) const CRL_SIGN: Self = Self(1 << 6);
 
+    /// Returns a warning for each name that [`from_names`](Self::from_names) ignores.
+    pub(crate) fn warnings(names: &[String]) -> impl Iterator<Item = String> {
+        let is_unknown = |it: &&String| Self::from_names(std::slice::from_ref(*it)).is_empty();
+        names.iter().filter(is_unknown).filter_map(|name| Self::warning(name))
+    }
+
+    /// Returns the warning about an unknown usage, unless its name is empty.
+    pub(crate) fn warning(name: &str) -> Option<String> {
+        (!name.is_empty())
+            .then(|| format!("The key usage \"{name}\" is unknown and has no effect."))
+    }
+
     /// Returns the usages with these names, in any case. Unknown names are ignored, as in Vault.
     pub(crate) fn from_names(names: &[String]) -> Self {
         let bit = |name: &String| {

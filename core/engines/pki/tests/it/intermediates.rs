@@ -186,3 +186,25 @@ async fn a_parent_needs_the_key_and_not_only_the_name() {
     generate_root(&mut kit, json!({})).await;
     assert_eq!(chain(&mut kit, "default").await[1..], [text(&root["certificate"])]);
 }
+
+#[tokio::test]
+async fn name_constraints_hold_for_the_names_in_a_subject() {
+    let (mut kit, openssl) = (mount_now(), Openssl::default());
+    let limits = json!({"permitted_dns_domains": "a.test", "permitted_email_addresses": "a.test"});
+    let root = text(&generate_root(&mut kit, limits).await["certificate"]);
+    let role = json!({"allow_any_name": true, "key_type": "ec", "ttl": "1h"});
+    kit.write("roles/r", role).await.unwrap();
+    let order =
+        |name, more| json!({"common_name": name, "alt_names": more, "exclude_cn_from_sans": true});
+    for (name, more) in [("web.a.test", ""), ("web", ""), ("b.test", "a.test")] {
+        let issued = kit.write("issue/r", order(name, more)).await.unwrap();
+        openssl.verify(&text(&issued["certificate"]), &[], &root);
+    }
+    for (name, more) in [("b.test", ""), ("*.b.test", ""), ("b.test", "me@a.test")] {
+        assert_refused(&mut kit, "issue/r", order(name, more), "name constraint").await;
+    }
+    for subject in ["/CN=b.test/CN=a.test", "/emailAddress=me@b.test"] {
+        let csr = openssl.run(&format!("req -new -key root.key -subj {subject}"), "");
+        assert_refused(&mut kit, "sign-verbatim/r", json!({ "csr": csr }), "name constraint").await;
+    }
+}

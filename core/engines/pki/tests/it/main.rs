@@ -20,3 +20,5 @@ mod revocation;
 mod roles;
 #[cfg(test)]
 mod support;
+#[cfg(test)]
+mod warnings;

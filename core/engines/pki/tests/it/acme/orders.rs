@@ -214,7 +214,8 @@ async fn only_the_account_or_the_key_of_a_certificate_revokes_it() {
             .await
             .assert_problem("badRevocationReason", "0");
 
-        site.post(revoker, "revoke-cert", payload.clone()).await.ok();
+        let revoked = site.post(revoker, "revoke-cert", payload.clone()).await;
+        assert_eq!((revoked.status, revoked.body), (200, json!("")));
         site.post(revoker, "revoke-cert", payload)
             .await
             .assert_problem("alreadyRevoked", "already");

@@ -1,0 +1,34 @@
+//! Hands the key and the host names of a peer's certificate to rustls.
+//!
+//! rustls checks handshake signatures and host names, but refuses to read certificates of version 1
+//! or with critical extensions that it does not know. So it gets a certificate with only these parts.
+
+use rustls::pki_types::CertificateDer;
+use x509::{
+    Certificate, Extension, GeneralName,
+    der::{BIT_STRING, FIELD_0, INTEGER, SEQUENCE, encode},
+    oid,
+};
+
+const VERSION_AND_SERIAL: &[u8] = &[FIELD_0, 3, INTEGER, 1, 2, INTEGER, 1, 1];
+const EMPTY: &[u8] = &[SEQUENCE, 0];
+const DNS_NAME: u8 = 0x82;
+const IP_ADDRESS: u8 = 0x87;
+
+/// Returns an unsigned certificate with the key of `peer`, and the hosts among `names`.
+pub(crate) fn carrier(peer: &Certificate, names: &[GeneralName]) -> CertificateDer<'static> {
+    let host = |name: &GeneralName| match name {
+        GeneralName::Dns(host) => encode(DNS_NAME, &[host.as_bytes()]),
+        GeneralName::Ip(address) => encode(IP_ADDRESS, &[address]),
+        _ => Vec::new(),
+    };
+    // The empty fields are the algorithm, the issuer, the validity and the subject.
+    let mut fields = [VERSION_AND_SERIAL, EMPTY, EMPTY, EMPTY, EMPTY, &peer.public_key].concat();
+    let hosts: Vec<u8> = names.iter().flat_map(host).collect();
+    if !hosts.is_empty() {
+        let (id, value) = (oid::SUBJECT_ALT_NAME.as_bytes().to_vec(), encode(SEQUENCE, &[&hosts]));
+        let extension = Extension { id, is_critical: false, value }.encode();
+        fields.extend(encode(FIELD_0 + 3, &[&encode(SEQUENCE, &[&extension])]));
+    }
+    encode(SEQUENCE, &[&encode(SEQUENCE, &[&fields]), EMPTY, &[BIT_STRING, 1, 0]]).into()
+}

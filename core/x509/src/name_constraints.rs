@@ -1,0 +1,184 @@
+//! Name constraints, with which an authority limits all names below it (RFC 5280, 4.2.1.10).
+
+use std::{mem::discriminant, net::IpAddr};
+
+use crate::{
+    Certificate, GeneralName,
+    der::{FIELD_0, PLAIN_0, fields, items, items_of, optional, text},
+    name::shortened,
+    oid,
+};
+
+/// Type of the `otherName` with an international e-mail address (RFC 9598).
+const SMTP_UTF8_MAILBOX: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 8, 9];
+
+/// The name constraints of an authority.
+#[derive(Clone, Debug)]
+pub struct NameConstraints {
+    permitted: Vec<Subtree>,
+    excluded: Vec<Subtree>,
+}
+
+#[derive(Clone, Debug)]
+struct Subtree {
+    base: GeneralName,
+    /// Whether the subtree has a `minimum` or a `maximum`, which RFC 5280 forbids.
+    has_distance: bool,
+}
+
+/// A name that name constraints forbid.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+#[error("the name {name:?} {problem}")]
+pub struct Violation {
+    name: String,
+    problem: &'static str,
+}
+
+impl NameConstraints {
+    /// Parses the value of the extension.
+    pub fn parse(value: &[u8]) -> Option<Self> {
+        let subtree = |value: &[u8]| {
+            let parts = items(value)?;
+            let (base, rest) = parts.split_first()?;
+            let has_distance = !matches!(rest, [] | [[PLAIN_0, 1, 0]]);
+            Some(Subtree { base: GeneralName::parse(base)?, has_distance })
+        };
+        let subtrees = |list: &[u8]| -> Option<Vec<Subtree>> {
+            items_of(*list.first()?, list)?.into_iter().map(subtree).collect()
+        };
+        let [permitted, excluded] = fields([FIELD_0, FIELD_0 + 1], value)?;
+        Some(Self {
+            permitted: optional(permitted, subtrees)?.unwrap_or_default(),
+            excluded: optional(excluded, subtrees)?.unwrap_or_default(),
+        })
+    }
+
+    /// Fails if a name is excluded, or lies outside the permitted names of its type.
+    pub fn check(&self, names: &[GeneralName]) -> Result<(), Violation> {
+        for name in names {
+            // A name that cannot be compared counts as excluded, and as not permitted.
+            let mut excluded = self.excluded.iter().filter(|it| it.applies_to(name));
+            let mut permitted = self.permitted.iter().filter(|it| it.applies_to(name)).peekable();
+            let problem =
+                if excluded.any(|it| it.contains(name) != Some(false) || it.overlaps(name)) {
+                    "is excluded by a name constraint"
+                } else if permitted.peek().is_some()
+                    && !permitted.any(|it| it.contains(name) == Some(true))
+                {
+                    "is not permitted by any name constraint"
+                } else {
+                    continue;
+                };
+            return Err(Violation { name: shortened(&name.to_string()), problem });
+        }
+        Ok(())
+    }
+
+    /// Returns the number of comparisons that one name needs at most.
+    pub(crate) fn comparisons(&self) -> usize {
+        self.permitted.len() + self.excluded.len()
+    }
+}
+
+impl Certificate {
+    /// Returns the names to which the constraints of the issuers apply. In the certificate at the
+    /// end of a path, common names that look like host names count if there is no DNS name.
+    pub fn constrained_names(&self, is_leaf: bool) -> Vec<GeneralName> {
+        let (mut names, subject) = (self.alt_names(), &self.subject);
+        for name in &mut names {
+            if let GeneralName::Other(id, value) = name
+                && id.as_slice() == SMTP_UTF8_MAILBOX
+            {
+                *name = GeneralName::Email(text(value).unwrap_or_default());
+            }
+        }
+        if is_leaf && !names.iter().any(|name| matches!(name, GeneralName::Dns(_))) {
+            let hosts = subject.values(oid::COMMON_NAME).filter(|name| looks_like_host(name));
+            names.extend(hosts.map(|host| GeneralName::Dns(host.to_owned())));
+        }
+        names
+            .extend(subject.values(oid::EMAIL_ADDRESS).map(|it| GeneralName::Email(it.to_owned())));
+        names.extend((!subject.is_empty()).then(|| GeneralName::Directory(subject.clone())));
+        names
+    }
+}
+
+impl Subtree {
+    fn applies_to(&self, name: &GeneralName) -> bool {
+        match (&self.base, name) {
+            (GeneralName::Other(own, _), GeneralName::Other(other, _)) => own == other,
+            (GeneralName::Unsupported(own), GeneralName::Unsupported(other)) => own == other,
+            (base, _) => discriminant(base) == discriminant(name),
+        }
+    }
+
+    /// Reports whether a name lies in the subtree. Returns `None` if they cannot be compared.
+    fn contains(&self, name: &GeneralName) -> Option<bool> {
+        use GeneralName::{Directory, Dns, Email, Ip, Uri};
+        Some(match (name, &self.base) {
+            _ if self.has_distance => return None,
+            (Dns(host), Dns(base)) => {
+                is_host(host, base) || prefix(host, base).is_some_and(|it| it.ends_with('.'))
+            }
+            (Email(address), Email(base)) => {
+                let (user, host) = address.rsplit_once('@').filter(|(_, host)| host.is_ascii())?;
+                match base.rsplit_once('@') {
+                    Some((only, base)) => {
+                        (only.is_empty() || only == user) && prefix(host, base) == Some("")
+                    }
+                    None => is_host(host, base),
+                }
+            }
+            (Uri(uri), Uri(base)) => is_host(domain_of(uri)?, base),
+            (Ip(address), Ip(base)) if matches!((address.len(), base.len()), (4 | 16, 8 | 32)) => {
+                let (network, mask) = base.split_at(base.len() / 2);
+                let mut bytes = address.iter().zip(network).zip(mask);
+                address.len() == network.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0)
+            }
+            (Directory(name), Directory(base)) => name.starts_with(base),
+            _ => return None,
+        })
+    }
+
+    /// Reports whether a name also stands for one in the subtree: `*.example.com` for
+    /// `secret.example.com`, or `::ffff:10.0.0.1` for `10.0.0.1`.
+    fn overlaps(&self, name: &GeneralName) -> bool {
+        if let (GeneralName::Dns(host), GeneralName::Dns(base)) = (name, &self.base) {
+            let parents = host.strip_prefix("*.").zip(base.split_once('.'));
+            return parents.is_some_and(|(own, (_, other))| prefix(own, other) == Some(""));
+        }
+        name.address().is_some_and(|it| self.contains(&it.to_canonical().into()) == Some(true))
+    }
+}
+
+/// Reports whether `host` is `base`, or lies below a `base` that starts with a dot.
+fn is_host(host: &str, base: &str) -> bool {
+    prefix(host, base).is_some_and(|it| it.is_empty() || base.is_empty() || base.starts_with('.'))
+}
+
+/// Returns the part of `host` before `end`. Case and final dots do not matter.
+fn prefix<'a>(host: &'a str, end: &str) -> Option<&'a str> {
+    let (host, end) = (host.trim_end_matches('.'), end.trim_end_matches('.'));
+    let (start, rest) = host.split_at_checked(host.len().checked_sub(end.len())?)?;
+    rest.eq_ignore_ascii_case(end).then_some(start)
+}
+
+/// Returns the host of a URI, unless it is an IP address or programs could disagree about it.
+fn domain_of(uri: &str) -> Option<&str> {
+    let rest = uri.split_once(':')?.1.strip_prefix("//")?;
+    let authority = rest.split(['/', '?', '#']).next().filter(|it| !it.contains('\\'))?;
+    let host = authority.rsplit('@').next()?.split(':').next()?;
+    let is_plain = host.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_.*".contains(&it));
+    (is_plain && !host.is_empty() && host.parse::<IpAddr>().is_err()).then_some(host)
+}
+
+/// Reports whether a common name has the form of a host name with at least two labels. OpenSSL
+/// overlooks wildcards here, although it matches hosts against them.
+fn looks_like_host(name: &str) -> bool {
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && label.trim_matches('-') == label
+            && label.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_*".contains(&it))
+    };
+    name.contains('.') && name.trim_end_matches('\0').split('.').all(is_label)
+}
