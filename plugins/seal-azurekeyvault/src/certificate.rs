@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use azure_core::{Error, Result, Uuid, base64, error::ErrorKind, http::ClientMethodOptions};
 use azure_identity::ClientAssertion;
-use p12_keystore::KeyStore;
+use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict};
 use plugin_api::Secret;
 use rustls::{
     SignatureScheme,
@@ -117,15 +117,15 @@ fn parse_pem(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
 }
 
 fn parse_pkcs12(content: &[u8], password: &str) -> Result<CertificatesAndKey> {
-    let store = KeyStore::from_pkcs12(content, password).map_err(|_| {
+    let store = KeyStore::from_pkcs12(content, password, Strict).map_err(|_| {
         certificate_error("the file is neither PEM nor PKCS#12, or its password is wrong")
     })?;
     let chain = store.private_key_chain();
     let (_, chain) =
         chain.ok_or_else(|| certificate_error("the PKCS#12 file has no private key"))?;
     let certificates =
-        chain.chain().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
-    Ok((certificates, PrivatePkcs8KeyDer::from(chain.key().to_vec()).into()))
+        chain.certs().iter().map(|one| CertificateDer::from(one.as_der().to_vec())).collect();
+    Ok((certificates, PrivatePkcs8KeyDer::from(chain.key().as_der().to_vec()).into()))
 }
 
 fn certificate_error(problem: impl Into<String>) -> Error {

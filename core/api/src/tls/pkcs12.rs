@@ -5,7 +5,7 @@ use std::{env, path::Path};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use config::Password;
 use crypto::Secret;
-use p12_keystore::{KeyStore, error::Error as Pkcs12Error};
+use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict, error::Error as Pkcs12Error};
 use plugin_api::Settings;
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use tls::Identity;
@@ -27,7 +27,7 @@ pub(super) fn load(path: &Path, password: &Password) -> Result<Identity> {
     // The client of Azure writes the file as base64 text, unless it is told to decode it.
     let decoded = STANDARD.decode(content.expose().trim_ascii()).map(Secret::new);
     let content = decoded.unwrap_or(content);
-    let store = KeyStore::from_pkcs12(content.expose(), resolve(password)?.expose());
+    let store = KeyStore::from_pkcs12(content.expose(), resolve(password)?.expose(), Strict);
     let store = store.map_err(|error| match error {
         Pkcs12Error::MacError(_) => broken(format!("{PASSWORD} is wrong")),
         error => broken(format!("this is no PKCS#12 file, or {PASSWORD} is wrong: {error}")),
@@ -36,8 +36,8 @@ pub(super) fn load(path: &Path, password: &Password) -> Result<Identity> {
         let problem = "it has no private key; export the certificate together with its key";
         return Err(broken(problem.to_owned()));
     };
-    let key = PrivatePkcs8KeyDer::from(entry.key().to_vec()).into();
-    let chain = entry.chain().iter().map(|one| CertificateDer::from(one.as_der().to_vec()));
+    let key = PrivatePkcs8KeyDer::from(entry.key().as_der().to_vec()).into();
+    let chain = entry.certs().iter().map(|one| CertificateDer::from(one.as_der().to_vec()));
     Identity::new(chain.collect(), &key).map_err(|error| broken(error.to_string()))
 }
 

@@ -95,3 +95,12 @@ fn errors_tell_the_problem() {
     let keyless = export(&folder, &chain.certificates[0], "", &["-nokeys"]);
     refused(&keyless, "", "has no private key");
 }
+
+/// Key Vault encrypts with a password of zero bytes, and the program `openssl` with two null bytes.
+/// So the file is a stored result of OpenSSL's function `PKCS12_create` with the password `NULL`.
+#[test]
+fn a_null_password_is_an_empty_password() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/tls/pkcs12/null-password.base64");
+    assert_eq!(load_with(&file, "").unwrap().cert.len(), 1);
+    assert!(load_with(&file, "other").unwrap_err().to_string().contains("password is wrong"));
+}
