@@ -25,7 +25,7 @@ pub(crate) const HTTP: &[Flag] = &[
     Flag::new(
         &["ca-path"],
         FlagType::Text,
-        "A folder of PEM files with the certificate authorities to trust.",
+        "A PEM file, or a folder of them, with the certificate authorities to trust.",
     )
     .or_variable("CAPATH"),
     Flag::new(&["client-cert"], FlagType::Text, "A PEM file with the client certificate.")

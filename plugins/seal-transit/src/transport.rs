@@ -1,12 +1,6 @@
 //! Connections to a transit server: the TLS settings, proxies, and Unix sockets.
 
-use std::{
-    fmt::Display,
-    fs,
-    net::IpAddr,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{fmt::Display, net::IpAddr, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, header::HOST};
@@ -140,24 +134,18 @@ fn take_trust(settings: &mut Settings) -> Result<Trust> {
         [None, Some(text), _] => {
             Trust::from_pem(text.as_bytes()).or_else(|error| unusable("tls_ca_cert_bytes", &error))
         }
-        [None, None, Some(folder)] => trust_of_folder(&folder),
+        [None, None, Some(path)] => trust_of_path(&path),
         [file, ..] => {
             outbound::trust(file.as_deref().map(Path::new), "the setting \"tls_ca_cert\"")
         }
     }
 }
 
-fn trust_of_folder(folder: &str) -> Result<Trust> {
-    let entries =
-        fs::read_dir(folder).or_else(|error| unreadable("tls_ca_path", &folder, &error))?;
-    let paths = entries.flatten().map(|entry| entry.path());
-    let files: Vec<PathBuf> = paths.filter(|path| path.is_file()).collect();
+fn trust_of_path(path: &str) -> Result<Trust> {
+    let files =
+        tls::files(Path::new(path)).or_else(|error| unreadable("tls_ca_path", &path, &error))?;
     if files.is_empty() {
-        return unreadable(
-            "tls_ca_path",
-            &folder,
-            &"the folder has no files; add the certificates",
-        );
+        return unreadable("tls_ca_path", &path, &"the folder has no files; add the certificates");
     }
     let mut trust = Trust::default();
     for file in files {

@@ -10,7 +10,7 @@ use reqwest::{
 };
 use tls::{Identity, Trust, Verification};
 
-use crate::config::{Config, Token};
+use crate::config::{Config, Tls, Token};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -25,9 +25,7 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
         let settings = &config.tls;
         let verification = match settings.skips_verification {
             true => Verification::Off,
-            false => {
-                Verification::Full(outbound::trust(settings.ca_file.as_deref(), "tls_ca_file")?)
-            }
+            false => Verification::Full(trust(settings)?),
         };
         let identity = settings.identity.as_ref().map(|(chain, key)| identity(chain, key));
         let create =
@@ -40,6 +38,18 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
         None => builder.proxy(config.proxies.clone().into_setting()),
     };
     builder.build().map_err(|error| invalid(format!("cannot create an HTTP client: {error}")))
+}
+
+fn trust(settings: &Tls) -> Result<Trust> {
+    let (None, Some(path)) = (&settings.ca_file, &settings.ca_path) else {
+        return outbound::trust(settings.ca_file.as_deref(), "tls_ca_file");
+    };
+    let failed = |path: &Path, why| invalid(format!("CONSUL_CAPATH: {}: {why}", path.display()));
+    let mut trust = Trust::default();
+    for file in tls::files(path).map_err(|why| failed(path, why))? {
+        tls::read(&file).and_then(|it| trust.add_pem(&it)).map_err(|why| failed(&file, why))?;
+    }
+    Ok(trust)
 }
 
 fn identity(chain: &Path, key: &Path) -> Result<Identity> {

@@ -65,6 +65,7 @@ async fn each_tls_setting_has_its_effect_also_after_a_redirect() {
         (vec![], true),
         (vec![no_ca, ("tls_ca_cert_bytes", &*ca_text)], true),
         (vec![no_ca, ("tls_ca_path", ca_folder.to_str().unwrap())], true),
+        (vec![no_ca, ("tls_ca_path", &*ca)], true),
         (vec![no_cert, no_key, texts[0], texts[1]], true),
         (vec![no_ca, no_name, ("tls_skip_verify", "true")], true),
         (vec![no_ca], false),

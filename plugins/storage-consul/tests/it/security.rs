@@ -121,13 +121,15 @@ async fn tls_verifies_both_sides() {
     storage(&url, &all).await.unwrap().put(op(), "a", Bytes::new()).await.unwrap();
     storage(&host, &[&all[..], &[("scheme", "https")]].concat()).await.unwrap();
     storage(&url, &[identity, &[("tls_skip_verify", "true")]].concat()).await.unwrap();
-    let variables = [
+    let mut variables = [
         ("CONSUL_HTTP_ADDR", host.as_str()),
         ("CONSUL_HTTP_SSL", "true"),
         ("CONSUL_CACERT", &ca),
         ("CONSUL_CLIENT_CERT", &cert),
         ("CONSUL_CLIENT_KEY", &key),
     ];
+    open_with(&[], &variables).await.unwrap();
+    variables[2].0 = "CONSUL_CAPATH";
     open_with(&[], &variables).await.unwrap();
 
     let misnamed = format!("https://localhost:{port}");

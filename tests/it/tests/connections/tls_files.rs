@@ -131,6 +131,7 @@ fn a_chain_with_a_byte_order_mark_and_glued_blocks_is_served_whole() {
     assert_eq!(server.handshake("-showcerts").matches("BEGIN CERTIFICATE").count(), 2);
     for file in ["ca.pem", "cert.pem", "utf16.pem"] {
         assert_has(&server.status(&format!("-ca-cert={file}")), "Initialized");
+        assert_has(&server.status(&format!("-ca-path={file}")), "Initialized");
     }
     assert_has(&server.status("-ca-cert=ca.pem -tls-server-name=127.0.0.1"), "Initialized");
     for name in ["127.0.0.2", "other.example"] {
