@@ -8,12 +8,19 @@
 
 use std::{env, fs, path::Path, process, sync::OnceLock};
 
+#[cfg(feature = "server")]
 use replication::fuzz as stream;
+#[cfg(feature = "server")]
 use storage_raft::fuzz as raft;
 
+#[cfg(feature = "server")]
 mod archive;
+mod certificates;
+#[cfg(feature = "server")]
 mod http;
+#[cfg(feature = "server")]
 mod language;
+mod tokens;
 
 /// A parser to fuzz.
 struct Target {
@@ -25,6 +32,14 @@ struct Target {
 }
 
 static TARGETS: &[Target] = &[
+    Target { name: "x509", run: certificates::run, seeds: certificates::seeds },
+    Target { name: "jws", run: tokens::run, seeds: tokens::seeds },
+];
+
+#[cfg(not(feature = "server"))]
+static SERVER_TARGETS: &[Target] = &[];
+#[cfg(feature = "server")]
+static SERVER_TARGETS: &[Target] = &[
     Target { name: "hcl", run: language::hcl, seeds: language::hcl_seeds },
     Target { name: "policy", run: language::policy, seeds: language::policy_seeds },
     Target { name: "json", run: http::json, seeds: http::json_seeds },
@@ -43,8 +58,9 @@ libfuzzer_sys::fuzz_target!(init: start(), |input: &[u8]| (TARGET.get().unwrap()
 /// Selects the target and writes its seeds. Without a known target, prints all names and exits.
 fn start() {
     let name = env::var("FUZZ_TARGET").unwrap_or_default();
-    let Some(target) = TARGETS.iter().find(|target| target.name == name) else {
-        TARGETS.iter().for_each(|target| println!("{}", target.name));
+    let all = || TARGETS.iter().chain(SERVER_TARGETS);
+    let Some(target) = all().find(|target| target.name == name) else {
+        all().for_each(|target| println!("{}", target.name));
         process::exit(i32::from(!name.is_empty()));
     };
     TARGET.get_or_init(|| target);
