@@ -1,0 +1,10 @@
+"""Sends the same generated requests to Strongroom and to Vault, and compares the results. See docs/comparison.md.
+
+sandbox, servers, connection    run both servers without a network, and talk to them
+catalog, hints, keys            the endpoints, and valid values for their fields
+sequences, spellings, policies  generate calls
+pair, session                   run calls on both servers, and read the state afterwards
+fields, certificates            compare two responses
+findings, allowed               a difference, and whether the manual lists it
+shrink, run                     reduce a finding to a few calls, and print the report
+"""

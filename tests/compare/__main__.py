@@ -1,0 +1,69 @@
+"""Sends the same generated requests to Strongroom and to Vault, and fails for a difference that the manual lacks."""
+
+import argparse
+import os
+import secrets
+import shutil
+import sys
+
+from . import catalog, hints, keys, sandbox, servers
+from .allowed import PAGE, Allowed
+from .connection import SetupError
+from .pair import Pair, Side
+from .run import Run
+
+
+def program(name: str) -> str:
+    path = shutil.which(name)
+    if path is None:
+        raise argparse.ArgumentTypeError(f"{name} is no program; `tests/run vault_program build` provides both servers")
+    return os.path.abspath(path)
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python3 -m tests.compare", description=__doc__)
+    parser.add_argument("strongroom", type=program, help="the program to test")
+    parser.add_argument("--vault", type=program, default="target/tools/bin/vault", help="default: %(default)s")
+    parser.add_argument("--requests", type=int, default=5000, help="least number of requests; default: %(default)s")
+    parser.add_argument("--seed", type=int, default=secrets.randbelow(10**9), help="default: a new one")
+    parser.add_argument("--cluster-share", type=float, default=0.05, help="of the requests; default: %(default)s")
+    parser.add_argument("--only", default="*", metavar="AREAS", help="such as pki, 'auth/*' or '{ssh,totp}'")
+    parser.add_argument("--no-shrink", action="store_true", help="print only the last call of each finding")
+    parser.add_argument(
+        "--verbose", action="store_true", help="print the coverage by area, and unused lines of the list"
+    )
+    options = parser.parse_args()
+    if options.requests < 1:
+        parser.error("--requests must be at least 1")
+    if not 0 <= options.cluster_share <= 1:
+        parser.error("--cluster-share must be from 0 to 1")
+    return options
+
+
+def main() -> int:
+    options = arguments()
+    sandbox.enter()
+    print(f"seed {options.seed}", flush=True)
+    try:
+        allowed = Allowed(PAGE.read_text())
+        vault, ours = servers.start_vault(options.vault), servers.start_single(options.strongroom)
+        areas = catalog.load(vault, ours)
+        chosen = [it for it in areas if hints.matches(options.only, it.name)]
+        if not chosen:
+            raise SetupError(f"no area matches {options.only}; there are: {', '.join(it.name for it in areas)}")
+        run = Run(chosen, allowed, shrinks=not options.no_shrink)
+        constants, started = keys.create(), [vault, ours]
+        theirs, on_cluster = Side(vault, constants), options.requests * options.cluster_share
+        run.generate(Pair(theirs, Side(ours, constants)), options.seed, options.requests - on_cluster)
+        if on_cluster:
+            started.append(servers.start_cluster(options.strongroom))
+            run.generate(Pair(theirs, Side(started[-1], constants)), options.seed, on_cluster)
+    except SetupError as error:
+        print(servers.logs(), error, sep="\n", file=sys.stderr)
+        return 2
+    run.summarize(started, options.verbose)
+    return 1 if run.groups else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
