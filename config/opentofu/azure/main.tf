@@ -36,6 +36,8 @@ module "nodes" {
   package_sha256 = var.package_sha256
   recovery       = var.recovery
 
+  certificate_authority = var.certificate_authority
+
   fixed = {
     name                = var.name
     witness             = var.witness

@@ -1,6 +1,11 @@
 output "address" {
   description = "URL of the load balancer, for STRONGROOM_ADDR."
   value       = "https://${var.certificate == null ? local.host : try(var.tls_names[0], local.host)}:8200"
+
+  precondition {
+    condition     = var.certificate != null || var.certificate_authority == null
+    error_message = "certificate_authority is the issuer of certificate. Set both, or leave certificate_authority out."
+  }
 }
 
 output "load_balancer" {

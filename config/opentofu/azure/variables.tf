@@ -111,6 +111,12 @@ variable "certificate" {
   default     = null
 }
 
+variable "certificate_authority" {
+  description = "Private authority that has issued certificate, or the self-signed certificate itself, in PEM. A later change has no effect."
+  type        = string
+  default     = null
+}
+
 variable "size" {
   description = "Size of new data nodes."
   type        = string

@@ -34,6 +34,7 @@ locals {
   data_nodes = { for name, address in var.addresses : name => "${address}:8200" if name != "witness" }
   peers      = { for name in keys(var.addresses) : name => [for peer, address in local.data_nodes : address if peer != name] }
   founder    = terraform_data.founding.input == plantimestamp() ? "node-1" : ""
+  ca_files   = { for pem in compact([var.certificate_authority]) : "ca.pem" => pem }
 
   common_answers = {
     for name, address in var.addresses : name => { node_id = name, address = "${address}:8200", yes = true }
@@ -63,8 +64,10 @@ locals {
     },
     length(local.share_key_files) == 0 ? {} : { pgp_keys = formatlist("${local.folder}/%s", keys(local.share_key_files)) },
     { for file in keys(local.root_key_files) : "root_token_pgp_key" => "${local.folder}/${file}" },
+    # The other nodes get the authority from the cluster. With the file, they would expect addresses in the certificate.
+    { for file in keys(local.ca_files) : "tls_ca_file" => "${local.folder}/${file}" },
   )
-  founder_files = merge({ "first.json" = jsonencode(local.first_answers) }, local.share_key_files, local.root_key_files)
+  founder_files = merge({ "first.json" = jsonencode(local.first_answers) }, local.share_key_files, local.root_key_files, local.ca_files)
 
   files = {
     for name in keys(var.addresses) : name => merge(name == local.founder ? local.founder_files : {}, {

@@ -25,6 +25,19 @@ variable "tls_settings" {
   default     = {}
 }
 
+variable "certificate_authority" {
+  description = "Issuer of the certificate from the source in tls, in PEM. The default is the authorities of the system."
+  type        = string
+  default     = null
+
+  validation {
+    condition = alltrue([
+      for pem in compact([var.certificate_authority]) : strcontains(pem, "BEGIN CERTIFICATE-") && !strcontains(pem, "PRIVATE KEY")
+    ])
+    error_message = "certificate_authority must be the text of certificates in PEM, without a private key; read it with file()."
+  }
+}
+
 variable "tls_names" {
   description = "Host names and IP addresses that clients use."
   type        = list(string)

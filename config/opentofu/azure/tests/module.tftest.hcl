@@ -148,8 +148,16 @@ run "certificate_from_key_vault" {
       key_vault_id = "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/group/providers/Microsoft.KeyVault/vaults/certificates"
       name         = "secrets"
     }
+    certificate_authority = "-----BEGIN CERTIFICATE-----"
   }
 
+  assert {
+    condition = alltrue([
+      for files in [{ for file in yamldecode(module.nodes.cloud_config["node-1"]).write_files : file.path => file.content }] :
+      files[jsondecode(files["/opt/strongroom-setup/first.json"]).tls_ca_file] == "-----BEGIN CERTIFICATE-----"
+    ])
+    error_message = "The answers of the first node must name a file with the authority."
+  }
   assert {
     condition     = endswith(azurerm_role_assignment.certificate[0].scope, "/vaults/certificates/secrets/secrets")
     error_message = "The identity must read only this certificate."
@@ -162,4 +170,14 @@ run "certificate_from_key_vault" {
     condition     = keys(azurerm_network_security_rule.this) == ["clients", "cluster", "probe"]
     error_message = "Azure refuses a rule without a source."
   }
+}
+
+run "authority_without_certificate" {
+  command = plan
+
+  variables {
+    certificate_authority = "-----BEGIN CERTIFICATE-----"
+  }
+
+  expect_failures = [output.address]
 }

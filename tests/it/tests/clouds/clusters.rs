@@ -64,15 +64,13 @@ impl Cloud {
         let path = folder.path().to_str().unwrap();
         let program = "plugins/seal-azurekeyvault/tests/azure/azure_double.py";
         let kms = Emulation::start(program, &["--folder", path]);
-        let authorities =
-            fs::read_to_string(format!("{path}/ca.pem")).unwrap() + &issued.cert.pem();
-        fs::write(format!("{path}/system.pem"), authorities).unwrap();
+        fs::write(format!("{path}/issued.pem"), issued.cert.pem()).unwrap();
         let (url, addresses) = (format!("http://{}", kms.address()), addresses());
         let identity = vec![
             ("HTTPS_PROXY", url.clone()),
             ("AZURE_POD_IDENTITY_AUTHORITY_HOST", url),
             ("NO_PROXY", format!("127.0.0.1,{}", addresses.join(","))),
-            ("SSL_CERT_FILE", format!("{path}/system.pem")),
+            ("SSL_CERT_FILE", format!("{path}/ca.pem")),
         ];
         Self { _kms: kms, identity, addresses, folder }
     }
@@ -102,8 +100,7 @@ impl Cloud {
             assert!(!logs.contains(secret.as_str().unwrap()), "{logs}");
         }
         let ca_file = self.folder.path().join("cluster.pem");
-        let system = self.folder.path().join("system.pem");
-        fs::copy(keys["ca_file"].as_str().map_or(system, Into::into), &ca_file).unwrap();
+        fs::copy(keys["ca_file"].as_str().unwrap(), &ca_file).unwrap();
         let variables = vec![
             ("STRONGROOM_TOKEN", keys["root_token"].as_str().unwrap().to_owned()),
             ("STRONGROOM_CACERT", ca_file.display().to_string()),
@@ -230,6 +227,12 @@ fn three_nodes_on_azure_with_both_sources_of_certificates() {
     let runs = plan("azure");
     three_nodes(&Cloud::azure(), &runs["three_nodes"], "10.0.0.9");
     let cloud = Cloud::azure();
-    let (_machines, operator) = cloud.create(&runs["certificate_from_key_vault"], PUBLIC_NAME);
+    // The plan has only the first line of a certificate as `certificate_authority`.
+    let authority = json!(fs::read_to_string(cloud.folder.path().join("issued.pem")).unwrap());
+    let mut user_data = runs["certificate_from_key_vault"].clone();
+    for text in user_data.values_mut() {
+        *text = text.replace("\"-----BEGIN CERTIFICATE-----\"", &authority.to_string());
+    }
+    let (_machines, operator) = cloud.create(&user_data, PUBLIC_NAME);
     operator.check();
 }
