@@ -29,8 +29,7 @@ const ENDPOINTS: &[Endpoint] = &[
     Endpoint::new("sys/init", &[Method::Get, Method::Write], |call| Box::pin(init(call))),
     Endpoint::new("sys/seal-status", &[Method::Get], |call| {
         Box::pin(async move { seal_status(&call) })
-    })
-    .in_all_namespaces(),
+    }),
     Endpoint::new("sys/seal-backend-status", &[Method::Get], |call| {
         Box::pin(async move { ok(sys_json::seal_backend_status(&call.node.seal_backends())) })
     }),
@@ -38,7 +37,7 @@ const ENDPOINTS: &[Endpoint] = &[
     Endpoint::new("sys/health", &[Method::Get, Method::Head], |call| {
         Box::pin(async move { health(&call) })
     }),
-    Endpoint::new("sys/leader", &[Method::Get], |call| Box::pin(leader(call))).in_all_namespaces(),
+    Endpoint::new("sys/leader", &[Method::Get], |call| Box::pin(leader(call))),
     Endpoint::new("sys/storage/raft/join", &[Method::Write], |call| Box::pin(join(call))),
 ];
 
@@ -46,8 +45,6 @@ const ENDPOINTS: &[Endpoint] = &[
 pub(crate) struct Endpoint {
     path: &'static str,
     methods: &'static [Method],
-    /// Whether the endpoint also serves requests whose header names another namespace than the root.
-    pub(crate) in_all_namespaces: bool,
     pub(crate) handler: Handler,
 }
 
@@ -70,11 +67,7 @@ pub(crate) struct PublicCall<'a> {
 
 impl Endpoint {
     const fn new(path: &'static str, methods: &'static [Method], handler: Handler) -> Self {
-        Self { path, methods, in_all_namespaces: false, handler }
-    }
-
-    const fn in_all_namespaces(self) -> Self {
-        Self { in_all_namespaces: true, ..self }
+        Self { path, methods, handler }
     }
 }
 

@@ -94,7 +94,9 @@ impl Router {
         let head = self.head(parts, &path, method, peer)?;
         let _listed = self.node.in_flight().add(parts.method.as_str(), &path, head.peer.address);
         let endpoint = public::find(&path).filter(|_| !head.asks_for_help());
-        let in_all_namespaces = endpoint.is_some_and(|endpoint| endpoint.in_all_namespaces);
+        // Clients send their namespace with each request, also to read the state of the server.
+        let in_all_namespaces =
+            endpoint.is_some() && matches!(head.method, Method::Get | Method::Head);
         if !namespace_name(&parts.headers).is_empty() && !in_all_namespaces {
             node::check_path_in_namespace(&path)?;
         }

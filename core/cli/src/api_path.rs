@@ -24,12 +24,15 @@ pub(crate) fn clean(path: &str) -> Outcome<String> {
     Ok(segments.join("/"))
 }
 
-/// Returns a path without the white space and the slashes around it. White space before a final
-/// slash is part of the name.
+/// Returns a name without the line end that a script from Windows leaves. Spaces remain, because
+/// `db ` and `db` are two secrets.
+pub(crate) fn name(text: &str) -> &str {
+    text.trim_end_matches(['\r', '\n'])
+}
+
+/// Returns a path that begins with its mount, without the slashes around it and white space before it.
 pub(crate) fn trim(path: &str) -> &str {
-    path.trim_start_matches(|c: char| c == '/' || c.is_whitespace())
-        .trim_end()
-        .trim_end_matches('/')
+    name(path).trim_start_matches(|c: char| c == '/' || c.is_whitespace()).trim_end_matches('/')
 }
 
 #[cfg(test)]
@@ -48,6 +51,6 @@ mod tests {
             assert_eq!(clean(path).unwrap(), want);
         }
         clean("a/../../b").unwrap_err();
-        assert_eq!([" /a/\r", "/ a", "a /"].map(trim), ["a", "a", "a "]);
+        assert_eq!([" /a/\r", "/ a", "a /", "a "].map(trim), ["a", "a", "a ", "a "]);
     }
 }

@@ -21,14 +21,19 @@ impl Args {
         self.arguments.get(index..).unwrap_or_default()
     }
 
-    /// Returns an argument that is an API path, without surrounding white space and slashes.
+    /// Returns an argument that names an object on the server; see [`api_path::name`].
+    pub(crate) fn name(&self, index: usize) -> &str {
+        api_path::name(self.argument(index))
+    }
+
+    /// Returns an argument that is an API path; see [`api_path::trim`].
     pub(crate) fn path(&self, index: usize) -> String {
         api_path::trim(self.argument(index)).to_owned()
     }
 
     /// Returns the name of the only field to print, if one was given.
     pub(crate) fn field(&self) -> Option<&str> {
-        self.flags.text("field").filter(|field| !field.is_empty())
+        self.flags.non_empty("field")
     }
 
     /// Reports whether a listing is printed with all columns.

@@ -60,7 +60,7 @@ impl Command {
     pub(crate) fn parse(&self, words: &[String]) -> Outcome<Args> {
         let known: Vec<&'static [Flag]> = self.all_flags().collect();
         let (flags, arguments) = flags::parse(&known, words).map_err(Failure::Local)?;
-        let format = match flags.text("format") {
+        let format = match flags.non_empty("format") {
             Some(name) => Format::parse(name)?,
             None => Format::from_environment()?,
         };

@@ -9,7 +9,7 @@ mod tests;
 
 use hcl::units;
 
-use crate::durations;
+use crate::{api_path, durations};
 
 /// A flag of a command.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) enum FlagType {
     Text,
     /// The flag takes an integer.
     Number,
-    /// A duration such as `30s`, `1h30m` or `2d`, a number of seconds, or `system`.
+    /// A duration such as `30s`, `1h30m` or `2d`, or a number of seconds. A negative one means `system`.
     Ttl,
     /// The flag takes a comma-separated list. The flag may be repeated.
     List,
@@ -90,14 +90,19 @@ impl FlagValues {
         self.values.iter().rev().find(|(given, _)| *given == name).map(|(_, text)| text.as_str())
     }
 
+    /// Returns the last value of a flag, unless it is empty. Scripts pass unset variables in this way.
+    pub(crate) fn non_empty(&self, name: &str) -> Option<&str> {
+        self.text(name).filter(|text| !text.is_empty())
+    }
+
     /// Returns the last value of a flag as a number.
     pub(crate) fn number(&self, name: &str) -> Option<i64> {
-        self.text(name)?.parse().ok()
+        number(self.text(name)?)
     }
 
     /// Returns the last value of a flag as a duration of the API: `3600s` or `system`.
     pub(crate) fn ttl(&self, name: &str) -> Option<String> {
-        let text = self.text(name)?;
+        let text = self.non_empty(name)?;
         Some(durations::parse(text).map_or_else(|| "system".to_owned(), |s| format!("{s}s")))
     }
 
@@ -110,7 +115,7 @@ impl FlagValues {
     /// Returns all values of a repeated flag whose values may contain commas.
     pub(crate) fn each(&self, name: &str) -> Vec<&str> {
         let all = self.values.iter().filter(|(given, _)| *given == name);
-        all.map(|(_, text)| text.trim()).collect()
+        all.map(|(_, text)| api_path::name(text)).collect()
     }
 
     /// Returns all names and values of a flag.
@@ -174,13 +179,23 @@ fn split_flag(word: &str) -> Option<(&str, Option<&str>)> {
     }
 }
 
+/// Parses a decimal or hexadecimal number. An empty text is 0, as in Vault.
+fn number(text: &str) -> Option<i64> {
+    match text.strip_prefix("0x") {
+        Some(digits) => i64::from_str_radix(digits, 16).ok(),
+        None if text.is_empty() => Some(0),
+        None => text.parse().ok(),
+    }
+}
+
 /// Checks the value of a flag. The error describes a valid value.
 fn check(kind: FlagType, value: &str) -> Result<(), &'static str> {
     let (is_valid, expected) = match kind {
         FlagType::Bool => (units::boolean(value).is_some(), "true or false"),
-        FlagType::Number => (value.parse::<i64>().is_ok(), "a whole number"),
+        FlagType::Number => (number(value).is_some(), "a whole number"),
         FlagType::Ttl => (
-            value == "system" || value == "-1" || durations::parse(value).is_some(),
+            matches!(value, "" | "system")
+                || durations::parse(value.strip_prefix('-').unwrap_or(value)).is_some(),
             "a duration such as 90s, 1h30m or 2d",
         ),
         FlagType::Pairs => {

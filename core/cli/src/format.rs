@@ -19,14 +19,10 @@ impl Format {
     /// Parses the name of an output format.
     pub(crate) fn parse(name: &str) -> Outcome<Self> {
         match name.to_ascii_lowercase().as_str() {
-            "table" => Ok(Self::Table),
+            "table" | "pretty" => Ok(Self::Table),
             "json" => Ok(Self::Json),
             "yaml" | "yml" => Ok(Self::Yaml),
             "raw" => Ok(Self::Raw),
-            "pretty" => {
-                let text = "Could not parse output: cannot use the pretty formatter for this type";
-                Err(Failure::local(text))
-            }
             _ => Err(Failure::Local(format!("Invalid output format: {name}"))),
         }
     }

@@ -6,6 +6,7 @@ mod tests;
 use std::{
     fs::File,
     io::{Read, stdin},
+    path::Path,
 };
 
 use serde_json::{Map, Value};
@@ -38,7 +39,9 @@ pub(crate) fn parse_with(
         if named == "-" && std::mem::replace(&mut has_read_stdin, true) {
             return Err(invalid("stdin already consumed".to_owned()));
         }
-        if let Some(source) = source(word) {
+        // In `@type=x`, the key begins with `@`.
+        let is_file = || word.strip_prefix('@').is_some_and(|path| Path::new(path).exists());
+        if let Some(source) = source(word).filter(|_| !word.contains('=') || is_file()) {
             let text = source.read().and_then(|bytes| decode(&bytes)).map_err(invalid)?;
             let object: Map<String, Value> = serde_json::from_str(&text)
                 .map_err(|error| invalid(format!("not a JSON object: {error}")))?;

@@ -15,7 +15,9 @@ use crate::{
     api_path,
     args::Args,
     failure::{Failure, Outcome},
-    out, pasted, token_file,
+    out, pasted,
+    show::{self, Secret},
+    token_file,
 };
 
 /// The session through which a CLI command sends its API requests.
@@ -124,6 +126,12 @@ impl Session {
         reply.and_then(Reply::check).map_err(|error| Failure::request(context, &error))
     }
 
+    /// Sends a request whose response has no data, and prints the server's warnings.
+    pub(crate) fn change(&self, context: &str, request: &ApiRequest) -> Outcome {
+        Secret::of(&self.request(context, request)?).iter().for_each(show::warnings);
+        Ok(())
+    }
+
     /// Sends or prints a request that uploads or downloads a file. Handles errors like `request`.
     pub(crate) fn transfer(
         &self,
@@ -181,13 +189,13 @@ fn warn_of_path(address: &str) {
 /// Overrides the client settings with the command-line flags.
 fn apply(settings: &mut ClientSettings, args: &Args) {
     let flags = &args.flags;
-    let text = |name: &str| flags.text(name).map(str::to_owned);
+    let text = |name: &str| flags.non_empty(name).map(str::to_owned);
     if let Some(address) = text("agent-address").or_else(|| text("address")).or_else(agent_address)
     {
         pasted::clean(&address).clone_into(&mut settings.address);
     }
-    if let Some(namespace) = text("namespace") {
-        settings.namespace = namespace;
+    if let Some(namespace) = flags.text("namespace") {
+        namespace.clone_into(&mut settings.namespace);
     }
     if let Some(name) = text("tls-server-name") {
         settings.tls_server_name = name;
@@ -256,10 +264,12 @@ fn curl(client: &Client, request: &ApiRequest) -> String {
 /// Returns the options of curl for TLS and for a Unix socket.
 fn curl_connection(settings: &ClientSettings) -> Vec<String> {
     let socket = settings.address.strip_prefix("unix://").map(Into::into);
+    let ca_path = settings.ca_path.clone().filter(|_| settings.ca_cert.is_none());
+    let is_file = ca_path.as_ref().is_some_and(|path| path.is_file());
     let paths = [
         ("--unix-socket", &socket),
         ("--cacert", &settings.ca_cert),
-        ("--capath", &settings.ca_path),
+        (if is_file { "--cacert" } else { "--capath" }, &ca_path),
         ("--cert", &settings.client_cert),
         ("--key", &settings.client_key),
     ];

@@ -12,7 +12,12 @@ pub(crate) fn parse(text: &str) -> Result<Url> {
     if !given.contains("://") {
         return Err(bad("the scheme is missing; begin the address with https:// or http://"));
     }
-    let mut url = Url::parse(given).map_err(|error| bad(&error.to_string()))?;
+    // As in Go, a port without a host is one of this machine.
+    let given = match given.split_once("://:") {
+        Some((scheme, rest)) if !rest.contains('@') => format!("{scheme}://localhost:{rest}"),
+        _ => given.to_owned(),
+    };
+    let mut url = Url::parse(&given).map_err(|error| bad(&error.to_string()))?;
     url.set_query(None);
     url.set_fragment(None);
     match url.scheme() {
@@ -26,6 +31,7 @@ pub(crate) fn parse(text: &str) -> Result<Url> {
 /// for other addresses.
 pub(crate) fn connect_to_socket(settings: &ClientSettings) -> Option<Result<reqwest::Client>> {
     let builder = reqwest::Client::builder()
+        .user_agent(concat!("strongroom/", env!("CARGO_PKG_VERSION")))
         .unix_socket(socket(&settings.address)?)
         .redirect(Policy::none())
         .retry(reqwest::retry::never())

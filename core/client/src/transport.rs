@@ -2,9 +2,8 @@
 //! their errors.
 
 use std::{
-    fs,
     net::{IpAddr, SocketAddr},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 use reqwest::{ClientBuilder, Proxy, Url, redirect::Policy};
@@ -85,7 +84,7 @@ fn builder(settings: &ClientSettings, address: Option<IpAddr>) -> Result<ClientB
 }
 
 fn is_on_this_machine(address: &str) -> bool {
-    let Ok(url) = Url::parse(address) else { return false };
+    let Ok(url) = crate::address::parse(address) else { return false };
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
@@ -101,7 +100,7 @@ fn authorities(settings: &ClientSettings) -> Result<Trust> {
             return trust.map_err(|error| failed("the given CA certificate", error));
         }
         (None, Some(path), _) => vec![path.clone()],
-        (None, None, Some(folder)) => files(folder)?,
+        (None, None, Some(path)) => tls::files(path).map_err(|error| unreadable(path, &error))?,
         // A system without authorities can still use plain HTTP.
         (None, None, None) => return Ok(Trust::system().unwrap_or_default()),
     };
@@ -138,24 +137,11 @@ fn identity(settings: &ClientSettings) -> Result<Option<Identity>> {
 }
 
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>> {
-    tls::read(path)
-        .map_err(|error| Error::Settings(format!("error reading {}: {error}", path.display())))
+    tls::read(path).map_err(|error| unreadable(path, &error))
 }
 
-/// Returns the files in a folder, sorted by name, without those in subfolders.
-fn files(folder: &Path) -> Result<Vec<PathBuf>> {
-    let failed = |error: std::io::Error| {
-        Error::Settings(format!("error reading {}: {error}", folder.display()))
-    };
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).map_err(failed)? {
-        let path = entry.map_err(failed)?.path();
-        if path.is_file() {
-            found.push(path);
-        }
-    }
-    found.sort();
-    Ok(found)
+fn unreadable(path: &Path, error: &tls::Error) -> Error {
+    Error::Settings(format!("error reading {}: {error}", path.display()))
 }
 
 /// Returns the innermost cause of an error in words. The outer errors only say "request failed".

@@ -23,6 +23,8 @@ use crate::{
 
 /// Maximum number of cached profiles of a namespace. A full cache is emptied.
 const PROFILES_MAX: usize = 8192;
+/// Maximum memory for what these profiles copy from their groups.
+const COPIED_BYTES_MAX: usize = 32 << 20;
 
 /// The values of the change counters at the start of a read.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,7 +43,14 @@ pub(crate) struct Cache {
     /// The groups that were read since the last change. A change replaces the value, so a reader that
     /// has started earlier fills the discarded one.
     graph: RwLock<Arc<Graph>>,
-    profiles: RwLock<HashMap<String, Arc<Profile>>>,
+    profiles: RwLock<CachedProfiles>,
+}
+
+#[derive(Default)]
+struct CachedProfiles {
+    by_id: HashMap<String, Arc<Profile>>,
+    /// Size of the copies that were added since the cache was last empty.
+    copied_bytes: usize,
 }
 
 impl Cache {
@@ -66,15 +75,18 @@ impl Cache {
     }
 
     pub(crate) fn find(&self, id: &str) -> Option<Arc<Profile>> {
-        self.profiles.read().get(id).filter(|profile| self.is_current(profile.stamp)).cloned()
+        self.profiles.read().by_id.get(id).filter(|profile| self.is_current(profile.stamp)).cloned()
     }
 
     pub(crate) fn insert(&self, id: &str, profile: &Arc<Profile>) {
+        let bytes = Profile::bytes_of_names(&profile.policies) + size_of_val(&*profile.groups);
         let mut profiles = self.profiles.write();
-        if profiles.len() >= PROFILES_MAX {
-            profiles.clear();
+        if profiles.by_id.len() >= PROFILES_MAX || profiles.copied_bytes + bytes > COPIED_BYTES_MAX
+        {
+            *profiles = CachedProfiles::default();
         }
-        profiles.insert(id.to_owned(), Arc::clone(profile));
+        profiles.copied_bytes += bytes;
+        profiles.by_id.insert(id.to_owned(), Arc::clone(profile));
     }
 
     /// Outdates what a changed key of the identity mount concerns. Each change of members or of a
@@ -91,6 +103,8 @@ impl Cache {
         let mut graph = self.graph.write();
         self.groups.fetch_add(1, Ordering::AcqRel);
         *graph = Arc::default();
+        // Outdated profiles would keep each earlier version of their groups in memory.
+        *self.profiles.write() = CachedProfiles::default();
     }
 
     fn stamp(&self, shard: u8) -> Stamp {

@@ -74,3 +74,9 @@ fn page(mut names: Vec<String>, paging: &Paging) -> Vec<String> {
 fn given(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
+
+/// Returns the empty reply to an update, with warnings of the parameters that only Vault has.
+fn updated<T>(cx: sdk::Context<'_>) -> Reply<T> {
+    let names = ["external_id", "issuer", "scim_client_id"];
+    Reply::none().ignoring(&cx.request.data, &names, "the server does not store it")
+}

@@ -163,6 +163,7 @@ impl Identities {
             // After a merge, the stamp must be that of the remaining entity.
             present = entity.id;
         };
+        profile.check_size()?;
         let profile = Arc::new(profile);
         self.cache.insert(id, &profile);
         Ok(Some(profile))

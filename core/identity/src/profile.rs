@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use logical::{Result, View};
+use logical::{Error, Result, View};
 use parking_lot::Mutex;
 
 use crate::{
@@ -20,6 +20,9 @@ use crate::{
 
 /// Maximum number of groups that a [`Graph`] keeps. A full one is emptied.
 const NODES_MAX: usize = 16_384;
+
+/// Maximum memory for the names of all policies of an entity, including the inherited ones.
+const POLICY_NAMES_BYTES_MAX: usize = 2 << 20;
 
 /// Policies that no entity can have.
 pub(crate) const NOT_ASSIGNABLE: [&str; 2] = ["root", "response-wrapping"];
@@ -96,6 +99,24 @@ impl Profile {
         let (groups, policies) = (groups.into_values().collect(), Vec::from_iter(policies));
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
         Ok(Self { entity, groups, policies, serial, direct, stamp })
+    }
+
+    /// Returns the memory that a list of names needs. Each member of a group, and each of its tokens,
+    /// has a copy of the names of the group's policies.
+    pub fn bytes_of_names(names: &[String]) -> usize {
+        names.iter().map(|name| size_of::<String>() + name.len()).sum()
+    }
+
+    /// Fails if the entity has too many policies. None can be left out, because it may deny a path.
+    pub(crate) fn check_size(&self) -> Result<()> {
+        if Self::bytes_of_names(&self.policies) > POLICY_NAMES_BYTES_MAX {
+            return Err(Error::invalid(format!(
+                "the names of the policies of the entity {} and its groups need more than \
+                 {POLICY_NAMES_BYTES_MAX} bytes; remove policies or memberships",
+                self.entity.id
+            )));
+        }
+        Ok(())
     }
 
     /// Returns the value of a template such as `identity.entity.name`, without its braces.

@@ -10,6 +10,7 @@ use tls::{Identity, Trust};
 
 use crate::settings::{Environment, Settings, Token, bearer, invalid, read};
 
+mod aliases;
 #[cfg(test)]
 mod tests;
 
@@ -76,10 +77,15 @@ pub(crate) fn settings(path: &Path, environment: Environment<'_>) -> Result<Sett
 
 fn parse(content: &[u8]) -> Result<Kubeconfig> {
     // The message of the parser may quote a token, so the error has only the position.
-    serde_norway::from_slice(content).map_err(|error| {
+    let failed = |error: serde_norway::Error| {
         let line = error.location().map_or(1, |location| location.line());
         invalid(format!("line {line} is not valid; check the file with \"kubectl config view\""))
-    })
+    };
+    if !aliases::fits(content).map_err(failed)? {
+        let limit = aliases::EXPANDED_BYTES_MAX;
+        return Err(invalid(format!("its aliases expand to more than {limit} bytes; remove them")));
+    }
+    serde_norway::from_slice(content).map_err(failed)
 }
 
 impl Kubeconfig {

@@ -1,29 +1,62 @@
 //! Templates such as `{{identity.entity.name}}` in the roles of engines.
 
-use logical::Caller;
+use std::cell::Cell;
 
-/// Replaces the templates in a text with the values of the caller's entity. Returns `None` if a value
-/// is missing or empty, or if a template has no end.
+use logical::{Caller, Error, Result};
+
+/// Replaces the templates in the fields of a role with the values of the caller's entity.
 ///
-/// Users can often choose their own name or metadata. So `is_allowed` must refuse each value with a
-/// character that has a meaning in the result, such as a wildcard or a separator.
-pub fn fill_template(
-    caller: Option<&Caller>,
-    text: &str,
-    is_allowed: impl Fn(&str) -> bool,
-) -> Option<String> {
-    let mut filled = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("{{") {
-        let (name, after) = after.split_once("}}")?;
-        let value = caller?.identity.as_ref()?.value(name.trim())?;
-        if value.is_empty() || !is_allowed(&value) {
-            return None;
-        }
-        filled.push_str(before);
-        filled.push_str(&value);
-        rest = after;
+/// Use one value for all entries of a list, because it limits the size of all results together.
+pub struct Templates<'a> {
+    caller: Option<&'a Caller>,
+    inserted_bytes: Cell<usize>,
+}
+
+impl<'a> Templates<'a> {
+    /// Maximum size of all inserted values. A short role can repeat a long value many times.
+    pub const INSERTED_BYTES_MAX: usize = 256 << 10;
+
+    /// Starts to fill templates for a caller.
+    pub fn new(caller: Option<&'a Caller>) -> Self {
+        Self { caller, inserted_bytes: Cell::new(0) }
     }
-    filled.push_str(rest);
-    Some(filled)
+
+    /// Returns a text with its templates replaced. Returns `None` if a value is missing or empty, if
+    /// a template has no end, or if the values exceed the limit.
+    ///
+    /// Users can often choose their own name or metadata. So `is_allowed` must refuse each value with a
+    /// character that has a meaning in the result, such as a wildcard or a separator.
+    pub fn fill(&self, text: &str, is_allowed: impl Fn(&str) -> bool) -> Option<String> {
+        let mut filled = String::with_capacity(text.len());
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once("{{") {
+            let (name, after) = after.split_once("}}").filter(|_| !self.is_exceeded())?;
+            let value = self.caller?.identity.as_ref()?.value(name.trim())?;
+            self.inserted_bytes.update(|bytes| bytes + value.len());
+            if self.is_exceeded() || value.is_empty() || !is_allowed(&value) {
+                return None;
+            }
+            filled.push_str(before);
+            filled.push_str(&value);
+            rest = after;
+        }
+        filled.push_str(rest);
+        Some(filled)
+    }
+
+    /// Fails if [`fill`](Self::fill) has returned `None` because of the limit.
+    pub fn check_size(&self) -> Result<()> {
+        if self.is_exceeded() {
+            return Err(Error::invalid(format!(
+                "the templates of the role insert more than {} bytes; use fewer templates, or \
+                 shorter values in the entity",
+                Self::INSERTED_BYTES_MAX
+            )));
+        }
+        Ok(())
+    }
+
+    fn is_exceeded(&self) -> bool {
+        self.inserted_bytes.get() > Self::INSERTED_BYTES_MAX
+    }
 }

@@ -24,13 +24,15 @@ pub struct DevServer {
     pub url: String,
     /// PEM file of the certificate authority that clients must trust; `None` without TLS.
     pub ca_file: Option<PathBuf>,
+    /// Whether the storage is `inmem`.
+    pub is_in_memory: bool,
     /// The only unseal key of the development server.
     pub unseal_key: Secret<Vec<u8>>,
     /// The root token of the development server.
     pub root_token: Secret<String>,
 }
 
-/// Generated configuration of a development server whose files name no storage.
+/// Generated configuration of a development server, with the files of its operator.
 pub(crate) struct DevConfig {
     pub(crate) loaded: LoadedConfig,
     certificate: Option<Certificate>,
@@ -44,6 +46,11 @@ impl DevConfig {
         Ok(Self { loaded, certificate })
     }
 
+    /// Reads the files of the operator again.
+    pub(crate) fn reload(&self, options: &DevOptions) -> Result<LoadedConfig> {
+        load(options, self.certificate.as_ref()).map(web_ui::for_development)
+    }
+
     /// Returns the file of the certificate authority, for clients.
     pub(crate) fn ca_file(&self) -> Option<PathBuf> {
         self.certificate.as_ref().map(|certificate| certificate.ca.clone())
@@ -54,12 +61,16 @@ impl DevConfig {
 /// The files of the operator take precedence.
 fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<LoadedConfig> {
     let address = &options.listen_address;
-    let text = json!({
-        "storage": { "inmem": {} },
+    let mut text = json!({
         "disable_mlock": true,
         "listener": { "tcp": listener(address, certificate) },
         "api_addr": url(address, certificate.is_some()),
     });
+    if lacks_storage(&options.config)
+        && let Some(keys) = text.as_object_mut()
+    {
+        keys.insert("storage".to_owned(), json!({ "inmem": {} }));
+    }
     let mut file = tempfile::Builder::new()
         .prefix("dev-")
         .suffix(".json")
@@ -79,6 +90,15 @@ fn load(options: &DevOptions, certificate: Option<&Certificate>) -> Result<Loade
         }
         other => Error::new(other.to_string()),
     })
+}
+
+/// Reports whether configuration files name no storage. The entry points of container images always
+/// pass a folder, even an empty one.
+fn lacks_storage(paths: &[PathBuf]) -> bool {
+    matches!(
+        Config::load(paths, &|_| None),
+        Err(ConfigError::NoPaths | ConfigError::NoFiles(_) | ConfigError::NoStorage(_))
+    )
 }
 
 /// Returns the settings of a listener stanza.
@@ -107,6 +127,7 @@ fn url(address: &str, has_tls: bool) -> String {
 pub(crate) async fn prepare(
     node: &Arc<Node>,
     options: &DevOptions,
+    config: &Config,
     ca_file: Option<PathBuf>,
 ) -> Result<DevServer> {
     let request =
@@ -126,7 +147,8 @@ pub(crate) async fn prepare(
         write(node, &root_token, "sys/mounts/secret", data).await?;
     }
     let url = url(&options.listen_address, ca_file.is_some());
-    Ok(DevServer { url, ca_file, unseal_key, root_token })
+    let is_in_memory = config.storage.label == "inmem";
+    Ok(DevServer { url, ca_file, is_in_memory, unseal_key, root_token })
 }
 
 /// Returns the body of the request that creates a root token with this ID.

@@ -96,6 +96,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     dev_server.iter().for_each(on_dev_ready);
     let reload = Reload {
         options,
+        generated: generated.as_ref(),
         log: &log,
         servers: &servers,
         node: &node,
@@ -111,7 +112,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     outcome
 }
 
-/// Generates the configuration of a development server that is started without a file.
+/// Generates the configuration of a development server, unless its files are complete.
 fn dev_config(options: &ServerOptions) -> Result<Option<DevConfig>> {
     let dev = options.dev.as_ref().filter(|_| options.config.is_empty());
     dev.map(DevConfig::generate).transpose()
@@ -140,7 +141,9 @@ async fn prepare_dev(
     node: &Arc<Node>,
 ) -> Result<Option<DevServer>> {
     if let Some(dev) = &options.dev {
-        return dev::prepare(node, dev, generated.and_then(DevConfig::ca_file)).await.map(Some);
+        return dev::prepare(node, dev, config, generated.and_then(DevConfig::ca_file))
+            .await
+            .map(Some);
     }
     if config.storage.label == "inmem" {
         tracing::warn!("storage \"inmem\" is not durable: all data is lost when the server stops");

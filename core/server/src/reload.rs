@@ -9,6 +9,7 @@ use plugin_host::Runtime;
 use tokio::sync::Mutex;
 
 use crate::{
+    dev::DevConfig,
     error::{Error, Result},
     key_vault::Renewals,
     listeners,
@@ -20,6 +21,7 @@ use crate::{
 /// Parts of a running server that a reload changes.
 pub(crate) struct Reload<'s> {
     pub(crate) options: &'s ServerOptions,
+    pub(crate) generated: Option<&'s DevConfig>,
     pub(crate) log: &'s Log,
     pub(crate) servers: &'s [Server],
     pub(crate) node: &'s Arc<Node>,
@@ -36,8 +38,10 @@ impl Reload<'_> {
     /// state, and the log says why.
     pub(crate) async fn run(&self) {
         self.node.reopen_audit().await;
-        let has_file = self.options.dev.is_none() || !self.options.config.is_empty();
-        let loaded = has_file.then(|| load_config(self.options));
+        let loaded = match self.generated.zip(self.options.dev.as_ref()) {
+            Some((generated, dev)) => (!dev.config.is_empty()).then(|| generated.reload(dev)),
+            None => Some(load_config(self.options)),
+        };
         let config = loaded.as_ref().and_then(|loaded| loaded.as_ref().ok());
         if let Some(loaded) = config {
             self.renewals.reload(&loaded.config).await;
@@ -106,6 +110,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         disable_cache,
         disable_clustering,
         disable_mlock,
+        disable_server_identity_in_namespaces,
         disable_standby_reads,
         ha_lock_ttl,
         introspection_endpoint,

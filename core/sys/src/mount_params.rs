@@ -111,7 +111,11 @@ pub(crate) fn enable(class: MountClass, input: Enable, request: &Data) -> Result
 
 /// Reads the changed settings of a mount. Parameters that are missing stay `None`.
 pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
-    let time = |text: Option<DurationText>| text.map(|text| seconds(&text.0)).transpose();
+    // Vault's client for Go sends an empty text for each time that it does not change.
+    let time = |text: Option<DurationText>| {
+        text.filter(|text| !text.0.is_empty()).map(|text| seconds(&text.0)).transpose()
+    };
+    let lockout_config = input.user_lockout_config.filter(|members| !members.is_empty());
     Ok(TuneRequest {
         default_lease_ttl: time(input.default_lease_ttl)?,
         max_lease_ttl: time(input.max_lease_ttl)?,
@@ -123,7 +127,7 @@ pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
         allowed_response_headers: input.allowed_response_headers,
         token_type: input.token_type,
         options: input.options,
-        user_lockout: input.user_lockout_config.as_ref().map(lockout).transpose()?,
+        user_lockout: lockout_config.as_ref().map(lockout).transpose()?,
         plugin_version: input.plugin_version,
     })
 }

@@ -92,14 +92,14 @@ async fn tune(sys: &Services, cx: Context<'_>, input: Tune) -> Result<Reply> {
     let path = format!("{}{}", class(&cx).prefix(), input.path);
     let changes = mount_params::tune(input)?;
     let warnings = sys.mounts()?.tune(cx.view, &path, changes).await?;
-    Ok(warnings.into_iter().fold(Reply::none(), Reply::with_warning))
+    Ok(warnings.into_iter().fold(mount_params::tune_reply(&cx.request.data), Reply::with_warning))
 }
 
 async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply> {
     let (class, path) = (class(&cx), input.path.clone());
     let request = mount_params::enable(class, input, &cx.request.data)?;
     sys.mounts()?.enable(cx.view, class, &path, request).await?;
-    Ok(Reply::none())
+    Ok(mount_params::enable_reply(&cx.request.data))
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, input: MountPath) -> Result<Reply> {

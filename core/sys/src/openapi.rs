@@ -18,6 +18,8 @@ use crate::{
 
 /// Maximum number of mounts in one document.
 const MOUNTS_MAX: usize = 1000;
+/// Maximum number of operations in one document. Each needs several KiB of memory.
+const OPERATIONS_MAX: usize = 10_000;
 /// Maximum size of the parameter `context`, which every operation repeats.
 const CONTEXT_BYTES_MAX: usize = 64;
 
@@ -50,19 +52,26 @@ async fn document(sys: &Services, cx: Context<'_>, options: Options) -> Result<R
         mount.record.config.listing_visibility == "unauth"
             || acl.as_ref().is_some_and(|acl| acl.grants_below(mount.path()))
     });
-    if mounts.len() > MOUNTS_MAX && !options.generic_mount_paths {
+    let (mut types, mut operations) = (BTreeMap::new(), 0);
+    mounts.retain(|mount| match types.entry(type_name(mount)) {
+        Entry::Occupied(_) if options.generic_mount_paths => false,
+        entry => {
+            let endpoints = &entry.or_insert_with(|| describe(mount)).endpoints;
+            operations += endpoints.iter().map(|it| it.operations.len()).sum::<usize>();
+            true
+        }
+    });
+    if mounts.len() > MOUNTS_MAX || operations > OPERATIONS_MAX {
         return Err(Error::invalid(format!(
-            "the document would describe more than {MOUNTS_MAX} mounts; set generic_mount_paths, \
-             or use a token that has access to fewer mounts"
+            "the document would describe more than {MOUNTS_MAX} mounts or {OPERATIONS_MAX} \
+             operations; set generic_mount_paths, or use a token that has access to fewer mounts"
         )));
     }
-    let (mut document, mut types) = (Document::default(), BTreeMap::new());
+    let mut document = Document::default();
     for mount in &mounts {
-        let description = match types.entry(type_name(mount)) {
-            Entry::Occupied(_) if options.generic_mount_paths => continue,
-            entry => entry.or_insert_with(|| describe(mount)),
-        };
-        add(&mut document, mount, description, &options);
+        if let Some(description) = types.get(&type_name(mount)) {
+            add(&mut document, mount, description, &options);
+        }
     }
     let raw = raw(&document)?;
     Ok(Reply::none().edit(|response| response.raw = Some(raw)))

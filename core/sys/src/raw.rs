@@ -108,7 +108,8 @@ async fn write(_: &Services, cx: Context<'_>, input: NewEntry) -> Result<Reply> 
         other => return Err(Error::invalid(format!("invalid encoding \"{other}\""))),
     };
     cx.view.put(key(&input.entry.location)?, value.into())?;
-    Ok(Reply::none())
+    let names = ["compressed", "compression_type"];
+    Ok(Reply::none().ignoring(&cx.request.data, &names, "values are not compressed"))
 }
 
 async fn delete(_: &Services, cx: Context<'_>, input: Location) -> Result<Reply> {

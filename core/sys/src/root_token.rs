@@ -32,7 +32,7 @@ const OF_DR_SECONDARY: &str = "replication/";
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
 struct NewAttempt {
-    /// One-time password that encrypts the token.
+    /// One-time password that encrypts the token, with 26 or 28 characters.
     otp: String,
     /// PGP key that encrypts the token.
     pgp_key: String,
@@ -134,7 +134,7 @@ fn show(api: Api, attempt: Option<&TokenAttempt>, protection: &Protection, otp: 
         progress: authorization.map_or(0, Authorization::progress),
         required,
         otp: Some(otp.to_owned()),
-        otp_length: Some(SERVICE_TOKEN_LENGTH),
+        otp_length: Some(attempt.map_or(SERVICE_TOKEN_LENGTH, |it| it.cipher.token_length())),
         nonce: has_details.then(|| authorization.map_or("", Authorization::nonce).to_owned()),
         pgp_fingerprint: has_details.then_some(fingerprint),
         encoded_token: is_old.then(String::new),
@@ -209,7 +209,8 @@ async fn update(sys: &Services, cx: Context<'_>, input: KeyEntry) -> Result<Repl
     let progress = if is_complete { required } else { authorization.progress() };
     let mut encrypted = String::new();
     if is_complete {
-        encrypted = attempt.cipher.encrypt(create_token(sys, &cx).await?.token.expose())?;
+        let issued = create_token(sys, &cx, attempt.cipher.token_length()).await?;
+        encrypted = attempt.cipher.encrypt(issued.token.expose())?;
     } else {
         log_on_commit(&cx, format!("{OPERATION}: key {progress} was entered"));
     }
@@ -234,14 +235,14 @@ async fn update(sys: &Services, cx: Context<'_>, input: KeyEntry) -> Result<Repl
 }
 
 /// Creates the root token, or the operation token of a DR secondary.
-async fn create_token(sys: &Services, call: &Call<'_>) -> Result<IssuedToken> {
+async fn create_token(sys: &Services, call: &Call<'_>, length: usize) -> Result<IssuedToken> {
     if call.path.starts_with(OF_DR_SECONDARY) {
         log_on_commit(call, format!("{OPERATION}: finished, a new DR operation token exists"));
         let own = call.view.in_namespace(DR_SECONDARY_FOLDER)?;
-        return sys.tokens.create_root(&*own, call.now).await;
+        return sys.tokens.create_long_root(&*own, call.now, length).await;
     }
     log_on_commit(call, format!("{OPERATION}: finished, a new root token exists"));
-    sys.tokens.create_root(call.view, call.now).await
+    sys.tokens.create_long_root(call.view, call.now, length).await
 }
 
 /// Logs why a key was refused, and returns the error for the client.

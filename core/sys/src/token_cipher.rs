@@ -8,6 +8,9 @@ use base64::{
 use crypto::{PgpKey, Secret};
 use logical::{Error, Result};
 
+/// Lengths of one-time passwords. Scripts for Vault 1.10 and later make their own with 28 characters.
+const OTP_LENGTHS: [usize; 2] = [SERVICE_TOKEN_LENGTH, 28];
+
 /// Encryption method for a new root token.
 #[derive(Clone)]
 pub(crate) enum TokenCipher {
@@ -24,10 +27,18 @@ impl TokenCipher {
                 let key = PgpKey::parse(key).map_err(|error| Error::invalid(error.to_string()))?;
                 Ok(Self::Pgp(Box::new(key)))
             }
-            (otp, _) if otp.len() == SERVICE_TOKEN_LENGTH => {
+            (otp, _) if OTP_LENGTHS.contains(&otp.len()) => {
                 Ok(Self::OneTimePassword(Secret::new(otp.to_owned())))
             }
             _ => Err(Error::invalid("OTP string has incorrect length")),
+        }
+    }
+
+    /// Returns the length of the token. Clients decrypt only a token that is as long as its password.
+    pub(crate) fn token_length(&self) -> usize {
+        match self {
+            Self::OneTimePassword(otp) => otp.expose().len(),
+            Self::Pgp(_) => SERVICE_TOKEN_LENGTH,
         }
     }
 

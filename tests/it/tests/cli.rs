@@ -2,7 +2,7 @@
 //!
 //! The expected texts come from transcripts of OpenBao's command line. They must appear in the
 //! given order; an empty list means no output. `{home}` stands for a temporary folder and `{url}`
-//! for the server.
+//! for the server. `␣` is a space within an argument.
 
 mod administration;
 mod configuration;
@@ -100,7 +100,7 @@ impl Terminal {
         {
             command.env(name, value);
         }
-        command.args(words.skip_while(is_variable));
+        command.args(words.skip_while(is_variable).map(|word| word.replace('␣', " ")));
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         // Commands that read no input may have ended already.

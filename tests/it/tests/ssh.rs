@@ -85,6 +85,25 @@ async fn the_manual_leads_to_a_login() {
 }
 
 #[tokio::test]
+async fn a_script_with_extensions_as_a_list_of_maps_leads_to_a_login() {
+    let Some(host) = Host::start().await else { return };
+    let script = r#"
+        vault secrets enable -path=signer ssh
+        vault write -field=public_key signer/config/ca generate_signing_key=true key_type=ec > ca.pub
+        echo '{
+          "key_type": "ca", "allow_user_certificates": true, "allowed_users": "*", "ttl": "30m0s",
+          "default_user": "deploy", "allowed_extensions": "permit-pty,permit-port-forwarding",
+          "default_extensions": [{"permit-pty": ""}, {"permit-port-forwarding": ""}]
+        }' | vault write signer/roles/staff -
+        ssh-keygen -q -t ed25519 -N '' -f key
+        vault write -field=signed_key signer/sign/staff public_key=@key.pub > key-cert.pub
+        ssh -i key deploy@host.test 'echo I am $USER'"#;
+    host.prints(script, "I am deploy");
+    let extensions = "Extensions: permit-port-forwarding permit-pty\n";
+    host.prints("ssh-keygen -L -f key-cert.pub | xargs", extensions);
+}
+
+#[tokio::test]
 async fn sshd_accepts_each_type_of_key_and_obeys_the_role() {
     let Some(host) = Host::start().await else { return };
     host.write("sys/mounts/ssh", json!({"type": "ssh"})).await;

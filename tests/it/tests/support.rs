@@ -101,10 +101,15 @@ impl TestServer {
 
     /// Starts a server with a limit of open files.
     pub(crate) async fn with_open_files(limit: u32, text: &str) -> Self {
+        Self::with_ulimit(&format!("-n {limit}"), text).await
+    }
+
+    /// Starts a server with these arguments of the shell's command `ulimit`.
+    pub(crate) async fn with_ulimit(limit: &str, text: &str) -> Self {
         let mut server = Self::with_config(text).await;
         assert!(server.stop().success());
         let mut command = Command::new("sh");
-        command.args(["-c", &format!("ulimit -n {limit} && exec \"$0\" \"$@\"")]);
+        command.args(["-c", &format!("ulimit {limit} && exec \"$0\" \"$@\"")]);
         let serve = serve(&server.config);
         command.arg(serve.get_program()).args(serve.get_args());
         server.child = spawn(command, server.folder.path(), &server.variables);

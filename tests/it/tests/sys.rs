@@ -1,10 +1,12 @@
-//! Tests of quotas, moves of mounts, CORS, the web UI and remote audit devices on real servers.
+//! Tests of limits, warnings, quotas, moves of mounts, CORS, the web UI and remote audit devices on real servers.
 
 use client::{ApiRequest, Client, Reply};
 use serde_json::{Value, json};
 
 mod audit;
 mod cors;
+mod expansion;
+mod ignored;
 mod quotas;
 mod remount;
 mod web_ui;

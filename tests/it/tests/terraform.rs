@@ -63,6 +63,17 @@ async fn a_plan_with_all_logins_is_applied_once_and_destroyed() {
         assert!(enabled.iter().any(|it| it == method), "{method}: {enabled:?}");
     }
     assert!(plan.tofu(&["plan", "-detailed-exitcode"]).contains("No changes."));
+
+    // The provider removes the last member of a group with `null` or with an empty list.
+    let members = async |group: &str| {
+        let reply = root.read(&format!("identity/group/name/{group}")).await.unwrap().unwrap();
+        let count = |field| reply.data().unwrap()[field].as_array().map_or(0, Vec::len);
+        ["member_entity_ids", "member_group_ids"].map(count)
+    };
+    assert_eq!([members("identity-blue").await, members("identity-all").await], [[1, 1]; 2]);
+    plan.tofu(&["apply", "-auto-approve", "-var=has_members=false"]);
+    assert_eq!([members("identity-blue").await, members("identity-all").await], [[0, 0]; 2]);
+
     plan.tofu(&["destroy", "-auto-approve"]);
     assert_eq!(methods().await, ["token"]);
 }

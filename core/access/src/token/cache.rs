@@ -31,6 +31,9 @@ const SHARDS: u64 = 32;
 /// Maximum number of tokens in a shard of the token cache. A full shard is emptied.
 pub(crate) const SHARD_ENTRIES_MAX: usize = 1024;
 
+/// Maximum memory for the names of the policies of the tokens in a shard.
+const SHARD_BYTES_MAX: usize = 2 << 20;
+
 /// Cache of token entries.
 pub(crate) struct TokenCache {
     hasher: RandomState,
@@ -56,6 +59,8 @@ struct Index {
     /// cache.
     generation: u64,
     hashes: HashMap<Arc<str>, u64>,
+    /// Size of the names of policies that each shard has got since it was last full.
+    added_bytes: HashMap<u64, usize>,
 }
 
 impl Default for TokenCache {
@@ -92,7 +97,11 @@ impl TokenCache {
         }
         let Some(shard) = self.shard(hash) else { return };
         let mut shard = shard.write();
-        if shard.len() >= SHARD_ENTRIES_MAX {
+        let bytes = ::identity::Profile::bytes_of_names(&identity.caller.policies);
+        let added = index.added_bytes.entry(hash % SHARDS).or_default();
+        *added += bytes;
+        if shard.len() >= SHARD_ENTRIES_MAX || *added > SHARD_BYTES_MAX {
+            *added = bytes;
             for (_, old) in shard.drain() {
                 index.hashes.remove(&old.identity.caller.token_id);
             }

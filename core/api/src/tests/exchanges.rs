@@ -89,7 +89,8 @@ async fn requests_reach_the_node() {
 async fn namespaces() {
     let fixture = active().await;
     for (path, status, text) in [
-        ("sys/health", 400, "operation unavailable in namespaces"),
+        ("sys/health", 200, "initialized"),
+        ("sys/init", 200, "initialized"),
         ("sys/raw/core", 400, "operation unavailable in namespaces"),
         ("sys/audit", 400, "operation only available in root namespace"),
         ("sys/seal-status", 200, "shamir"),

@@ -115,7 +115,7 @@ fn enable(args: &Args) -> Outcome {
         "options": pairs::parse(args.rest(1))?,
         "local": args.flags.is("local"),
     });
-    Session::open(args)?.request(
+    Session::open(args)?.change(
         "Error enabling audit device",
         &ApiRequest::put(format!("sys/audit/{path}"), body),
     )?;
@@ -126,7 +126,7 @@ fn enable(args: &Args) -> Outcome {
 fn disable(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = ApiRequest::delete(format!("sys/audit/{path}"));
-    Session::open(args)?.request("Error disabling audit device", &request)?;
+    Session::open(args)?.change("Error disabling audit device", &request)?;
     out::line(&format!("Success! Disabled audit device (if it was enabled) at: {path}/"));
     Ok(())
 }

@@ -77,7 +77,7 @@ fn run(args: &Args) -> Outcome {
         session.request("Error reaching the server", &ApiRequest::get("sys/seal-status"))?;
     let compress = args.flags.boolean("compress").unwrap_or(true);
     let default = || format!("strongroom-debug-{}", start.strftime("%Y-%m-%dT%H-%M-%SZ"));
-    let output = args.flags.text("output").map_or_else(default, str::to_owned);
+    let output = args.flags.non_empty("output").map_or_else(default, str::to_owned);
     let bundle = Bundle::create(PathBuf::from(output), compress)?;
     let (address, seconds) = (&session.client().settings().address, plan.duration.as_secs());
     out::line(&format!("Recording {} of {address} for {seconds}s...", plan.targets.join(", ")));
@@ -119,7 +119,7 @@ fn plan(args: &Args) -> Outcome<Plan> {
     if targets.is_empty() {
         return Err(Failure::Local(format!("-target: name one of {}", TARGETS.join(", "))));
     }
-    let format = args.flags.text("log-format").map(LogFormat::parse).transpose();
+    let format = args.flags.non_empty("log-format").map(LogFormat::parse).transpose();
     format.map_err(|problem| Failure::Local(format!("-log-format: {problem}")))?;
     let duration = duration(args, "duration", "2m")?;
     Ok(Plan {

@@ -222,11 +222,11 @@ struct SecretPath {
 impl SecretPath {
     /// Asks the server which mount holds the secret that the first command-line argument names.
     fn find(args: &Args, session: &Session) -> Outcome<Self> {
-        let clean = |path: &str| {
-            api_path::clean(api_path::trim(path)).map(|path| path.trim_end_matches('/').to_owned())
-        };
-        let path = clean(args.argument(0))?;
-        let mount = args.flags.text("mount").map(clean).transpose()?.filter(|m| !m.is_empty());
+        let clean = |path: &str| api_path::clean(path.trim_end_matches('/'));
+        let mount = args.flags.text("mount").map(api_path::trim).map(clean).transpose()?;
+        let mount = mount.filter(|mount| !mount.is_empty());
+        let path =
+            clean(if mount.is_some() { args.name(0) } else { api_path::trim(args.name(0)) })?;
         if path.is_empty() && mount.is_none() {
             return Err(Failure::local("Not enough arguments (expected 1, got 0)"));
         }
@@ -262,7 +262,7 @@ impl SecretPath {
     /// Reports whether the first command-line argument names a folder: it ends in a slash, or names
     /// only the mount.
     fn is_folder(&self, args: &Args) -> bool {
-        self.rest.is_empty() || args.argument(0).trim_end().ends_with('/')
+        self.rest.is_empty() || args.name(0).ends_with('/')
     }
 
     /// Returns the path as users write it, safe for a terminal.

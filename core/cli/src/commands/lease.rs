@@ -94,7 +94,8 @@ fn renew(args: &Args) -> Outcome {
 
 fn revoke(args: &Args) -> Outcome {
     let (force, prefix) = (args.flags.is("force"), args.flags.is("prefix"));
-    let id = args.argument(0).trim();
+    // An ID ends in random letters, but a prefix can end in the space of a name.
+    let id = if prefix { args.name(0).trim_start() } else { args.argument(0).trim() };
     if force && !prefix {
         return Err(Failure::local("Specifying -force requires also specifying -prefix"));
     }

@@ -95,7 +95,7 @@ pub(super) fn method(name: &str) -> Option<&'static Method> {
 }
 
 fn login(args: &Args) -> Outcome {
-    let name = args.flags.text("method").unwrap_or("token");
+    let name = args.flags.non_empty("method").unwrap_or("token").trim_matches('/');
     let Some(method) = method(name) else {
         return Err(Failure::Local(format!(
             "Unknown auth method: {name}. Use \"strongroom auth list\" to see which are\n\

@@ -63,12 +63,12 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// Returns the request for the log at this level, in the format of the flag `-log-format`.
 pub(super) fn log_request(args: &Args, level: &str) -> ApiRequest {
-    let format = args.flags.text("log-format").unwrap_or("standard");
+    let format = args.flags.non_empty("log-format").unwrap_or("standard");
     ApiRequest::get("sys/monitor").query("log_level", level).query("log_format", format)
 }
 
 fn monitor(args: &Args) -> Outcome {
-    let request = log_request(args, args.flags.text("log-level").unwrap_or("info"));
+    let request = log_request(args, args.flags.non_empty("log-level").unwrap_or("info"));
     let session = Session::open(args)?.without_wrapping();
     let output = stdout().as_fd().try_clone_to_owned().map(File::from);
     let output = output.map_err(|error| Failure::Local(format!("cannot print: {error}")))?;

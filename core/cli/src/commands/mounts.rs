@@ -61,15 +61,15 @@ pub(super) const ENABLE: &[Flag] = &[
         FlagType::Bool,
         "Accepted for compatibility; has no effect.",
     ),
-    Flag::new(&["force-no-cache"], FlagType::Bool, "Do not cache the data of the mount."),
+    Flag::new(&["force-no-cache"], FlagType::Bool, "Accepted for compatibility; has no effect."),
     Flag::new(&["local"], FlagType::Bool, "Do not replicate the mount to other clusters."),
     Flag::new(&["path"], FlagType::Text, "The path of the mount. The default is its type."),
     Flag::new(
         &["plugin-name"],
         FlagType::Text,
-        "The name of the plugin, if it differs from the type.",
+        "The type of the mount, if the argument is \"plugin\".",
     ),
-    Flag::new(&["seal-wrap"], FlagType::Bool, "Encrypt the data of the mount also with the seal."),
+    Flag::new(&["seal-wrap"], FlagType::Bool, "Accepted for compatibility; has no effect."),
 ];
 
 /// Flag for the version of the key-value secrets engine.
@@ -115,11 +115,12 @@ fn settings(args: &Args) -> Map<String, Value> {
     let flags = &args.flags;
     let mut config = Map::new();
     for name in ["default-lease-ttl", "max-lease-ttl"] {
-        if let Some(ttl) = flags.ttl(name) {
+        // As in Vault, 0 keeps the setting, and only `system` resets it.
+        if let Some(ttl) = flags.ttl(name).filter(|ttl| ttl != "0s") {
             config.insert(member(name), Value::String(ttl));
         }
     }
-    for name in ["listing-visibility", "plugin-version", "plugin-name", "token-type"] {
+    for name in ["listing-visibility", "plugin-version", "token-type"] {
         if let Some(value) = flags.text(name) {
             config.insert(member(name), Value::from(value));
         }
@@ -176,6 +177,12 @@ pub(super) fn tune_body(args: &Args) -> Map<String, Value> {
         body.insert("description".to_owned(), Value::from(description));
     }
     body
+}
+
+/// Returns the type of a new mount. The type `plugin` stands for the value of `-plugin-name`.
+pub(super) fn new_type(args: &Args) -> &str {
+    let kind = args.argument(0).trim();
+    args.flags.non_empty("plugin-name").filter(|_| kind == "plugin").unwrap_or(kind)
 }
 
 /// Returns the path for a new mount, without surrounding slashes. The default is its type.

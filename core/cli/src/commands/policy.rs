@@ -97,7 +97,7 @@ fn list(args: &Args) -> Outcome {
 }
 
 fn read(args: &Args) -> Outcome {
-    let name = args.argument(0).trim().to_lowercase();
+    let name = args.name(0).to_lowercase();
     let request = ApiRequest::get(format!("sys/policies/acl/{name}"));
     let reply =
         Session::open(args)?.find(&format!("Error reading policy named {name}"), &request)?;
@@ -112,7 +112,7 @@ fn read(args: &Args) -> Outcome {
 }
 
 fn write(args: &Args) -> Outcome {
-    let given = args.argument(0).trim();
+    let given = args.name(0);
     let name = given.to_lowercase();
     if name != given {
         out::note(&format!("Policy name was converted from {given:?} to {name:?}"));
@@ -124,21 +124,25 @@ fn write(args: &Args) -> Outcome {
     let rules =
         rules.map_err(|error| Failure::Remote(format!("Error opening policy file: {error}")))?;
     let request = ApiRequest::put(format!("sys/policies/acl/{name}"), json!({ "policy": rules }));
-    Session::open(args)?.request("Error uploading policy", &request)?;
+    Session::open(args)?.change("Error uploading policy", &request)?;
     out::line(&format!("Success! Uploaded policy: {name}"));
     Ok(())
 }
 
 fn delete(args: &Args) -> Outcome {
-    let name = args.argument(0).trim().to_lowercase();
+    let name = args.name(0).to_lowercase();
     let request = ApiRequest::delete(format!("sys/policies/acl/{name}"));
-    Session::open(args)?.request(&format!("Error deleting {name}"), &request)?;
+    Session::open(args)?.change(&format!("Error deleting {name}"), &request)?;
     out::line(&format!("Success! Deleted policy: {name}"));
     Ok(())
 }
 
 fn format(args: &Args) -> Outcome {
-    let path = args.argument(0).trim();
+    let given = args.argument(0).trim();
+    let path = &match (given.strip_prefix("~/"), std::env::var("HOME")) {
+        (Some(rest), Ok(home)) => format!("{home}/{rest}"),
+        _ => given.to_owned(),
+    };
     let text = pairs::read_file(path)
         .map_err(|error| Failure::Local(format!("Error reading source file: {error}")))?;
     let formatted = policy_format::format(&hcl::text::with_line_feeds(&text))

@@ -199,7 +199,7 @@ fn demote(args: &Args) -> Outcome {
 }
 
 fn change(args: &Args, endpoint: &str, context: &str) -> Outcome {
-    let body = json!({ "server_id": args.argument(0).trim() });
+    let body = json!({ "server_id": args.name(0) });
     let request = ApiRequest::put(format!("sys/storage/raft/{endpoint}"), body);
     Session::open(args)?.request(context, &request)?;
     Ok(())

@@ -88,10 +88,10 @@ fn list(args: &Args) -> Outcome {
 }
 
 fn enable(args: &Args) -> Outcome {
-    let kind = args.argument(0).trim();
+    let kind = mounts::new_type(args);
     let path = mounts::new_path(args, kind);
     let request = ApiRequest::post(format!("sys/mounts/{path}"), mounts::enable_body(args, kind));
-    Session::open(args)?.request("Error enabling", &request)?;
+    Session::open(args)?.change("Error enabling", &request)?;
     out::line(&format!("Success! Enabled the {kind} secrets engine at: {path}/"));
     Ok(())
 }
@@ -100,7 +100,7 @@ fn tune(args: &Args) -> Outcome {
     let path = args.path(0);
     let body = Value::Object(mounts::tune_body(args));
     let request = ApiRequest::post(format!("sys/mounts/{path}/tune"), body);
-    Session::open(args)?.request(&format!("Error tuning secrets engine {path}/"), &request)?;
+    Session::open(args)?.change(&format!("Error tuning secrets engine {path}/"), &request)?;
     out::line(&format!("Success! Tuned the secrets engine at: {path}/"));
     Ok(())
 }
@@ -112,8 +112,7 @@ fn relocate(args: &Args) -> Outcome {
 fn disable(args: &Args) -> Outcome {
     let path = args.path(0);
     let request = ApiRequest::delete(format!("sys/mounts/{path}"));
-    Session::open(args)?
-        .request(&format!("Error disabling secrets engine at {path}/"), &request)?;
+    Session::open(args)?.change(&format!("Error disabling secrets engine at {path}/"), &request)?;
     out::line(&format!("Success! Disabled the secrets engine (if it existed) at: {path}/"));
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::ClientSettings;
-use config::{Config, LogFileSettings, LogFormat, LogLevel};
+use config::{Bind, Config, LogFileSettings, LogFormat, LogLevel};
 use server::{DevKv, DevNode, DevOptions, DevServer, DevTls, ServerOptions};
 
 use crate::{
@@ -30,7 +30,7 @@ pub(super) const COMMANDS: &[Command] = &[Command {
             listen.\n\nA new server must be initialized and unsealed: see \"strongroom operator \
             init\".\n\nWith -dev, the server keeps everything in memory, is initialized and \
             unsealed, has key-value secrets at secret/, and stores its root token where the client \
-            commands find it. Configuration files without a storage stanza add to this. Never \
+            commands find it. Configuration files add to this. Never \
             use a development server for real secrets.\n\nWith -dev-nodes, several development \
             servers form a Raft cluster on this machine. Each node is a process that unseals itself \
             and keeps its data in a temporary folder. The command prints how to stop a node and \
@@ -179,7 +179,7 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     let mut config: Vec<PathBuf> =
         args.flags.list("config").into_iter().map(PathBuf::from).collect();
     let mut dev = DEV_FLAGS.iter().any(|flag| args.flags.is(flag)).then(|| dev_options(args));
-    if let Some(dev) = dev.as_mut().filter(|_| lacks_storage(&config)) {
+    if let Some(dev) = dev.as_mut().filter(|dev| !is_complete(&config, dev)) {
         dev.config = std::mem::take(&mut config);
     }
     let has_variable =
@@ -191,8 +191,8 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
     }
     if dev.as_ref().is_some_and(|dev| dev.tls != DevTls::Off) && !config.is_empty() {
         return Err(Failure::local(
-            "-dev-tls cannot be used with -config: set tls_cert_file and tls_key_file in the \
-             listener stanza, or remove -config",
+            "-dev-tls cannot change a listener of -config on the same port: set tls_cert_file and \
+             tls_key_file in its stanza, or remove the stanza",
         ));
     }
     Ok(ServerOptions { config, dev, ..log_flags(args)? })
@@ -224,11 +224,14 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     })
 }
 
-/// Reports whether configuration files name no storage, so that a development server must generate
-/// one. The entry points of container images always pass a folder, even an empty one.
-fn lacks_storage(paths: &[PathBuf]) -> bool {
-    let loaded = Config::load(paths, &|_| None);
-    matches!(loaded, Err(config::Error::NoFiles(_) | config::Error::NoStorage(_)))
+/// Reports whether configuration files have a storage, and a listener on the port of the development
+/// server. They then replace the generated configuration, whose listener could not open this port.
+fn is_complete(paths: &[PathBuf], dev: &DevOptions) -> bool {
+    let port = dev.listen_address.rsplit(':').next().and_then(|port| port.parse().ok());
+    let has_port = |bind: &Bind| matches!(bind, Bind::Tcp(address) if Some(address.port) == port);
+    let env = |name: &str| std::env::var(name).ok();
+    Config::load_with(paths, &env, address_template::expand)
+        .is_ok_and(|loaded| loaded.config.listeners.iter().any(|it| has_port(&it.bind)))
 }
 
 /// Parses the value of a `server` flag. The configuration loader, not this function, reads the
@@ -288,9 +291,13 @@ fn ui_paragraph(url: &str) -> String {
 }
 
 fn welcome(server: &DevServer) -> String {
+    let data = match server.is_in_memory {
+        true => "all data is in memory and is lost when this process ends",
+        false => "the data is in the configured storage, which only starts again without -dev",
+    };
     format!(
         "\n\
-         Strongroom in dev mode: all data is in memory and is lost when this process ends.\n\
+         Strongroom in dev mode: {data}.\n\
          The server is initialized with a single unseal key, and unsealed.\n\
          \n\
          In another terminal:\n\

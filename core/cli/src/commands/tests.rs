@@ -190,8 +190,6 @@ fn invalid_arguments_are_rejected() {
     check("read -nosuch x", Err("flag provided but not defined: -nosuch"));
     check("read -format=zz x", Err("Invalid output format: zz"));
     check("list -format=raw x", Err("Only \"read\" supports the raw format"));
-    let pretty = "Could not parse output: cannot use the pretty formatter for this type";
-    check("read -format=pretty x", Err(pretty));
     check("status -field=sealed", Err("flag provided but not defined: -field"));
     check("operator key-status -field=term", Err("flag provided but not defined: -field"));
     check("secrets list x", Err("Too many arguments (expected 0, got 1)"));

@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Maximum length of a principal, a user name, a key ID, or the name of an option.
-const TEXT_BYTES_MAX: usize = 1024;
+pub(crate) const TEXT_BYTES_MAX: usize = 1024;
 /// Maximum size of all critical options, and of all extensions.
 const OPTIONS_BYTES_MAX: usize = 16 * 1024;
 
@@ -48,9 +48,11 @@ pub(crate) fn extensions(
     if !role.default_extensions_template {
         return Ok(role.default_extensions.clone());
     }
-    let mut filled = Options::new();
+    let (mut filled, templates) = (Options::new(), sdk::Templates::new(caller));
     for (name, template) in &role.default_extensions {
-        if let Some(value) = sdk::fill_template(caller, template, |_| true) {
+        let value = templates.fill(template, |_| true);
+        templates.check_size()?;
+        if let Some(value) = value {
             filled.insert(name.clone(), value);
         } else if caller.is_some_and(|caller| !caller.entity_id.is_empty()) {
             return Err(Error::invalid(format!(

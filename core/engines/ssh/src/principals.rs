@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use logical::Caller;
-use sdk::{Error, Result};
+use sdk::{Error, Result, Templates};
 use ssh_key::certificate::CertType;
 
 use crate::{
@@ -25,7 +25,9 @@ pub(crate) fn resolve(
 ) -> Result<Vec<String>> {
     let mut names: BTreeSet<String> = items(requested).map(str::to_owned).collect();
     if names.is_empty() && cert_type == CertType::User && !role.default_user.is_empty() {
-        let default = fill(role, caller, &role.default_user, role.ca.default_user_template);
+        let templates = Templates::new(caller);
+        let default = fill(role, &templates, &role.default_user, role.ca.default_user_template);
+        templates.check_size()?;
         names = items(&default.unwrap_or_default()).map(str::to_owned).collect();
         // A failed template must not lead to a certificate for all users.
         if names.is_empty() {
@@ -63,7 +65,10 @@ fn check_allowed(
     if list == "*" {
         return Ok(());
     }
-    let filled: Vec<_> = items(list).map(|item| fill(role, caller, item, has_templates)).collect();
+    let templates = Templates::new(caller);
+    let filled: Vec<_> =
+        items(list).map(|item| fill(role, &templates, item, has_templates)).collect();
+    templates.check_size()?;
     let allowed: Vec<&str> = filled.iter().flatten().flat_map(|text| items(text)).collect();
     let matches = |name: &str, entry: &str| match cert_type {
         CertType::User => name == entry,
@@ -90,11 +95,11 @@ fn is_subdomain(name: &str, domain: &str) -> bool {
 /// Fills in the templates of a text. Users may control their metadata, so a value must not contain
 /// the wildcards of OpenSSH (CVE-2026-126311), nor add names to a list (CVE-2026-71543). Lists
 /// are trimmed, so a value with blanks at its ends would become the name of another user.
-fn fill(role: &Role, caller: Option<&Caller>, text: &str, has_templates: bool) -> Option<String> {
+fn fill(role: &Role, templates: &Templates<'_>, text: &str, has_templates: bool) -> Option<String> {
     let is_allowed = |value: &str| {
         !value.contains(['*', '?'])
             && value.trim() == value
             && (role.ca.allow_commas_in_identity_templates || !value.contains(','))
     };
-    if has_templates { sdk::fill_template(caller, text, is_allowed) } else { Some(text.to_owned()) }
+    if has_templates { templates.fill(text, is_allowed) } else { Some(text.to_owned()) }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use logical::PeekView;
 use sdk::{Context, JsonSchema, Nothing, Paging, Reply, Result, Routes, Seconds, View};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::{
     Ssh, addresses,
@@ -109,7 +110,12 @@ async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     sdk::check_name("apart from \"@\", a role name", &input.role.replace('@', "."))?;
     input.fields.validate()?;
     ROLES.put(cx.view, &input.role, &input.fields)?;
-    Ok(Reply::none())
+    let (other_fields, why) = match input.fields.is_ca() {
+        true => (json!({ "port": 0 }), "the role issues certificates"),
+        false => (json!(CaSettings::default()), "the role issues one-time passwords"),
+    };
+    let names = other_fields.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+    Ok(Reply::none().ignoring(&cx.request.data, &names.collect::<Vec<_>>(), why))
 }
 
 async fn delete(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply> {

@@ -87,7 +87,8 @@ async fn write(_: &Totp, cx: Context<'_>, mut input: Write) -> Result<Reply<Expo
     KEYS.put(cx.view, &input.name, &key)?;
     used::restore(cx.view, &input.name).await?;
     if !input.generate || input.exported == Some(false) {
-        return Ok(Reply::none());
+        let replaced: &[&str] = if input.url.expose().is_empty() { &[] } else { &["key"] };
+        return Ok(Reply::none().ignoring(&cx.request.data, replaced, "url contains the key"));
     }
     let size = u16::try_from(input.qr_size.unwrap_or(200)).ok().filter(|it| *it <= QR_SIZE_MAX);
     let size = size.ok_or_else(|| {

@@ -4,7 +4,7 @@ use base64::{
     DecodeError, Engine as _, alphabet,
     engine::{GeneralPurpose, GeneralPurposeConfig},
 };
-use sdk::{Error, Outcome, Reply, Result};
+use sdk::{Data, Error, Outcome, Reply, Result};
 use serde::Serialize;
 use zeroize::Zeroizing;
 
@@ -29,6 +29,11 @@ pub(crate) fn decode(text: &str) -> Result<Zeroizing<Vec<u8>>> {
         };
         Error::invalid(format!("illegal base64 data at input byte {position}"))
     })
+}
+
+/// Adds a warning for each parameter beside `batch_input` that counts only inside its items.
+pub(crate) fn warn_beside<T>(reply: Reply<T>, request: &Data, names: &[&str]) -> Reply<T> {
+    reply.ignoring(request, names, "each item of batch_input has its own")
 }
 
 /// Returns the results of a batch in which items have failed, with this HTTP status.

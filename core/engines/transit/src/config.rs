@@ -163,5 +163,5 @@ async fn write_cache(
         return Err(Error::invalid("size must be 0 or a value greater or equal to 10"));
     }
     CACHE_CONFIG.put(cx.view, &input)?;
-    Reply::new(&input)
+    Ok(Reply::new(&input)?.ignoring(&cx.request.data, &["size"], "one cache serves all mounts"))
 }

@@ -131,7 +131,7 @@ async fn import(_: &Transit, cx: Context<'_>, input: ImportInput) -> Result<Repl
     let version = read_version(cx, &record, &input.source).await?;
     add(&mut record, version)?;
     record.store(cx.view, &input.name)?;
-    Ok(Reply::none())
+    Ok(Reply::none().ignoring(&cx.request.data, &["context"], "each request gives its own"))
 }
 
 async fn import_version(_: &Transit, cx: Context<'_>, input: VersionInput) -> Result<Reply> {

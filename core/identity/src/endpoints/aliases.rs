@@ -121,7 +121,8 @@ async fn update(
         alias.custom_metadata = checks::metadata("custom_metadata", pairs)?;
     }
     if alias == old && moves_to.is_none() {
-        return Ok(Reply::none());
+        let why = "only logins set it; use custom_metadata";
+        return Ok(super::updated(cx).ignoring(&cx.request.data, &["metadata"], why));
     }
     if alias.key() != old.key() {
         rename(cx, &old, &mut alias).await?;

@@ -33,7 +33,24 @@ pub(super) fn check_stanzas(config: &MigrationConfig) -> Result {
                        cluster_addr, for example to \"https://node-1.example.com:8201\"";
         return Err(Error::at(&destination.location, problem));
     }
+    if is_raft_inside_files(source, destination) {
+        return Ok(());
+    }
     check_folders(source, destination)
+}
+
+/// Reports whether a Raft node gets a subfolder of the storage `file`, as on a machine with one volume.
+/// That storage uses only files and folders whose names begin with `_`, so it skips those of Raft.
+fn is_raft_inside_files(source: &Stanza, destination: &Stanza) -> bool {
+    let is_skipped = |rest: &Path| {
+        // The last part is the folder `raft` below the configured path.
+        rest.parent()
+            .and_then(|path| path.iter().next())
+            .is_some_and(|first| !first.as_encoded_bytes().starts_with(b"_"))
+    };
+    let folders = folder(source).zip(folder(destination));
+    (source.label == "file" && destination.label == "raft")
+        && folders.is_some_and(|(from, to)| to.strip_prefix(from).is_ok_and(is_skipped))
 }
 
 /// Fails if the folder of one local storage is inside that of the other.

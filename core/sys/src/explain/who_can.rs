@@ -15,6 +15,8 @@ use crate::{
 
 /// Maximum number of entities, and of groups, that are listed for one policy.
 const HOLDERS_MAX: usize = 1000;
+/// The same limit for all policies together, because each of them repeats the names of its holders.
+const ALL_HOLDERS_MAX: usize = 10_000;
 
 const OPERATIONS: [Operation; 7] = [
     Operation::Read,
@@ -151,6 +153,7 @@ async fn add_holders(
     let entities =
         entities.iter().map(|it| ("entity", &lists_entity, &it.id, &it.name, &it.policies));
     let groups = groups.iter().map(|it| ("group", &lists_group, &it.id, &it.name, &it.policies));
+    let holders_max = HOLDERS_MAX.min(ALL_HOLDERS_MAX / names.len());
     for (kind, lists, id, name, policies) in entities.chain(groups) {
         let is_listed = lists.as_ref().is_some_and(|shows| shows(id));
         if !(is_listed && permissions.may_read(&format!("identity/{kind}/id/{id}"))) {
@@ -160,7 +163,7 @@ async fn add_holders(
         let policies: Vec<_> = policies.iter().map(|name| name.to_lowercase()).collect();
         for reach in output.policies.iter_mut().filter(|reach| policies.contains(&reach.name)) {
             let holders = if kind == "entity" { &mut reach.entities } else { &mut reach.groups };
-            match holders.len() < HOLDERS_MAX {
+            match holders.len() < holders_max {
                 true => holders.push(Holder { id: id.clone(), name: name.clone() }),
                 false => reach.truncated = true,
             }

@@ -108,7 +108,13 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply>
         Error::invalid("'token' is missing; create one on the primary, at primary/secondary-token")
     })?;
     let event = "this cluster is a secondary now, and the data of the primary replaces its data";
-    run(sys, &cx, ReplicationCommand::EnableSecondary(token), event).await
+    Ok(without_api(cx, run(sys, &cx, ReplicationCommand::EnableSecondary(token), event).await?))
+}
+
+/// Adds warnings of the parameters with which Vault reaches the API of the primary.
+fn without_api(cx: Context<'_>, reply: Reply) -> Reply {
+    let why = "the token names and authenticates the cluster port of the primary";
+    reply.ignoring(&cx.request.data, &["primary_api_addr", "ca_file", "ca_path"], why)
 }
 
 async fn generate_public_key(
@@ -131,7 +137,7 @@ async fn update_primary(sys: &Services, cx: Context<'_>, input: Update) -> Resul
             ));
         }
     };
-    run(sys, &cx, command, "the primary of this secondary was updated").await
+    Ok(without_api(cx, run(sys, &cx, command, "the primary of this secondary was updated").await?))
 }
 
 async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Reply> {

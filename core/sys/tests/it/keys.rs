@@ -165,6 +165,21 @@ async fn key_holders_create_a_root_token() {
 }
 
 #[tokio::test]
+async fn a_password_of_the_length_of_vault_gives_a_valid_token() {
+    let (mut server, otp) = (Server::start(&[]).await, "a1".repeat(14));
+    let (_, mut got) = send(&server, WRITE, "sys/generate-root/attempt", json!({"otp": otp})).await;
+    assert_eq!(got["otp_length"], 28);
+    for key in &server.unseal_keys {
+        let sent = json!({"key": key, "nonce": got["nonce"]});
+        got = send(&server, WRITE, "sys/generate-root/update", sent).await.1;
+    }
+    let sent = json!({"encoded_token": got["encoded_token"], "otp": otp});
+    let (_, decoded) = send(&server, WRITE, "sys/decode-token", sent).await;
+    server.names.insert("$ROOT".into(), decoded["token"].as_str().unwrap().to_owned());
+    check(&server, WRITE, "sys/rotate/root", json!({}), (204, Value::Null)).await;
+}
+
+#[tokio::test]
 async fn copies_of_encrypted_keys_can_be_read_and_deleted() {
     let server = Server::start(&[]).await;
     let stored = json!({"nonce": "n", "keys": {"f1": ["0102"], "f2": ["03", "04"]}});

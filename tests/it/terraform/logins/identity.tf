@@ -41,12 +41,17 @@ resource "vault_identity_group_alias" "identity_staff" {
   canonical_id   = vault_identity_group.identity_staff.id
 }
 
+variable "has_members" {
+  type    = bool
+  default = true
+}
+
 resource "vault_identity_group" "identity_blue" {
   name              = "identity-blue"
   policies          = ["writer"]
   metadata          = { floor = "2" }
-  member_entity_ids = [vault_identity_entity.identity_ada.id]
-  member_group_ids  = [vault_identity_group.identity_staff.id]
+  member_entity_ids = var.has_members ? [vault_identity_entity.identity_ada.id] : []
+  member_group_ids  = var.has_members ? [vault_identity_group.identity_staff.id] : []
 }
 
 resource "vault_identity_group" "identity_all" {
@@ -63,12 +68,14 @@ resource "vault_identity_group_policies" "identity_all" {
 }
 
 resource "vault_identity_group_member_entity_ids" "identity_all" {
+  count             = var.has_members ? 1 : 0
   group_id          = vault_identity_group.identity_all.id
   member_entity_ids = [vault_identity_entity.identity_bob.id]
   exclusive         = false
 }
 
 resource "vault_identity_group_member_group_ids" "identity_all" {
+  count            = var.has_members ? 1 : 0
   group_id         = vault_identity_group.identity_all.id
   member_group_ids = [vault_identity_group.identity_blue.id]
 }

@@ -56,13 +56,24 @@ async fn policies_mean_what_they_say_or_are_refused() {
 }
 
 #[test]
-fn a_dev_server_takes_a_folder_without_a_storage() {
-    for (file, ttl) in [("notes.txt", "2764800"), ("local.json", "3600")] {
+fn a_dev_server_listens_at_its_address_with_each_folder() {
+    let storage = r#""storage": {"file": {"path": "data"}},"#;
+    let listener = |at: &str| {
+        format!(r#"{storage} "listener": {{"tcp": {{"address": "{at}", "tls_disable": 1}}}}"#)
+    };
+    for (file, stanzas, ttl) in [
+        ("notes.txt", "", "2764800"),
+        ("local.json", "", "3600"),
+        ("storage.json", storage, "3600"),
+        ("same-port.json", &listener("DEV"), "3600"),
+        ("other-port.json", &listener(&free_address()), "3600"),
+    ] {
         let address = free_address();
         let terminal = Terminal::new(&format!("http://{address}"), "");
         let folder = terminal.home.path().join("config");
         fs::create_dir(&folder).unwrap();
-        fs::write(folder.join(file), r#"{"default_lease_ttl": "1h",}"#).unwrap();
+        let text = format!(r#"{{"default_lease_ttl": "1h", {stanzas}}}"#);
+        fs::write(folder.join(file), text.replace("DEV", &address)).unwrap();
         let mut command = Command::new(binary());
         command.env_clear().env("HOME", terminal.home.path()).current_dir(terminal.home.path());
         command.args(["server", "-config=config", "-dev-root-token-id=", "-log-level=error"]);
@@ -71,5 +82,6 @@ fn a_dev_server_takes_a_folder_without_a_storage() {
         let mut printed = BufReader::new(server.0.stdout.take().unwrap()).lines();
         assert!(printed.any(|line| line.unwrap().starts_with("Root Token: ")), "{file}");
         assert_eq!(terminal.output("read -field=default_lease_ttl sys/mounts/secret/tune"), ttl);
+        assert_eq!(terminal.home.path().join("data/core").exists(), !stanzas.is_empty());
     }
 }

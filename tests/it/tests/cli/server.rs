@@ -97,7 +97,7 @@ fn an_invalid_command_line_is_one_error_line() {
         ),
         fails(1, "server -dev -log-level=zz", &["-log-level: must be trace, debug"]),
         fails(1, "server -dev -log-format=zz", &["-log-format: must be standard or json"]),
-        fails(1, "server -dev-tls -config=c.hcl", &["-dev-tls cannot be used with -config"]),
+        fails(1, "server -dev-tls -config=c.hcl", &["c.hcl"]),
         ok(
             "server -h",
             &["strongroom server -dev", "-dev-root-token-id=<text>", "-dev-tls-cert-dir"],

@@ -39,6 +39,47 @@ const VALUES: &[Case] = &[
     fails(1, "token create -field=lease_duration", &["not present"]),
 ];
 
+/// Vault keeps the spaces only in `kv get`.
+const SPACES: &[Case] = &[
+    ok("kv put secret/db k=plain", &["version"]),
+    fails(2, "kv get secret/db␣", &["No value found"]),
+    fails(2, "kv get -mount=secret ␣db", &["No value found"]),
+    fails(2, "read secret/data/db␣", &["No value found"]),
+    ok("kv put -mount=secret db␣ k=spaced", &["secret/data/db \n"]),
+    ok("kv copy secret/db␣ secret/copy␣", &["Success!"]),
+    ok("kv export secret/copy␣", &["spaced"]),
+    ok("token capabilities secret/db␣", &["root"]).err(&["without its final space"]),
+    ok("kv metadata delete secret/db␣", &["Success!"]),
+    ok("kv get -field=k secret/db", &["plain"]),
+];
+
+const FORMS: &[Case] = &[
+    ok("kv get -address= -agent-address= -ca-cert= -format= -version= secret/db", &["plain"]),
+    ok("token create -ttl= -use-limit=0x10 -wrap-ttl= -format=pretty", &["token_accessor"]),
+    fails(1, "operator rekey -init -pgp-keys=", &["-pgp-keys is empty"]),
+    ok("login -method= -token-only root", &["root"]),
+    ok("secrets enable -plugin-name=totp -default-lease-ttl=system plugin", &["at: totp/"]),
+    ok("secrets tune -max-lease-ttl=1h totp", &["Success!"]),
+    ok("secrets tune -max-lease-ttl=0 totp", &["Success!"]),
+    ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["3600"]),
+    ok("secrets tune -max-lease-ttl=-5s totp", &["Success!"]),
+    ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["2764800"]),
+    ok("secrets enable -seal-wrap ssh", &["Success!"]).err(&["seal_wrap has no effect"]),
+    ok("kv metadata put -max-versions=7 secret/db", &["Success!"]),
+    ok("kv metadata put -max-versions=-1 -delete-version-after=-1s secret/db", &["Success!"]),
+    ok("read -format=json secret/metadata/db", &["\"max_versions\": 7"]),
+    ok("write cubbyhole/a @type=note", &["Success!"]),
+    ok("read -field=@type cubbyhole/a", &["note"]),
+];
+
+#[tokio::test]
+async fn names_keep_their_spaces_and_flags_take_the_forms_of_vault() {
+    let (server, _client) = TestServer::dev().await;
+    let terminal = Terminal::new(&server.url().replace("127.0.0.1", ""), "root");
+    terminal.check(SPACES);
+    terminal.check(FORMS);
+}
+
 #[tokio::test]
 async fn paths_and_values_mean_the_same_as_in_vault() {
     let (server, _client) = TestServer::dev().await;

@@ -47,6 +47,24 @@ async fn folders_that_are_in_use_or_have_data_are_refused() {
 }
 
 #[tokio::test]
+async fn raft_can_use_the_volume_of_the_storage_file() {
+    let folder = TempDir::new().unwrap();
+    let source = local("file", folder.path());
+    let (mut server, root, keys) = TestServer::unsealed(&source).await;
+    root.write("cubbyhole/a", &json!({"k": "v"})).await.unwrap();
+    assert!(server.stop().success());
+    let [below, same] = ["new", ""].map(|name| local("raft", &folder.path().join(name)));
+    Migration::new(&source, &below).succeeds();
+    assert!(Migration::new(&source, &same).ends_with(1, &[]).contains("overlap"));
+    for stanza in [below, source] {
+        let server = TestServer::with_listener(&stanza, &cluster_listener()).await;
+        server.unseal(&keys).await;
+        let found = server.client(Some(&keys.root_token)).read("cubbyhole/a").await;
+        assert_eq!(found.unwrap().unwrap().data().unwrap()["k"], "v");
+    }
+}
+
+#[tokio::test]
 async fn a_server_on_a_storage_without_a_lock_is_noticed() {
     let (store, folder) = (Store::start(StoreKind::Postgresql).await, TempDir::new().unwrap());
     let (source, destination) = (without_lock(&store), local("raft", folder.path()));

@@ -133,8 +133,7 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
 
 fn body(args: &Args, after: &str) -> Outcome<Value> {
     let mount = args.flags.text("mount").unwrap_or_default();
-    let path =
-        |index| api_path::clean(&format!("{}/{}", mount.trim(), args.argument(index).trim()));
+    let path = |index| api_path::clean(&format!("{}/{}", api_path::trim(mount), args.name(index)));
     Ok(json!({
         "source": path(0)?,
         "destination": path(1)?,

@@ -11,7 +11,7 @@ pub(super) mod write;
 /// The comment after a value that is JSON instead of text, such as a number.
 const JSON_COMMENT: &str = "# type: json";
 
-const QUOTES: [char; 3] = ['\'', '"', '`'];
+const QUOTES: [char; 2] = ['\'', '"'];
 
 /// The content of a file.
 #[derive(Debug, Default)]
@@ -63,7 +63,9 @@ impl Variables {
         let (text, comment) =
             if start.starts_with(QUOTES) { quoted(rest)? } else { unquoted(rest) };
         let mut warn = |text: &str| self.warnings.push(format!("line {line}: {name} {text}"));
-        if !start.starts_with('\'') && (text.contains("${") || text.contains("$(")) {
+        let written = start.strip_suffix(*rest).unwrap_or(start).trim_end_matches('\n');
+        let written = written.trim_end_matches(is_blank);
+        if has_expansion(written.strip_suffix(comment).unwrap_or(written)) {
             warn("is stored as it is written; variables and commands are not expanded");
         }
         if start.starts_with(['“', '„', '‘']) {
@@ -85,6 +87,24 @@ impl Variables {
 /// Reports whether a character is white space within a line. Joined files have byte order marks.
 fn is_blank(character: char) -> bool {
     character != '\n' && (character.is_whitespace() || matches!(character, '\u{feff}' | '\u{200b}'))
+}
+
+/// Reports whether a shell would replace a part of a value, which still has its quotes.
+fn has_expansion(written: &str) -> bool {
+    let (mut characters, mut quote) = (written.chars().peekable(), None);
+    let begins_name = |next: &char| next.is_ascii_alphanumeric() || "_{('$".contains(*next);
+    while let Some(character) = characters.next() {
+        match (quote, character) {
+            (Some(open), _) if open == character => quote = None,
+            (Some('\''), _) => {}
+            (None, '\'' | '"') if written.starts_with(QUOTES) => quote = Some(character),
+            (_, '\\') => drop(characters.next()),
+            (_, '`') => return true,
+            (_, '$') if characters.peek().is_some_and(begins_name) => return true,
+            _ => {}
+        }
+    }
+    false
 }
 
 fn first_line(text: &str) -> (&str, &str) {

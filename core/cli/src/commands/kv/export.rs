@@ -63,9 +63,7 @@ fn export(args: &Args) -> Outcome {
         data.ok_or_else(|| Failure::Remote(format!("No value found at {}{advice}", path.shown())))?;
     let text = match file_type {
         FileType::Json => format!("{:#}\n", Value::Object(data)),
-        FileType::Env => dotenv::write::text(&data).map_err(|cause| {
-            Failure::Local(format!("Cannot write a .env file: {cause}; use -type=json"))
-        })?,
+        FileType::Env => env_text(&data)?,
     };
     let failed = |error: io::Error| {
         Failure::Local(format!("Error writing {file}: {}", pairs::cause(&error)))
@@ -83,6 +81,20 @@ fn export(args: &Args) -> Outcome {
     })?;
     out::line(&format!("Success! Exported {} to: {file}", path.shown()));
     Ok(())
+}
+
+/// Returns the text of a `.env` file, and warns of values that not all readers take unchanged.
+fn env_text(data: &Data) -> Outcome<String> {
+    let text = dotenv::write::text(data).map_err(|cause| {
+        Failure::Local(format!("Cannot write a .env file: {cause}; use -type=json"))
+    })?;
+    for name in dotenv::write::only_for_shells(data) {
+        out::warning(&format!(
+            "WARNING! Shells read the value of {name} unchanged, but dotenv libraries may not. Use \
+             -type=json for them."
+        ));
+    }
+    Ok(text)
 }
 
 /// Returns the data of a secret's current version, or `None` if it is missing or deleted.

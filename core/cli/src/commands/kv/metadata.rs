@@ -162,8 +162,10 @@ fn settings(args: &Args) -> Map<String, Value> {
         value.map(|value| body.insert(name.to_owned(), value));
     };
     add("cas_required", flags.boolean("cas-required").map(Value::Bool));
-    add("delete_version_after", flags.ttl("delete-version-after").map(Value::String));
-    add("max_versions", flags.number("max-versions").map(Value::from));
+    // As in Vault, a negative value keeps the setting.
+    let after = flags.ttl("delete-version-after").filter(|time| time != "system");
+    add("delete_version_after", after.map(Value::String));
+    add("max_versions", flags.number("max-versions").filter(|count| *count >= 0).map(Value::from));
     let mut custom = Map::new();
     for (name, value) in flags.pairs("custom-metadata") {
         custom.insert(name.to_owned(), Value::String(value.to_owned()));

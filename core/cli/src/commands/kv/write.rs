@@ -40,7 +40,7 @@ pub(super) fn patch(args: &Args) -> Outcome {
         return Err(Failure::remote(text));
     }
     let path = secret_path.api("data");
-    let reply = match args.flags.text("method") {
+    let reply = match args.flags.non_empty("method") {
         Some("rw") => read_and_write(args, &session, &path, changes)?,
         Some("patch") => merge(args, &session, &path, &changes)?
             .map_err(|error| Failure::request(&write_context(&path), &error))?,

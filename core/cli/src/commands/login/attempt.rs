@@ -24,7 +24,7 @@ impl<'a> Attempt<'a> {
     pub(super) fn new(args: &'a Args, method: &str) -> Outcome<Self> {
         let mut session = Session::without_stored_token(args)?;
         session.use_token(None);
-        let mount = args.flags.text("path").unwrap_or(method).trim_matches('/').to_owned();
+        let mount = args.flags.non_empty("path").unwrap_or(method).trim_matches('/').to_owned();
         Ok(Self { args, session, mount })
     }
 

@@ -76,7 +76,7 @@ pub(super) const COMMAND: Command = Command {
 
 fn generate_root(args: &Args) -> Outcome {
     let flags = &args.flags;
-    if let Some(token) = flags.text("decode") {
+    if let Some(token) = flags.non_empty("decode") {
         return decode(args, token);
     }
     if flags.is("generate-otp") {
@@ -113,7 +113,7 @@ fn generate_root(args: &Args) -> Outcome {
 }
 
 fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
-    let (otp, pgp_key) = (args.flags.text("otp"), args.flags.text("pgp-key"));
+    let (otp, pgp_key) = (args.flags.non_empty("otp"), args.flags.text("pgp-key"));
     if otp.is_some() && pgp_key.is_some() {
         return Err(Failure::local("Give either -otp or -pgp-key, not both"));
     }
@@ -159,7 +159,7 @@ fn decode(args: &Args, token: &str) -> Outcome {
         "-" => pairs::read_stdin().map_err(Failure::Local)?,
         given => given.to_owned(),
     };
-    let otp = match args.flags.text("otp") {
+    let otp = match args.flags.non_empty("otp") {
         Some(otp) => otp.to_owned(),
         None => prompt::secret(
             "One-Time Password (will be hidden): ",

@@ -102,7 +102,7 @@ fn status(args: &Args, session: &Session) -> Outcome {
 fn init_request(args: &Args, recovery: bool) -> Outcome<InitRequest> {
     let flags = &args.flags;
     let number = |name: &str| flags.number(name).and_then(|number| u64::try_from(number).ok());
-    let keys = |name: &str| pgp_key::read_all(flags.list(name));
+    let keys = |name: &str| pgp_key::of_flag(flags, name);
     for name in ["key-shares", "key-threshold", "recovery-shares", "recovery-threshold"] {
         if flags.number(name).is_some_and(|number| number < 0) {
             return Err(Failure::Local(format!("-{name} must not be negative")));

@@ -12,11 +12,6 @@ use crate::{
     pairs,
 };
 
-/// Reads the PGP keys in a list of files.
-pub(super) fn read_all(paths: Vec<&str>) -> Outcome<Vec<String>> {
-    paths.into_iter().map(read).collect()
-}
-
 /// Reads a PGP key from a file, in any of its usual forms. Returns it in base64 without the armor,
 /// as the server expects it.
 pub(super) fn read(path: &str) -> Outcome<String> {
@@ -46,4 +41,13 @@ fn without_armor(text: &str) -> String {
     // An empty line ends the headers, and the line with the checksum begins with an equals sign.
     let body = text.lines().map(str::trim).skip_while(|line| !line.is_empty());
     body.take_while(|line| !line.starts_with('=') && !line.starts_with("-----END")).collect()
+}
+
+/// Reads the keys that a flag lists. An unset variable must not lead to unseal keys in plain text.
+pub(super) fn of_flag(flags: &crate::flags::FlagValues, name: &str) -> Outcome<Vec<String>> {
+    let paths = flags.list(name);
+    if flags.has(name) && paths.is_empty() {
+        return Err(Failure::Local(format!("-{name} is empty; name files, or leave the flag out")));
+    }
+    paths.into_iter().map(read).collect()
 }

@@ -144,7 +144,7 @@ fn begin(args: &Args, session: &Session, folder: &str) -> Outcome {
     let body = json!({
         "secret_shares": flags.number("key-shares").unwrap_or(SHARES_DEFAULT.into()),
         "secret_threshold": flags.number("key-threshold").unwrap_or(THRESHOLD_DEFAULT.into()),
-        "pgp_keys": pgp_key::read_all(flags.list("pgp-keys"))?,
+        "pgp_keys": pgp_key::of_flag(flags, "pgp-keys")?,
         "backup": flags.is("backup"),
         "require_verification": flags.is("verify"),
     });

@@ -74,7 +74,7 @@ pub(super) const DELETE: Command = Command {
 };
 
 fn path(args: &Args) -> String {
-    format!("sys/seals/{}", args.argument(0).trim())
+    format!("sys/seals/{}", args.name(0))
 }
 
 fn list(args: &Args) -> Outcome {
@@ -111,7 +111,7 @@ fn create(args: &Args) -> Outcome {
     let body = json!({
         "secret_shares": number("key-shares", SHARES_DEFAULT),
         "secret_threshold": threshold,
-        "pgp_keys": pgp_key::read_all(args.flags.list("pgp-keys"))?,
+        "pgp_keys": pgp_key::of_flag(&args.flags, "pgp-keys")?,
     });
     let request = ApiRequest::put(path(args), body);
     let reply = Session::open(args)?.request("Error creating the seal", &request)?;
@@ -123,7 +123,7 @@ fn create(args: &Args) -> Outcome {
     for (at, key) in keys.into_iter().flatten().enumerate() {
         out::line(&format!("Unseal Key {}: {}", at + 1, text::of(key)));
     }
-    let name = args.argument(0).trim();
+    let name = args.name(0);
     out::line(&format!(
         "\nGive each key to a different person. {threshold} of them unseal the server with the \
          command:\nstrongroom operator unseal -seal={name}"
@@ -133,6 +133,6 @@ fn create(args: &Args) -> Outcome {
 
 fn delete(args: &Args) -> Outcome {
     Session::open(args)?.request("Error removing the seal", &ApiRequest::delete(path(args)))?;
-    out::line(&format!("Success! Removed the seal: {}", args.argument(0).trim()));
+    out::line(&format!("Success! Removed the seal: {}", args.name(0)));
     Ok(())
 }

@@ -130,7 +130,7 @@ fn explain(args: &Args) -> Outcome {
     let at = usize::from(has_operation);
     let session = Session::open(args)?;
     let mut body = json!({
-        "path": args.argument(at).trim(),
+        "path": args.name(at).trim_start(),
         "parameters": pairs::parse(args.rest(at + 1))?,
         "accessor": args.flags.text("accessor"),
         "entity_name": args.flags.text("entity"),
@@ -224,7 +224,7 @@ fn who_can(args: &Args) -> Outcome {
     }
     let session = Session::open(args)?.without_wrapping();
     let (document, found): (_, WhoCan) =
-        ask(&session, "who-can", json!({ "path": args.argument(0).trim() }))?;
+        ask(&session, "who-can", json!({ "path": args.name(0).trim_start() }))?;
     let mut parts = match found.policies.is_empty() {
         true => {
             vec!["No policy has a rule for this path. Root tokens can always reach it.".to_owned()]

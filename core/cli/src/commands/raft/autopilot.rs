@@ -125,7 +125,7 @@ fn set_config(args: &Args) -> Outcome {
         body.extend(value.map(|value| (name.replace('-', "_"), value)));
     }
     let context = "Error changing the settings of autopilot";
-    Session::open(args)?.request(context, &ApiRequest::put(CONFIGURATION, Value::Object(body)))?;
+    Session::open(args)?.change(context, &ApiRequest::put(CONFIGURATION, Value::Object(body)))?;
     Ok(())
 }
 

@@ -4,6 +4,7 @@ use client::ApiRequest;
 use serde_json::{Map, Value, json};
 
 use crate::{
+    api_path,
     args::Args,
     durations,
     failure::{Failure, Outcome},
@@ -88,8 +89,8 @@ pub(super) fn revoke(args: &Args) -> Outcome {
         (Some(token), "orphan") => {
             ApiRequest::put("auth/token/revoke-orphan", json!({ "token": token }))
         }
-        (Some(prefix), "path") => {
-            let prefix = prefix.trim_matches('/');
+        (Some(_), "path") => {
+            let prefix = args.path(0);
             ApiRequest::put(format!("sys/leases/revoke-prefix/{prefix}"), json!({}))
         }
         (Some(_), other) => return Err(Failure::Local(format!("Invalid mode: {other}"))),
@@ -105,7 +106,10 @@ pub(super) fn capabilities(args: &Args) -> Outcome {
         [name, path] => (Target::of(args, Some(name))?, path),
         _ => return Err(Failure::local("Not enough arguments (expected 1 or 2)")),
     };
-    let path = path.trim().trim_start_matches('/');
+    let path = api_path::name(path).trim_start().trim_start_matches('/');
+    if path.ends_with(char::is_whitespace) {
+        out::warning("WARNING! The server answers for the path without its final space.");
+    }
     let request = match target {
         Target::Own => ApiRequest::post("sys/capabilities-self", json!({ "path": path })),
         Target::Token(token) => {

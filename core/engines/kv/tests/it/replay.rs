@@ -26,9 +26,10 @@ const SKIPPED: &[(&str, &[u32], &str)] = &[
     ("cubbyhole", &[15], "there is no token"),
 ];
 
-/// Responses that differ on purpose, where OpenBao returns 500 or an unusual format for a mistake
+/// Responses that differ on purpose, mostly where OpenBao returns 500 or an unusual format for a mistake
 /// of the client.
 const DEVIATIONS: &[(&str, u32, u16, &str)] = &[
+    ("kv2", 26, 200, "an unknown option gets a warning"),
     ("kv2", 39, 404, "there is no secret at a path that ends like a folder"),
     ("kv2", 41, 400, "there is nothing to patch in a secret that is null"),
     ("cubbyhole", 9, 400, "a write without data is the client's mistake"),

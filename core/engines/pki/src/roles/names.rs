@@ -40,7 +40,7 @@ struct Parts<'a> {
 impl Role {
     /// Reports whether the role allows a DNS name or an e-mail address.
     pub(crate) fn allows_name(&self, requester: &Requester<'_>, name: &str) -> bool {
-        NameRules::new(self, *requester).allows_name(name)
+        NameRules::new(self, *requester).is_ok_and(|rules| rules.allows_name(name))
     }
 
     /// Reports whether the role allows an IP address.
@@ -73,11 +73,12 @@ impl Role {
 
 impl<'a> NameRules<'a> {
     /// Fills the templates of a role. An entry whose template has no value allows nothing.
-    pub(crate) fn new(role: &'a Role, requester: Requester<'_>) -> Self {
+    pub(crate) fn new(role: &'a Role, requester: Requester<'_>) -> sdk::Result<Self> {
         let is_allowed =
             |value: &str| role.allow_globs_in_identity_templates || !value.contains('*');
+        let templates = sdk::Templates::new(requester.0);
         let fill = |entry: &'a String, is_template: bool| match is_template {
-            true => sdk::fill_template(requester.0, entry, is_allowed).map(Cow::Owned),
+            true => templates.fill(entry, is_allowed).map(Cow::Owned),
             false => Some(Cow::Borrowed(entry.as_str())),
         };
         let domains = role.allowed_domains.iter().filter(|domain| !domain.is_empty());
@@ -85,19 +86,19 @@ impl<'a> NameRules<'a> {
         let fill_uri = |entry: &'a String| {
             let filled = fill(entry, role.allowed_uri_sans_template)?;
             // A value must neither end the host early, nor lead into another folder.
-            let host =
-                authority(entry).and_then(|it| sdk::fill_template(requester.0, it, is_allowed));
+            let host = authority(entry).and_then(|it| templates.fill(it, is_allowed));
             let is_intact = || {
                 host.is_none_or(|host| authority(&filled) == Some(host.as_str()))
                     && !leaves_folder(&filled)
             };
             (filled == entry.as_str() || is_intact()).then_some(filled)
         };
-        Self {
+        let rules = Self {
             role,
             domains: domains.map(|domain| comparable(&domain)).collect(),
             uris: role.allowed_uri_sans.iter().filter_map(fill_uri).collect(),
-        }
+        };
+        templates.check_size().map(|()| rules)
     }
 
     /// Reports whether the role allows a common name.

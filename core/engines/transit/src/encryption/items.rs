@@ -18,6 +18,19 @@ const RSA_ITEMS_MAX: usize = 1000;
 const QUICK_ITEMS_MAX: usize = 256;
 const QUICK_BYTES_MAX: usize = 256 * 1024;
 
+/// The parameters that a batch takes only from its items.
+const OF_ITEMS: &[&str] = &[
+    "plaintext",
+    "ciphertext",
+    "context",
+    "associated_data",
+    "nonce",
+    "key_version",
+    "padding_scheme",
+    "decrypt_padding_scheme",
+    "encrypt_padding_scheme",
+];
+
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum Action {
     Encrypt,
@@ -86,8 +99,6 @@ pub(super) struct Items {
     action: Action,
     items: Vec<Item>,
     is_batch: bool,
-    /// Whether a batch has parameters beside it that count only inside its items.
-    has_ignored: bool,
     /// Status for a batch in which only some items fail.
     partial_status: Option<i64>,
 }
@@ -116,10 +127,6 @@ impl Items {
         partial_status: Option<i64>,
     ) -> Result<Self> {
         let is_batch = batch.is_some();
-        let has_ignored = is_batch
-            && (single.key_version.unwrap_or(0) != 0
-                || single.has_context()
-                || !text(&single.associated_data).is_empty());
         let items = batch.unwrap_or_else(|| vec![single]);
         let first =
             items.first().ok_or_else(|| Error::invalid("missing batch input to process"))?;
@@ -127,7 +134,7 @@ impl Items {
             let text = "context should be set either in all the request blocks or in none";
             return Err(Error::invalid(text));
         }
-        Ok(Self { action, items, is_batch, has_ignored, partial_status })
+        Ok(Self { action, items, is_batch, partial_status })
     }
 
     pub(super) fn has_context(&self) -> bool {
@@ -150,15 +157,14 @@ impl Items {
         let is_slow = is_rsa && (self.is_batch || self.action != Action::Encrypt)
             || count > QUICK_ITEMS_MAX
             || self.items.iter().map(Item::bytes).sum::<usize>() > QUICK_BYTES_MAX;
-        let (action, has_ignored, partial) = (self.action, self.has_ignored, self.partial_status);
+        let (action, is_batch, partial) = (self.action, self.is_batch, self.partial_status);
         let job = Job { key, items: self };
         let (reply, has_success) = match is_slow {
             true => respond(action, &*cx.compute(job, Job::run).await?, partial)?,
             false => respond(action, &job.run()?, partial)?,
         };
-        let warning = "context, associated_data and key_version beside batch_input are ignored; \
-                       set them in each item";
-        Ok((if has_ignored { reply.with_warning(warning) } else { reply }, has_success))
+        let names = if is_batch { OF_ITEMS } else { &[] };
+        Ok((batch::warn_beside(reply, &cx.request.data, names), has_success))
     }
 }
 

@@ -151,12 +151,18 @@ impl Items {
             )));
         }
         let bytes: usize = items.iter().flat_map(|item| &item.input).map(String::len).sum();
+        let beside: &[&str] = match self {
+            Self::Single(_) => &[],
+            Self::Batch(_) => &["input", "context", "signature_context", "signature", "hmac"],
+        };
         let job = Job { key, operation, items: self };
-        if count * micros + bytes / BYTES_PER_MICRO > INLINE_MICROS_MAX {
-            return Reply::new(&*cx.compute(job, Job::run).await?);
-        }
-        budget::spend(budget::of_bytes(bytes) + count * micros / 10).await;
-        Reply::new(&job.run()?)
+        let reply = if count * micros + bytes / BYTES_PER_MICRO > INLINE_MICROS_MAX {
+            Reply::new(&*cx.compute(job, Job::run).await?)?
+        } else {
+            budget::spend(budget::of_bytes(bytes) + count * micros / 10).await;
+            Reply::new(&job.run()?)?
+        };
+        Ok(batch::warn_beside(reply, &cx.request.data, beside))
     }
 }
 

@@ -10,11 +10,11 @@ use super::{parse, write};
 fn files_are_read_as_people_write_them() {
     let text = "# comment\n\nexport A=1\n  B = two words  # why\nC=a#b\nD=\nE= # none\nF='$x \\n'\n\
         G=\"a\\n\\\"b\\\" \\$c \\d\" # note\nH=\"one\n# two\"\nI=007\nJ=a=b==\nexport A\nK=C:\\new\n\
-        declare -x L=\"l\"\nexport=m\nN='it'\\''s'\nO=`o`";
+        declare -x L=\"l\"\nexport=m\nN='it'\\''s'\nO=5$ # $HOME";
     let want = json!({
         "A": "1", "B": "two words", "C": "a#b", "D": "", "E": "", "F": "$x \\n",
         "G": "a\n\"b\" $c \\d", "H": "one\n# two", "I": "007", "J": "a=b==", "K": "C:\\new",
-        "L": "l", "export": "m", "N": "it's", "O": "o",
+        "L": "l", "export": "m", "N": "it's", "O": "5$",
     });
     for end in ["\n", "\r\n", "\r"] {
         let found = parse(&text.replace('\n', end)).unwrap();
@@ -71,4 +71,26 @@ fn keys_that_a_shell_would_run_are_refused() {
         assert!(write::text(data.as_object().unwrap()).is_err(), "{name}");
     }
     assert_eq!(write::text(json!({"ENV": "prod"}).as_object().unwrap()).unwrap(), "ENV='prod'\n");
+}
+
+#[test]
+fn what_a_shell_would_expand_is_kept_with_a_warning() {
+    for value in ["db://a:$PASS@b", "`cat key`", "`pwd`/a", "a$1", "$'a'", "it's $A"] {
+        for line in [format!("A={value}"), format!("A=\"{value}\" # note\n")] {
+            let found = parse(&line).unwrap();
+            assert_eq!((&found.data["A"], found.warnings.len()), (&json!(value), 1), "{line}");
+        }
+    }
+    assert_eq!(parse("A='a'\"$B\"").unwrap().warnings.len(), 1);
+}
+
+#[test]
+fn values_are_written_for_dotenv_libraries_or_reported() {
+    let plain = json!({"A": "it's", "B": "$x \"y\" C:\\new"});
+    let plain = plain.as_object().unwrap();
+    assert_eq!(write::text(plain).unwrap(), "A=\"it's\"\nB='$x \"y\" C:\\new'\n");
+    assert!(write::only_for_shells(plain).is_empty());
+    for value in ["it's $5", "${A}", r"\\host", "a\\", "a\r\nb"] {
+        assert_eq!(write::only_for_shells(json!({ "A": value }).as_object().unwrap()), ["A"]);
+    }
 }

@@ -23,11 +23,33 @@ pub(in crate::commands::kv) fn text(data: &Data) -> Result<String, String> {
             other => (other.to_string(), format!(" {JSON_COMMENT}")),
         };
         check(name, &text).map_err(|cause| format!("the key {name:?} {cause}"))?;
-        // Readers take a carriage return before a line feed for a line end of Windows.
-        let quoted = text.replace('\'', r"'\''").replace("\r\n", "\r''\n");
-        file.push_str(&format!("{name}='{quoted}'{comment}\n"));
+        file.push_str(&format!("{name}={}{comment}\n", quoted(&text)));
     }
     Ok(file)
+}
+
+/// Returns the keys whose values a shell reads unchanged, but a dotenv library may not.
+pub(in crate::commands::kv) fn only_for_shells(data: &Data) -> Vec<&str> {
+    let is_affected = |value: &Value| {
+        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        // python-dotenv replaces escapes and `${NAME}` even in single quotes.
+        !needs_double_quotes(&text)
+            && (["'", "\r", r"\\", "${"].iter().any(|it| text.contains(it)) || text.ends_with('\\'))
+    };
+    data.iter().filter(|(_, value)| is_affected(value)).map(|(name, _)| name.as_str()).collect()
+}
+
+fn quoted(text: &str) -> String {
+    if needs_double_quotes(text) {
+        return format!("\"{text}\"");
+    }
+    // Readers take a carriage return before a line feed for a line end of Windows.
+    format!("'{}'", text.replace('\'', r"'\''").replace("\r\n", "\r''\n"))
+}
+
+/// Reports whether a text has an apostrophe, and nothing that has a meaning in double quotes.
+fn needs_double_quotes(text: &str) -> bool {
+    text.contains('\'') && !text.contains(['"', '\\', '$', '`', '\r'])
 }
 
 fn check(name: &str, value: &str) -> Result<(), &'static str> {

@@ -1,0 +1,49 @@
+//! Warnings about parameters that an endpoint accepts, but that have no effect.
+
+use logical::Data;
+use serde_json::Value;
+
+use crate::Reply;
+
+impl<T> Reply<T> {
+    /// Adds a warning for each of these parameters that `given` sets. `why` follows "because".
+    ///
+    /// Tools send empty values for features that they do not use, and expect status 204 for them.
+    pub fn ignoring(self, given: &Data, names: &[&str], why: &str) -> Self {
+        let set = names.iter().filter(|name| given.get(**name).is_some_and(is_set));
+        set.fold(self, |reply, name| {
+            reply.with_warning(format!("{name} has no effect, because {why}"))
+        })
+    }
+
+    /// Adds a warning if the parameter `name` is an object that sets other members than `known`.
+    pub fn ignoring_members(self, given: &Data, name: &str, known: &[&str]) -> Self {
+        // Clients can write an object as a list of objects.
+        let objects = match given.get(name) {
+            Some(Value::Array(objects)) => objects.as_slice(),
+            Some(object) => std::slice::from_ref(object),
+            None => return self,
+        };
+        let members = objects.iter().filter_map(Value::as_object).flatten();
+        let unknown =
+            members.filter(|(key, value)| !known.contains(&key.as_str()) && is_set(value));
+        let mut unknown: Vec<&str> = unknown.map(|(key, _)| key.as_str()).collect();
+        if unknown.is_empty() {
+            return self;
+        }
+        unknown.sort_unstable();
+        unknown.dedup();
+        self.with_warning(format!("these members of {name} have no effect: {}", unknown.join(", ")))
+    }
+}
+
+fn is_set(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(flag) => *flag,
+        Value::Number(number) => number.as_u64() != Some(0),
+        Value::String(text) => !matches!(text.as_str(), "" | "0" | "0s" | "false"),
+        Value::Array(items) => items.iter().any(is_set),
+        Value::Object(members) => !members.is_empty(),
+    }
+}

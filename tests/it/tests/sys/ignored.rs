@@ -1,0 +1,48 @@
+//! Tests that a parameter without effect gets a warning, unless its value is empty.
+
+use serde_json::json;
+
+use super::{get, put, set};
+use crate::support::TestServer;
+
+#[tokio::test]
+async fn parameters_without_effect_get_a_warning() {
+    let (_server, root) = TestServer::dev().await;
+    for kind in ["ssh", "totp", "transit"] {
+        let config = json!({"force_no_cache": false, "options": null, "max_lease_ttl": "system"});
+        let body = json!({"type": kind, "seal_wrap": false, "config": config});
+        assert_eq!(put(&root, &format!("sys/mounts/{kind}"), body).await.status, 204);
+    }
+    set(&root, "transit/keys/k", json!({})).await;
+    let again = put(&root, "transit/keys/k", json!({"type": "aes256-gcm96"})).await;
+    assert!(!again.text.contains("no effect"), "{}", again.text);
+    let batch = json!([{"input": "", "plaintext": ""}]);
+    let lockout = json!({"user_lockout_config": {"lockout_threshold": 2}});
+    let otp = json!({"key_type": "otp", "default_user": "a", "allowed_users_template": true});
+    let url = "otpauth://totp/a?secret=MFRGGZDF";
+    for (path, body, name) in [
+        ("sys/mounts/a", json!({"type": "kv", "seal_wrap": true}), "seal_wrap"),
+        ("sys/mounts/b", json!({"type": "kv", "max_lease_ttl": "1h"}), "max_lease_ttl"),
+        ("sys/mounts/c", json!({"type": "kv", "config": [{"max_ttl": "1h"}]}), "max_ttl"),
+        ("sys/mounts/a/tune", json!({"allowed_managed_keys": "a"}), "allowed_managed_keys"),
+        ("sys/mounts/a/tune", json!({"identity_token_key": "a"}), "identity_token_key"),
+        ("sys/auth/u", json!({"type": "userpass", "config": lockout}), "user_lockout_config"),
+        ("sys/auth/u/tune", json!({"user_lockout_config": {"threshold": 2}}), "threshold"),
+        ("identity/entity/name/a", json!({"id": "b"}), "id"),
+        ("identity/group/name/a", json!({"id": "b"}), "id"),
+        ("identity/entity/name/a", json!({"external_id": "b"}), "external_id"),
+        ("identity/group/name/a", json!({"scim_client_id": "b"}), "scim_client_id"),
+        ("secret/data/a", json!({"data": {}, "options": {"max_versions": 2}}), "max_versions"),
+        ("transit/keys/k", json!({"exportable": true}), "exportable"),
+        ("transit/cache-config", json!({"size": 10}), "size"),
+        ("transit/encrypt/k", json!({"batch_input": batch, "plaintext": "YQ=="}), "plaintext"),
+        ("transit/hmac/k", json!({"batch_input": batch, "input": "YQ=="}), "input"),
+        ("ssh/roles/r", otp, "allowed_users_template"),
+        ("totp/keys/k", json!({"url": url, "key": "MZXW6YTB"}), "key"),
+    ] {
+        let reply = put(&root, path, body).await.check().unwrap();
+        let warnings = reply.member("warnings").cloned().unwrap_or_default().to_string();
+        assert!(warnings.contains(name) && warnings.contains("no effect"), "{path}: {warnings}");
+    }
+    assert_eq!(get(&root, "sys/mounts/a").await.data().unwrap()["seal_wrap"], true);
+}
