@@ -77,7 +77,7 @@ async fn policies_see_parameters_as_the_handlers_use_them() {
         ("capabilities", "path", json!("a,b"), "path", json!(["a", "b"])),
     ] {
         let seen = sys.endpoint(path, Operation::Update).convert(name, &sent);
-        assert_eq!((seen.name.as_str(), seen.value), (used_name, Some(used)), "{path}");
+        assert_eq!((seen.name.as_str(), seen.value), (used_name, used), "{path}");
     }
     assert!(sys.endpoint("mounts/a", Operation::Update).convert("config", &json!({})).nested);
 }
