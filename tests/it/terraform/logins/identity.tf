@@ -68,16 +68,14 @@ resource "vault_identity_group_policies" "identity_all" {
 }
 
 resource "vault_identity_group_member_entity_ids" "identity_all" {
-  count             = var.has_members ? 1 : 0
   group_id          = vault_identity_group.identity_all.id
-  member_entity_ids = [vault_identity_entity.identity_bob.id]
+  member_entity_ids = var.has_members ? [vault_identity_entity.identity_bob.id] : []
   exclusive         = false
 }
 
 resource "vault_identity_group_member_group_ids" "identity_all" {
-  count            = var.has_members ? 1 : 0
   group_id         = vault_identity_group.identity_all.id
-  member_group_ids = [vault_identity_group.identity_blue.id]
+  member_group_ids = var.has_members ? [vault_identity_group.identity_blue.id] : []
 }
 
 data "vault_identity_entity" "identity_ada" {
