@@ -30,6 +30,8 @@ pub struct Field {
 pub enum NullMeaning {
     /// The empty value of the type, as in Vault: `""`, 0, `false`, `[]` or `{}`.
     Empty,
+    /// The default of a choice of words.
+    Word(&'static str),
     /// The parameter counts as missing.
     Missing,
     /// The handler gets `null`.
@@ -48,7 +50,8 @@ impl Field {
             (kind, Value::Null) => match self.null {
                 NullMeaning::Kept => Some(Cow::Borrowed(value)),
                 NullMeaning::Empty if !is_patch => kind.empty().map(Cow::Owned),
-                NullMeaning::Empty | NullMeaning::Missing => None,
+                NullMeaning::Word(word) if !is_patch => Some(Cow::Owned(word.into())),
+                NullMeaning::Empty | NullMeaning::Word(_) | NullMeaning::Missing => None,
             },
             (_, Value::String(text)) if self.format == ValueFormat::CommaSeparated => {
                 check_items(text)?;

@@ -189,12 +189,13 @@ impl RuleValue<'_> {
             || (!is_split && is_typed_match(self.raw, &parameter.raw))
     }
 
-    /// Reports whether this parameter value, which a policy rule allows, is a list whose only item
-    /// matches `item`.
+    /// Reports whether this parameter value, which a policy rule allows, matches `item`, or is a
+    /// list whose only item does.
     fn allows_item(&self, item: &Value) -> bool {
         match self.converted.as_array().map(Vec::as_slice) {
             Some([only]) => is_typed_match(only, item),
-            _ => false,
+            Some(_) => false,
+            None => is_typed_match(&self.converted, item),
         }
     }
 }

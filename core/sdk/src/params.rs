@@ -22,7 +22,7 @@ pub use self::{
 ///
 /// The doc comment of a field is its help text. A field is required, unless it is an `Option` or has
 /// `#[serde(default)]`. `null` is the empty value of the type. It counts as missing in a patch, and for
-/// durations, enums and required fields other than lists. An `Option` with `"x-keeps-null" = true` gets
+/// durations, enums without a default, and required fields other than lists. An `Option` with `"x-keeps-null" = true` gets
 /// `None` for it, and a [`Change`] tells it from a missing parameter.
 /// A text that the handler splits needs `#[schemars(extend("format" = "comma-separated"))]`, so that
 /// policies judge its items.
@@ -56,8 +56,7 @@ impl Paging {
 /// Fails if a request sets one of these parameters, which belong to a feature of Vault that the
 /// endpoint lacks. Tools send empty values and zeros for features that they do not use.
 pub fn refuse_parameters(given: &logical::Data, names: &[&str]) -> logical::Result<()> {
-    let is_unset = |it: &serde_json::Value| it.is_null() || it == "" || it == "0" || it == 0;
-    match names.iter().find(|name| given.get(**name).is_some_and(|it| !is_unset(it))) {
+    match names.iter().find(|name| given.get(**name).is_some_and(crate::ignored::is_set)) {
         Some(name) => {
             Err(logical::Error::invalid(format!("{name} is not supported; leave it out")))
         }

@@ -297,3 +297,18 @@ async fn a_response_names_the_type_of_its_mount() {
         assert_eq!(world.json("root", line, json!({})).await["mount_type"], kind);
     }
 }
+
+#[tokio::test]
+async fn null_resets_a_setting() {
+    let world = World::with(&["auth/userpass"]).await;
+    for (path, name, before, after) in [
+        ("auth/userpass/users/a", "token_type", json!("batch"), json!("default")),
+        ("auth/userpass/users/a", "token_policies", json!("admin"), json!([])),
+        ("secret/metadata/a", "custom_metadata", json!({"a": "b"}), json!(null)),
+    ] {
+        world.put(path, json!({"password": "p", name: before})).await;
+        world.put(path, json!({ name: null })).await;
+        let shown = world.json("root", &format!("GET {path}"), json!({})).await;
+        assert_eq!(shown["data"][name], after, "{name}");
+    }
+}

@@ -61,7 +61,8 @@ fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {
     if property[KEEPS_NULL] == true {
         NullMeaning::Kept
     } else if (is_required && property["type"] != "array") || !has_empty_value(property) {
-        NullMeaning::Missing
+        let word = property["default"].as_str().filter(|_| property["format"].is_null());
+        word.map_or(NullMeaning::Missing, |word| NullMeaning::Word(word.to_owned().leak()))
     } else {
         NullMeaning::Empty
     }

@@ -49,7 +49,8 @@ fn parameter_values_match_patterns() {
     allowed(json!("ay"), true);
     allowed(json!("ya"), false);
     allowed(json!("*"), true);
-    allowed(json!([1]), false);
+    allowed(json!([1, "ay"]), true);
+    allowed(json!([1, 2]), false);
     let denied = |n: Value, want| check_parameters(&acl, "patch", "d", json!({ "n": n }), want);
     denied(json!(5), false);
     denied(json!(5.0), false);
