@@ -33,7 +33,6 @@ pub use verifier::{
     Verification, client_config, client_config_of, client_verifier, server_verifier,
     tls13_client_config,
 };
-pub use x509::is_signed;
 
 #[cfg(test)]
 mod tests;

@@ -76,17 +76,6 @@ impl Trust {
         self.verify(own, others, Purpose::Client, None, UnixTime::now())
     }
 
-    /// Verifies a client's chain for the time `now`. Returns the certificates that link the first
-    /// one to the trusted one, in this order and without both ends.
-    pub fn client_intermediates(
-        &self,
-        chain: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
-        let (own, others) = chain.split_first().ok_or(rustls::Error::NoCertificatesPresented)?;
-        self.path(own, others, Purpose::Client, None, now)
-    }
-
     /// Returns `None` if the certificate is damaged.
     fn add(&mut self, der: &[u8]) -> Option<()> {
         Arc::make_mut(&mut self.certificates).push(Certificate::parse(der)?);
@@ -109,18 +98,6 @@ impl Trust {
         name: Option<&ServerName<'_>>,
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
-        self.path(der, intermediates, purpose, name, now).map(drop)
-    }
-
-    /// Verifies a peer's certificate, and returns the intermediate certificates that it needs.
-    fn path(
-        &self,
-        der: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        purpose: Purpose,
-        name: Option<&ServerName<'_>>,
-        now: UnixTime,
-    ) -> Result<Vec<CertificateDer<'static>>, rustls::Error> {
         let own = parse_peer(der)?;
         let sent: Vec<_> = intermediates.iter().filter_map(|it| Certificate::parse(it)).collect();
         let implied = implied_host(&own).filter(|_| self.accepts_common_names && name.is_some());
@@ -131,16 +108,14 @@ impl Trust {
             implied_name: implied.as_ref(),
             now: now.as_secs().try_into().unwrap_or(i64::MAX),
         };
-        let mut path = validation.path(&own).map_err(|refusal| convert(refusal, now))?;
-        path.pop();
-        let used = path.iter().skip(1).map(|it| it.der.clone().into()).collect();
+        validation.path(&own).map_err(|refusal| convert(refusal, now))?;
         if let Some(name) = name {
             let address = self.address.map(|address| ServerName::IpAddress(address.into()));
             let name = address.as_ref().unwrap_or(name);
             let hosts = carrier(&own, &implied.map_or_else(|| own.alt_names(), |host| vec![host]));
             verify_server_name(&ParsedCertificate::try_from(&hosts)?, name)?;
         }
-        Ok(used)
+        Ok(())
     }
 }
 

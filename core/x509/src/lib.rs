@@ -29,5 +29,5 @@ pub use name::Name;
 pub use name_constraints::{NameConstraints, Violation};
 pub use path::Validation;
 pub use refusal::{Cause, Refusal};
-pub use signed::{Signed, is_signed};
+pub use signed::Signed;
 pub use x509_der::oid::ObjectIdentifier as Oid;

@@ -13,7 +13,7 @@ pub struct Name {
     /// The original bytes.
     pub der: Vec<u8>,
     /// The identifiers and values of the attributes whose values are text.
-    attributes: Vec<(Vec<u8>, String)>,
+    attributes: Vec<(Oid, String)>,
     /// Each set of attributes in the form that is compared.
     canonical: Vec<Vec<Vec<u8>>>,
 }
@@ -38,7 +38,8 @@ impl Name {
                 };
                 let words: Vec<_> = text.split_ascii_whitespace().collect();
                 members.push([id, words.join(" ").to_ascii_lowercase().as_bytes()].concat());
-                attributes.push((tagged(OID, id)?.to_vec(), text));
+                // Stored keys of CRLs and roles depend on exactly these attributes.
+                attributes.extend(Oid::from_bytes(tagged(OID, id)?).ok().map(|id| (id, text)));
             }
             members.sort_unstable();
             canonical.extend((!members.is_empty()).then_some(members));
@@ -48,7 +49,7 @@ impl Name {
 
     /// Returns the values of an attribute.
     pub fn values(&self, id: Oid) -> impl Iterator<Item = &str> {
-        let found = self.attributes.iter().filter(move |(it, _)| it == id.as_bytes());
+        let found = self.attributes.iter().filter(move |(it, _)| *it == id);
         found.map(|(_, value)| value.as_str())
     }
 

@@ -117,11 +117,14 @@ impl Subtree {
         use GeneralName::{Directory, Dns, Email, Ip, Uri};
         Some(match (name, &self.base) {
             _ if self.has_distance => return None,
+            // Other programs would end such a name early, for example at a null byte.
+            (Dns(host), _) if !is_graphic(host) => return None,
+            (Email(text) | Uri(text), _) if text.contains(char::is_control) => return None,
             (Dns(host), Dns(base)) => {
                 is_host(host, base) || prefix(host, base).is_some_and(|it| it.ends_with('.'))
             }
             (Email(address), Email(base)) => {
-                let (user, host) = address.rsplit_once('@').filter(|(_, host)| host.is_ascii())?;
+                let (user, host) = address.rsplit_once('@').filter(|(_, host)| is_graphic(host))?;
                 match base.rsplit_once('@') {
                     Some((only, base)) => {
                         (only.is_empty() || only == user) && prefix(host, base) == Some("")
@@ -151,6 +154,10 @@ impl Subtree {
     }
 }
 
+fn is_graphic(host: &str) -> bool {
+    host.bytes().all(|it| it.is_ascii_graphic())
+}
+
 /// Reports whether `host` is `base`, or lies below a `base` that starts with a dot.
 fn is_host(host: &str, base: &str) -> bool {
     prefix(host, base).is_some_and(|it| it.is_empty() || base.is_empty() || base.starts_with('.'))
@@ -173,12 +180,12 @@ fn domain_of(uri: &str) -> Option<&str> {
 }
 
 /// Reports whether a common name has the form of a host name with at least two labels. OpenSSL
-/// overlooks wildcards here, although it matches hosts against them.
+/// overlooks wildcards here, although it matches hosts against them. A null byte can hide a host.
 fn looks_like_host(name: &str) -> bool {
     let is_label = |label: &str| {
         !label.is_empty()
             && label.trim_matches('-') == label
             && label.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_*".contains(&it))
     };
-    name.contains('.') && name.trim_end_matches('\0').split('.').all(is_label)
+    name.contains('.') && (name.contains('\0') || name.split('.').all(is_label))
 }

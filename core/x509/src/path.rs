@@ -11,6 +11,8 @@ use crate::{
 const SIGNATURES_MAX: usize = 32;
 /// Maximum number of comparisons between a name and a constraint in one validation.
 const COMPARISONS_MAX: usize = 250_000;
+/// Each this many bytes of a certificate count as a further name, because long names take longer.
+const BYTES_PER_NAME: usize = 64;
 
 /// The conditions under which a peer's certificate is validated.
 pub struct Validation<'a> {
@@ -121,6 +123,9 @@ impl<'a> Search<'a, '_> {
                 return Err(Cause::PathTooLong(limit).of(issuer));
             }
             between += usize::from(!issuer.is_self_issued());
+        }
+        // Names come last, so that only a real authority can cause this work.
+        for (depth, issuer) in path.iter().enumerate().skip(1) {
             self.check_names(issuer, path.get(..depth).unwrap_or_default())?;
         }
         if policies::are_met(untrusted) { Ok(()) } else { Err(Cause::NoPolicy.of(self.own)) }
@@ -137,7 +142,9 @@ impl<'a> Search<'a, '_> {
             }
             let mut names = certificate.constrained_names(depth == 0);
             names.extend(self.given.implied_name.filter(|_| depth == 0).cloned());
-            let comparisons = names.len().saturating_mul(constraints.comparisons());
+            let size = |count: usize, it: &Certificate| count + it.der.len() / BYTES_PER_NAME;
+            let comparisons = size(names.len(), certificate)
+                .saturating_mul(size(constraints.comparisons(), issuer));
             self.comparisons = self.comparisons.saturating_add(comparisons);
             if self.comparisons > COMPARISONS_MAX {
                 return Err(Cause::TooComplex.of(self.own));

@@ -33,7 +33,7 @@ impl<'a> Signed<'a> {
 
 /// Reports whether a signature is valid, and of a kind that TLS peers may use. `public_key` is a
 /// `SubjectPublicKeyInfo` and `algorithm` an `AlgorithmIdentifier`, both in DER.
-pub fn is_signed(public_key: &[u8], algorithm: &[u8], message: &[u8], signature: &[u8]) -> bool {
+fn is_signed(public_key: &[u8], algorithm: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let Some((key_algorithm, key)) = key_parts(public_key) else { return false };
     ALL_VERIFICATION_ALGS.iter().any(|it| {
         key_algorithm == it.public_key_alg_id().as_ref()

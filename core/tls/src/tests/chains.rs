@@ -211,6 +211,12 @@ fn the_documented_differences_from_openssl_exist() {
         ("no-flag usage=04 > cn=a", false),
         ("ca > policy=a require=0 no-any=0 > policy=any map=a,b > policy=b", false),
         ("exclude=dns:x.a.test > san=dns:*.a.test", false),
+        ("permit=dns:a.test > san=dns:a.test.", true),
+        ("permit=mail: > san=mail:me@a.test", true),
+        ("permit=dns:. > san=dns:a.test", true),
+        ("exclude=dns:a.test > san=dns:a.test.", false),
+        ("permit=dns:a.test > san=dns:b.test\0.a.test", false),
+        ("permit=mail:a.test > san=mail:me@b.test\0@a.test", false),
         ("permit=dns:a.test > cn=*.b.test", false),
         ("exclude=uri:a.test > san=uri:https://10.0.0.1/", false),
         ("exclude=ip:0a000000ff000000 > san=ip:00000000000000000000ffff0a000001", false),
@@ -234,6 +240,8 @@ fn a_refusal_names_the_certificate_and_the_cause() {
         ("ca > critical=1.2.3.999", "unknown critical extension 1.2.3.999;"),
         ("ca > repeat san=dns:a san=dns:b", "repeated extension 2.5.29.17;"),
         ("cn=top permit=uri:a.test > san=uri:s://b.test", r#""top": the name "s://b.test" is not"#),
+        ("exclude=dns:b.test > cn=b.test\0", "is excluded"),
+        ("permit=dns:a.test > cn=b.test\0.a.test", "is not permitted"),
         ("ca > require=0 policy=a > policy=b", "lacks a certificate policy"),
     ] {
         let chain = judge.build(0, &parse(words));
@@ -251,4 +259,24 @@ fn the_search_tries_other_issuers_up_to_a_limit() {
     chain.verdict("sslclient").unwrap();
     chain.sent = [vec![expired; 20], chain.sent].concat();
     assert_refused(chain.verdict("sslclient"), "too many possible issuers");
+}
+
+#[test]
+fn long_names_count_as_many_and_only_authorities_get_them_compared() {
+    let judge = Judge::new();
+    let verdict = |middle: &str, length: usize| {
+        let (limits, host) = (["uri:b.test"; 1000].join(","), "a".repeat(length));
+        let words = format!("ca > {middle} > exclude={limits} > san=uri:s://{host}");
+        judge.build(0, &parse(words.leak())).verdict("sslclient")
+    };
+    verdict("ca", 250).unwrap();
+    assert_refused(verdict("ca", 15_000), "names to check");
+    assert_refused(verdict("no-ca", 15_000), "needs CA:TRUE");
+}
+
+#[test]
+fn the_texts_of_a_name_leave_out_attributes_with_huge_identifiers() {
+    // The attributes are O=a, and 2.25.(2^42)=b.
+    let der = "301d310a3008060355040a0c0161310f300d060869818080808080000c0162";
+    assert_eq!(x509::Name::parse(&hex::decode(der).unwrap()).unwrap().texts(), ["a"]);
 }

@@ -89,6 +89,7 @@ pub(super) fn ca_certificate(der: &[u8]) -> Result<Certificate> {
     if !certificate.is_ca() {
         return Err(Error::invalid("Refusing to import non-CA certificate; remove it"));
     }
+    certificate.check_form()?;
     certificate.name_constraints()?;
     Ok(certificate)
 }

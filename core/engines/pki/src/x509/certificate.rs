@@ -111,8 +111,18 @@ impl Certificate {
         value.map(|it| NameConstraints::parse(it).ok_or_else(malformed)).transpose()
     }
 
+    /// Fails if the fields break RFC 5280. Nodes of earlier releases cannot read such an issuer, and
+    /// then fail for all issuers of its mount.
+    pub(crate) fn check_form(&self) -> Result<()> {
+        x509_cert::Certificate::from_der(&self.der).map(drop).map_err(|error| {
+            Error::invalid(format!("error parsing certificate: {error}; issue it again"))
+        })
+    }
+
     /// Fails if clients would refuse this certificate because of the constraints of an issuer.
     pub(crate) fn check_names(&self, constraints: &NameConstraints) -> Result<()> {
+        // Damaged alternative names would count as none.
+        self.alt_names()?;
         constraints.check(&self.parsed.constrained_names(!self.is_ca())).map_err(|violation| {
             Error::invalid(format!(
                 "{violation} of the issuer or its parents; use another name or issuer"

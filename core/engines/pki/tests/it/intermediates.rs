@@ -208,3 +208,17 @@ async fn name_constraints_hold_for_the_names_in_a_subject() {
         assert_refused(&mut kit, "sign-verbatim/r", json!({ "csr": csr }), "name constraint").await;
     }
 }
+
+#[tokio::test]
+async fn a_malformed_authority_is_neither_imported_nor_cross_signed() {
+    let (mut kit, openssl) = (mount_now(), Openssl::default());
+    generate_root(&mut kit, json!({"permitted_dns_domains": "a.test"})).await;
+    let line = "req -config /dev/null -x509 -key root.key -subj /CN=other \
+                -addext basicConstraints=CA:TRUE";
+    let long = openssl.run(&format!("{line} -set_serial 0x{}", "11".repeat(30)), "");
+    assert_refused(&mut kit, "issuers/import/cert", json!({"pem_bundle": long}), "INTEGER").await;
+    // The DNS name "b" is followed by a NULL.
+    let damaged = openssl.run(&format!("{line} -addext subjectAltName=DER:30058201620500"), "");
+    let given = json!({ "certificate": damaged });
+    assert_refused(&mut kit, "root/sign-self-issued", given, "names are malformed").await;
+}

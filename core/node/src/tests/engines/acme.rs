@@ -120,7 +120,9 @@ async fn acme() {
         let order = client.post(&order["finalize"], &csr.to_string()).await;
         let chain = client.post(&order["certificate"], "").await;
         let leaf = json!({"certificate": first_block(chain.as_str().unwrap())});
-        assert_eq!(client.post(&urls["revokeCert"], &leaf.to_string()).await["state"], "revoked");
+        assert_eq!(client.post(&urls["revokeCert"], &leaf.to_string()).await, "");
+        let revoked = server.ask("", Operation::List, "pki/certs/revoked/", json!({})).await;
+        assert_eq!(revoked.unwrap()["keys"].as_array().unwrap().len(), 1);
     })
     .await;
 }
