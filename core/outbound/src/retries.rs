@@ -44,6 +44,7 @@ impl Retries {
     {
         let (start, mut delay) = (Instant::now(), self.delay);
         for _ in 0..self.count {
+            let attempt = Instant::now();
             let result = send().await;
             let requested = match &result {
                 Ok(response) if self.repeats(response) => {
@@ -53,7 +54,7 @@ impl Retries {
                 _ => return result,
             };
             let pause = delay.min(self.delay_max).max(requested.unwrap_or_default());
-            if start.elapsed().saturating_add(pause) > TIME_MAX {
+            if !has_time(start.elapsed(), pause, attempt.elapsed()) {
                 return result;
             }
             tokio::time::sleep(pause).await;
@@ -68,5 +69,24 @@ impl Retries {
             408 | 429 | 500.. => true,
             _ => (self.is_temporary)(response),
         }
+    }
+}
+
+/// Reports whether a pause and an attempt as long as the last one end in time. So an unreachable
+/// issuer leaves a login the time to use the cached keys.
+fn has_time(elapsed: Duration, pause: Duration, attempt: Duration) -> bool {
+    elapsed.saturating_add(pause).saturating_add(attempt) <= TIME_MAX
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_quick_failure_leaves_time_for_a_retry() {
+        let (timeout, delay) = (crate::Limits::default().connect_timeout, Retries::default().delay);
+        assert!(has_time(timeout, delay, Duration::from_secs(1)));
+        assert!(!has_time(timeout, delay, timeout));
+        assert!(!has_time(delay, Duration::MAX, delay));
     }
 }

@@ -37,7 +37,8 @@ impl<T> Reply<T> {
     }
 }
 
-fn is_set(value: &Value) -> bool {
+/// Reports whether a value differs from those that tools send for a feature that they do not use.
+pub(crate) fn is_set(value: &Value) -> bool {
     match value {
         Value::Null => false,
         Value::Bool(flag) => *flag,

@@ -52,6 +52,7 @@ pub(crate) struct Config {
     /// Password policy from which `config/rotate-root` generates the password.
     pub(crate) password_policy: String,
     /// URLs of the servers at which `config/rotate-root` sets the password. The default is `url`.
+    #[schemars(extend("format" = "comma-separated"))]
     pub(crate) rotation_url: String,
     /// Searches for users anonymously.
     pub(crate) discoverdn: bool,
@@ -221,7 +222,7 @@ pub(crate) async fn write(
     cx: Context<'_>,
     changes: Changes<Config>,
 ) -> Result<Reply> {
-    let reply = sdk::refuse_automation(&cx.request.data)?;
+    let mut reply = sdk::refuse_automation(&cx.request.data)?;
     let before = CONFIG.get(cx.view).await?;
     let mut config = changes.apply(before.as_ref())?;
     config.normalize();
@@ -230,8 +231,17 @@ pub(crate) async fn write(
     let directory = Directory::try_from(config)?;
     directory.check()?;
     let config = &directory.config;
-    if before.is_some_and(|it| it.binddn != config.binddn || it.bindpass != config.bindpass) {
+    let before = before.as_ref().unwrap_or(config);
+    if before.binddn != config.binddn || before.bindpass != config.bindpass {
         rotation::cancel(cx.view)?;
+    } else if before.password_policy != config.password_policy
+        && rotation::next_password(cx.view).await?.is_some()
+    {
+        // A server may already have that password, so only the operator can give it up.
+        reply = reply.with_warning(
+            "password_policy does not apply to the unfinished rotation; if the directory refuses \
+             its password, end it with a change of binddn or bindpass, and rotate again",
+        );
     }
     CONFIG.put(cx.view, config)?;
     Ok(directory.warnings().fold(reply, Reply::with_warning))

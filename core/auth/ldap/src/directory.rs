@@ -159,9 +159,13 @@ impl Directory {
                 return Ok(filter);
             }
             // The entry must be the one whose password the bind has checked. `userfilter` only
-            // restricts it, and may compare the name without its domain.
-            let (value, short) = (ldap_escape(value), render(attribute, name)?);
-            Ok(format!("(&({attribute}={value})(|{filter}{short}))"))
+            // restricts it, and may compare the name without its domain. But every user would pass a
+            // negation with one of the two names.
+            let short = match self.user_filter.negates_name() {
+                true => String::new(),
+                false => render(attribute, name)?,
+            };
+            Ok(format!("(&({attribute}={})(|{filter}{short}))", ldap_escape(value)))
         };
         Ok(format!("(|{})", filters.into_iter().map(alternative).collect::<Result<String>>()?))
     }

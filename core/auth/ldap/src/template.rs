@@ -9,6 +9,8 @@ use crate::filter;
 const FILTER_BYTES_MAX: usize = 256 << 10;
 /// Maximum depth of parentheses. The parser of filters is recursive.
 const DEPTH_MAX: usize = 32;
+/// A value that shows where a filter has the name of the user.
+const MARK: &str = "\u{1}";
 
 /// A filter such as `(uid={{.Username}})`.
 pub(crate) struct Template {
@@ -92,9 +94,23 @@ impl Template {
         self.parts.iter().any(|part| matches!(part, Part::Variable(name) if *name == variable))
     }
 
+    /// Reports whether the filter compares the name of the user within a negation.
+    pub(crate) fn negates_name(&self) -> bool {
+        let Ok(filter) = self.render(&[("UserAttr", "cn"), ("Username", MARK)]) else {
+            return true;
+        };
+        // For each open parenthesis, whether it begins a negation.
+        let mut open = Vec::new();
+        filter.split('(').any(|part| {
+            open.push(part == "!");
+            let is_negated = part.contains(MARK) && open.contains(&true);
+            open.truncate(open.len().saturating_sub(part.matches(')').count()));
+            is_negated
+        })
+    }
+
     /// Returns the attributes that the filter compares with the name of the user, in lower case.
     pub(crate) fn name_attributes(&self, userattr: &str) -> Vec<String> {
-        const MARK: &str = "\u{1}";
         let filter = self.fill(&[("UserAttr", userattr), ("Username", MARK)]).unwrap_or_default();
         let comparisons = filter.split('(').filter(|comparison| comparison.contains(MARK));
         let attributes = comparisons.filter_map(|it| it.split(['=', ':', '~', '<', '>']).next());

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sdk::{Collection, DurationText, Error, JsonSchema, Result, Sensitive, View};
+use sdk::{Collection, DurationText, Error, JsonSchema, MountInfo, Result, Sensitive, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{address::Address, mysql, postgresql, statements::Statements, trim, username};
@@ -127,6 +127,15 @@ impl Connection {
         Err(Error::invalid(format!(
             "{role:?} is not an allowed role; add it to allowed_roles of config/{name}"
         )))
+    }
+
+    /// Fails for a Unix socket if the mount must not use the server's identity, because a database
+    /// can admit the server's user there without a password. Work for existing users skips this.
+    pub(crate) fn check_socket(&self, mount: &MountInfo) -> Result<()> {
+        if mount.denies_server_identity && self.address()?.hosts.iter().any(|it| it.is_socket()) {
+            mount.check_server_identity("name a host in connection_url, not a Unix socket")?;
+        }
+        Ok(())
     }
 
     pub(crate) fn plugin(&self) -> Result<Plugin> {

@@ -1,8 +1,8 @@
 //! The endpoints `config`, `reset` and `reload`, which manage connections.
 
 use sdk::{
-    Changes, Context, Data, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, WriteTarget,
-    Writes, check_name, refuse_parameters,
+    Changes, Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, WriteTarget, Writes,
+    check_name, refuse_parameters,
 };
 use serde::{Deserialize, Serialize};
 
@@ -113,7 +113,7 @@ async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply
 async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
     check_name("the name of a connection", &input.name)?;
     refuse_parameters(&cx.request.data, &UNSUPPORTED)?;
-    refuse_flags(&cx.request.data, &["self_managed", "skip_static_role_import_rotation"])?;
+    refuse_parameters(&cx.request.data, &["self_managed", "skip_static_role_import_rotation"])?;
     let before = CONNECTIONS.get(cx.view, &input.name).await?;
     let has_password = input.details.has("password");
     let mut connection = Connection {
@@ -126,11 +126,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
         return Err(Error::invalid("empty plugin name"));
     }
     connection.validate()?;
-    // A database can admit the server's user on a socket without a password. Stored connections go
-    // on working, because they must still revoke their users.
-    if connection.address()?.hosts.iter().any(|host| host.is_socket()) {
-        cx.mount.check_server_identity("name a host in connection_url, not a Unix socket")?;
-    }
+    connection.check_socket(cx.mount)?;
     // A password of the request is verified alone, without those of earlier rotations.
     let alone = has_password.then(|| connection.clone());
     if let Some(before) = before {
@@ -194,12 +190,4 @@ async fn reload(
         }
     }
     Reply::new(&Reloaded { count: connections.len(), connections })
-}
-
-/// Fails if a request turns on one of these features of Vault, which the engine lacks.
-pub(crate) fn refuse_flags(given: &Data, names: &[&str]) -> Result<()> {
-    let is_off = |it: &serde_json::Value| *it == false || *it == "false";
-    let set: Vec<&str> =
-        names.iter().copied().filter(|name| !given.get(*name).is_some_and(is_off)).collect();
-    refuse_parameters(given, &set)
 }

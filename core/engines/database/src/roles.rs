@@ -123,6 +123,10 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
     role.revocation_statements.check("revocation_statements")?;
     role.renew_statements.check("renew_statements")?;
     role.rollback_statements.check("rollback_statements")?;
+    let connection = CONNECTIONS.get(cx.view, &role.db_name).await?;
+    if let Some(connection) = &connection {
+        connection.check_socket(cx.mount)?;
+    }
     ROLES.put(cx.view, &input.name, &role)?;
     let mut reply = Reply::none();
     if !role.rollback_statements.is_empty() {
@@ -131,7 +135,7 @@ async fn write(_: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Repl
         );
     }
     if !role.renew_statements.is_empty()
-        && let Some(connection) = CONNECTIONS.get(cx.view, &role.db_name).await?
+        && let Some(connection) = connection
         && connection.plugin()? != Plugin::Postgresql
     {
         reply = reply.with_warning("renew_statements has no effect on MySQL.");

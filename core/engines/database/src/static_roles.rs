@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use crate::{
     DatabaseEngine, Named,
     connection::Connection,
-    connections::refuse_flags,
     roles::{self, NAME_IN_USE, ROLES},
     rotation::{self, STATIC_ROLES, Settings, StaticRole, Timing},
     schedule::Schedule,
@@ -84,14 +83,14 @@ async fn read(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply
 async fn write(engine: &DatabaseEngine, cx: Context<'_>, input: Write) -> Result<Reply> {
     let Write { name, changes } = input;
     check_name("a role name", &name)?;
-    refuse_parameters(&cx.request.data, &["self_managed_password"])?;
-    refuse_flags(&cx.request.data, &["skip_import_rotation"])?;
+    refuse_parameters(&cx.request.data, &["self_managed_password", "skip_import_rotation"])?;
     if ROLES.contains(cx.view, &name).await? {
         return Err(Error::invalid(NAME_IN_USE));
     }
     let mut role = STATIC_ROLES.get(cx.view, &name).await?.unwrap_or_default();
     let settings = changed(&role.settings, changes)?;
     let connection = Connection::for_role(cx.view, &settings.db_name, &name).await?;
+    connection.check_socket(cx.mount)?;
     settings.check_user(&connection)?;
     let has_new_timing = settings.timing != role.settings.timing;
     let has_moved = settings.db_name != role.settings.db_name;

@@ -137,6 +137,7 @@ pub(crate) fn routes(routes: &mut Routes<DatabaseEngine>) {
 async fn issue(engine: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply<Issued>> {
     let role = ROLES.get(cx.view, &input.name).await?.ok_or_else(|| roles::unknown(&input.name))?;
     let connection = Connection::for_role(cx.view, &role.db_name, &input.name).await?;
+    connection.check_socket(cx.mount)?;
     if role.creation_statements.is_empty() {
         return Err(Error::invalid(
             "empty creation statements; set creation_statements of the role",

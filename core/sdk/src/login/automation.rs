@@ -15,7 +15,5 @@ const DETAILS: [&str; 4] =
 /// returns the reply to the write, with a warning for each setting of these features.
 pub fn refuse_automation(given: &Data) -> Result<Reply> {
     refuse_parameters(given, &SWITCHES)?;
-    let set = DETAILS.into_iter().filter(|name| refuse_parameters(given, &[name]).is_err());
-    let warnings = set.map(|name| format!("{name} has no effect and is not stored; leave it out"));
-    Ok(warnings.fold(Reply::none(), Reply::with_warning))
+    Ok(Reply::none().ignoring(given, &DETAILS, "its feature is not supported"))
 }

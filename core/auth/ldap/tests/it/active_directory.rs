@@ -1,5 +1,6 @@
 //! The features of Active Directory, with a scripted server.
 
+use logical::Operation;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use testkit::slapd::PASSWORD;
@@ -134,6 +135,34 @@ async fn without_an_account_a_filter_gets_the_short_name_and_the_token_is_not_re
     let token = login(&mut kit, "ada").await.unwrap();
     assert!(!token.renewable);
     assert_fails(kit.renew_login("login/ada", &token).await, "set binddn and bindpass");
+}
+
+#[tokio::test]
+async fn the_short_name_cannot_evade_a_negation() {
+    let server = Scripted::start(answer).await;
+    for (filter, has_short_name) in [
+        ("(&(!(a=b))(sAMAccountName={{.Username}})(!c=d))", true),
+        ("(!(&(employeeType=guest)({{.UserAttr}}={{.Username}})))", false),
+        ("(&({{.UserAttr}}={{.Username}})(!mail={{.Username}}))", false),
+    ] {
+        let mut kit = mount(config(&server), json!({ "userfilter": filter })).await;
+        login(&mut kit, "ada").await.unwrap();
+        let requests = server.take_requests();
+        assert_eq!(requests.iter().any(|it| it.has("ada")), has_short_name, "{filter}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_rotation_outlasts_a_new_policy_and_ends_with_another_spelling_of_binddn() {
+    let server = controller(false, false).await;
+    let mut kit = mount(config(&server), account()).await;
+    kit.write("config/rotate-root", Value::Null).await.unwrap();
+    let reply = kit.send(Operation::Update, "config", json!({"password_policy": "p"})).await;
+    assert!(reply.unwrap().warnings.concat().contains("unfinished rotation"));
+    assert_fails(kit.work().await, "password_policy");
+    kit.write("config", json!({"binddn": "cn=reader"})).await.unwrap();
+    kit.work().await.unwrap();
+    assert_eq!(kit.storage.keys(), ["config"]);
 }
 
 #[tokio::test]

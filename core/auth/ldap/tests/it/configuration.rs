@@ -57,6 +57,7 @@ async fn incomplete_and_ineffective_settings_get_a_warning() {
     for (given, text) in [
         (json!({"groupfilter": "(unused)"}), ""),
         (json!({"url": "LDAPS://127.0.0.1:1/, ldap://[::1]:1/o=a"}), ""),
+        (json!({"rotation_period": "0s", "rotation_schedule": [], "rotation_window": "0s"}), ""),
         (json!({"userdn": ""}), "cannot find users"),
         (json!({"deny_null_bind": false}), "deny_null_bind has no effect"),
         (json!({"rotation_window": 60}), "rotation_window has no effect"),

@@ -272,3 +272,20 @@ async fn a_kept_lock_prevents_no_revocation(server: &Server) {
     tokio::try_join!(mount.revoke(&user.lease), keep).unwrap();
     assert!(!exists(server, &waiting));
 }
+
+#[tokio::test]
+async fn a_stored_socket_gets_no_new_users_or_statements_without_the_identity_of_the_server() {
+    let (mut mount, folder) = (Mount::new(), env!("CARGO_TARGET_TMPDIR"));
+    let config = json!({
+        "plugin_name": "mysql-database-plugin", "verify_connection": false, "allowed_roles": "*",
+        "connection_url": format!("a@unix({folder}/absent)/"),
+    });
+    mount.write("config/db", config).await.unwrap();
+    mount.role("A", "B").await;
+    mount.mount.denies_server_identity = true;
+    let text = "not a Unix socket";
+    assert!(mount.read("creds/app").await.unwrap_err().public.contains(text));
+    mount.refuses("roles/app", json!({"revocation_statements": "C"}), text).await;
+    let role = json!({"db_name": "db", "username": "b", "rotation_period": 60});
+    mount.refuses("static-roles/b", role, text).await;
+}
