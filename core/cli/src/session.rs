@@ -89,6 +89,10 @@ impl Session {
     /// Sends or prints a request. Returns responses with any status.
     pub(crate) fn send(&self, request: &ApiRequest) -> Outcome<Result<Reply, client::Error>> {
         let request = &cleaned(request)?;
+        // With a stray space, a deletion or revocation finds nothing and still succeeds.
+        if request.method != Method::GET && request.path.ends_with(char::is_whitespace) {
+            out::warning("WARNING! The path ends in a space, which is part of the name.");
+        }
         match self.mode {
             Mode::Send => Ok(self.runtime.block_on(self.client.send(request))),
             Mode::PrintCurl => {

@@ -120,3 +120,28 @@ impl Cache {
 fn shard(id: &str) -> u8 {
     id.bytes().fold(0, |hash, byte| hash.wrapping_mul(31).wrapping_add(byte))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn profiles_are_freed_when_they_are_too_large_or_a_group_changes() {
+        let cache = Cache::new();
+        let profile = Arc::new(Profile {
+            entity: crate::entity::Entity::new(jiff::Timestamp::UNIX_EPOCH),
+            groups: Vec::new(),
+            policies: vec!["p".repeat(COPIED_BYTES_MAX / 3)],
+            serial: 0,
+            direct: [].into(),
+            stamp: Stamp::default(),
+        });
+        let copies = || Arc::strong_count(&profile) - 1;
+        for (id, kept) in [("a", 1), ("b", 2), ("c", 1)] {
+            cache.insert(id, &profile);
+            assert_eq!(copies(), kept, "{id}");
+        }
+        cache.forget(&format!("{GROUPS}g"));
+        assert_eq!(copies(), 0);
+    }
+}

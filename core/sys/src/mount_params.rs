@@ -252,24 +252,26 @@ fn is_valid_lockout(settings: &Value) -> bool {
         "lockout_disable" => value.is_boolean(),
         _ => value.is_number(),
     };
-    settings.as_object().is_some_and(|settings| settings.iter().all(is_valid))
+    settings.is_null() || settings.as_object().is_some_and(|settings| settings.iter().all(is_valid))
 }
 
 fn lockout(params: &Data) -> Result<LockoutChanges> {
     let conversion_error =
         || Error::invalid("unable to convert given user lockout config information");
+    // As in Vault, an empty member keeps its setting.
+    let given = |name: &str| params.get(name).filter(|value| !value.is_null() && *value != "");
     let time = |name: &str| -> Result<Option<i64>> {
-        let Some(value) = params.get(name) else { return Ok(None) };
+        let Some(value) = given(name) else { return Ok(None) };
         let seconds = FieldType::Duration.convert(value).map_err(|_| conversion_error())?;
         Ok(seconds.as_i64())
     };
-    let disable = match params.get("lockout_disable") {
+    let disable = match given("lockout_disable") {
         None => None,
         Some(Value::Bool(flag)) => Some(*flag),
         Some(_) => return Err(conversion_error()),
     };
     Ok(LockoutChanges {
-        threshold: params.get("lockout_threshold").map(threshold).transpose()?,
+        threshold: given("lockout_threshold").map(threshold).transpose()?,
         duration: time("lockout_duration")?,
         counter_reset: time("lockout_counter_reset_duration")?,
         disable,

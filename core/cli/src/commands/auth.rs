@@ -136,7 +136,9 @@ fn tune(args: &Args) -> Outcome {
 fn lockout(args: &Args) -> Map<String, Value> {
     let flags = &args.flags;
     let mut config = Map::new();
-    if let Some(threshold) = flags.number("user-lockout-threshold") {
+    // An unset variable must not reset the threshold.
+    let flag = "user-lockout-threshold";
+    if let Some(threshold) = flags.non_empty(flag).and(flags.number(flag)) {
         config.insert("lockout_threshold".to_owned(), Value::from(threshold.to_string()));
     }
     for (flag, member) in [

@@ -96,8 +96,13 @@ fn list(args: &Args) -> Outcome {
     Ok(())
 }
 
+/// Returns the name of the policy without spaces around it, which no token could hold.
+fn given_name(args: &Args) -> &str {
+    args.argument(0).trim()
+}
+
 fn read(args: &Args) -> Outcome {
-    let name = args.name(0).to_lowercase();
+    let name = given_name(args).to_lowercase();
     let request = ApiRequest::get(format!("sys/policies/acl/{name}"));
     let reply =
         Session::open(args)?.find(&format!("Error reading policy named {name}"), &request)?;
@@ -112,7 +117,7 @@ fn read(args: &Args) -> Outcome {
 }
 
 fn write(args: &Args) -> Outcome {
-    let given = args.name(0);
+    let given = given_name(args);
     let name = given.to_lowercase();
     if name != given {
         out::note(&format!("Policy name was converted from {given:?} to {name:?}"));
@@ -130,7 +135,7 @@ fn write(args: &Args) -> Outcome {
 }
 
 fn delete(args: &Args) -> Outcome {
-    let name = args.name(0).to_lowercase();
+    let name = given_name(args).to_lowercase();
     let request = ApiRequest::delete(format!("sys/policies/acl/{name}"));
     Session::open(args)?.change(&format!("Error deleting {name}"), &request)?;
     out::line(&format!("Success! Deleted policy: {name}"));

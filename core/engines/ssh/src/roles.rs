@@ -108,9 +108,12 @@ async fn read(_: &Ssh, cx: Context<'_>, input: Named) -> Result<Reply<Shown>> {
 
 async fn write(_: &Ssh, cx: Context<'_>, mut input: Write) -> Result<Reply> {
     sdk::check_name("apart from \"@\", a role name", &input.role.replace('@', "."))?;
+    // hvac sends the default port with each role.
+    let has_default_port = input.fields.otp.port == 22;
     input.fields.validate()?;
     ROLES.put(cx.view, &input.role, &input.fields)?;
     let (other_fields, why) = match input.fields.is_ca() {
+        true if has_default_port => return Ok(Reply::none()),
         true => (json!({ "port": 0 }), "the role issues certificates"),
         false => (json!(CaSettings::default()), "the role issues one-time passwords"),
     };

@@ -65,6 +65,7 @@ fn enable_parameters_are_checked() {
     check(Auth, lockout(json!({"lockout_threshold": 4, "lockout_duration": "10m"})), auth_error);
     check(Auth, lockout(json!({"lockout_threshold": "4"})), auth_error);
     check(Auth, lockout(json!({"lockout_threshold": 4})), "ok");
+    check(Auth, lockout(Value::Null), "ok");
     check(Auth, config(json!({"token_type": "x"})), "invalid value for 'token_type'");
 }
 
@@ -97,6 +98,19 @@ fn tune_parameters_are_checked() {
     let threshold =
         "unable to parse user lockout threshold: strconv.ParseUint: parsing \"x\": invalid syntax";
     check(lockout(json!({"lockout_threshold": "x"})), threshold);
+}
+
+#[test]
+fn empty_members_keep_the_lockout_settings() {
+    for empty in [json!(""), Value::Null] {
+        let given = json!({"user_lockout_config": {
+            "lockout_threshold": empty, "lockout_duration": empty, "lockout_disable": null,
+            "lockout_counter_reset_duration": "1m",
+        }});
+        let changes = tune(input(&given).unwrap()).unwrap().user_lockout.unwrap();
+        let LockoutChanges { threshold, duration, disable, counter_reset } = changes;
+        assert_eq!((threshold, duration, disable, counter_reset), (None, None, None, Some(60)));
+    }
 }
 
 #[test]

@@ -45,11 +45,12 @@ const SPACES: &[Case] = &[
     fails(2, "kv get secret/db␣", &["No value found"]),
     fails(2, "kv get -mount=secret ␣db", &["No value found"]),
     fails(2, "read secret/data/db␣", &["No value found"]),
-    ok("kv put -mount=secret db␣ k=spaced", &["secret/data/db \n"]),
-    ok("kv copy secret/db␣ secret/copy␣", &["Success!"]),
+    ok("kv put -mount=secret db␣ k=spaced", &["secret/data/db \n"]).err(&["ends in a space"]),
+    ok("kv copy ␣secret/db␣ secret/copy␣", &["Success!"]),
     ok("kv export secret/copy␣", &["spaced"]),
-    ok("token capabilities secret/db␣", &["root"]).err(&["without its final space"]),
-    ok("kv metadata delete secret/db␣", &["Success!"]),
+    ok("kv metadata delete secret/db␣", &["Success!"]).err(&["ends in a space"]),
+    ok("token revoke -mode=path auth/userpass␣", &["Success!"]).err(&["ends in a space"]),
+    ok("policy write ␣p␣ -", &["policy: p\n"]).stdin(r#"path "a,b " { capabilities = ["read"] }"#),
     ok("kv get -field=k secret/db", &["plain"]),
 ];
 
@@ -65,6 +66,10 @@ const FORMS: &[Case] = &[
     ok("secrets tune -max-lease-ttl=-5s totp", &["Success!"]),
     ok("read -field=max_lease_ttl sys/mounts/totp/tune", &["2764800"]),
     ok("secrets enable -seal-wrap ssh", &["Success!"]).err(&["seal_wrap has no effect"]),
+    ok("auth enable userpass", &["Success!"]),
+    ok("auth tune -user-lockout-threshold=3 userpass", &["Success!"]),
+    ok("auth tune -user-lockout-threshold= userpass", &["Success!"]),
+    ok("read -field=user_lockout_threshold sys/auth/userpass/tune", &["3"]),
     ok("kv metadata put -max-versions=7 secret/db", &["Success!"]),
     ok("kv metadata put -max-versions=-1 -delete-version-after=-1s secret/db", &["Success!"]),
     ok("read -format=json secret/metadata/db", &["\"max_versions\": 7"]),
@@ -77,6 +82,11 @@ async fn names_keep_their_spaces_and_flags_take_the_forms_of_vault() {
     let (server, _client) = TestServer::dev().await;
     let terminal = Terminal::new(&server.url().replace("127.0.0.1", ""), "root");
     terminal.check(SPACES);
+    let token = terminal.output("token create -policy=p -field=token");
+    let on = |path| terminal.output(&format!("token capabilities {token} {path}"));
+    assert_eq!(["a,b␣", "a,b"].map(on), ["read\n", "deny\n"]);
+    terminal.output("policy delete p␣");
+    assert_eq!(on("a,b␣"), "deny\n");
     terminal.check(FORMS);
 }
 

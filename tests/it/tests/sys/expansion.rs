@@ -33,6 +33,7 @@ async fn everything_that_expands_has_a_limit() {
     nested_groups(&admin, &user).await;
     requested_sizes(&admin).await;
     yaml_aliases(&admin).await;
+    holders_of_policies(&admin).await;
     description_of_mounts(&admin).await;
     assert_eq!(data(&admin, "kv/a").await["of"], "team");
 }
@@ -151,6 +152,22 @@ async fn yaml_aliases(admin: &Client) {
         "bound_service_account_names": "a", "bound_service_account_namespace_selector": selector,
     });
     refused(admin, "auth/kubernetes/role/r", role, "aliases").await;
+}
+
+async fn holders_of_policies(admin: &Client) {
+    // With `admin`, 100 policies share the 10,000 places.
+    for number in 0..99 {
+        let policy = json!({"policy": "path \"kv/a\" { policy = \"read\" }"});
+        set(admin, &format!("sys/policies/acl/p{number}"), policy).await;
+    }
+    for _ in 0..101 {
+        set(admin, "identity/entity", json!({"policies": "p0"})).await;
+    }
+    let reply = put(admin, "sys/policies/who-can", json!({"path": "kv/a"})).await;
+    let policies = reply.data().unwrap()["policies"].as_array().unwrap();
+    let held = policies.iter().find(|it| it["name"] == "p0").unwrap();
+    assert_eq!(held["entities"].as_array().unwrap().len(), 100);
+    assert_eq!(held["truncated"], true);
 }
 
 async fn description_of_mounts(admin: &Client) {

@@ -68,3 +68,16 @@ fn cache_has_a_maximum_size() {
     assert!(kept <= most);
     assert_eq!(cache.index.lock().hashes.len(), kept);
 }
+
+#[test]
+fn long_names_of_policies_fill_the_cache_earlier() {
+    let cache = TokenCache::default();
+    for number in 0..=SHARDS {
+        let (token, names) = (format!("s.{number}"), vec!["p".repeat(1 << 20)]);
+        let entry = TokenEntry::new("auth/token/create", names, Timestamp::UNIX_EPOCH);
+        let identity = Arc::new(Identity::new(&token, &token, entry, None));
+        cache.insert(&identity, &token, cache.generation());
+        assert!(cache.find(&token).is_some());
+    }
+    assert!(cache.shards.iter().all(|shard| shard.read().len() <= 1));
+}

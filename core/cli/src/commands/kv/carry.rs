@@ -133,7 +133,10 @@ fn carry(args: &Args, verb: &str, done: &str) -> Outcome {
 
 fn body(args: &Args, after: &str) -> Outcome<Value> {
     let mount = args.flags.text("mount").unwrap_or_default();
-    let path = |index| api_path::clean(&format!("{}/{}", api_path::trim(mount), args.name(index)));
+    let path = |index| match api_path::trim(mount) {
+        "" => api_path::clean(args.name(index).trim_start()),
+        mount => api_path::clean(&format!("{mount}/{}", args.name(index))),
+    };
     Ok(json!({
         "source": path(0)?,
         "destination": path(1)?,

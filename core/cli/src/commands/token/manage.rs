@@ -107,16 +107,14 @@ pub(super) fn capabilities(args: &Args) -> Outcome {
         _ => return Err(Failure::local("Not enough arguments (expected 1 or 2)")),
     };
     let path = api_path::name(path).trim_start().trim_start_matches('/');
-    if path.ends_with(char::is_whitespace) {
-        out::warning("WARNING! The server answers for the path without its final space.");
-    }
+    // The server would split a text at its commas, and remove its final space.
     let request = match target {
-        Target::Own => ApiRequest::post("sys/capabilities-self", json!({ "path": path })),
+        Target::Own => ApiRequest::post("sys/capabilities-self", json!({ "path": [path] })),
         Target::Token(token) => {
-            ApiRequest::post("sys/capabilities", json!({ "token": token, "path": path }))
+            ApiRequest::post("sys/capabilities", json!({ "token": token, "path": [path] }))
         }
         Target::Accessor(accessor) => {
-            let body = json!({ "accessor": accessor, "path": path });
+            let body = json!({ "accessor": accessor, "path": [path] });
             ApiRequest::post("sys/capabilities-accessor", body)
         }
     };

@@ -6,6 +6,16 @@ use serde_json::{Value, json};
 use crate::{merged, refuses, set_role, with_role};
 
 #[tokio::test]
+async fn a_role_for_certificates_warns_of_a_port_unless_it_is_the_default() {
+    let mut kit = with_role(json!({})).await;
+    for (port, warnings) in [(22, 0), (2222, 1)] {
+        let role = json!({"key_type": "ca", "allow_user_certificates": true, "port": port});
+        let response = kit.send(Operation::Update, "roles/r", role).await.unwrap();
+        assert_eq!(response.warnings.len(), warnings, "{port}");
+    }
+}
+
+#[tokio::test]
 async fn a_role_shows_the_fields_of_its_type_and_a_write_replaces_it() {
     let fields = json!({"ttl": "1h", "allowed_user_key_lengths": {"rsa": "2048"}, "port": 2222});
     let mut kit = with_role(fields).await;
