@@ -62,6 +62,9 @@ pub(crate) struct TuneSettings {
     settings: Settings,
     /// Description for humans.
     description: String,
+    /// Stored, but has no effect. Absent unless it is set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    external_entropy_access: Option<bool>,
     /// Options of the backend, such as "version" for kv.
     #[serde(skip_serializing_if = "Option::is_none")]
     options: Option<BTreeMap<String, String>>,
@@ -153,6 +156,7 @@ pub(crate) fn tune_settings(mount: &Mount, system: SystemTtls) -> TuneSettings {
             ..settings(mount)
         },
         description: record.description.clone(),
+        external_entropy_access: record.external_entropy_access.then_some(true),
         options: record.options.clone().filter(|all| !all.is_empty()),
         lockout: record.config.user_lockout.as_ref().map(user_lockout),
     }

@@ -73,7 +73,7 @@ impl TryFrom<Value> for Rate {
 
     fn try_from(value: Value) -> Result<Self, Self::Error> {
         let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
-        number.map(Self).ok_or("a rate must be a number")
+        number.or((value == "").then_some(0.0)).map(Self).ok_or("a rate must be a number")
     }
 }
 

@@ -156,6 +156,10 @@ pub(crate) async fn write(method: &CertMethod, cx: Context<'_>, input: Write) ->
     role.validate()?;
     let mut old = before.as_ref().map(|it| it.stored.old.clone()).unwrap_or_default();
     old.update(&role.token, &cx.request.data);
+    if let Some(lease) = lease {
+        // A read shows `lease` as `ttl`, as in Vault.
+        old.update(&role.token, &sdk::Data::from_iter([("ttl".to_owned(), lease.0.into())]));
+    }
     let trusted = TrustedRole::try_from(Stored { role, old })?;
     // A role with an expired certificate can still be changed, because its tokens may be renewed.
     let role = &trusted.stored.role;

@@ -54,6 +54,7 @@ impl<'de> Deserialize<'de> for Statements {
         let items = match Value::deserialize(deserializer)? {
             Value::Array(items) => items,
             Value::String(text) if text.is_empty() => Vec::new(),
+            Value::Null => Vec::new(),
             single => vec![single],
         };
         let texts: Option<Vec<String>> =
@@ -69,6 +70,6 @@ impl JsonSchema for Statements {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         // With a type for the items, the SDK would split a single text at its commas.
-        json_schema!({ "type": "array", "items": {} })
+        json_schema!({ "type": "array", "items": {}, "x-keeps-null": true })
     }
 }

@@ -10,3 +10,5 @@ mod endpoints;
 mod keys;
 #[cfg(test)]
 mod server;
+#[cfg(test)]
+mod tuning;

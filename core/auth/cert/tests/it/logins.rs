@@ -38,6 +38,7 @@ async fn a_role_is_managed_and_logs_in() {
     assert_fails(mount.login_as("other", &["ada"]).await, r#""serial_number": "4096""#);
     assert_fails(mount.login(&[]).await, "no client certificate found");
     assert_eq!(mount.kit.read("certs/web").await.unwrap()["policies"], json!(["p"]));
+    assert_eq!(mount.kit.read("certs/web").await.unwrap()["ttl"], 60);
     let listed = mount.kit.send(Operation::List, "certs", Value::Null).await.unwrap();
     assert_eq!(listed.data.unwrap()["keys"], json!(["web"]));
     mount.kit.write("certs/web", json!({"certificate": mount.ca.pem(&["middle"])})).await.unwrap();

@@ -15,6 +15,17 @@ fn unverified(plugin: &str, url: &str) -> Value {
 }
 
 #[tokio::test]
+async fn null_removes_statements() {
+    let mut mount = Mount::new();
+    let role = json!({"db_name": "db", "creation_statements": "A", "renew_statements": "B"});
+    mount.send(Operation::Update, "roles/r", role).await.unwrap();
+    mount.send(Operation::Update, "roles/r", json!({"renew_statements": null})).await.unwrap();
+    let role = mount.read("roles/r").await.unwrap();
+    assert_eq!(role["creation_statements"], json!(["A"]));
+    assert_eq!(role["renew_statements"], json!([]));
+}
+
+#[tokio::test]
 async fn a_read_shows_no_password() {
     let mut mount = Mount::new();
     for (plugin, url) in [

@@ -121,10 +121,23 @@ async fn earlier_deletion_time_applies() {
     m.kit.now += SignedDuration::from_secs(5);
     check(&mut m, (Read, "data/late", json!({})), 404, "/data/data", Value::Null).await;
     check(&mut m, (Read, "data/plain", json!({})), 404, "/data/data", Value::Null).await;
-    // Undeleting a version clears its deletion time.
+    // While the setting is off, undeleting a version clears its deletion time.
     write(&mut m, "undelete/plain", json!({"versions": 1})).await;
     m.kit.now += SignedDuration::from_hours(99);
     check(&mut m, (Read, "data/plain", json!({})), 200, "/data/data", json!({})).await;
+}
+
+#[tokio::test]
+async fn a_restored_version_expires_again() {
+    let mut m = Mount::kv("2");
+    write(&mut m, "config", json!({"delete_version_after": "10s"})).await;
+    write(&mut m, "data/a", json!({"data": {}})).await;
+    m.kit.now += SignedDuration::from_secs(60);
+    write(&mut m, "undelete/a", json!({"versions": 1})).await;
+    m.kit.now += SignedDuration::from_secs(9);
+    check(&mut m, (Read, "data/a", json!({})), 200, "/data/data", json!({})).await;
+    m.kit.now += SignedDuration::from_secs(1);
+    check(&mut m, (Read, "data/a", json!({})), 404, "/data/data", Value::Null).await;
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::{
-    kv::v2::{Kv2, background, record::Record},
+    kv::v2::{Kv2, background, config::Config, record::Record},
     path::{self, AtPath},
 };
 
@@ -44,7 +44,7 @@ pub(super) async fn delete_current(kv: &Kv2, cx: Context<'_>, input: AtPath) -> 
     let Some(path) = path::secret(&input.path)? else { return Ok(Reply::none()) };
     if let Some(mut record) = kv.store.load(cx.view, path).await? {
         let current = record.current;
-        mark(&mut record, current, &cx, true);
+        mark_deleted(&mut record, current, &cx);
         kv.store.save(cx.view, path, &record)?;
     }
     Ok(Reply::none())
@@ -71,11 +71,12 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
         }));
     }
     let Some(mut record) = kv.store.load(cx.view, path).await? else { return Ok(Reply::none()) };
+    let config = Config::load(cx.view).await?;
     let mut destroyed = Vec::new();
     for number in input.versions.into_iter().filter_map(|number| u64::try_from(number).ok()) {
         match change_kind {
-            Change::Delete => mark(&mut record, number, &cx, true),
-            Change::Undelete => mark(&mut record, number, &cx, false),
+            Change::Delete => mark_deleted(&mut record, number, &cx),
+            Change::Undelete => restore(&mut record, number, &config, &cx),
             Change::Destroy if record.destroy(number) => destroyed.push(number),
             Change::Destroy => {}
         }
@@ -85,13 +86,19 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
     Ok(Reply::none())
 }
 
-/// Sets or clears the deletion time of a secret version. Ignores destroyed versions.
-fn mark(record: &mut Record<Box<RawValue>>, number: u64, call: &Call<'_>, deleted: bool) {
+/// Sets the deletion time of a secret version. Ignores destroyed versions.
+fn mark_deleted(record: &mut Record<Box<RawValue>>, number: u64, call: &Call<'_>) {
     let Some(version) = record.versions.get_mut(&number).filter(|v| !v.destroyed) else { return };
-    match deleted {
-        // A version that is already deleted keeps its deletion time.
-        true if version.is_gone(call.now) => {}
-        true => version.deletion = Some(call.now),
-        false => version.deletion = None,
+    // A version that is already deleted keeps its deletion time.
+    if !version.is_gone(call.now) {
+        version.deletion = Some(call.now);
+    }
+}
+
+/// Gives a secret version the lifetime of a new one. Ignores destroyed versions.
+fn restore(record: &mut Record<Box<RawValue>>, number: u64, config: &Config, call: &Call<'_>) {
+    let deletion = record.deletion(config, call.now);
+    if let Some(version) = record.versions.get_mut(&number).filter(|v| !v.destroyed) {
+        version.deletion = deletion;
     }
 }
