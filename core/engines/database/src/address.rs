@@ -35,6 +35,7 @@ pub(crate) struct Address {
     timeout: Option<Duration>,
 }
 
+#[derive(Clone)]
 pub(crate) struct Host {
     /// Host name, IP address, or the path of a Unix socket.
     pub(crate) name: String,

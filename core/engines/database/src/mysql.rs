@@ -8,7 +8,7 @@ mod relay;
 
 use std::time::Duration;
 
-use mysql_async::{Conn, Row, prelude::Queryable};
+use mysql_async::{Conn, Row, from_row_opt, prelude::Queryable};
 
 pub(crate) use self::options::{Options, WITHOUT_EFFECT};
 use crate::{
@@ -21,6 +21,10 @@ const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
 
 const DROP: &str = "DROP USER '{{name}}'@'%'";
 const SET_PASSWORD: &str = "ALTER USER '{{name}}'@'%' IDENTIFIED BY '{{password}}'";
+/// Lets a blocked revocation fail while its call still has the time to lock the user out.
+const LIMIT_WAITS: &str =
+    "SET @strongroom_wait = @@SESSION.lock_wait_timeout, SESSION lock_wait_timeout = 5";
+const RESTORE_WAITS: &str = "SET SESSION lock_wait_timeout = @strongroom_wait";
 
 /// Errors for a privilege or a user that does not exist.
 const GONE: [u16; 6] = [1133, 1141, 1147, 1269, 1403, NO_SUCH_USER];
@@ -88,36 +92,64 @@ impl Session {
         }
         // The locks of an open session could block the statements.
         self.end_sessions(change.user).await;
+        // A proxy may refuse the variable.
+        let is_limited = !is_default && self.execute(LIMIT_WAITS).await.is_ok();
         let dropped = self.run(change, DROP, &GONE).await;
         if dropped.is_err() && !is_default && self.execute("ROLLBACK").await.is_ok() {
             self.lock_out(change.user).await;
         }
         self.end_sessions(change.user).await;
-        dropped
+        dropped?;
+        if is_limited { self.execute(RESTORE_WAITS).await } else { Ok(()) }
     }
 
-    /// Takes the login and the privileges from a user, for each of its hosts.
+    /// Takes the login, the privileges and the roles from a user, for each of its hosts.
     async fn lock_out(&mut self, user: &str) {
         let query = format!("SELECT host FROM mysql.user WHERE user = x'{}'", hex::encode(user));
         for host in self.column(&query).await.unwrap_or_else(|_| vec!["%".to_owned()]) {
-            let account = format!("`{}`@`{}`", user.replace('`', "``"), host.replace('`', "``"));
+            let account = account(user, &host);
             let lock = format!("ALTER USER {account} ACCOUNT LOCK");
             log_step(self.execute_accepting(&lock, &GONE).await, "lock", user);
             let revoke = format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM {account}");
             let revoked = self.execute_accepting(&revoke, &GONE).await;
             log_step(revoked, "revoke the privileges of", user);
         }
+        self.revoke_roles(user).await;
+    }
+
+    /// Revokes the roles that MySQL keeps after `REVOKE ALL`. The events, views and routines of a
+    /// locked user would go on using them.
+    async fn revoke_roles(&mut self, user: &str) {
+        let query = format!(
+            "SELECT from_user, from_host, to_host FROM mysql.role_edges WHERE to_user = x'{}'",
+            hex::encode(user)
+        );
+        // MariaDB has no such table, and the session may not be allowed to read it.
+        let rows: Vec<Row> = self.0.query(query).await.unwrap_or_default();
+        let grants = rows.into_iter().flat_map(from_row_opt::<(String, String, String)>);
+        for (role, role_host, host) in grants {
+            let sql =
+                format!("REVOKE {} FROM {}", account(&role, &role_host), account(user, &host));
+            log_step(self.execute(&sql).await, "revoke a role of", user);
+        }
     }
 
     /// Ends the sessions of a user, which keep their privileges even after `DROP USER`.
     async fn end_sessions(&mut self, user: &str) {
+        // A proxy such as MaxScale numbers sessions itself, so `KILL` would end those of other users.
+        // Its greeting then has another number than the low 32 bits of that in the database.
+        let greeted = self.0.id();
         let query = format!(
-            "SELECT id FROM information_schema.processlist \
+            "SELECT IF(CONNECTION_ID() % 4294967296 = {greeted}, id, 0) \
+             FROM information_schema.processlist \
              WHERE CAST(user AS BINARY) = x'{}' AND id <> CONNECTION_ID()",
             hex::encode(user)
         );
         let ended = async {
             for id in self.column(&query).await.map_err(failure)? {
+                if id == "0" {
+                    return Err(Failure::unavailable("this needs a connection without a proxy"));
+                }
                 self.execute_accepting(&format!("KILL {id}"), &[NO_SUCH_SESSION]).await?;
             }
             Ok(())
@@ -187,6 +219,11 @@ impl Session {
         let rows: Vec<Row> = self.0.query(query).await?;
         Ok(rows.iter().filter_map(|row| row.get_opt::<String, usize>(0)?.ok()).collect())
     }
+}
+
+/// Returns the quoted name of a user or role with its host.
+fn account(name: &str, host: &str) -> String {
+    format!("`{}`@`{}`", name.replace('`', "``"), host.replace('`', "``"))
 }
 
 fn has_code(error: &mysql_async::Error, codes: &[u16]) -> bool {

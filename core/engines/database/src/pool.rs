@@ -148,13 +148,8 @@ pub(crate) async fn working_password(connection: &Connection) -> Result<Sensitiv
 
 /// Reports whether a user can log in from this server with a password.
 pub(crate) async fn accepts(connection: &Connection, user: &str, password: &Sensitive) -> bool {
-    let (connection, user, password) = (connection.clone(), user.to_owned(), password.clone());
-    // The client of MySQL panics for a user with the plugin `ed25519`, so the login has its own task.
-    let trial = tokio::spawn(async move {
-        let login = Box::pin(Session::open_as(&connection, &user, password.expose()));
-        matches!(timeout(TRIAL_TIME, login).await, Ok(Ok(_)))
-    });
-    trial.await.unwrap_or(false)
+    let trial = Box::pin(Session::accepts(connection, user, password.expose()));
+    timeout(TRIAL_TIME, trial).await.unwrap_or(false)
 }
 
 /// Tries each password that the account of the connection may have.

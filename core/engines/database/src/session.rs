@@ -68,14 +68,19 @@ impl Session {
     pub(crate) async fn open(connection: &Connection, password: &Sensitive) -> Answer<Self> {
         let address = connection.address()?;
         let (user, password) = (address.user(&connection.details), address.password(password));
-        Self::open_as(connection, &user, &password).await
+        Self::open_as(connection, &user, &password, false).await
     }
 
-    /// Logs in as any user, with the other settings of a connection.
-    pub(crate) async fn open_as(
+    /// Reports whether a host of the connection accepts the password of another user.
+    pub(crate) async fn accepts(connection: &Connection, user: &str, password: &str) -> bool {
+        Self::open_as(connection, user, password, true).await.is_ok()
+    }
+
+    async fn open_as(
         connection: &Connection,
         user: &str,
         password: &str,
+        is_trial: bool,
     ) -> Answer<Self> {
         let (address, details) = (connection.address()?, &connection.details);
         let mut failure = Failure::unavailable("connection_url has no host");
@@ -84,10 +89,12 @@ impl Session {
                 Ok::<_, Failure>(match connection.plugin()? {
                     Plugin::Postgresql => {
                         let options = postgresql::Options::new(&address, details)?;
+                        let options = if is_trial { options.for_trial() } else { options };
                         Self::Postgresql(options.open(host, user, password).await?)
                     }
                     Plugin::Mysql | Plugin::MysqlLegacy => {
                         let options = mysql::Options::new(&address, details)?;
+                        let options = if is_trial { options.for_trial() } else { options };
                         Self::Mysql(options.open(host, user, password).await?)
                     }
                 })

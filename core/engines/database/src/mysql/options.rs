@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mysql_async::{Conn, DriverError, OptsBuilder};
 use sdk::{Error, Result};
 use tls::{Identity, Trust, Verification};
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
 
 use super::{KEEPALIVE_TIME, Session, relay};
@@ -93,11 +93,27 @@ impl Options {
         self.tls.is_some()
     }
 
-    pub(crate) async fn open(self, host: &Host, user: &str, password: &str) -> Answer<Session> {
-        let builder = self.builder.user(Some(user)).pass(Some(password));
+    /// Leaves out the database and the variables, which another user may not be allowed to use.
+    pub(crate) fn for_trial(self) -> Self {
+        Self { builder: self.builder.db_name(None::<String>), setup: Vec::new(), ..self }
+    }
+
+    pub(crate) async fn open(mut self, host: &Host, user: &str, password: &str) -> Answer<Session> {
+        self.builder = self.builder.user(Some(user)).pass(Some(password));
+        // The library panics for some plugins, so the login has its own task, which ends with the set.
+        let host = host.clone();
+        let mut login = JoinSet::from_iter([Box::pin(async move { self.log_in(&host).await })]);
+        login.join_next().await.and_then(Result::ok).unwrap_or_else(|| {
+            Err(Failure::unavailable(
+                "the client does not support this login; use another plugin than ed25519 or parsec",
+            ))
+        })
+    }
+
+    async fn log_in(self, host: &Host) -> Answer<Session> {
         let plain = match host.is_socket() {
-            true => builder.socket(Some(&host.name)),
-            false => builder.ip_or_hostname(&host.name).tcp_port(host.port),
+            true => self.builder.socket(Some(&host.name)),
+            false => self.builder.ip_or_hostname(&host.name).tcp_port(host.port),
         };
         let connected = match self.tls.filter(|_| !host.is_socket()) {
             Some(tls) => {

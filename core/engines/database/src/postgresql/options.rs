@@ -94,6 +94,11 @@ impl Options {
         Ok(Self { config, encryption, setup, hashes_passwords: details.hashes_passwords()? })
     }
 
+    /// Leaves out the variables, which another user may not be allowed to set.
+    pub(crate) fn for_trial(self) -> Self {
+        Self { setup: String::new(), ..self }
+    }
+
     pub(crate) async fn open(self, host: &Host, user: &str, password: &str) -> Answer<Session> {
         let Self { mut config, encryption, setup, hashes_passwords } = self;
         let mode = match encryption.mode.as_str() {

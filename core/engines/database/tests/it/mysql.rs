@@ -5,6 +5,10 @@ use std::time::Duration;
 use mysql_async::{Conn, OptsBuilder, prelude::Queryable};
 use serde_json::json;
 use testkit::mysql::{Flavor, PASSWORD, Server, USER};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
+    net::{TcpListener, TcpStream},
+};
 
 use crate::mount::{Mount, failure, keep_while};
 
@@ -16,7 +20,9 @@ const REVOKE: &str =
 
 #[tokio::test]
 async fn users_and_rotations_of_mariadb() {
-    all_cases(&Server::start(Flavor::Mariadb, &[]).unwrap()).await;
+    let server = Server::start(Flavor::Mariadb, &[]).unwrap();
+    all_cases(&server).await;
+    an_unsupported_plugin_is_named(&server).await;
 }
 
 #[tokio::test]
@@ -30,7 +36,9 @@ async fn all_cases(server: &Server) {
     names_and_passwords_stay_text(server).await;
     a_partly_created_user_is_dropped(server).await;
     a_user_with_two_hosts_keeps_its_lease(server).await;
-    a_kept_lock_prevents_no_revocation(server).await;
+    tokio::join!(a_kept_lock_prevents_no_revocation(server), a_blocked_revocation_locks(server));
+    no_session_is_ended_through_a_proxy(server).await;
+    a_trial_needs_only_the_password(server).await;
     a_revoked_user_has_no_access(server).await;
     the_addresses_of_go_work(server).await;
     passwords_are_rotated(server).await;
@@ -114,15 +122,16 @@ async fn a_user_with_two_hosts_keeps_its_lease(server: &Server) {
 /// MySQL lets this administrator drop no user that has defined a view, while MariaDB does.
 async fn a_revoked_user_has_no_access(server: &Server) {
     let is_mariadb = server.sql("SELECT VERSION()").unwrap().contains("MariaDB");
-    let kill = if is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN" };
+    let kill = if is_mariadb { "CONNECTION ADMIN" } else { "CONNECTION_ADMIN, ROLE_ADMIN" };
     let setup = format!(
         "CREATE DATABASE shop; CREATE USER keeper IDENTIFIED BY 'keeper';
          GRANT SELECT, CREATE USER, PROCESS, {kill} ON *.* TO keeper;
-         GRANT ALL ON shop.* TO keeper WITH GRANT OPTION"
+         GRANT ALL ON shop.* TO keeper WITH GRANT OPTION;
+         CREATE ROLE buyers; GRANT buyers TO keeper WITH ADMIN OPTION"
     );
     server.sql(&setup).unwrap();
     let creation = "CREATE USER '{{name}}' IDENTIFIED BY '{{password}}';
-        GRANT ALL ON shop.* TO '{{name}}'";
+        GRANT ALL ON shop.* TO '{{name}}'; GRANT buyers TO '{{name}}'";
     let cases = [("", is_mariadb), ("DROP USER '{{name}}'", is_mariadb), ("wrong", false)];
     for (number, (revocation, is_dropped)) in cases.into_iter().enumerate() {
         let mut mount = Mount::connected(MYSQL, &url_of(server, ""), "keeper", "keeper").await;
@@ -135,7 +144,79 @@ async fn a_revoked_user_has_no_access(server: &Server) {
         assert!(session.query_drop("DO 1").await.is_err(), "{revocation}");
         let grants = format!("SELECT db FROM mysql.db WHERE user = '{}'", user.name);
         assert_eq!(server.sql(&grants).unwrap(), "");
+        if !is_dropped {
+            let grants = server.sql(&format!("SHOW GRANTS FOR '{}'", user.name)).unwrap();
+            assert!(!grants.contains("buyers"), "{grants}");
+        }
     }
+}
+
+async fn a_blocked_revocation_locks(server: &Server) {
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    mount.role(CREATE, "DROP TABLE busy.t; DROP USER '{{name}}'").await;
+    let user = mount.user().await;
+    server.sql("CREATE DATABASE busy; CREATE TABLE busy.t (a INT)").unwrap();
+    let mut holder = log_in(server, USER, PASSWORD).await.unwrap();
+    holder.query_drop("LOCK TABLES busy.t READ").await.unwrap();
+    assert!(failure(mount.revoke(&user.lease).await).contains("error 1205"));
+    assert!(!accepts(server, &user.name, &user.password).await);
+}
+
+/// Gives a client the greeting of a database with another session number. Returns both streams.
+async fn greet(listener: &TcpListener, database: &str) -> (TcpStream, TcpStream) {
+    let (mut client, _) = listener.accept().await.unwrap();
+    let mut server = TcpStream::connect(database).await.unwrap();
+    let length = server.read_u32_le().await.unwrap();
+    let mut greeting = vec![0; length.try_into().unwrap()];
+    server.read_exact(&mut greeting).await.unwrap();
+    *greeting.iter_mut().skip_while(|byte| **byte != 0).nth(1).unwrap() ^= 1;
+    client.write_all(&[&length.to_le_bytes(), &*greeting].concat()).await.unwrap();
+    (client, server)
+}
+
+async fn no_session_is_ended_through_a_proxy(server: &Server) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("tcp({})/", listener.local_addr().unwrap());
+    let database = server.address();
+    tokio::spawn(async move {
+        loop {
+            let (mut client, mut server) = greet(&listener, &database).await;
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
+        }
+    });
+    let mut mount = Mount::connected(MYSQL, &url, USER, PASSWORD).await;
+    mount.role(CREATE, "").await;
+    let user = mount.user().await;
+    let mut session = log_in(server, &user.name, &user.password).await.unwrap();
+    mount.end(&user).await;
+    assert!(!exists(server, &user.name));
+    session.ping().await.unwrap();
+}
+
+async fn a_trial_needs_only_the_password(server: &Server) {
+    server.sql("CREATE USER tried").unwrap();
+    let url = url_of(server, "mysql?sql_log_bin=0");
+    let mut mount = Mount::connected(MYSQL, &url, USER, PASSWORD).await;
+    let role = json!({"db_name": "db", "username": "tried", "rotation_period": 5});
+    mount.set("static-roles/a", role).await;
+    mount.set("static-roles/a", json!({"rotation_statements": "DO '{{password}}'"})).await;
+    mount.write("rotate-role/a", json!({})).await.unwrap();
+    assert!(failure(mount.work().await).contains("the previous one is kept"));
+    assert!(accepts(server, "tried", &mount.password("a").await).await);
+}
+
+async fn an_unsupported_plugin_is_named(server: &Server) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("tcp({})/", listener.local_addr().unwrap());
+    let mut mount = Mount::connected(MYSQL, &url_of(server, ""), USER, PASSWORD).await;
+    // The installed package of MariaDB has no plugins, so only the greeting is its own.
+    let ask = async {
+        let (mut client, _) = greet(&listener, &server.address()).await;
+        client.write_all(b"\x30\0\0\x02\xfeclient_ed25519\0").await.unwrap();
+        client.write_all(&[7; 32]).await.unwrap();
+        client
+    };
+    tokio::join!(ask, mount.refuses("config/db", json!({"connection_url": url}), "ed25519"));
 }
 
 async fn the_addresses_of_go_work(server: &Server) {

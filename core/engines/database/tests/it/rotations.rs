@@ -122,6 +122,9 @@ async fn a_role_never_rotates_the_user_of_its_connection(server: &Server) {
 async fn a_password_that_does_not_work_replaces_none(server: &Server) {
     server.sql("CREATE ROLE tried LOGIN").unwrap();
     let mut mount = Mount::on(server).await;
+    // Only a superuser may set this variable.
+    let url = format!("postgresql://{}/postgres?log_statement=none", server.address());
+    mount.set("config/db", json!({"connection_url": url})).await;
     mount.set("static-roles/a", role("tried")).await;
     let first = mount.password("a").await;
     mount.set("static-roles/a", json!({"rotation_statements": "SELECT '{{password}}'"})).await;
