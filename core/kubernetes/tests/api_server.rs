@@ -8,6 +8,10 @@ use kubernetes::{Client, Pod, PodPort, Selectors};
 use plugin_api::Result;
 use serde_json::json;
 use testkit::kubernetes::{Account, ApiServer};
+use tokio::{
+    io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+    net::TcpListener,
+};
 
 fn with_variables(variables: &[(&str, String)]) -> Result<Client> {
     Client::in_cluster(&|name| variables.iter().find(|it| it.0 == name).map(|it| it.1.clone()))
@@ -37,6 +41,30 @@ fn incomplete_settings_of_a_pod_are_explained() {
     assert_fails(with_variables(&[]), "KUBERNETES_SERVICE_HOST is not set");
     assert_fails(with_variables(&[host.clone(), port("x")]), "must be a port number");
     assert_fails(with_variables(&[host, port("1"), files]), "automountServiceAccountToken");
+}
+
+#[tokio::test]
+async fn no_pods_are_listed_before_the_time_in_retry_after() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let server = format!("http://{}", listener.local_addr().unwrap());
+    let config = json!({
+        "current-context": "a",
+        "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": server}}],
+        "users": [{"name": "a", "user": {}}],
+    });
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, config.to_string()).unwrap();
+    let client = Client::from_kubeconfig(file.path(), &|_| None).unwrap();
+    tokio::spawn(async move {
+        let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+        while stream.read_line(&mut String::new()).await.unwrap() > 2 {}
+        stream.write_all(b"HTTP/1.1 429 Busy\r\nretry-after: 300\r\n\r\n").await.unwrap();
+    });
+    for want in ["try again later", "Retry-After"] {
+        let error = names(&client, "", "").await.unwrap_err();
+        assert!(error.message.contains(want), "{error}");
+    }
 }
 
 /// The parts share one API server, because its start takes seconds.

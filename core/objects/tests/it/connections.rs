@@ -31,6 +31,9 @@ async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, requests: Arc<Mutex
     while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head).await.is_ok_and(|it| it > 0) {}
     let (status, body) = match &head {
         _ if head.starts_with("GET /login") => (200, LOGIN),
+        _ if head.starts_with("GET /busy") => {
+            (400, "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>")
+        }
         _ if head.contains("list-type=2") => (200, "<ListBucketResult/>"),
         _ if head.contains("%21%21owner") => (404, ""),
         _ => (403, "<Error><Code>AccessDenied</Code><Message>s3cret</Message></Error>"),
@@ -114,6 +117,11 @@ async fn aws_credentials_come_from_the_stanza_the_variables_the_profile_or_the_r
     stub.expect(Cloud::S3, &KEY, &all, &["credential=stanza/"]).await;
     for (count, id) in [(7, "variable"), (5, "other"), (4, "first"), (3, "role")] {
         stub.expect(Cloud::S3, &[], &all[..count], &[&format!("credential={id}/")]).await;
+    }
+    for (path, kind) in [("busy", ErrorKind::Unavailable), ("other", ErrorKind::Unauthenticated)] {
+        let url = format!("http://{}/{path}", Stub::start(None).await.address);
+        let (error, _) = stub.open(Cloud::S3, &[], &[all[0], (all[1].0, &url), all[2]]).await;
+        refusal::<()>(Err(error), kind, "request for credentials");
     }
     let empty = [all[0], all[3], ("AWS_PROFILE", "empty")];
     for (variables, text) in [(&empty[..], "\"empty\""), (&all[..1], "there are no credentials")] {
