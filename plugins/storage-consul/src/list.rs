@@ -8,10 +8,7 @@ use reqwest::Method;
 use serde::Deserialize;
 use tokio::task::spawn_blocking;
 
-use crate::{
-    agent::{Agent, Response},
-    lock::is_reserved,
-};
+use crate::agent::{Agent, Response};
 
 /// Characters of a key that a URL must encode.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.');
@@ -22,18 +19,19 @@ const INLINE_BYTES_MAX: usize = 64 << 10;
 #[derive(Deserialize)]
 struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
 
-/// Returns a page of the children of the folder `prefix`, in the storage at `path`.
+/// Returns a page of the children of `folder`, which is a prefix of keys in Consul, without those
+/// in `hidden`.
 pub(crate) async fn list(
     agent: &Agent,
     op: Op,
-    (path, prefix): (&str, &str),
+    folder: String,
+    hidden: Vec<&'static str>,
     after: &str,
     limit: usize,
 ) -> Result<Page> {
-    let (folder, is_root) = (format!("{path}{prefix}"), prefix.is_empty());
     let body = fetch(agent, op, &folder).await?;
     let (is_small, after) = (body.len() <= INLINE_BYTES_MAX, after.to_owned());
-    let parse = move || page(&body, &folder, is_root, &after, limit);
+    let parse = move || page(&body, &folder, &hidden, &after, limit);
     let page = if is_small { parse() } else { spawn_blocking(parse).await.ok().flatten() };
     page.ok_or_else(no_list)
 }
@@ -77,14 +75,14 @@ async fn keys(agent: &Agent, op: Op, prefix: &str, separator: &str) -> Result<Re
     agent.send(op, Method::GET, url, Vec::new()).await
 }
 
-fn page(body: &[u8], folder: &str, is_root: bool, after: &str, limit: usize) -> Option<Page> {
+fn page(body: &[u8], folder: &str, hidden: &[&str], after: &str, limit: usize) -> Option<Page> {
     let keys: Vec<Key<'_>> = serde_json::from_slice(body).ok()?;
     // Consul's web interface stores a folder as a key, whose name here is empty.
     // The folder `/` has the locks of older releases.
     let mut names: Vec<&str> = keys
         .iter()
         .filter_map(|Key(key)| key.strip_prefix(folder)?.split_inclusive('/').next())
-        .filter(|name| *name != "/" && *name > after && !(is_root && is_reserved(name)))
+        .filter(|name| *name != "/" && *name > after && !hidden.contains(name))
         .collect();
     names.sort_unstable();
     names.dedup();

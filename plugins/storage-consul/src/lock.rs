@@ -3,8 +3,8 @@
 //! Consul's sessions are not used. They need at least 10 s, may last twice their time to live, and
 //! end early if a health check fails.
 //!
-//! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the switch
-//! `vault/.locks` exists. Otherwise it has the key `vault//core/lock`, which is the only one that
+//! With `path = "vault/"`, the lock `core/lock` has the key `vault/.locks/core/lock` if the
+//! [`SWITCH`] exists. Otherwise it has the key `vault//core/lock`, which is the only one that
 //! older releases know, but which `consul kv` cannot write. Each change checks all three keys, so
 //! the switch can be created or deleted while a node holds the lock.
 
@@ -20,8 +20,11 @@ use crate::{
     transaction::{self, Operation},
 };
 
-/// Name of the switch and of the folder of locks, below `path`.
-pub(crate) const LOCKS: &str = ".locks";
+/// The folder of locks, below `path`.
+pub(crate) const LOCKS: &str = ".locks/";
+/// Key of the switch, below `path`. Listings hide it. Older releases take it for a damaged record
+/// of their journal and stay sealed, so they never take the lock at their own key.
+pub(crate) const SWITCH: &str = "core/journal/needs-newer-release";
 
 /// The keys of HA locks in Consul.
 ///
@@ -47,7 +50,7 @@ impl LockRecords {
     /// Returns the switch, the key of a lock with the switch, and its key without the switch.
     fn keys(&self, key: &str) -> [String; 3] {
         let path = &self.path;
-        [format!("{path}{LOCKS}"), format!("{path}{LOCKS}/{key}"), format!("{path}/{key}")]
+        [format!("{path}{SWITCH}"), format!("{path}{LOCKS}{key}"), format!("{path}/{key}")]
     }
 
     /// Sets or deletes a lock if it still has this version, and reports whether it had.
@@ -75,7 +78,7 @@ impl Records for LockRecords {
     async fn read(&self, op: Op, key: &str) -> Result<Option<Record>> {
         let keys = self.keys(key);
         let [switch, new, old] = &keys;
-        let found = transaction::get_trees(&self.agent, op, &[switch, old]).await?;
+        let found = transaction::get_trees(&self.agent, op, &[switch, new, old]).await?;
         let (mut owners, mut ttl) = (Vec::new(), Duration::ZERO);
         for (name, entry) in [new, old].into_iter().filter_map(|it| found.get_key_value(it)) {
             let Stored { owner, ttl_ms } = serde_json::from_slice(&entry.value).map_err(|_| {
@@ -90,8 +93,8 @@ impl Records for LockRecords {
         }
         let indexes = keys.map(|key| found.get(&key).map(|it| it.index.to_string()));
         let version = indexes.map(Option::unwrap_or_default).join(",");
-        // Both keys exist if an older node has ignored the switch. No node has the joined name, so
-        // all others give way to the older node.
+        // Both keys exist if an older node was unsealed before the switch. No node has the joined
+        // name, so all others give way to the older node.
         Ok(Some(Record { owner: owners.join(" and "), ttl, version }))
     }
 
@@ -116,5 +119,5 @@ impl Records for LockRecords {
 
 /// Reports whether a key or folder of the storage belongs to the locks.
 pub(crate) fn is_reserved(key: &str) -> bool {
-    key.split('/').next() == Some(LOCKS)
+    key == SWITCH || key.starts_with(LOCKS)
 }

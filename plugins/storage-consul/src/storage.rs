@@ -13,7 +13,7 @@ use crate::{
     agent::Agent,
     config::Config,
     list::list,
-    lock::{LOCKS, is_reserved},
+    lock::{LOCKS, SWITCH, is_reserved},
     transaction::{self, Operation},
 };
 
@@ -51,12 +51,26 @@ impl ConsulStorage {
     /// nodes of an older release.
     async fn choose_lock_keys(&self, op: Op) -> Result<()> {
         if self.list(op, CORE, "", 1).await?.keys.is_empty() {
-            let switch = [Operation::set(self.name(LOCKS), b"")];
+            let switch = [Operation::set(self.name(SWITCH), b"")];
             let created = transaction::commit(&self.agent, op, &switch).await;
             // The write of the caller has not begun.
             created.map_err(|error| Error { maybe_applied: false, ..error })?;
         }
         Ok(())
+    }
+
+    /// Returns the children of a folder that exist only for the locks.
+    async fn hidden(&self, op: Op, prefix: &str) -> Result<Vec<&'static str>> {
+        let mut names = Vec::from_iter(prefix.is_empty().then_some(LOCKS));
+        if let Some(name) =
+            SWITCH.strip_prefix(prefix).and_then(|it| it.split_inclusive('/').next())
+        {
+            let key = format!("{prefix}{name}");
+            if key == SWITCH || self.list(op, &key, "", 1).await?.keys.is_empty() {
+                names.push(name);
+            }
+        }
+        Ok(names)
     }
 
     /// Returns the key in Consul for an entry or a folder.
@@ -95,14 +109,15 @@ impl Storage for ConsulStorage {
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
-        let listed = list(&self.agent, op, (&self.path, prefix), after, limit).await;
+        let hidden = self.hidden(op, prefix).await?;
+        let listed = list(&self.agent, op, self.name(prefix), hidden, after, limit).await;
         listed.map_err(|error| Error { maybe_applied: false, ..error })
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.capabilities.check_batch(checks, writes)?;
-        if writes.iter().any(|write| is_reserved(write.key())) {
-            let text = format!("the name {LOCKS:?} is reserved for HA locks; use another key");
+        if let Some(key) = writes.iter().map(Write::key).find(|key| is_reserved(key)) {
+            let text = format!("the key {key:?} is reserved for HA locks; use another key");
             return Err(Error::new(ErrorKind::InvalidArgument, text));
         }
         if writes.iter().any(|write| write.key().starts_with(CORE)) {

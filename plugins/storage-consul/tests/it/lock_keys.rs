@@ -9,6 +9,8 @@ use testkit::consul::Consul;
 use crate::support::{assert_fails, op, open_with};
 
 const LOCK: &str = "core/lock";
+/// Older releases do not unseal while their journal has an entry that they cannot decrypt.
+const SWITCH: &str = "vault/core/journal/needs-newer-release";
 const TTL: Duration = Duration::from_secs(600);
 /// The record of an older node: `{"owner":"old","ttl_ms":700,"replaces":"5"}`.
 const OLDER: &str = "eyJvd25lciI6Im9sZCIsInR0bF9tcyI6NzAwLCJyZXBsYWNlcyI6IjUifQ==";
@@ -43,13 +45,17 @@ async fn the_key_of_the_lock_follows_the_switch() {
     fs::write(&backup, kv(&consul, &["export", "vault/"])).unwrap();
     kv(&consul, &["delete", "-recurse", "vault/"]);
     kv(&consul, &["import", &format!("@{}", backup.path().display())]);
-    let with_switch = ["vault/.locks", "vault/.locks/core/lock", "vault/core/a"];
+    let with_switch = ["vault/.locks/core/lock", "vault/core/a", SWITCH];
     assert_eq!(keys(&consul), with_switch);
-    assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["core/"]);
-    assert_fails(storage.delete(op(), ".locks").await, ErrorKind::InvalidArgument, "reserved");
+    let names = async |folder| storage.list(op(), folder, "", 0).await.unwrap().keys.join(" ");
+    let tree = async || [names("").await, names("core/").await, names("core/journal/").await];
+    assert_eq!(tree().await, ["core/", "a", ""]);
+    for key in [".locks/core/lock", SWITCH.trim_start_matches("vault/")] {
+        assert_fails(storage.delete(op(), key).await, ErrorKind::InvalidArgument, "reserved");
+    }
 
     // An existing storage without the switch keeps the key that older nodes read.
-    kv(&consul, &["delete", "vault/.locks"]);
+    kv(&consul, &["delete", SWITCH]);
     let (_, other) = open().await;
     let is_excluded = async || {
         let briefly = Op::within(Duration::from_millis(300));
@@ -58,12 +64,18 @@ async fn the_key_of_the_lock_follows_the_switch() {
     assert!(is_excluded().await);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
     assert_eq!(keys(&consul), ["vault//core/lock", "vault/core/a"]);
-    kv(&consul, &["put", "vault/.locks"]);
+    kv(&consul, &["put", SWITCH]);
     assert!(is_excluded().await);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), Some(TTL));
     assert_eq!(keys(&consul), with_switch);
 
-    // An older node ignores the switch.
+    // The switch makes no folder appear, and hides no record that a migration has copied.
+    storage.delete(op(), "core/a").await.unwrap();
+    assert_eq!(tree().await, ["", "", ""]);
+    storage.put(op(), "core/journal/x", Bytes::new()).await.unwrap();
+    assert_eq!(tree().await, ["core/", "journal/", "x"]);
+
+    // An older node that is unsealed already ignores the switch.
     consul.put("vault//core/lock", OLDER);
     assert_eq!(lock.renew(op(), LOCK, "one", TTL).await.unwrap(), None);
     assert!(is_excluded().await);

@@ -32,7 +32,7 @@ async fn requests_name_the_client_the_namespace_and_the_partition() {
     let variables = [("CONSUL_NAMESPACE", "team"), ("CONSUL_PARTITION", "west")];
     let storage = open_with(&[("address", &address)], &variables).await.unwrap().storage.unwrap();
     storage.delete(op(), "a").await.unwrap();
-    storage.list(op(), "", "", 0).await.unwrap();
+    storage.list(op(), "a/", "", 0).await.unwrap();
     let [_, (_, deletion), (listing, _)] = requests.join().unwrap().try_into().unwrap();
     let expected =
         json!({"Verb": "delete", "Key": "vault/a", "Namespace": "team", "Partition": "west"});
