@@ -100,6 +100,7 @@ impl ParameterConverter for EndpointInfo {
             name: field.alias_of.unwrap_or(field.name).to_owned(),
             is_set: !is_empty(value) && !is_empty(&used),
             is_interpreted: !nested && field.format != ValueFormat::Path,
+            resets: self.is_patch && value.is_null(),
             value: used,
             nested,
         }

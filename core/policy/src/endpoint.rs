@@ -28,6 +28,8 @@ pub struct Parameter {
     pub value: Value,
     /// Whether the parameter meets `required_parameters`. An ignored or empty one does not.
     pub is_set: bool,
+    /// Whether the parameter restores a default, which may be any value.
+    pub resets: bool,
     /// Whether the endpoint interprets the value, instead of storing it as a secret. Many such
     /// values, such as host names, mean the same in any case.
     pub is_interpreted: bool,
@@ -43,7 +45,7 @@ pub struct Verbatim;
 impl ParameterConverter for Verbatim {
     fn convert(&self, name: &str, value: &Value) -> Parameter {
         let (name, value) = (name.to_lowercase(), value.clone());
-        Parameter { name, value, is_set: true, is_interpreted: false, nested: false }
+        Parameter { name, value, is_set: true, resets: false, is_interpreted: false, nested: false }
     }
 }
 

@@ -43,8 +43,8 @@ impl Grant {
         self.root
     }
 
-    /// Reports whether the rule for the request is too narrow to match a twin of its endpoint, or
-    /// whether the caller may update all twins with any parameters.
+    /// Reports whether the rule for the request names its endpoint, and not only by a wildcard. This is
+    /// also true if the caller may do the same to the first twin, and update all twins at will.
     pub fn controls_twins(&self) -> bool {
         self.controls_twins
     }

@@ -27,6 +27,8 @@ pub(crate) struct RequestParameter<'r> {
     converted: Value,
     /// Whether the endpoint uses the request parameter.
     is_used: bool,
+    /// Whether the parameter restores a default, which may be a denied value.
+    resets: bool,
     /// Whether denied values hold in any case.
     is_interpreted: bool,
     /// Fields of an object-valued request parameter, if policies check each field like a parameter.
@@ -47,6 +49,7 @@ impl<'r> RequestParameter<'r> {
                 name: parameter.name,
                 raw: Cow::Borrowed(raw),
                 is_used: parameter.is_set && !endpoint.is_superseded(name, parameters),
+                resets: parameter.resets,
                 is_interpreted: parameter.is_interpreted,
                 converted: parameter.value,
             }
@@ -60,6 +63,7 @@ impl<'r> RequestParameter<'r> {
             raw: Cow::Owned(value.clone()),
             converted: value.clone(),
             is_used: true,
+            resets: false,
             is_interpreted: false,
             members: Vec::new(),
         }
@@ -171,7 +175,7 @@ impl RuleValue<'_> {
             }
             denied => is_match(denied, &parameter.converted),
         };
-        matches || is_match(self.raw, &parameter.raw)
+        parameter.resets || matches || is_match(self.raw, &parameter.raw)
     }
 
     /// Reports whether a request parameter has this allowed value.

@@ -21,9 +21,11 @@ pub use self::{
 /// The parameters of a handler, including the named segments of the path.
 ///
 /// The doc comment of a field is its help text. A field is required, unless it is an `Option` or has
-/// `#[serde(default)]`. `null` is the empty value of the type. It counts as missing in a patch, and for
-/// durations, enums without a default, and required fields other than lists. An `Option` with `"x-keeps-null" = true` gets
-/// `None` for it, and a [`Change`] tells it from a missing parameter.
+/// `#[serde(default)]`. `null` is the empty value of the type. It counts as missing in a patch, and
+/// for durations, enums and required fields other than lists. With `"x-null-resets" = true`, an enum
+/// gets its default. With `"x-keeps-null" = true`, an `Option` gets `None`. A [`Change`] tells `null`
+/// from a missing parameter.
+///
 /// A text that the handler splits needs `#[schemars(extend("format" = "comma-separated"))]`, so that
 /// policies judge its items.
 /// `#[serde(flatten)]` includes the fields of another struct, and

@@ -100,6 +100,8 @@ async fn carry(
     let destination =
         Location::find(permissions, cx.view, "destination", &input.destination).await?;
     let destination = &destination.receiving(source, moves)?;
+    // The source is not checked, so that a secret whose name no URL can have can be renamed.
+    logical::path::check("destination", &destination.path)?;
     let limit = Cost {
         reads: cx.view.writes_max().saturating_sub(RESERVED_READS),
         writes: cx.view.writes_max(),

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     advisories::{RawReply, raw},
-    support::{TestServer, create_token},
+    support::{TestServer, binary, create_token},
 };
 
 struct World {
@@ -132,6 +132,9 @@ async fn a_deny_holds_for_the_twins_of_its_path() {
         ("ssh/config/*", "POST ssh/issuers/import"),
         ("ssh/config/ca", "DELETE ssh/issuer/default"),
         ("transit/keys/+/config", "DELETE transit/keys/k/soft-delete"),
+        ("transit/keys/k", "DELETE transit/keys/k/soft-delete"),
+        ("sys/rotate", "POST sys/rotate/keyring"),
+        ("sys/ha-status", "GET sys/ha-status/connectivity"),
         ("pki/certs", "LIST pki/certs/detailed/"),
         ("sys/policies/acl/*", "LIST sys/policies/detailed/acl/"),
         ("sys/policy/Admin", "GET sys/policies/acl/admin"),
@@ -145,8 +148,15 @@ async fn a_deny_holds_for_the_twins_of_its_path() {
     }
     let token = world.token(&["secret/+/prod/* deny", "secret/detailed-metadata/* list"]).await;
     world.check(&token, "LIST secret/detailed-metadata/prod/", 403).await;
-    let token = world.token(&["ssh/* update", "ssh/config/* read"]).await;
-    assert_eq!(world.send(&token, "POST ssh/issuers/import", json!({})).await.status, 403);
+    for (rules, line, status) in [
+        (&["ssh/* update", "ssh/config/* read"][..], "POST ssh/issuers/import", 403),
+        (&["ssh/issue* update"], "POST ssh/issuers/import", 403),
+        (&["ssh/* delete", "ssh/config/ca update"], "DELETE ssh/issuer/a", 403),
+        (&["ssh/issuer/* delete"], "DELETE ssh/issuer/a", 204),
+    ] {
+        let token = world.token(rules).await;
+        assert_eq!(world.send(&token, line, json!({})).await.status, status, "{rules:?}");
+    }
     // An older endpoint can be closed alone.
     let token = world.token(&["sys/* read sudo", "sys/mounts/* deny", "sys/policy/* deny"]).await;
     world.check(&token, "GET sys/auth/token/tune", 200).await;
@@ -310,5 +320,31 @@ async fn null_resets_a_setting() {
         world.put(path, json!({ name: null })).await;
         let shown = world.json("root", &format!("GET {path}"), json!({})).await;
         assert_eq!(shown["data"][name], after, "{name}");
+    }
+}
+
+#[tokio::test]
+async fn a_patch_cannot_restore_a_denied_default() {
+    let world = World::with(&["pki"]).await;
+    world.put("pki/roles/r", json!({"allow_ip_sans": false})).await;
+    let rule = json!({"capabilities": ["patch"], "denied_parameters": {"allow_ip_sans": [true]}});
+    let token = world.token_of(json!({ "pki/*": rule })).await;
+    let headers = format!("{token}\r\nContent-Type: application/merge-patch+json");
+    for (value, status) in [(json!(false), 200), (json!(null), 403)] {
+        let reply =
+            world.send(&headers, "PATCH pki/roles/r", json!({ "allow_ip_sans": value })).await;
+        assert_eq!(reply.status, status);
+    }
+}
+
+#[tokio::test]
+async fn the_command_line_revokes_a_lease_with_either_rule() {
+    let world = World::with(&[]).await;
+    for (end, succeeds) in [("", true), ("/own/*", true), ("/other/*", false)] {
+        let token = world.token(&[&format!("sys/leases/revoke{end} update")]).await;
+        let mut command = std::process::Command::new(binary());
+        command.args(["lease", "revoke", "own/1"]).env_clear().env("HOME", world.server.folder());
+        command.env("VAULT_ADDR", world.server.url()).env("VAULT_TOKEN", token);
+        assert_eq!(command.output().unwrap().status.success(), succeeds, "{end}");
     }
 }

@@ -48,6 +48,7 @@ pub(crate) struct Config {
     /// Password of `binddn`.
     pub(crate) bindpass: Sensitive,
     /// Kind of the directory, which decides how `config/rotate-root` sets the password.
+    #[schemars(extend("x-null-resets" = true))]
     pub(crate) schema: Schema,
     /// Password policy from which `config/rotate-root` generates the password.
     pub(crate) password_policy: String,

@@ -1,6 +1,6 @@
 //! `lease …`: looks up, renews and revokes leases.
 
-use client::ApiRequest;
+use client::{ApiRequest, StatusCode};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -99,17 +99,17 @@ fn revoke(args: &Args) -> Outcome {
     if force && !prefix {
         return Err(Failure::local("Specifying -force requires also specifying -prefix"));
     }
-    let sync = args.flags.is("sync");
+    let (sync, path) = (args.flags.is("sync"), id.trim_end_matches('/'));
     let request = match (force, prefix) {
         (true, _) => {
             out::warning(
                 "Warning! The server deletes these leases even if it cannot revoke their secrets:\nsuch \
                  secrets remain valid in the external system.",
             );
-            ApiRequest::put(format!("sys/leases/revoke-force/{id}"), json!({}))
+            ApiRequest::put(format!("sys/leases/revoke-force/{path}"), json!({}))
         }
         (false, true) => {
-            ApiRequest::put(format!("sys/leases/revoke-prefix/{id}"), json!({ "sync": sync }))
+            ApiRequest::put(format!("sys/leases/revoke-prefix/{path}"), json!({ "sync": sync }))
         }
         (false, false) => {
             ApiRequest::put("sys/leases/revoke", json!({ "lease_id": id, "sync": sync }))
@@ -120,7 +120,15 @@ fn revoke(args: &Args) -> Outcome {
         (false, true) => format!("Error revoking leases with prefix {id}"),
         (false, false) => format!("Error revoking lease {id}"),
     };
-    Session::open(args)?.request(&context, &request)?;
+    let session = Session::open(args)?;
+    match session.send(&request)?.and_then(client::Reply::check) {
+        // A policy for Vault's command line names the lease in the path.
+        Err(error) if !prefix && error.status() == Some(StatusCode::FORBIDDEN) => {
+            let path = format!("sys/leases/revoke/{path}");
+            session.request(&context, &ApiRequest::put(path, json!({ "sync": sync })))?
+        }
+        reply => reply.map_err(|error| Failure::request(&context, &error))?,
+    };
     out::line(&match (force, prefix, sync) {
         (true, _, _) => format!("Success! Force revoked any leases with prefix: {id}"),
         (false, true, true) => format!("Success! Revoked any leases with prefix: {id}"),

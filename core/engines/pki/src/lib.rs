@@ -46,7 +46,11 @@ pub fn open() -> std::sync::Arc<dyn sdk::Backend> {
 impl Engine for Pki {
     const HELP: &'static str = "Issues and revokes X.509 certificates. Generate or import an \
                                 issuer first, and then write a role that names what it may sign.";
-    const TWINS: &'static [Twins] = &[Twins::Reaches("certs/detailed", &["certs"])];
+    const TWINS: &'static [Twins] = &[
+        Twins::Reaches("certs/detailed", &["certs"]),
+        // The entries of the list.
+        Twins::Reaches("certs/detailed/:serial", &["cert/:serial"]),
+    ];
 
     fn routes(routes: &mut Routes<Self>) {
         issuers::routes(routes);

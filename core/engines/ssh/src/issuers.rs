@@ -232,7 +232,7 @@ async fn delete(_: &Ssh, cx: Context<'_>, input: Reference) -> Result<Reply> {
 /// Fails if a broad rule allows the request, but the caller may not change `config/ca`. Policies for
 /// Vault protect the issuers at that path alone.
 fn check_control(cx: &Context<'_>) -> Result<()> {
-    let text = "permission denied: this changes the issuers, so it needs update on config/ca, or a \
+    let text = "permission denied: this changes the issuers, so it needs the same rights on config/ca, or a \
                 rule for its own path";
     cx.grant
         .controls_twins()

@@ -57,17 +57,25 @@ impl Acl {
             Ok(())
         })?;
         let mut grant = grant.ok_or(Refusal::NoRule)?;
-        let find = |path: &str, capability| rules.permitting(&self.full(path), capability);
-        let may_change = |twin: &Twin| {
-            find(&twin.path, Capability::Update)
-                .is_ok_and(|it| !it.restrictions.limits_parameters())
-        };
-        let covers_twin = |pattern: &str| {
-            spellings.twins.iter().any(|twin| Pattern::new(pattern).matches(&self.full(&twin.path)))
-        };
-        grant.controls_twins = spellings.twins.iter().all(may_change)
-            || find(path, capability).is_ok_and(|found| !covers_twin(&found.pattern));
+        grant.controls_twins = self.controls_twins(rules, request, &spellings.twins);
         Ok(grant)
+    }
+
+    /// Computes [`Grant::controls_twins`].
+    fn controls_twins(&self, rules: &Rules, request: &AccessRequest<'_>, twins: &[Twin]) -> bool {
+        let Some(first) = twins.first() else { return true };
+        let find = |path: &str, capability| rules.permitting(&self.full(path), capability);
+        let may = |twin: &Twin, capability| {
+            find(&twin.path, capability).is_ok_and(|it| !it.restrictions.limits_parameters())
+        };
+        // The endpoint is named by the first segment that the path of its twin lacks.
+        let names_endpoint = |pattern: &str| {
+            let (path, twin) = (self.full(request.path), self.full(&first.path));
+            let shared = path.split('/').zip(twin.split('/')).take_while(|it| it.0 == it.1).count();
+            pattern.trim_end_matches('*').split('/').nth(shared) == path.split('/').nth(shared)
+        };
+        (may(first, request.capability) && twins.iter().all(|twin| may(twin, Capability::Update)))
+            || find(request.path, request.capability).is_ok_and(|it| names_endpoint(&it.pattern))
     }
 
     /// Reports whether a capability that [`capabilities`](Self::capabilities) names also holds in the
@@ -111,9 +119,11 @@ impl Acl {
         self.each_reading(&twin.path, capability, spellings, |reading| {
             let denial = reading.rules.find(reading.path, capability).filter(|it| it.set.denies());
             let Some(denial) = denial else { return Ok(()) };
-            let (requested, start) = (self.full(requested), denial.pattern.trim_end_matches('*'));
+            let (requested, start) =
+                (self.full(requested), denial.pattern.trim_end_matches(['*', '+', '/']));
             let shared = common_start(&reading.spell(&requested), reading.path);
-            let is_broad = Pattern::new(&denial.pattern).matches(&shared);
+            let is_broad =
+                denial.pattern.ends_with('*') && Pattern::new(&denial.pattern).matches(&shared);
             let closes_endpoint = |older: usize| {
                 start.split_terminator('/').count() <= older + self.prefix.matches('/').count()
             };

@@ -48,6 +48,7 @@ pub struct TokenParams {
     #[schemars(extend("x-aliases" = ["ttl"]))]
     pub token_ttl: Seconds,
     /// Type of the tokens, unless the mount enforces one.
+    #[schemars(extend("x-null-resets" = true))]
     pub token_type: TokenChoice,
 }
 

@@ -35,7 +35,6 @@ impl Location {
                 "{field} is empty; give a path such as secret/app"
             )));
         }
-        logical::path::check(field, full)?;
         let found = permissions.mounts.resolve(full);
         let Some((mount, rest)) = found.filter(|(mount, _)| permissions.sees(mount)) else {
             let text =

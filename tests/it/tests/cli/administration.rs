@@ -40,6 +40,7 @@ const POLICIES_AND_TOKENS: &[Case] = &[
     fails(2, "lease renew nosuch", &["* lease not found"]),
     ok("lease revoke nosuch", &["All revocation operations queued successfully!\n"]),
     ok("lease revoke -sync nosuch", &["Success! Revoked lease: nosuch\n"]),
+    ok("lease revoke -sync -prefix nosuch/", &["Success! Revoked any leases"]),
     fails(1, "lease revoke -force x", &["requires also specifying -prefix"]),
 ];
 
