@@ -27,8 +27,10 @@ class Line:
         texts = (str(finding), f"{finding.kind} {finding.subject}")
         if not any(hints.matches(it, text) for it in self.differences for text in texts):
             return False
-        traits = finding.traits() + [f"after {it.endpoint}" for it in earlier] if self.conditions else []
-        return not self.conditions or any(holds(it, traits) for it in self.conditions)
+        if not self.conditions:
+            return True
+        traits = finding.traits() + [f"after {it.endpoint} {name}".strip() for it in earlier for name in ("", *it.body)]
+        return any(holds(it, traits) for it in self.conditions)
 
 
 def holds(condition: str, traits: list[str]) -> bool:
@@ -44,6 +46,10 @@ class Allowed:
         self.always: set[tuple[Kind, str, str, Endpoint]] = set()
         self.by_request: dict[str, list[Line]] = {}
 
+    def is_constant(self, finding: Finding) -> bool:
+        """Reports whether a covered finding is allowed in every response of its endpoint."""
+        return identity(finding) in self.always
+
     def of_request(self, request: str) -> list[Line]:
         if request not in self.by_request:
             lines = [line for line in self.lines if any(hints.names_request(it, request) for it in line.requests)]
@@ -51,7 +57,7 @@ class Allowed:
         return self.by_request[request]
 
     def covers(self, finding: Finding, earlier: Sequence[Call] = ()) -> bool:
-        key = (finding.kind, finding.subject, finding.values, (finding.read or finding.call).endpoint)
+        key = identity(finding)
         if key in self.always:
             return True
         for call in filter(None, (finding.read, finding.call)):
@@ -62,6 +68,10 @@ class Allowed:
                         self.always.add(key)
                     return True
         return False
+
+
+def identity(finding: Finding) -> tuple[Kind, str, str, Endpoint]:
+    return finding.kind, finding.subject, finding.values, (finding.read or finding.call).endpoint
 
 
 def parse(row: str) -> Line:

@@ -57,7 +57,8 @@ class Call:
         traits += [self.spelling.name] if self.spelling else []
         traits += [f"no {name}" for name in self.endpoint.fields if not self.body.get(name)]
         traits += ["public"] if self.endpoint.is_public else []
-        traits += [f"path {self.spelled()[0]}"]
+        traits += ["twins"] if self.endpoint.has_twins else []
+        traits += [f"path {self.path}", f"path {self.spelled()[0]}"]
         return traits + list(self.policy.features if self.policy else ())
 
     def __str__(self) -> str:

@@ -42,6 +42,7 @@ class Endpoint:
     base: dict[str, Json] = field(default_factory=dict)
     weight: float = 1
     is_public: bool = False
+    has_twins: bool = False
 
     def __str__(self) -> str:
         return f"{self.method} {self.path}"
@@ -82,7 +83,10 @@ def operations(document: Json) -> Iterator[tuple[Endpoint, Json]]:
                 name = content["schema"].get("$ref", "").rpartition("/")[2]
                 schema = document["components"]["schemas"].get(name, schema)
             verb = "LIST" if "list" in query else method.upper()
-            yield Endpoint(verb, path, is_public="x-vault-unauthenticated" in item), schema
+            yield (
+                Endpoint(verb, path, is_public="x-vault-unauthenticated" in item, has_twins=bool(item.get("x-twins"))),
+                schema,
+            )
 
 
 def schema_samples(schema: Json) -> list[Json]:

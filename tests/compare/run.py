@@ -9,7 +9,7 @@ from random import Random
 from .allowed import Allowed
 from .calls import Call
 from .catalog import Area, Endpoint
-from .findings import Finding
+from .findings import Finding, Kind
 from .pair import Pair
 from .sequences import Generator
 from .servers import Server
@@ -58,9 +58,12 @@ class Run:
         for call in calls:
             if session.has_diverged:
                 break
-            found += [
-                (it, len(session.calls)) for it in session.run(call) if not self.allowed.covers(it, session.succeeded)
-            ]
+            for finding in session.run(call):
+                if not self.allowed.covers(finding, session.succeeded):
+                    found.append((finding, len(session.calls)))
+                elif finding.kind == Kind.VALUE and call.endpoint.writes and not self.allowed.is_constant(finding):
+                    # The list allows this write to leave another state.
+                    session.has_diverged = True
         return found
 
     def report(self, pair: Pair, area: Area, seed: int, finding: Finding, calls: list[Call]) -> None:

@@ -65,6 +65,7 @@ class Session:
                 if ("id" in theirs.data) != ("id" in ours.data):
                     self.has_diverged = True
                     findings.append(Finding(Kind.STATUS, "with an ID from only one server", "", call))
+                self.has_diverged |= any(it.kind == Kind.VALUE and it.subject.startswith("auth.") for it in findings)
                 self.written += [call] if call.body else []
                 findings += self.check_state(call, self.remember(call, theirs, ours))
             else:
@@ -156,7 +157,13 @@ class Session:
             read.path.lower(), (read, {it for it in differing if it.split(".")[0] not in call.body})
         )
         is_ignored = any(it.kind == Kind.MISSING and it.subject.split(".")[-1] in call.body for it in found)
-        if differing - harmless or is_ignored or any(it.kind in (Kind.REFUSED, Kind.STATUS) for it in found):
+        is_other_token = differing and read.endpoint is TOKEN_LOOKUP
+        if (
+            differing - harmless
+            or is_ignored
+            or is_other_token
+            or any(it.kind in (Kind.REFUSED, Kind.STATUS) for it in found)
+        ):
             self.has_diverged = True
         if not read.body:
             self.reads[read.path.lower()] = read, differing

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use logical::FieldType;
 use sdk::{Base64, Context, DurationText, Error, JsonSchema, Reply, Result, Routes, Writes};
-use serde::Deserialize;
+use serde::{
+    Deserialize, Deserializer,
+    de::{DeserializeOwned, Error as _},
+};
 use serde_json::Value;
 use x509_cert::{
     crl::CertificateList,
@@ -56,11 +59,22 @@ struct SignList {
     #[serde(flatten)]
     common: Common,
     /// The entries of the CRL.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list_or_item")]
     revoked_certs: Vec<GivenEntry>,
     /// Further extensions of the CRL.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "list_or_item")]
     extensions: Vec<GivenExtension>,
+}
+
+/// Reads a list of objects. As in Vault, a single object is a list with one item.
+fn list_or_item<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    deserializer: D,
+) -> std::result::Result<Vec<T>, D::Error> {
+    let list = match Value::deserialize(deserializer)? {
+        item @ Value::Object(_) => Value::Array(vec![item]),
+        other => other,
+    };
+    serde_json::from_value(list).map_err(D::Error::custom)
 }
 
 #[derive(Deserialize, JsonSchema)]

@@ -266,6 +266,9 @@ async fn a_crl_is_signed_with_the_entries_of_the_client() {
     for part in ["Key Compromise", "Feb  3 04:05:06 2020", "Sep 13 12:26:40 2020"] {
         assert!(shown.contains(part), "{shown}");
     }
+    let single = kit.write(path, json!({ "revoked_certs": first })).await;
+    let pem = text(&single.unwrap(), "crl");
+    assert!(verify(&kit, &issued, pem.as_bytes(), "-crl_check").contains("certificate revoked"));
     for (parameters, part) in [
         (
             json!({ "revoked_certs": [entry("01", json!(1)), entry("00:01", json!(2))] }),
