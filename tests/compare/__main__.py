@@ -53,11 +53,12 @@ def main() -> int:
             raise SetupError(f"no area matches {options.only}; there are: {', '.join(it.name for it in areas)}")
         run = Run(chosen, allowed, shrinks=not options.no_shrink)
         constants, started = keys.create(), [vault, ours]
-        theirs, on_cluster = Side(vault, constants), options.requests * options.cluster_share
-        run.generate(Pair(theirs, Side(ours, constants)), options.seed, options.requests - on_cluster)
+        on_cluster = options.requests * options.cluster_share
+        run.generate(Pair(Side(vault, constants), Side(ours, constants)), options.seed, options.requests - on_cluster)
         if on_cluster:
-            started.append(servers.start_cluster(options.strongroom))
-            run.generate(Pair(theirs, Side(started[-1], constants)), options.seed, on_cluster)
+            vault, ours = servers.start_vault(options.vault), servers.start_cluster(options.strongroom)
+            started += [vault, ours]
+            run.generate(Pair(Side(vault, constants), Side(ours, constants)), options.seed, on_cluster)
     except SetupError as error:
         print(servers.logs(), error, sep="\n", file=sys.stderr)
         return 2

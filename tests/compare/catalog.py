@@ -102,7 +102,7 @@ def describe(endpoint: Endpoint, schema: Json, known_to_vault: set[str]) -> None
     properties = schema.get("properties", {})
     if not hints.is_in("undeclared", request):
         properties = {name: it for name, it in properties.items() if name in known_to_vault}
-    if schema.get("additionalProperties") is True:
+    if endpoint.has_body and hints.is_in("free_form", request):
         properties |= {kind: {"type": kind} for kind in ("string", "integer", "array", "object")}
     for name, own in sorted(properties.items()):
         samples = hints.samples(request, name)

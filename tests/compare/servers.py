@@ -5,12 +5,14 @@ import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 
 from .connection import TIMEOUT_SECONDS, Connection, Json, Response, SetupError
 from .sandbox import ENVIRONMENT, FOLDER
 
-ACTIVE_PORT, STANDBY_PORT, SINGLE_PORT, VAULT_PORT = 8200, 8210, 8220, 8300
+ACTIVE_PORT, STANDBY_PORT, SINGLE_PORT = 8200, 8210, 8220
+VAULT_PORTS = count(8300, 10)
 
 
 @dataclass
@@ -89,7 +91,7 @@ def initialize(name: str, program: str, port: int, storage: str) -> tuple[Server
 
 def start_vault(program: str) -> Server:
     """Starts one node, because a standby of Vault only forwards requests."""
-    return initialize("Vault", program, VAULT_PORT, 'storage "inmem" {}')[0]
+    return initialize("Vault", program, next(VAULT_PORTS), 'storage "inmem" {}')[0]
 
 
 def start_single(program: str) -> Server:

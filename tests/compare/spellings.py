@@ -27,6 +27,8 @@ def of_value(kind: str, value: Json) -> dict[str, Json]:
         return {"item for list": value[0]} if len(value) == 1 else {}
     if len(value) == 1:
         return {"item for list": value[0]}
+    if any("," in str(it) for it in value):
+        return {}
     return {"comma text": ",".join(map(str, value)), "comma text with blanks": ", ".join(map(str, value))}
 
 
