@@ -71,8 +71,8 @@ pub trait Backend: Send + Sync {
     }
 
     /// Revokes the secret of a lease, for example a database user. If another system fails, the
-    /// error must have the code `Upstream`. The node then retries with growing pauses, and finally
-    /// marks the lease as irrevocable.
+    /// error must have the code `Upstream`. The node then retries with growing pauses, and lists
+    /// the lease as irrevocable after several failures.
     async fn revoke(&self, call: LeaseCall<'_>) -> Result<()> {
         let _ = call;
         Ok(())

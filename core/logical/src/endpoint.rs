@@ -3,7 +3,7 @@
 use policy::{Parameter, ParameterConverter, PathAuth, Verbatim};
 use serde_json::Value;
 
-use crate::{Data, Field, Operation, ValueFormat, comma_separated, duration};
+use crate::{Data, Field, NullMeaning, Operation, ValueFormat, comma_separated, duration};
 
 /// The properties of an endpoint. By default it requires a token.
 #[derive(Clone, Copy, Debug, Default)]
@@ -99,8 +99,9 @@ impl ParameterConverter for EndpointInfo {
         Parameter {
             name: field.alias_of.unwrap_or(field.name).to_owned(),
             is_set: !is_empty(value) && !is_empty(&used),
-            is_interpreted: !nested && field.format != ValueFormat::Path,
-            resets: self.is_patch && value.is_null(),
+            is_interpreted: !nested
+                && !matches!(field.format, ValueFormat::Path | ValueFormat::Location),
+            resets: value.is_null() && (self.is_patch || field.null == NullMeaning::Kept),
             value: used,
             nested,
         }
@@ -124,6 +125,7 @@ fn meaning(field: &Field, decoded: Value) -> Value {
         (ValueFormat::PolicyNames, Value::Array(names)) => names.iter().map(policy_name).collect(),
         (ValueFormat::CommaSeparated, Value::String(text)) => comma_separated(&text).collect(),
         (ValueFormat::Path, Value::String(path)) => path.trim_matches('/').into(),
+        (ValueFormat::Location, Value::String(path)) => path.trim_start_matches('/').into(),
         (_, other) => other,
     }
 }

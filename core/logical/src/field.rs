@@ -90,6 +90,8 @@ pub enum ValueFormat {
     CommaSeparated,
     /// The parameter is an API path, which means the same with slashes at its ends.
     Path,
+    /// The parameter is the path of a secret or, with a final slash, of a folder.
+    Location,
 }
 
 /// Maximum number of items in a comma-separated list. The limits of a JSON body count such a list as

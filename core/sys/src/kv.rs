@@ -29,10 +29,10 @@ const RESERVED_READS: usize = 7;
 #[derive(Deserialize, JsonSchema)]
 struct Input {
     /// Path of a secret with its mount, such as "secret/app". A slash at the end means a folder.
-    #[schemars(extend("format" = "path"))]
+    #[schemars(extend("format" = "location"))]
     source: String,
     /// New path with its mount. With a slash at the end, a secret keeps its name in this folder.
-    #[schemars(extend("format" = "path"))]
+    #[schemars(extend("format" = "location"))]
     destination: String,
     /// Whether existing secrets at the destination are replaced. Their history is lost.
     #[serde(default)]

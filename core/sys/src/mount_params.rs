@@ -126,7 +126,8 @@ pub(crate) fn tune(input: Tune) -> Result<TuneRequest> {
         passthrough_request_headers: input.passthrough_request_headers,
         allowed_response_headers: input.allowed_response_headers,
         token_type: input.token_type,
-        options: input.options,
+        // Vault's command line sends `null` with each request.
+        options: input.options.filter(|options| !options.is_empty()),
         user_lockout: lockout_config.as_ref().map(lockout).transpose()?,
         plugin_version: input.plugin_version,
     })

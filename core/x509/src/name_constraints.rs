@@ -187,5 +187,6 @@ fn looks_like_host(name: &str) -> bool {
             && label.trim_matches('-') == label
             && label.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_*".contains(&it))
     };
-    name.contains('.') && (name.contains('\0') || name.split('.').all(is_label))
+    name.contains('.')
+        && (name.contains('\0') || name.trim_end_matches('.').split('.').all(is_label))
 }

@@ -152,6 +152,7 @@ async fn a_deny_holds_for_the_twins_of_its_path() {
         (&["ssh/* update", "ssh/config/* read"][..], "POST ssh/issuers/import", 403),
         (&["ssh/issue* update"], "POST ssh/issuers/import", 403),
         (&["ssh/* delete", "ssh/config/ca update"], "DELETE ssh/issuer/a", 403),
+        (&["ssh/* update delete", "ssh/config/ca read"], "DELETE ssh/issuer/a/", 403),
         (&["ssh/issuer/* delete"], "DELETE ssh/issuer/a", 204),
     ] {
         let token = world.token(rules).await;
@@ -196,6 +197,8 @@ async fn a_protected_key_is_blocked_only_by_those_who_control_it() {
         world.send(&token, "DELETE transit/keys/k/soft-delete", json!({})).await.status
     };
     assert_eq!(block("transit/keys/* delete").await, 403);
+    let token = world.token(&["transit/keys/* update delete", "transit/keys/+/config read"]).await;
+    world.check(&token, "DELETE transit/keys/k/soft-delete/", 403).await;
     for rule in ["transit/keys/* delete update", "transit/keys/+/soft-delete delete"] {
         assert_eq!(block(rule).await, 200);
         world.put("transit/keys/k/soft-delete-restore", json!({})).await;
@@ -335,6 +338,52 @@ async fn a_patch_cannot_restore_a_denied_default() {
             world.send(&headers, "PATCH pki/roles/r", json!({ "allow_ip_sans": value })).await;
         assert_eq!(reply.status, status);
     }
+}
+
+#[tokio::test]
+async fn null_in_a_write_cannot_set_a_denied_value() {
+    let world = World::with(&[]).await;
+    let rule = json!({"capabilities": ["create", "update"], "denied_parameters": {"cas_required": [false]}});
+    let token = world.token_of(json!({ "secret/metadata/*": rule })).await;
+    for (value, status) in [(json!(true), 204), (json!(false), 403), (json!(null), 403)] {
+        let body = json!({ "cas_required": value });
+        assert_eq!(
+            world.send(&token, "POST secret/metadata/a", body).await.status,
+            status,
+            "{value}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_rule_for_the_source_of_a_copy_tells_a_folder_from_a_secret() {
+    let world = World::with(&[]).await;
+    for name in ["app", "app/a"] {
+        world.put(&format!("secret/data/{name}"), json!({"data": {"a": "b"}})).await;
+    }
+    for (kind, values) in [
+        ("allowed_parameters", json!({"source": ["secret/app"], "*": []})),
+        ("denied_parameters", json!({"source": ["secret/app/*"]})),
+    ] {
+        let copy = json!({"capabilities": ["update"], kind: values});
+        let all = json!({"capabilities": ["create", "read", "update", "list", "delete"]});
+        let token = world.token_of(json!({"sys/kv/copy": copy, "secret/*": all})).await;
+        for (source, status) in [("/secret/app", 200), ("secret/app/", 403), ("/secret/app/", 403)]
+        {
+            let body = json!({"source": source, "destination": "secret/new/", "dry_run": true});
+            let reply = world.send(&token, "POST sys/kv/copy", body).await;
+            assert_eq!(reply.status, status, "{kind}, {source}: {reply:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_built_in_mount_takes_the_tune_request_of_vaults_command_line() {
+    let world = World::with(&[]).await;
+    let body = json!({"options": null, "audit_non_hmac_request_keys": ["a"]});
+    world.put("sys/mounts/sys/tune", body).await;
+    let tuned = world.json("root", "GET sys/mounts/sys/tune", json!({})).await;
+    assert_eq!(tuned["data"]["audit_non_hmac_request_keys"], json!(["a"]));
 }
 
 #[tokio::test]

@@ -61,7 +61,10 @@ fn a_second_run_changes_nothing_and_starts_a_stopped_server() {
     let config = first.dir.join("strongroom.hcl");
     assert_eq!(fs::metadata(&config).unwrap().permissions().mode() & 0o777, 0o600);
 
-    let edited = fs::read_to_string(&config).unwrap() + "log_level = \"debug\"\n";
+    let text = fs::read_to_string(&config).unwrap();
+    assert!(text.contains("disable_server_identity_in_namespaces = true"), "{text}");
+
+    let edited = text + "log_level = \"debug\"\n";
     fs::write(&config, &edited).unwrap();
     first.kill_server();
     assert_eq!(first.json(&["-first"])["state"], "sealed");

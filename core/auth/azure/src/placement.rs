@@ -99,8 +99,7 @@ impl Names {
             ));
         }
         let resource = manager.resource(if is_member { host } else { &named }).await?;
-        let set = ResourceId::parse(text(&resource, "/properties/virtualMachineScaleSet/id"));
-        if is_member && !set.is_some_and(|set| set.is_within(&named)) {
+        if is_member && !is_in_set(&resource, &named) {
             return Err(denied("the machine is not in the scale set vmss_name"));
         }
         if !has_identity(&resource, &token.object_id) {
@@ -135,7 +134,7 @@ impl Names {
         }
         // With another audience, the holder may be a machine elsewhere that shares the identity.
         if !token.is_for_manager {
-            return Err(denied(NO_PLACE));
+            return self.in_flexible_set(token, manager).await?.ok_or_else(|| denied(NO_PLACE));
         }
         if !manager.has_identity(subscription, group, &token.object_id).await? {
             return Err(denied(
@@ -145,6 +144,26 @@ impl Names {
         let (subscription_id, resource_group_name) = (subscription.clone(), group.clone());
         let names = Self { subscription_id, resource_group_name, ..Self::default() };
         Ok(Placement { names, location: String::new() })
+    }
+
+    /// Returns the place of a system-assigned identity whose machine is in a flexible scale set.
+    async fn in_flexible_set(&self, token: &Token, manager: &Manager) -> Result<Option<Placement>> {
+        let of_machine = Self { vmss_name: String::new(), ..self.clone() };
+        let has_both = !self.vm_name.is_empty() && !self.vmss_name.is_empty();
+        let (true, Some(set), Some(id)) = (has_both, self.resource()?, of_machine.resource()?)
+        else {
+            return Ok(None);
+        };
+        let machine = match manager.resource(&id).await {
+            Err(error) if error.code != Code::Upstream => return Ok(None),
+            machine => machine?,
+        };
+        let is_confirmed = same(text(&machine, "/identity/principalId"), &token.object_id)
+            && is_in_set(&machine, &set);
+        Ok(is_confirmed.then(|| Placement {
+            names: Self { vmss_name: self.vmss_name.clone(), ..self.confirmed_by(&id) },
+            location: text(&machine, "/location").to_owned(),
+        }))
     }
 
     fn contains(&self, resource: &ResourceId) -> bool {
@@ -165,6 +184,12 @@ impl Names {
             Error::invalid("resource_id does not match subscription_id and resource_group_name")
         })
     }
+}
+
+/// Reports whether a machine belongs to a flexible scale set.
+fn is_in_set(machine: &Value, set: &ResourceId) -> bool {
+    let own = ResourceId::parse(text(machine, "/properties/virtualMachineScaleSet/id"));
+    own.is_some_and(|own| own.is_within(set))
 }
 
 /// Reports whether a resource has a system-assigned or user-assigned identity.

@@ -41,9 +41,18 @@ pub(crate) fn parse_pem(pem: &str) -> tls::Result<Vec<Certificate>> {
 /// The hash covers only the common name, if there is one. Some authorities write their name into
 /// a CRL with other string types or fewer attributes than into their certificates.
 pub(crate) fn lookup_key(name: &Name) -> String {
-    let mut values = match name.common_name() {
-        "" => name.texts(),
-        name => vec![name],
+    key_of(name, str::to_owned)
+}
+
+/// Returns the [`lookup_key`] of a name without repeated spaces, which mean nothing in a chain.
+pub(crate) fn plain_lookup_key(name: &Name) -> String {
+    key_of(name, |text| text.split_ascii_whitespace().collect::<Vec<_>>().join(" "))
+}
+
+fn key_of(name: &Name, spell: fn(&str) -> String) -> String {
+    let mut values: Vec<_> = match name.common_name() {
+        "" => name.texts().into_iter().map(spell).collect(),
+        name => vec![spell(name)],
     };
     values.sort_unstable();
     hex::encode(crypto::hash::sha256(values.join("\0").to_lowercase().as_bytes()))

@@ -7,7 +7,7 @@ use sdk::{Error, Result};
 use x509::{Cause, Certificate, Purpose, Refusal, Validation};
 
 use crate::{
-    certificates::{AltNames, lookup_key, parse_pem},
+    certificates::{AltNames, lookup_key, parse_pem, plain_lookup_key},
     roles::Stored,
 };
 
@@ -34,7 +34,8 @@ pub(crate) struct Presented {
 impl Presented {
     /// Returns the keys under which the index has the roles that may trust the client.
     pub(crate) fn lookup_keys(&self) -> BTreeSet<String> {
-        let issuers = self.all().map(|certificate| lookup_key(&certificate.issuer));
+        let issuers =
+            self.all().flat_map(|it| [lookup_key(&it.issuer), plain_lookup_key(&it.issuer)]);
         issuers.chain([self.own.fingerprint()]).collect()
     }
 

@@ -26,12 +26,16 @@ pub(crate) struct Api {
 pub(crate) enum Failure {
     /// The cluster has answered that the token, the account or its namespace is not acceptable.
     Refused(Error),
-    /// The cluster cannot be reached, or does not allow the question.
+    /// The cluster cannot be reached, or does not accept the server's token.
     Unanswered(Error),
+    /// The token lacks the permission for the question.
+    Forbidden(Error),
 }
 
 impl From<Failure> for Error {
-    fn from((Failure::Refused(error) | Failure::Unanswered(error)): Failure) -> Self {
+    fn from(
+        (Failure::Refused(error) | Failure::Unanswered(error) | Failure::Forbidden(error)): Failure,
+    ) -> Self {
         error
     }
 }
@@ -183,7 +187,11 @@ impl Api {
             (StatusCode::FORBIDDEN, true) => format!("the server's service account needs {right}"),
             _ => return parse(SERVICE, &response).map(Some).map_err(Failure::Unanswered),
         };
-        Err(Failure::Unanswered(denied(format!("permission denied: {text}"))))
+        let error = denied(format!("permission denied: {text}"));
+        Err(match response.status() {
+            StatusCode::FORBIDDEN => Failure::Forbidden(error),
+            _ => Failure::Unanswered(error),
+        })
     }
 }
 

@@ -118,7 +118,11 @@ impl<'a> Candidate<'a> {
     async fn ask_again(&self, api: &Api, has_expired: bool) -> Result<(), Failure> {
         let account = match (has_expired, api.has_reviewer()) {
             (false, _) => self.review(api).await,
-            (true, true) => api.account(self.jwt, &self.account).await.map(drop),
+            (true, true) => match api.account(self.jwt, &self.account).await {
+                // The usual reviewer may not read accounts, which would fill the log.
+                Err(Failure::Forbidden(_)) => Ok(()),
+                account => account.map(drop),
+            },
             // No valid token is left with which the server could ask.
             (true, false) => return Ok(()),
         };
@@ -142,13 +146,8 @@ impl<'a> Candidate<'a> {
         };
         let cause = match tokio::time::timeout(RENEWAL_TIME_MAX, asking).await {
             Ok(Err(Failure::Refused(error))) => return Err(error),
-            // The usual reviewer may not read accounts, which would fill the log.
-            Ok(Err(Failure::Unanswered(error)))
-                if !has_expired || error.code != Code::PermissionDenied =>
-            {
-                error.public
-            }
-            Ok(_) => return Ok(()),
+            Ok(Err(Failure::Unanswered(error) | Failure::Forbidden(error))) => error.public,
+            Ok(Ok(())) => return Ok(()),
             Err(_) => "the Kubernetes API did not answer in time".into(),
         };
         tracing::warn!("{} renews a token without a check of its account: {cause}", mount.path);

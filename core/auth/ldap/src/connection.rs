@@ -1,6 +1,10 @@
 //! A connection to the directory: binds, searches and changes with time limits.
 
-use std::{collections::HashSet, time::Duration};
+use std::{
+    collections::HashSet,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use ldap3::{
     DerefAliases, Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Mod, Scope,
@@ -30,6 +34,9 @@ const NO_SUCH_OBJECT: u32 = 32;
 /// Result codes of a bind that say nothing about the account: protocolError,
 /// authMethodNotSupported, strongerAuthRequired, confidentialityRequired, busy and unavailable.
 const SERVER_FAILURES: [u32; 6] = [2, 7, 8, 13, 51, 52];
+/// Result codes with which directories refuse an anonymous search: operationsError,
+/// inappropriateAuthentication, insufficientAccessRights and unwillingToPerform.
+const ACCESS_REFUSALS: [u32; 4] = [1, 48, 50, 53];
 
 /// Runs work that uses a connection in its own task, because `ldap3` panics on malformed replies.
 /// The task ends when the returned future is dropped.
@@ -94,6 +101,7 @@ pub(crate) struct Connection {
     request_time: Duration,
     aliases: DerefAliases,
     tasks: JoinSet<()>,
+    was_refused: AtomicBool,
 }
 
 impl Connection {
@@ -130,7 +138,7 @@ impl Connection {
             Dereference::Always => DerefAliases::Always,
         };
         let request_time = limited(config.request_timeout, REQUEST_TIME_MAX);
-        Ok(Self { ldap, request_time, aliases, tasks })
+        Ok(Self { ldap, request_time, aliases, tasks, was_refused: AtomicBool::new(false) })
     }
 
     /// Binds, and reports whether the directory accepts the password. With an empty name and
@@ -173,8 +181,16 @@ impl Connection {
             SUCCESS | NO_SUCH_OBJECT => Ok(entries),
             // Active Directory refers to another domain for the SID of a foreign group.
             REFERRAL if scope == Scope::Base => Ok(entries),
-            _ => Err(refused("a search", &result, fields)),
+            code => {
+                self.was_refused.store(ACCESS_REFUSALS.contains(&code), Ordering::Relaxed);
+                Err(refused("a search", &result, fields))
+            }
         }
+    }
+
+    /// Reports whether a search has failed because the bound account may not make it.
+    pub(crate) fn was_refused(&self) -> bool {
+        self.was_refused.load(Ordering::Relaxed)
     }
 
     /// Returns the entry at `base` with one attribute, or no entry. Errors name `fields`.

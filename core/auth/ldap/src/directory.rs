@@ -213,10 +213,11 @@ impl Question {
         let connection = self.directory.connect().await?;
         self.bind_account(&connection).await?;
         let member = self.open_member(&connection, now).await;
+        let was_refused = connection.was_refused();
         connection.close().await;
         match member {
             // Many directories refuse anonymous searches, so a retry would not help the client.
-            Err(_) if !self.directory.config.has_account() => Ok(None),
+            Err(_) if was_refused && !self.directory.config.has_account() => Ok(None),
             member => member,
         }
     }

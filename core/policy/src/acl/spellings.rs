@@ -66,7 +66,9 @@ impl Acl {
         let Some(first) = twins.first() else { return true };
         let find = |path: &str, capability| rules.permitting(&self.full(path), capability);
         let may = |twin: &Twin, capability| {
-            find(&twin.path, capability).is_ok_and(|it| !it.restrictions.limits_parameters())
+            // A twin has the final slash of the request, with which it would miss an exact rule.
+            let rule = find(twin.path.trim_end_matches('/'), capability);
+            rule.is_ok_and(|it| !it.restrictions.limits_parameters())
         };
         // The endpoint is named by the first segment that the path of its twin lacks.
         let names_endpoint = |pattern: &str| {

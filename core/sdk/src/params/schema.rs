@@ -109,6 +109,7 @@ fn kind(schema: &Value) -> (FieldType, ValueFormat) {
         (_, "parameters") => ValueFormat::Parameters,
         (FieldType::String, "comma-separated") => ValueFormat::CommaSeparated,
         (_, "path") => ValueFormat::Path,
+        (_, "location") => ValueFormat::Location,
         _ => ValueFormat::Plain,
     };
     (kind, format)

@@ -72,6 +72,7 @@ const FORMS: &[Case] = &[
     ok("read -field=user_lockout_threshold sys/auth/userpass/tune", &["3"]),
     ok("kv metadata put -max-versions=7 secret/db", &["Success!"]),
     ok("kv metadata put -max-versions=-1 -delete-version-after=-1s secret/db", &["Success!"]),
+    ok("kv metadata put -max-versions= secret/db", &["Success!"]),
     ok("read -format=json secret/metadata/db", &["\"max_versions\": 7"]),
     ok("write cubbyhole/a @type=note", &["Success!"]),
     ok("read -field=@type cubbyhole/a", &["note"]),

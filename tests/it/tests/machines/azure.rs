@@ -47,6 +47,7 @@ fn resources() -> Value {
         (id("prod", MACHINE, "web2"), at("eastus", json!({}))),
         (id("test", MACHINE, "web"), at("eastus", json!({}))),
         (id("prod", SCALE_SET, "uniform"), at("westeurope", json!({}))),
+        (id("prod", SCALE_SET, "flex"), json!({"location": "westeurope"})),
         (id("prod", MACHINE, "flex_1"), at("westeurope", member)),
         (id("prod", MACHINE, "flex_2"), at("westeurope", json!({}))),
         (
@@ -264,6 +265,14 @@ async fn with_an_own_audience(azure: &Azure) {
     login("west", "own", "web2").await.refused(403, "location not authorized");
     for (identity, name) in [("shared", "web"), ("pod", "web"), ("pod", "")] {
         login("group", identity, name).await.refused(403, "system-assigned");
+    }
+    let in_set = async |identity, name| {
+        let claims = json!({"aud": "api://own", "oid": identity});
+        azure.login("sets", &claims, json!({"vm_name": name, "vmss_name": "flex"})).await
+    };
+    assert_eq!(in_set("own", "flex_1").await.auth()["metadata"]["vmss_name"], "flex");
+    for (identity, name) in [("own", "flex_2"), ("own", "gone"), ("shared", "flex_1")] {
+        in_set(identity, name).await.refused(403, "system-assigned");
     }
     azure.mount.write("config", json!({"resource": ""})).await;
 }

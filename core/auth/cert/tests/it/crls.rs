@@ -161,6 +161,8 @@ async fn a_list_revokes_a_certificate_that_spells_its_issuer_differently() {
     let line = "req -x509 -key team.key -nodes -keyout twin.key -out twin.pem";
     mount.ca.openssl(line, &["-subj", "/CN=A  Team"]);
     mount.ca.issue("cy", "twin", "/CN=cy", &[]);
+    mount.role("r", &["team"], json!({})).await;
+    mount.login(&["cy"]).await.unwrap();
     mount.role("r", &["root"], json!({})).await;
     mount.login(&["cy", "team"]).await.unwrap();
     mount.kit.write("crls/team", json!({"crl": mount.crl("team", &["cy"])})).await.unwrap();

@@ -138,6 +138,20 @@ async fn without_an_account_a_filter_gets_the_short_name_and_the_token_is_not_re
 }
 
 #[tokio::test]
+async fn without_an_account_a_busy_directory_does_not_end_a_token() {
+    static IS_BUSY: Mutex<bool> = Mutex::new(false);
+    let server = Scripted::start(|request| match request.operation {
+        SEARCH if *IS_BUSY.lock() => Some(vec![done(0x65, 51)]),
+        _ => answer(request),
+    })
+    .await;
+    let mut kit = mount(config(&server), json!({})).await;
+    let token = login(&mut kit, "ada").await.unwrap();
+    *IS_BUSY.lock() = true;
+    assert_fails(kit.renew_login("login/ada", &token).await, "rc=51");
+}
+
+#[tokio::test]
 async fn the_short_name_cannot_evade_a_negation() {
     let server = Scripted::start(answer).await;
     for (filter, has_short_name) in [

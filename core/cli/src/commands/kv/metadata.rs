@@ -165,7 +165,9 @@ fn settings(args: &Args) -> Map<String, Value> {
     // As in Vault, a negative value keeps the setting.
     let after = flags.ttl("delete-version-after").filter(|time| time != "system");
     add("delete_version_after", after.map(Value::String));
-    add("max_versions", flags.number("max-versions").filter(|count| *count >= 0).map(Value::from));
+    // An unset variable must not lower the limit, because the next write would destroy versions.
+    let versions = flags.non_empty("max-versions").and(flags.number("max-versions"));
+    add("max_versions", versions.filter(|count| *count >= 0).map(Value::from));
     let mut custom = Map::new();
     for (name, value) in flags.pairs("custom-metadata") {
         custom.insert(name.to_owned(), Value::String(value.to_owned()));

@@ -123,7 +123,12 @@ impl Certificate {
     pub(crate) fn check_names(&self, constraints: &NameConstraints) -> Result<()> {
         // Damaged alternative names would count as none.
         self.alt_names()?;
-        constraints.check(&self.parsed.constrained_names(!self.is_ca())).map_err(|violation| {
+        let mut names = self.parsed.constrained_names(!self.is_ca());
+        // Only the clients that know such a type of name, as Windows knows a UPN, can compare it.
+        names.retain(|name| {
+            !matches!(name, x509::GeneralName::Other(..) | x509::GeneralName::Unsupported(_))
+        });
+        constraints.check(&names).map_err(|violation| {
             Error::invalid(format!(
                 "{violation} of the issuer or its parents; use another name or issuer"
             ))

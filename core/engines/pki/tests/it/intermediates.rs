@@ -200,13 +200,33 @@ async fn name_constraints_hold_for_the_names_in_a_subject() {
         let issued = kit.write("issue/r", order(name, more)).await.unwrap();
         openssl.verify(&text(&issued["certificate"]), &[], &root);
     }
-    for (name, more) in [("b.test", ""), ("*.b.test", ""), ("b.test", "me@a.test")] {
+    for (name, more) in [("b.test", ""), ("b.test.", ""), ("*.b.test", ""), ("b.test", "me@a.test")]
+    {
         assert_refused(&mut kit, "issue/r", order(name, more), "name constraint").await;
     }
     for subject in ["/CN=b.test/CN=a.test", "/emailAddress=me@b.test"] {
         let csr = openssl.run(&format!("req -new -key root.key -subj {subject}"), "");
         assert_refused(&mut kit, "sign-verbatim/r", json!({ "csr": csr }), "name constraint").await;
     }
+}
+
+#[tokio::test]
+async fn a_constraint_on_principal_names_is_left_to_the_clients() {
+    const UPN: &str = "1.3.6.1.4.1.311.20.2.3;UTF8:";
+    let (mut kit, openssl) = (mount_now(), Openssl::default());
+    let root = openssl.run(
+        &format!(
+            "req -config /dev/null -x509 -newkey ed25519 -nodes -keyout - -subj /CN=root \
+             -addext basicConstraints=CA:TRUE -addext nameConstraints=permitted;otherName:{UPN}@a.test"
+        ),
+        "",
+    );
+    kit.write("issuers/import/bundle", json!({"pem_bundle": root})).await.unwrap();
+    let role =
+        json!({"allow_any_name": true, "allowed_other_sans": "*", "key_type": "ec", "ttl": "1h"});
+    kit.write("roles/r", role).await.unwrap();
+    let order = json!({"common_name": "ada", "other_sans": format!("{UPN}ada@a.test")});
+    assert!(kit.write("issue/r", order).await.unwrap()["certificate"].is_string());
 }
 
 #[tokio::test]

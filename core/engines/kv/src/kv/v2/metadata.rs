@@ -17,7 +17,7 @@ use crate::{
     path::{self, AtPath},
 };
 
-/// The input of a write or patch. In a patch, `null` resets a setting; a write ignores it.
+/// The input of a write or patch. `null` resets a setting.
 #[derive(Deserialize, JsonSchema)]
 struct Write {
     /// Path of the secret.
