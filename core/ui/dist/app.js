@@ -5987,7 +5987,10 @@ function TunePage({ trail, ...props }) {
     toast(["Saved", ...warnings ?? []].join(". "));
     go(link(kind.section));
   });
-  const words = Object.entries(flags).map(([name, it]) => `-${name.replaceAll("_", "-")}=${[it].flat().map(toText)}`);
+  const words = Object.entries(flags).map(([name, it]) => {
+    const value = `${[it].flat().map(toText)}`;
+    return `-${name.replaceAll("_", "-")}=${name.endsWith("lease_ttl") && /^0+[smhd]?$/.test(value) ? "system" : value}`;
+  });
   const intro = /* @__PURE__ */ a3($, { children: [
     /* @__PURE__ */ a3(Badge, { children: typeText(mount) }),
     " Accessor ",
@@ -6089,17 +6092,18 @@ async function revokedSerials(mount, signal) {
 }
 async function loadCertificates(mount, signal, progress) {
   const revoked = await revokedSerials(mount, signal);
-  let all = [];
-  for (; ; ) {
-    const query = { limit: PAGE_SIZE2, after: all.at(-1)?.serial };
+  let found = { all: [], denied: 0 };
+  for (let after; ; ) {
+    const query = { limit: PAGE_SIZE2, after };
     const { keys, key_info } = await api.list(`${mount}certs/detailed`, { query, signal });
     const page = keys.flatMap((serial) => {
       const details = key_info?.[serial];
       return details ? [{ ...details, serial, isRevoked: revoked?.has(serial) }] : [];
     });
-    if (page.length === 0) return all;
-    all = all.concat(page);
-    if (all.length >= PAGE_SIZE2) progress(all);
+    if (keys.length === 0) return found;
+    after = keys.at(-1);
+    found = { all: found.all.concat(page), denied: found.denied + keys.length - page.length };
+    if (found.all.length >= PAGE_SIZE2) progress(found);
   }
 }
 async function loadDetails(mount, serial) {
@@ -6164,7 +6168,21 @@ function CertificateList({ place }) {
     return action && /* @__PURE__ */ a3(Button, { kind: "primary", icon: "plus", href: actionLink(place.path, action), children: text });
   };
   const issuers = /* @__PURE__ */ a3(Button, { href: pageLink(`${place.path}issuers`), children: "Go to issuers" });
-  return /* @__PURE__ */ a3(Await, { loaded: { ...loaded, data: loaded.data ?? partial }, children: (all) => all.length === 0 ? /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No certificates yet", actions: issuers, children: "Generate or import an issuer, and create a role. Then issue the first certificate." }) : /* @__PURE__ */ a3(Certificates, { ...{ place, all }, isWhole: all === loaded.data, issue: button("issue/{role}", "Issue") }) });
+  return /* @__PURE__ */ a3(Await, { loaded: { ...loaded, data: loaded.data ?? partial }, children: ({ all, denied }) => all.length + denied === 0 ? /* @__PURE__ */ a3(Empty, { icon: "policy", title: "No certificates yet", actions: issuers, children: "Generate or import an issuer, and create a role. Then issue the first certificate." }) : /* @__PURE__ */ a3($, { children: [
+    denied > 0 && /* @__PURE__ */ a3(Notice, { tone: "info", children: [
+      "The list leaves out ",
+      count(denied, "certificate"),
+      " that your token may not read."
+    ] }),
+    /* @__PURE__ */ a3(
+      Certificates,
+      {
+        ...{ place, all },
+        isWhole: all === loaded.data?.all,
+        issue: button("issue/{role}", "Issue")
+      }
+    )
+  ] }) });
 }
 function Certificates(props) {
   const { place, all } = props;
@@ -8107,7 +8125,7 @@ function NoMounts() {
 
 // web/secrets/dotenv.ts
 var JSON_COMMENT = "# type: json";
-var QUOTES = ["'", '"', "`"];
+var QUOTES = ["'", '"'];
 var BLANK = /[^\P{White_Space}\n]|[\ufeff\u200b]/u;
 var NAME = /^[\p{Alphabetic}\p{N}_.-]+$/u;
 var ESCAPES = /* @__PURE__ */ new Map([
@@ -8149,7 +8167,8 @@ function readEntry({ data, warnings }, text, line) {
   const opening = trimStart(right).charAt(0);
   const found = QUOTES.includes(opening) ? quoted(trimStart(right)) : unquoted(right);
   const warn = (note) => warnings.push(`Line ${line}: ${name} ${note}.`);
-  if (opening !== "'" && /\$[{(]/.test(found.text)) {
+  const written = trim(right.slice(0, right.length - found.rest.length).replace(/\n$/, ""));
+  if (hasExpansion(written.slice(0, written.length - found.comment.length))) {
     warn("is stored as it is written; variables and commands are not expanded");
   }
   if (/[“„‘]/.test(opening)) warn("begins with a typographic quote, which is stored as part of the value");
@@ -8160,6 +8179,18 @@ function readEntry({ data, warnings }, text, line) {
   }
   data.set(name, value);
   return found.rest;
+}
+function hasExpansion(written) {
+  let quote2 = "";
+  for (let at = 0; at < written.length; at += 1) {
+    const character = written.charAt(at);
+    if (character === quote2) quote2 = "";
+    else if (quote2 === "'") continue;
+    else if (quote2 === "" && QUOTES.includes(character) && QUOTES.includes(written.charAt(0))) quote2 = character;
+    else if (character === "\\") at += 1;
+    else if (character === "`" || character === "$" && /[\w{('$]/.test(written.charAt(at + 1))) return true;
+  }
+  return false;
 }
 function asJson(name, text) {
   try {

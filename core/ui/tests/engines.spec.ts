@@ -206,6 +206,10 @@ test("PKI: generate a root, issue, find and revoke a certificate", async ({ page
   await expect(names).toHaveText(["www.example.com"]);
   await field("Filter by name or serial number").fill("api");
   await heading("No certificate matches");
+
+  const rules = 'path "pki/*" { capabilities = ["list", "read"] } path "pki/cert/*" { capabilities = ["deny"] }';
+  await open(page, server, "engines/pki/", await server.tokenWith(rules));
+  await expect(main.getByText("The list leaves out 4 certificates")).toBeVisible();
 });
 
 test("saving keeps other fields where a write resets them, and warns about write-only ones", async ({
@@ -221,7 +225,7 @@ test("saving keeps other fields where a write resets them, and warns about write
   await open(page, server, "engines");
   const roles = {
     "ssh/roles/a": { key_type: "ca", allow_user_certificates: true, default_extensions: { "permit-pty": "" } },
-    "pki/roles/a": { key_type: "ec", allowed_domains: "example.com", allow_localhost: false },
+    "pki/roles/a": { key_type: "ec", allowed_domains: "example.com", allow_subdomains: true, allow_localhost: false },
   };
   for (const [path, role] of Object.entries(roles)) {
     await server.write(path, role);
@@ -233,6 +237,12 @@ test("saving keeps other fields where a write resets them, and warns about write
     await heading("a");
     expect(await server.read(path)).toEqual({ ...before, ttl: 3600 });
   }
+
+  await server.write("pki/roles/b", { allowed_domains: "example.com" });
+  await visit("engines/pki/roles/b?edit=1");
+  await field("TTL").fill("1h");
+  await press("Save");
+  await expect(main.getByText("allowed_domains has no effect")).toBeVisible();
 
   const key = generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({ type: "spki", format: "pem" });
   await visit("auth/jwt/config");

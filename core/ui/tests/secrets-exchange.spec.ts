@@ -28,7 +28,9 @@ N='it'\''s'
 __proto__=<img src=x>
 שלום=😀
 LONG='[123456789012345678901234567890.10]' # type: json
-A=$(id)`;
+A=$(id)
+P=${"`cat key.txt`"}
+Q=db://app:$PASS@db`;
 
 async function storedText(server, path) {
   const answer = await fetch(`${server.address}/v1/${path}`, { headers: { "X-Vault-Token": server.token } });
@@ -55,6 +57,7 @@ test("the import reads a file as the command line does", { tag: "@slow" }, async
   await choose(page, Buffer.from(windows, "utf16le"));
   await button(page, "Preview").click();
   await expect(page.getByText("Line 20: A is set again")).toBeVisible();
+  await expect(page.getByText(/is stored as it is written/)).toHaveText([/20: A/, /21: P/, /22: Q/]);
   await button(page, "Import").click();
   await expect(page.getByRole("heading", { level: 1 })).toHaveText("100% <b>");
   const stored = await storedText(server, "kv/100%25%20%3Cb%3E");

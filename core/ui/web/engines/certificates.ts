@@ -33,25 +33,32 @@ async function revokedSerials(mount: string, signal: AbortSignal): Promise<Set<s
   }
 }
 
+/** The certificates of a mount, and the number of those whose details a policy denies. */
+export interface Listing {
+  all: Certificate[];
+  denied: number;
+}
+
 /** Returns all certificates. In a large mount, `progress` gets those that have arrived so far. */
 export async function loadCertificates(
   mount: string,
   signal: AbortSignal,
-  progress: (certificates: Certificate[]) => void,
-): Promise<Certificate[]> {
+  progress: (certificates: Listing) => void,
+): Promise<Listing> {
   const revoked = await revokedSerials(mount, signal);
-  let all: Certificate[] = [];
-  for (;;) {
-    const query = { limit: PAGE_SIZE, after: all.at(-1)?.serial };
+  let found: Listing = { all: [], denied: 0 };
+  for (let after: string | undefined; ; ) {
+    const query = { limit: PAGE_SIZE, after };
     const { keys, key_info } = await api.list<Details>(`${mount}certs/detailed`, { query, signal });
     const page = keys.flatMap((serial) => {
       const details = key_info?.[serial];
       return details ? [{ ...details, serial, isRevoked: revoked?.has(serial) }] : [];
     });
     // The server leaves out certificates that it cannot read, so a short page need not be the last.
-    if (page.length === 0) return all;
-    all = all.concat(page);
-    if (all.length >= PAGE_SIZE) progress(all);
+    if (keys.length === 0) return found;
+    after = keys.at(-1);
+    found = { all: found.all.concat(page), denied: found.denied + keys.length - page.length };
+    if (found.all.length >= PAGE_SIZE) progress(found);
   }
 }
 

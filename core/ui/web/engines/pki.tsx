@@ -21,6 +21,7 @@ import { Table } from "../parts/table";
 import { Copyable, Name, Time } from "../parts/text";
 import {
   type Certificate,
+  type Listing,
   loadCertificates,
   loadDetails,
   matching,
@@ -54,7 +55,7 @@ function StateBadge({ certificate }: { certificate: Certificate }): VNode {
 }
 
 function CertificateList({ place }: { place: Place }): VNode {
-  const [partial, setPartial] = useState<Certificate[]>();
+  const [partial, setPartial] = useState<Listing>();
   const loaded = useLoad((signal) => loadCertificates(place.path, signal, setPartial), [place.path]);
   const button = (template: string, text: string) => {
     const action = place.model.actions.find((it) => it.endpoint.template === template && mayRun(place, it));
@@ -69,13 +70,24 @@ function CertificateList({ place }: { place: Place }): VNode {
   const issuers = <Button href={pageLink(`${place.path}issuers`)}>Go to issuers</Button>;
   return (
     <Await loaded={{ ...loaded, data: loaded.data ?? partial }}>
-      {(all) =>
-        all.length === 0 ? (
+      {({ all, denied }) =>
+        all.length + denied === 0 ? (
           <Empty icon="policy" title="No certificates yet" actions={issuers}>
             Generate or import an issuer, and create a role. Then issue the first certificate.
           </Empty>
         ) : (
-          <Certificates {...{ place, all }} isWhole={all === loaded.data} issue={button("issue/{role}", "Issue")} />
+          <>
+            {denied > 0 && (
+              <Notice tone="info">
+                The list leaves out {count(denied, "certificate")} that your token may not read.
+              </Notice>
+            )}
+            <Certificates
+              {...{ place, all }}
+              isWhole={all === loaded.data?.all}
+              issue={button("issue/{role}", "Issue")}
+            />
+          </>
         )
       }
     </Await>

@@ -110,7 +110,11 @@ export function TunePage({ trail, ...props }: MountProps & { trail: Link[] }): V
     toast(["Saved", ...(warnings ?? [])].join(". "));
     go(link(kind.section));
   });
-  const words = Object.entries(flags).map(([name, it]) => `-${name.replaceAll("_", "-")}=${[it].flat().map(toText)}`);
+  const words = Object.entries(flags).map(([name, it]) => {
+    const value = `${[it].flat().map(toText)}`;
+    // On the command line, 0 keeps a lease time.
+    return `-${name.replaceAll("_", "-")}=${name.endsWith("lease_ttl") && /^0+[smhd]?$/.test(value) ? "system" : value}`;
+  });
   const intro = (
     <>
       <Badge>{typeText(mount)}</Badge> Accessor <code>{mount.accessor}</code>

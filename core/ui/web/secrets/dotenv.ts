@@ -6,7 +6,7 @@ import { type Json, parseJson } from "../lib/json";
 
 /** The comment after a value that is JSON instead of text, such as a number. */
 const JSON_COMMENT = "# type: json";
-const QUOTES = ["'", '"', "`"];
+const QUOTES = ["'", '"'];
 /** White space within a line. Joined files have byte order marks. */
 const BLANK = /[^\P{White_Space}\n]|[\ufeff\u200b]/u;
 const NAME = /^[\p{Alphabetic}\p{N}_.-]+$/u;
@@ -68,7 +68,8 @@ function readEntry({ data, warnings }: Variables, text: string, line: number): s
   const opening = trimStart(right).charAt(0);
   const found = QUOTES.includes(opening) ? quoted(trimStart(right)) : unquoted(right);
   const warn = (note: string) => warnings.push(`Line ${line}: ${name} ${note}.`);
-  if (opening !== "'" && /\$[{(]/.test(found.text)) {
+  const written = trim(right.slice(0, right.length - found.rest.length).replace(/\n$/, ""));
+  if (hasExpansion(written.slice(0, written.length - found.comment.length))) {
     warn("is stored as it is written; variables and commands are not expanded");
   }
   if (/[“„‘]/.test(opening)) warn("begins with a typographic quote, which is stored as part of the value");
@@ -79,6 +80,20 @@ function readEntry({ data, warnings }: Variables, text: string, line: number): s
   }
   data.set(name, value);
   return found.rest;
+}
+
+/** Reports whether a shell would replace a part of a value, which still has its quotes. */
+function hasExpansion(written: string): boolean {
+  let quote = "";
+  for (let at = 0; at < written.length; at += 1) {
+    const character = written.charAt(at);
+    if (character === quote) quote = "";
+    else if (quote === "'") continue;
+    else if (quote === "" && QUOTES.includes(character) && QUOTES.includes(written.charAt(0))) quote = character;
+    else if (character === "\\") at += 1;
+    else if (character === "`" || (character === "$" && /[\w{('$]/.test(written.charAt(at + 1)))) return true;
+  }
+  return false;
 }
 
 function asJson(name: string, text: string): Json {
