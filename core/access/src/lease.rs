@@ -84,7 +84,8 @@ pub enum LeaseState {
         /// Error of the backend's last attempt to revoke the lease.
         error: String,
     },
-    /// The backend has failed too often to revoke the lease. An operator must revoke the lease.
+    /// The backend has failed too often to revoke the lease. Operators see it in a list, and the
+    /// retries become rare.
     Irrevocable {
         /// Error of the backend's last attempt to revoke the lease.
         error: String,

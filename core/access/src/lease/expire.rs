@@ -22,6 +22,10 @@ const TRIES_MAX: u32 = 6;
 /// Pause before the first retry of a failed lease revocation. Each further pause is twice as long.
 const PAUSE: Duration = Duration::from_secs(10);
 
+/// Shortest and longest pause before a retry of an irrevocable lease. Between them, the pause is the
+/// time since the end of the lease, so it doubles with each attempt.
+const IRREVOCABLE_PAUSES: [Duration; 2] = [Duration::from_mins(5), Duration::from_hours(1)];
+
 /// Maximum length of the error in the record of a lease, in bytes.
 const ERROR_BYTES_MAX: usize = 1024;
 
@@ -29,7 +33,7 @@ const ERROR_BYTES_MAX: usize = 1024;
 ///
 /// 1. [`due`](Self::due) returns the leases that have expired.
 /// 2. [`expire`](Self::expire) ends each of them in its own transaction, with a limit for each
-///    [`revoking_mount`](Self::revoking_mount).
+///    [`revocation_queue`](Self::revocation_queue).
 /// 3. If `expire` fails, [`record_failure`](Self::record_failure) runs in a new transaction.
 /// 4. If a commit fails, [`retry_at`](Self::retry_at) sets a new timer.
 /// 5. The worker waits until [`next_due`](Self::next_due), or until [`changed`](Self::changed)
@@ -40,11 +44,15 @@ impl Leases {
         self.records.timers.due(now, max)
     }
 
-    /// Returns the data prefix of the mount whose backend revokes a lease. The result is empty for a
-    /// token, which needs no backend, and for a lease that no longer exists.
-    pub async fn revoking_mount(&self, view: &dyn View, id: &LeaseId) -> Result<String> {
+    /// Returns the name of the queue for the revocation of a lease: the data prefix of its mount. It
+    /// is empty for a token, which needs no backend, and for a lease that no longer exists. The
+    /// irrevocable leases of a mount have their own queue, so that they delay no other lease.
+    pub async fn revocation_queue(&self, view: &dyn View, id: &LeaseId) -> Result<String> {
         let lease = self.records.get(&PeekView(view), id).await?;
-        Ok(lease.map(|lease| lease.mount).unwrap_or_default())
+        Ok(lease.map_or_else(String::new, |lease| match lease.state {
+            LeaseState::Irrevocable { .. } => format!("{} irrevocable", lease.mount),
+            _ => lease.mount,
+        }))
     }
 
     /// Sets how many leases from [`due`](Self::due) still wait for their revocation.
@@ -71,7 +79,8 @@ impl Leases {
     /// Ends an expired lease. If it was renewed in the meantime, this only sets its timer again.
     pub async fn expire(&self, view: &dyn View, id: &LeaseId, now: Timestamp) -> Result<()> {
         let Some(lease) = self.records.get(view, id).await? else { return Ok(()) };
-        if lease.expires > now {
+        // An irrevocable lease has ended, even if the clock was set back since.
+        if lease.expires > now && !matches!(lease.state, LeaseState::Irrevocable { .. }) {
             self.records.set_timer(view, id, TimerState::Unset, timer_state(&lease));
             return Ok(());
         }
@@ -108,7 +117,7 @@ impl Leases {
             LeaseState::Forced => return self.records.remove(view, id, &lease),
             LeaseState::Live => 1,
             LeaseState::Failing { tries, .. } => tries + 1,
-            LeaseState::Irrevocable { .. } => return Ok(()),
+            LeaseState::Irrevocable { .. } => TRIES_MAX,
         };
         let error = error_text(error);
         let state = if tries < TRIES_MAX {
@@ -117,7 +126,20 @@ impl Leases {
         } else {
             LeaseState::Irrevocable { error }
         };
-        self.records.update(view, id, &lease, &Lease { state, ..lease.clone() })
+        if state != lease.state {
+            self.records.update(view, id, &lease, &Lease { state, ..lease.clone() })?;
+        }
+        if tries >= TRIES_MAX {
+            let [shortest, longest] = IRREVOCABLE_PAUSES;
+            let pause = now.duration_since(lease.expires).unsigned_abs().clamp(shortest, longest);
+            self.records.set_timer(
+                view,
+                id,
+                TimerState::Unset,
+                TimerState::Retry(after(now, pause)),
+            );
+        }
+        Ok(())
     }
 }
 

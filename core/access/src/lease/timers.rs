@@ -4,7 +4,7 @@
 //! the lease is read before the lease ends.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
 };
 
@@ -32,8 +32,24 @@ struct Queues {
     waiting: usize,
     /// Leases whose records were not read since the node became active.
     unread: VecDeque<LeaseId>,
-    /// Leases without a timer, because their revocation has failed too often.
-    irrevocable: BTreeSet<LeaseId>,
+    /// Leases whose revocation has failed too often, each with the time of its last planned retry.
+    irrevocable: BTreeMap<LeaseId, Timestamp>,
+    /// Timers of the irrevocable leases, which do not count as leases.
+    retries: BTreeSet<(Timestamp, LeaseId)>,
+}
+
+impl Queues {
+    /// Removes the retry of an irrevocable lease. Returns `false` for any other lease.
+    fn remove_irrevocable(&mut self, id: &LeaseId) -> bool {
+        let Some(time) = self.irrevocable.remove(id) else { return false };
+        self.retries.remove(&(time, Arc::clone(id)));
+        true
+    }
+
+    fn add_irrevocable(&mut self, id: &LeaseId, retry: Timestamp) {
+        self.irrevocable.insert(Arc::clone(id), retry);
+        self.retries.insert((retry, Arc::clone(id)));
+    }
 }
 
 /// Timer state of a lease.
@@ -44,7 +60,10 @@ pub(crate) enum TimerState {
     /// The lease expires at this time.
     At(Timestamp),
     /// The revocation of the lease has failed too often.
+    /// It is tried again at once, unless a [`Retry`](Self::Retry) follows.
     Irrevocable,
+    /// The next revocation of a lease that is still irrevocable begins at this time.
+    Retry(Timestamp),
 }
 
 impl Timers {
@@ -54,7 +73,7 @@ impl Timers {
         match old {
             TimerState::Unset => {}
             TimerState::At(time) => drop(state.due.remove(&(time, Arc::clone(id)))),
-            TimerState::Irrevocable => drop(state.irrevocable.remove(id)),
+            TimerState::Irrevocable | TimerState::Retry(_) => drop(state.remove_irrevocable(id)),
         }
         match new {
             TimerState::Unset => {}
@@ -64,7 +83,16 @@ impl Timers {
                     self.changed.notify_one();
                 }
             }
-            TimerState::Irrevocable => drop(state.irrevocable.insert(Arc::clone(id))),
+            TimerState::Irrevocable => {
+                state.remove_irrevocable(id);
+                state.add_irrevocable(id, Timestamp::UNIX_EPOCH);
+                self.changed.notify_one();
+            }
+            TimerState::Retry(time) => {
+                if state.remove_irrevocable(id) {
+                    state.add_irrevocable(id, time);
+                }
+            }
         }
     }
 
@@ -72,15 +100,19 @@ impl Timers {
     pub(crate) fn due(&self, now: Timestamp, max: usize) -> Vec<LeaseId> {
         let mut state = self.state.lock();
         let mut ended = Vec::new();
-        while ended.len() < max && state.due.first().is_some_and(|(time, _)| *time <= now) {
-            ended.extend(state.due.pop_first().map(|(_, id)| id));
+        let Queues { due, retries, .. } = &mut *state;
+        for timers in [due, retries] {
+            while ended.len() < max && timers.first().is_some_and(|(time, _)| *time <= now) {
+                ended.extend(timers.pop_first().map(|(_, id)| id));
+            }
         }
         ended
     }
 
     /// Returns the time at which the next lease expires.
     pub(crate) fn next(&self) -> Option<Timestamp> {
-        self.state.lock().due.first().map(|(time, _)| *time)
+        let state = self.state.lock();
+        state.due.first().into_iter().chain(state.retries.first()).map(|(time, _)| *time).min()
     }
 
     /// Waits until a lease may expire earlier than the lease that was due next.
@@ -127,6 +159,6 @@ impl Timers {
 
     /// Returns the leases whose revocation has failed too often.
     pub(crate) fn irrevocable(&self) -> Vec<LeaseId> {
-        self.state.lock().irrevocable.iter().cloned().collect()
+        self.state.lock().irrevocable.keys().cloned().collect()
     }
 }

@@ -235,6 +235,34 @@ async fn failed_revocations_are_repeated() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn an_irrevocable_lease_is_revoked_when_its_backend_works_again() -> Result<()> {
+    for restarts in [false, true] {
+        let mut server = TestServer::new().await?;
+        let id = register(&server, &server.root, "db/creds/a", HOUR).await?.into();
+        *server.mounts.refuses.lock() = true;
+        for _ in 0..30 {
+            server.clock.advance(HOUR);
+            server.work().await?;
+        }
+        assert_eq!(server.access.leases.irrevocable(&server.store.begin()).await?.len(), 1);
+        let queue = server.access.leases.revocation_queue(&server.store.begin(), &id).await?;
+        assert!(queue.ends_with(" irrevocable"), "{queue}");
+        *server.mounts.refuses.lock() = false;
+        server.work().await?;
+        assert_eq!(revoked_count(&server), 0, "the retry has no pause");
+        match restarts {
+            true => server = server.restarted().await?,
+            false => server.clock.advance(HOUR),
+        }
+        server.work().await?;
+        assert_eq!(revoked_count(&server), 1);
+        assert!(server.store.keys("sys/expire/id/db/").is_empty());
+        assert!(server.access.leases.irrevocable(&server.store.begin()).await?.is_empty());
+    }
+    Ok(())
+}
+
 /// Checks that a storage failure during a lease's revocation does not count as a failure of the
 /// backend.
 #[tokio::test]

@@ -131,7 +131,7 @@ async fn queue_expired(
 async fn with_mount(active: &Active, namespace: &NamespaceState, id: LeaseId) -> (String, LeaseId) {
     let transaction = active.begin();
     let view = namespace.view(&transaction);
-    let mount = catch_panic(namespace.access.leases.revoking_mount(&view, &id)).await;
+    let mount = catch_panic(namespace.access.leases.revocation_queue(&view, &id)).await;
     // The revocation reads the record again, and handles the error.
     (mount.unwrap_or_else(|_| "unreadable".to_owned()), id)
 }

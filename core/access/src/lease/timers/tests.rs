@@ -43,8 +43,11 @@ fn timer_changes_reorder_the_leases() {
     assert_eq!(timers.next(), Some(at(5)));
     timers.set(&c, TimerState::At(at(5)), TimerState::Irrevocable);
     assert_eq!(timers.irrevocable(), [Arc::clone(&c)]);
-    assert_eq!(timers.next(), Some(at(10)));
+    timers.set(&c, TimerState::Unset, TimerState::Retry(at(7)));
+    assert_eq!((timers.next(), timers.len()), (Some(at(7)), 3));
     timers.set(&c, TimerState::Irrevocable, TimerState::Unset);
+    timers.set(&c, TimerState::Unset, TimerState::Retry(at(8)));
+    assert_eq!(timers.next(), Some(at(10)));
     assert!(timers.irrevocable().is_empty());
     assert_eq!(timers.len(), 3);
 }

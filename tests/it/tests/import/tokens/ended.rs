@@ -91,18 +91,14 @@ async fn unfinished_revocations_are_complete_after_the_import() {
     let words = outcome.text.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(outcome.succeeded && words.contains("or were revoked: 7."), "{}", outcome.text);
     assert!(words.contains("stay behind with their tokens: 4."), "{}", outcome.text);
-    let server = destination.start(&vault).await;
+    let _server = destination.start(&vault).await;
     for family in &ended {
         family.check(api, false).await;
         family.password.check_revocation(api).await;
     }
     valid.check(api, true).await;
     assert!(valid.password.works(api).await);
-    let is_listed = async |_: &client::Client| {
-        let listed = api.read("sys/leases?type=irrevocable").await;
-        listed["leases"][0]["lease_id"] == irrevocable.lease
-    };
-    server.until("list the irrevocable lease", is_listed).await;
+    irrevocable.check_revocation(api).await;
 }
 
 #[tokio::test]
