@@ -33,6 +33,9 @@ use crate::{
 
 const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
 
+/// Seconds by which the clock of another node may be ahead. A later time stems from a wrong clock.
+const AHEAD_MAX: i64 = 300;
+
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub(super) enum Scope {
     Complete,
@@ -47,6 +50,7 @@ pub(crate) struct Cache(Mutex<HashMap<(String, Scope), Signed>>);
 struct Signed {
     inputs: Inputs,
     local: Journal,
+    this_update: i64,
     der: Arc<Vec<u8>>,
 }
 
@@ -67,7 +71,7 @@ struct Edition {
     local: Journal,
     shared: Journal,
     /// Time of the last renewal or the last shared change, in Unix seconds. It never decreases, also
-    /// if the interval of the renewals changes.
+    /// if the interval of the renewals changes, unless a wrong clock is corrected.
     renewed: i64,
 }
 
@@ -75,7 +79,9 @@ impl Edition {
     async fn load(view: &dyn View, config: &Config, now: Timestamp) -> Result<Self> {
         let (local, shared) = (Journal::load(&view.local()).await?, Journal::load(view).await?);
         let due = now.as_second() - now.as_second().rem_euclid(config.renewal_interval()?);
-        Ok(Self { local, shared, renewed: due.max(shared.changed.as_second()) })
+        let changed =
+            Some(shared.changed.as_second()).filter(|it| *it <= now.as_second() + AHEAD_MAX);
+        Ok(Self { local, shared, renewed: due.max(changed.unwrap_or_default()) })
     }
 
     /// Returns the CRL number, which grows with each renewal and each change.
@@ -117,10 +123,12 @@ impl Crl {
     }
 
     /// Returns the time of the last change, in Unix seconds. A new issuer had no CRL before its start.
+    /// The time is never in the future, because clients would refuse the CRL until then.
     pub(super) fn this_update(&self, now: Timestamp) -> i64 {
         let start = Some(self.signer.issuer.certificate.not_before);
         let start = start.filter(|start| *start <= now.as_second()).unwrap_or_default();
-        self.edition.renewed.max(self.edition.local.changed.as_second()).max(start)
+        let Edition { local, shared, renewed } = self.edition;
+        renewed.max(local.changed.max(shared.changed).as_second()).max(start).min(now.as_second())
     }
 
     /// Returns the signed CRL in DER. It may also have revocations that were made after `load`.
@@ -136,6 +144,7 @@ impl Crl {
         // Anybody can read a CRL. With the lock, a mount builds only one at a time.
         let mut cache = cache.0.lock().await;
         let cached = cache.get(&key).filter(|signed| signed.inputs == inputs);
+        let cached = cached.filter(|signed| signed.this_update <= cx.now.as_second() + AHEAD_MAX);
         if let Some(signed) = cached.filter(|signed| signed.local == self.edition.local) {
             return Ok(Arc::clone(&signed.der));
         }
@@ -154,7 +163,8 @@ impl Crl {
         let der = cx.compute(self.draft(entries, cx.now)?, Draft::sign).await?;
         cache.retain(|(id, _), _| self.issuers.find(id).is_some());
         if is_exact {
-            cache.insert(key, Signed { inputs, local: newest, der: Arc::clone(&der) });
+            let this_update = self.this_update(cx.now);
+            cache.insert(key, Signed { inputs, local: newest, this_update, der: Arc::clone(&der) });
         }
         Ok(der)
     }
@@ -229,7 +239,7 @@ pub(super) async fn advance_delta_base(call: BackgroundCall<'_>) -> Result<()> {
     }
     let edition = Edition::load(call.view, &config, call.now).await?;
     let age = call.now.as_second() - edition.local.delta_base.time;
-    match age >= config.renewal_interval()? {
+    match age >= config.renewal_interval()? || age < -AHEAD_MAX {
         true => edition.rotate(call.view, call.now),
         false => Ok(()),
     }

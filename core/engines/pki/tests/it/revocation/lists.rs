@@ -283,3 +283,26 @@ async fn a_crl_is_signed_with_the_entries_of_the_client() {
         assert_refused(kit.write(path, parameters).await, part);
     }
 }
+
+#[tokio::test]
+async fn a_clock_that_was_ahead_leaves_no_crl_in_the_future() {
+    for (ahead, changes_settings) in [(1, false), (240, false), (240, true)] {
+        let (mut kit, _) = prepared().await;
+        let order = json!({ "common_name": "web.example.com", "ttl": "600h" });
+        kit.write("roles/any", json!({ "allow_any_name": true, "key_type": "ec" })).await.unwrap();
+        let issued = kit.write("issue/any", order).await.unwrap();
+        pass(&mut kit, ahead);
+        revoke(&mut kit, &issued).await.unwrap();
+        if changes_settings {
+            kit.write("config/crl", json!({ "expiry": "48h" })).await.unwrap();
+        }
+        crl(&mut kit, "crl").await;
+        pass(&mut kit, -ahead);
+        for _ in 0..3 {
+            let list = crl(&mut kit, "crl").await;
+            assert!(hours_left(&kit, &list) > 0);
+            assert_eq!(serials(&list).len(), 1);
+            pass(&mut kit, 72);
+        }
+    }
+}
