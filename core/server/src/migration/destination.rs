@@ -77,6 +77,19 @@ impl Destination {
         self.save_marker().await
     }
 
+    /// Fails unless the keyring has arrived. A copy and its comparison both rely on the listings of
+    /// the source, so they would agree if these were incomplete.
+    pub(super) async fn check_keyring(&self, source: &Source) -> Result {
+        let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;
+        if keyring.is_some() && keyring.map(|entry| entry.value) == source.get(KEYRING).await? {
+            return Ok(());
+        }
+        Err(Error::new(
+            "the copy lacks the keyring, so the source does not list all its entries; check its \
+             provider with \"strongroom plugin test\"",
+        ))
+    }
+
     async fn refuse_data(&self, source: &Source) -> Result {
         let Some(key) = self.first_key().await? else { return Ok(()) };
         let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;

@@ -204,3 +204,39 @@ async fn a_lost_answer_does_not_end_the_migration() {
     destination.lost_answers.store(2, SeqCst);
     assert_eq!(migrate(&filled(1).await, destination, None).await, Ok(2));
 }
+
+/// A storage that lists nothing.
+struct Unlisted(Arc<dyn Storage>);
+
+#[async_trait]
+impl Storage for Unlisted {
+    fn capabilities(&self) -> Capabilities {
+        self.0.capabilities()
+    }
+
+    async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
+        self.0.get(op, key).await
+    }
+
+    async fn list(&self, _: Op, _: &str, _: &str, _: usize) -> plugin_api::Result<Page> {
+        Ok(Page::default())
+    }
+
+    async fn apply(
+        &self,
+        op: Op,
+        checks: &[Check],
+        writes: &[Write],
+    ) -> plugin_api::Result<Vec<Version>> {
+        self.0.apply(op, checks, writes).await
+    }
+}
+
+#[tokio::test]
+async fn a_copy_without_the_keyring_is_no_success() {
+    let from: Arc<dyn Storage> = Arc::new(Unlisted(filled(3).await));
+    let to = Arc::new(Inmem::new());
+    let error = migrate(&from, to.clone(), None).await.unwrap_err();
+    assert!(error.contains("the copy lacks the keyring"), "{error}");
+    assert!(is_marked(to.as_ref()).await);
+}

@@ -34,6 +34,7 @@ pub(super) async fn run(
     copy(source, &mut destination, start, reporter).await?;
     let entries = verify(source, &mut destination, reporter).await?;
     source.check_unchanged().await?;
+    destination.check_keyring(source).await?;
     destination.finish().await?;
     Ok(entries)
 }
