@@ -92,6 +92,11 @@ impl AutoSeal {
         self.wrap_checked(&stored::encode(root_key), wrapping).await
     }
 
+    /// Wraps a secret for the storage, and checks that the provider can unwrap it.
+    pub(crate) async fn wrap_to_store(&self, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
+        self.wrap_checked(secret, self.wrapping).await.map(|(blob, _data_key)| blob)
+    }
+
     /// Wraps a secret with the seal's key.
     pub(crate) async fn wrap(&self, secret: &Secret<Vec<u8>>) -> Result<BlobInfo> {
         self.wrap_with(secret, self.wrapping).await.map(|(blob, _data_key)| blob)

@@ -51,6 +51,9 @@ pub struct BlobKeyInfo {
     /// Field of Vault's format for wrapped secrets that this server does not use.
     #[prost(uint64, tag = "6")]
     pub flags: u64,
+    /// Length of the provider's nonce at the start of `wrapped_key`. Vault lacks this field.
+    #[prost(uint32, tag = "100")]
+    pub nonce_length: u32,
 }
 
 impl BlobInfo {

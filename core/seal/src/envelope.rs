@@ -27,6 +27,7 @@ pub async fn seal_envelope(
         mechanism: wrapped.mechanism,
         key_id: wrapped.key_id,
         // Vault's format has no separate field for the nonce of the wrapped key.
+        nonce_length: u32::try_from(wrapped.iv.len()).unwrap_or(u32::MAX),
         wrapped_key: [wrapped.iv, wrapped.ciphertext].concat(),
         ..BlobKeyInfo::default()
     };
@@ -43,11 +44,10 @@ pub async fn open_envelope(
     aad: &[u8],
 ) -> Result<(Secret<Vec<u8>>, Secret<Vec<u8>>)> {
     let malformed = || Error::new(ErrorKind::Corrupt, "the seal's ciphertext is malformed");
-    let wrapped = Blob {
-        ciphertext: blob.wrapped_key().ok_or_else(malformed)?.to_vec(),
-        iv: Vec::new(),
-        ..blob.to_blob()
-    };
+    let length = blob.key_info.as_ref().map_or(0, |info| info.nonce_length as usize);
+    let parts = blob.wrapped_key().and_then(|key| key.split_at_checked(length));
+    let (iv, key) = parts.ok_or_else(malformed)?;
+    let wrapped = Blob { ciphertext: key.to_vec(), iv: iv.to_vec(), ..blob.to_blob() };
     let (nonce, ciphertext) = blob.nonce_and_ciphertext().ok_or_else(malformed)?;
     let data_key = seal.unwrap(op, &wrapped, aad).await?;
     let plaintext = Aead::new(data_key.expose())

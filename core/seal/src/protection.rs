@@ -235,7 +235,7 @@ impl Protection {
                     let config = SealConfig::new(SHAMIR, &split).with_verifier(&key);
                     let wrapped = match &data_key {
                         Some(data_key) => records.main.blob()?.with_secret(data_key, &key)?,
-                        None => provider.wrap(&key).await?,
+                        None => provider.wrap_to_store(&key).await?,
                     };
                     let key = Some(wrapped.encode_to_vec().into());
                     records.recovery = Some(Recovery { config, key });

@@ -60,19 +60,20 @@ pub(crate) fn specs(config: &Config) -> Result<Vec<PluginSpec>> {
 }
 
 /// Replaces the plugins whose stanzas have changed. If that fails, the previous plugin stays in
-/// use, and the log says why.
-pub(crate) async fn reload(runtime: &Runtime, config: &Config) {
+/// use, and the log says why. Returns `false` if the new stanza of a seal's plugin is not in effect.
+pub(crate) async fn reload(runtime: &Runtime, config: &Config) -> bool {
     let specs = match specs(config) {
         Ok(specs) => specs,
         Err(error) => {
             tracing::error!(%error, "cannot reload plugins, keeping the previous ones");
-            return;
+            return false;
         }
     };
     let wanted = specs.into_iter().map(|spec| {
         let settings = stanza_using(config, &spec).map(|stanza| Settings::new(stanza.flat()));
         ReloadRequest { spec, settings }
     });
+    let mut has_seals = true;
     for result in runtime.reload(wanted.collect()).await {
         let (kind, plugin) = (result.kind, result.name);
         match result.outcome {
@@ -84,21 +85,24 @@ pub(crate) async fn reload(runtime: &Runtime, config: &Config) {
                 tracing::info!(%kind, plugin, generation, "plugin replaced by its new version");
             }
             Err(error) => {
-                tracing::error!(%error, "cannot replace a plugin, keeping the previous one")
+                tracing::error!(%error, "cannot replace a plugin, keeping the previous one");
+                has_seals &= kind != ProviderKind::Seal;
             }
         }
     }
+    has_seals
 }
 
-/// Returns the storage, lock or seal stanza that uses a plugin.
+/// Returns the storage, lock or seal stanza that uses a plugin, unless several do.
 fn stanza_using<'c>(config: &'c Config, spec: &PluginSpec) -> Option<&'c Stanza> {
-    let seals = config.seals.iter().filter(|seal| !seal.disabled).map(|seal| &seal.stanza);
-    let mut used: Box<dyn Iterator<Item = &Stanza>> = match spec.kind {
+    let seals = config.seals.iter().map(|seal| &seal.stanza);
+    let used: Box<dyn Iterator<Item = &Stanza>> = match spec.kind {
         ProviderKind::Storage => Box::new(std::iter::once(&config.storage)),
         ProviderKind::HaLock => Box::new(config.ha_storage.iter()),
         ProviderKind::Seal => Box::new(seals),
     };
-    used.find(|stanza| provider_name(&stanza.label) == spec.name)
+    let mut using = used.filter(|stanza| provider_name(&stanza.label) == spec.name);
+    using.next().filter(|_| using.next().is_none())
 }
 
 /// Returns a function that describes the plugins for `sys/plugins/runtime`.

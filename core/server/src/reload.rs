@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use api::Server;
 use config::{Config, LoadedConfig, SealStanza, Stanza};
 use node::Node;
-use plugin_host::Runtime;
+use plugin_host::{ProviderKind, Runtime};
 use tokio::sync::Mutex;
 
 use crate::{
@@ -15,7 +15,9 @@ use crate::{
     listeners,
     logging::Log,
     options::ServerOptions,
-    plugins, seals, setup, web_ui,
+    plugins,
+    providers::provider_name,
+    seals, setup, web_ui,
 };
 
 /// Parts of a running server that a reload changes.
@@ -70,27 +72,32 @@ impl Reload<'_> {
             let error = error.with_cause();
             tracing::error!(error, "cannot reload the audit stanzas, keeping the previous ones");
         }
-        plugins::reload(self.plugins, config).await;
-        self.replace_seals(config).await;
+        let has_plugins = plugins::reload(self.plugins, config).await;
+        self.replace_seals(config, has_plugins).await;
     }
 
-    /// Opens the seals again if a `seal` stanza has changed.
-    async fn replace_seals(&self, config: &Config) {
+    /// Opens the seals again if a `seal` stanza has changed. If one is refused, all seals stay. A
+    /// plugin that has passed its own reload keeps its new settings, because it has the same key.
+    async fn replace_seals(&self, config: &Config, has_plugins: bool) {
         let mut used = self.seals.lock().await;
         // A change of the role needs a restart. Until then, each node keeps its seals.
         if *used == config.seals || config.witness || self.node.is_witness() {
             return;
         }
-        match seals::open(self.plugins, config).await {
+        let opened = match has_plugins {
+            true => seals::open_checked(self.plugins, config, &used).await,
+            false => Err(Error::new("the plugin of a seal was not replaced")),
+        };
+        match opened {
             Ok(seals) => {
                 self.node.configure_seals(seals);
-                self.plugins.close_unused_seals();
                 used.clone_from(&config.seals);
             }
             Err(error) => {
                 tracing::error!(%error, "cannot reload the seals, keeping the previous ones")
             }
         }
+        self.plugins.close_unused_seals();
     }
 }
 
@@ -123,9 +130,17 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         user_lockout,
         witness
     );
-    let provider = |stanza: &Stanza| (stanza.label.clone(), stanza.settings.clone());
-    let storage = provider(&old.storage) != provider(&new.storage);
-    let lock = old.ha_storage.as_ref().map(provider) != new.ha_storage.as_ref().map(provider);
+    // A plugin gets its new settings, or its reload logs why not.
+    let specs = plugins::specs(new).unwrap_or_default();
+    let provider = |stanza: &Stanza, kind| {
+        let is_plugin =
+            specs.iter().any(|it| it.kind == kind && it.name == provider_name(&stanza.label));
+        (stanza.label.clone(), (!is_plugin).then(|| stanza.settings.clone()))
+    };
+    let storage_of = |config: &Config| provider(&config.storage, ProviderKind::Storage);
+    let lock_of =
+        |config: &Config| Some(provider(config.ha_storage.as_ref()?, ProviderKind::HaLock));
+    let (storage, lock) = (storage_of(old) != storage_of(new), lock_of(old) != lock_of(new));
     let stanzas = [storage.then_some("storage"), lock.then_some("ha_storage")];
     let pod = (old.pod_registration != new.pod_registration).then_some("service_registration");
     keys.into_iter().chain(stanzas).chain([pod]).flatten().collect()

@@ -24,6 +24,32 @@ pub(crate) async fn open(plugins: &Runtime, config: &Config) -> Result<Vec<Confi
     Ok(seals)
 }
 
+/// Opens all seals for a reload. Fails if an enabled seal with other settings than in `used` cannot
+/// wrap and unwrap a secret. An unchanged seal may be down, so that the others can still be changed.
+pub(crate) async fn open_checked(
+    plugins: &Runtime,
+    config: &Config,
+    used: &[SealStanza],
+) -> Result<Vec<ConfiguredSeal>> {
+    let seals = open(plugins, config).await?;
+    for (seal, SealStanza { stanza, .. }) in seals.iter().zip(&config.seals) {
+        let is_same = |old: &SealStanza| {
+            !old.disabled
+                && old.stanza.label == stanza.label
+                && old.stanza.settings == stanza.settings
+        };
+        if let Some(provider) = &seal.provider
+            && !seal.is_disabled
+            && !used.iter().any(is_same)
+            && let Err(error) = provider.probe().await
+        {
+            let problem = format!("the seal \"{}\" does not work: {error}", seal.name);
+            return Err(Error::at(&stanza.location, problem));
+        }
+    }
+    Ok(seals)
+}
+
 /// Returns the names of the seals. Fails if one is invalid or occurs twice.
 pub(crate) fn names(config: &Config) -> Result<Vec<SealName>> {
     let mut names = Vec::new();

@@ -338,7 +338,7 @@ fn replace_ha_lock(lock: &ReloadableHaLock, opened: Opened) -> Result<(), String
 }
 
 /// Replaces a seal's plugin if the new version unwraps what the old one wrapped, such as the root
-/// key.
+/// key. If the old version wraps nothing, the new one must unwrap the last blob and one of its own.
 async fn replace_seal(seal: &ReloadableSeal, opened: Opened) -> Result<(), String> {
     let new = opened.seal.ok_or("the new version provides no seal")?;
     let op = || Op::within(CHECK_TIME_MAX);
@@ -348,14 +348,24 @@ async fn replace_seal(seal: &ReloadableSeal, opened: Opened) -> Result<(), Strin
     }
     let old = seal.slot.plugin().ok_or("the old version is not open")?;
     let probe = Secret::new(SEAL_PROBE.to_vec());
-    let cannot_wrap = |error| format!("the old version cannot wrap a test value: {error}");
-    let blob = old.wrap(op(), &probe, b"reload").await.map_err(cannot_wrap)?;
+    let other_key =
+        |error| format!("the new version cannot unwrap what the old one wrapped: {error}");
+    let blob = match old.wrap(op(), &probe, b"reload").await {
+        Ok(blob) => blob,
+        // The reload may be the repair, for example after the old credentials were revoked.
+        Err(_broken) => {
+            let last_blob = seal.last_blob.lock().clone();
+            if let Some((blob, aad)) = last_blob {
+                new.unwrap(op(), &blob, &aad).await.map_err(other_key)?;
+            }
+            let blob = new.wrap(op(), &probe, b"reload").await;
+            blob.map_err(|error| format!("neither version can wrap a test value: {error}"))?
+        }
+    };
     match new.unwrap(op(), &blob, b"reload").await {
         Ok(plain) if plain == probe => (),
         Ok(_) => return Err("the new version unwraps a test value to another value".to_owned()),
-        Err(error) => {
-            return Err(format!("the new version cannot unwrap what the old one wrapped: {error}"));
-        }
+        Err(error) => return Err(other_key(error)),
     }
     drop(old);
     // Seals have no `close`. The last reference closes the old version.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use plugin_api::{Blob, Op, Result, Seal, SealStatus, Secret};
 
 use crate::runtime::{
@@ -14,6 +15,9 @@ use crate::runtime::{
 /// Forwards the calls of a seal to the current generation of its plugin.
 pub(super) struct ReloadableSeal {
     pub(super) slot: Slot<dyn Seal>,
+    /// The last blob that was unwrapped, with its associated data. It identifies the seal's key
+    /// when the plugin no longer works.
+    pub(super) last_blob: Mutex<Option<(Blob, Vec<u8>)>>,
     status: Arc<OperationMetrics>,
     wrap: Arc<OperationMetrics>,
     unwrap: Arc<OperationMetrics>,
@@ -24,6 +28,7 @@ impl ReloadableSeal {
     pub(super) fn new(seal: Arc<dyn Seal>, metrics: &Arc<ProviderMetrics>) -> Self {
         Self {
             slot: Slot::new(seal),
+            last_blob: Mutex::default(),
             status: metrics.operation("status", Access::Reads),
             wrap: metrics.operation("wrap", Access::Reads),
             unwrap: metrics.operation("unwrap", Access::Reads),
@@ -49,7 +54,9 @@ impl Seal for ReloadableSeal {
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let current = self.slot.current(op).await?;
         let timer = self.unwrap.start();
-        timer.end(current.plugin.unwrap(op, blob, aad).await)
+        let plaintext = timer.end(current.plugin.unwrap(op, blob, aad).await)?;
+        *self.last_blob.lock() = Some((blob.clone(), aad.to_vec()));
+        Ok(plaintext)
     }
 
     async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {

@@ -40,7 +40,7 @@ impl HaLock for WasmHaLock {
                 exports.ha_lock()?.call_acquire(store, op, &key, &owner, ttl).await
             })
         });
-        convert::granted(self.pool.call(op, Effect::Write, call).await?, ttl)
+        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn renew(
@@ -57,7 +57,7 @@ impl HaLock for WasmHaLock {
                 exports.ha_lock()?.call_renew(store, op, &key, &owner, ttl).await
             })
         });
-        convert::granted(self.pool.call(op, Effect::Write, call).await?, ttl)
+        convert::granted(self.pool.call(op, Effect::Lock, call).await?, ttl)
     }
 
     async fn release(&self, op: Op, key: &str, owner: &str) -> Result<()> {
@@ -65,6 +65,6 @@ impl HaLock for WasmHaLock {
         let call = guest_call(move |Instance { store, exports, .. }, op| {
             Box::pin(async move { exports.ha_lock()?.call_release(store, op, &key, &owner).await })
         });
-        self.pool.call(op, Effect::Write, call).await
+        self.pool.call(op, Effect::Lock, call).await
     }
 }

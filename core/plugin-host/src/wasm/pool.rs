@@ -62,6 +62,9 @@ struct PoolState {
     max: usize,
     /// One permit for each WASM instance. Closed with the pool.
     permits: Arc<Semaphore>,
+    /// Held by the only other call that waits for a permit beside those of the HA lock. `None` if
+    /// the provider has no lock.
+    queue: Option<tokio::sync::Mutex<()>>,
     /// Idle WASM instances. The one used last is at the end.
     idle: Mutex<Vec<PooledInstance>>,
     failures: Mutex<Failures>,
@@ -91,6 +94,8 @@ struct Failures {
 pub(crate) enum Effect {
     Read,
     Write,
+    /// A write of the HA lock. It overtakes the waiting calls, so that load cannot end the lock.
+    Lock,
 }
 
 /// A call that holds a semaphore permit, and so may use a WASM instance of the pool.
@@ -124,6 +129,7 @@ impl Pool {
             shareable: opened.shareable,
             max,
             permits: Arc::new(Semaphore::new(max)),
+            queue: opened.ha_lock.then(Default::default),
             idle: Mutex::new(vec![PooledInstance::new(first)]),
             failures: Mutex::default(),
             folders: Mutex::new(Some(folders)),
@@ -140,7 +146,7 @@ impl Pool {
     ) -> Result<T> {
         let permit = match Arc::clone(&self.shared.permits).try_acquire_owned() {
             Ok(permit) => permit,
-            Err(_busy_or_closed) => Box::pin(self.shared.wait_for_permit(op)).await?,
+            Err(_busy_or_closed) => Box::pin(self.shared.wait_for_permit(op, effect)).await?,
         };
         let left = op.remaining();
         if left.is_zero() {
@@ -164,7 +170,7 @@ impl Pool {
     ) -> Result<T> {
         let lost = |kind, what: &str| {
             let error = self.shared.component.error(kind, what);
-            if effect == Effect::Write { error.maybe_applied() } else { error }
+            if effect == Effect::Read { error } else { error.maybe_applied() }
         };
         match tokio::time::timeout(left, tokio::spawn(worker::finish(running))).await {
             Ok(Ok(answer)) => answer,
@@ -261,7 +267,7 @@ impl PermittedCall {
         drop(permit);
         ended.map_err(|ended| match ended {
             CallError::Returned(error) => error,
-            CallError::Fatal(error) if effect == Effect::Write => error.maybe_applied(),
+            CallError::Fatal(error) if effect != Effect::Read => error.maybe_applied(),
             CallError::Fatal(error) => error,
         })
     }
@@ -283,11 +289,17 @@ impl PooledInstance {
 
 impl PoolState {
     /// Waits for a permit to use a WASM instance of the pool, until the deadline of the call.
-    async fn wait_for_permit(&self, op: Op) -> Result<OwnedSemaphorePermit> {
+    async fn wait_for_permit(&self, op: Op, effect: Effect) -> Result<OwnedSemaphorePermit> {
         // The semaphore reserves a free permit for the first waiting task, even before that task
         // runs. If new calls joined the queue at once, it would never become empty under load.
         tokio::task::yield_now().await;
-        let waiting = Arc::clone(&self.permits).acquire_owned();
+        let waiting = async {
+            let _turn = match &self.queue {
+                Some(queue) if effect != Effect::Lock => Some(queue.lock().await),
+                Some(_) | None => None,
+            };
+            Arc::clone(&self.permits).acquire_owned().await
+        };
         match tokio::time::timeout(op.remaining(), waiting).await {
             Ok(permit) => permit.map_err(|_closed| self.closed()),
             Err(_elapsed) => Err(self.busy()),

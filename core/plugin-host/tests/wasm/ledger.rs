@@ -152,3 +152,22 @@ async fn a_lock_outlives_its_instance() {
     assert_eq!(lock.acquire(op(), "core/lock", "two", ttl).await.unwrap(), None);
     assert_eq!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap(), Some(ttl));
 }
+
+#[tokio::test]
+async fn the_lock_overtakes_the_calls_that_wait_for_an_instance() {
+    const WRITES: usize = 200;
+    let ledger = Ledger::new(ProviderKind::Storage);
+    let Opened { storage: Some(storage), ha_lock: Some(lock), .. } = ledger.opened().await.unwrap()
+    else {
+        panic!("the ledger lacks a contract")
+    };
+    let mut writes = tokio::task::JoinSet::new();
+    for number in 0..WRITES {
+        let storage = storage.clone();
+        writes.spawn(async move { storage.put(op(), &format!("{number}"), "a".into()).await });
+    }
+    writes.join_next().await.unwrap().unwrap().unwrap();
+    lock.acquire(op(), "lock", "a", TTL).await.unwrap().unwrap();
+    while writes.try_join_next().is_some() {}
+    assert!(writes.len() > WRITES / 2, "only {} writes still wait", writes.len());
+}

@@ -88,9 +88,12 @@ async fn a_new_seal_must_unwrap_existing_secrets() {
     let origins = [kms.address.as_str(), other.address.as_str()];
     moved.grants = vec![http_grant(&origins, GrantTls::default())];
     let elsewhere = [("address", other.address.as_str()), ("token", TOKEN), ("key_name", "unseal")];
-    let wanted = ReloadRequest { spec: moved, settings: Some(settings(&elsewhere)) };
-    let why = runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap_err().to_string();
-    assert!(why.contains("cannot unwrap what the old one wrapped"), "{why}");
+    for is_down in [true, false] {
+        kms.state.disabled.store(is_down, std::sync::atomic::Ordering::Relaxed);
+        let wanted = ReloadRequest { spec: moved.clone(), settings: Some(settings(&elsewhere)) };
+        let why = runtime.reload(vec![wanted]).await.remove(0).outcome.unwrap_err().to_string();
+        assert!(why.contains("cannot unwrap what the old one wrapped"), "{why}");
+    }
     assert_eq!(seal.unwrap(op(), &blob, b"").await.unwrap(), secret);
 }
 
@@ -138,4 +141,23 @@ async fn status() {
     let again = self::runtime(&first);
     let error = again.status()[0]["conformance"]["error"].as_str().unwrap().to_owned();
     assert!(error.contains("another file"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_repairs_a_seal_whose_token_is_refused() {
+    let kms = Kms::start().await;
+    let mut spec = spec(ProviderKind::Seal, &component("seal-rust-http.wasm"));
+    spec.grants = vec![http_grant(&[kms.address.as_str()], GrantTls::default())];
+    let with = |token| {
+        settings(&[("address", kms.address.as_str()), ("token", token), ("key_name", "unseal")])
+    };
+    let runtime = runtime(&spec);
+    let seal = runtime.seal("tested", with("revoked")).await.unwrap();
+    let secret = Secret::new(b"root key".to_vec());
+    seal.wrap(op(), &secret, b"").await.unwrap_err();
+    for (token, works) in [("wrong", false), (TOKEN, true)] {
+        let wanted = ReloadRequest { spec: spec.clone(), settings: Some(with(token)) };
+        assert_eq!(runtime.reload(vec![wanted]).await.remove(0).outcome.is_ok(), works);
+    }
+    seal.wrap(op(), &secret, b"").await.unwrap();
 }

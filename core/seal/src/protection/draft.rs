@@ -158,7 +158,7 @@ impl<'t> Draft<'t> {
         let main = &self.records.main;
         let wrapped = match (self.keys.get(&main.name()), provider) {
             (Some(seal_key), _) => main.blob()?.with_secret(seal_key, key)?,
-            (None, Some(provider)) => provider.wrap(key).await?,
+            (None, Some(provider)) => provider.wrap_to_store(key).await?,
             (None, None) => return Err(Error::NoRecoverySeal),
         };
         let config = config.with_verifier(key);

@@ -29,7 +29,7 @@ fn component(folder: &Path) -> PathBuf {
 }
 
 /// Compiles a C source file to a library.
-fn compile(source: &Path, folder: &Path) -> PathBuf {
+pub(super) fn compile(source: &Path, folder: &Path) -> PathBuf {
     let built = folder.join("cstore.so");
     let mut gcc = Command::new("gcc");
     gcc.args(["-std=gnu11", "-O1", "-fPIC", "-shared", "-pthread"]);

@@ -5,8 +5,11 @@ use std::{fs, process::Command};
 use client::Client;
 use serde_json::{Value, json};
 
-use super::{data, mount_kv};
-use crate::support::{FILE, TestServer, binary, one_recovery_key};
+use super::{
+    data, mount_kv,
+    plugins::{compile, sha256},
+};
+use crate::support::{FILE, TestServer, binary, one_recovery_key, repository};
 
 /// Returns the stanza of a static seal, whose key consists of this digit.
 fn stanza(name: &str, digit: char, settings: &str) -> String {
@@ -27,6 +30,18 @@ struct Fixture {
 }
 
 impl Fixture {
+    /// Starts a server with one secret. `plugins` stays in the configuration when the seals change.
+    async fn start(plugins: &str, seal: &str) -> Self {
+        let server = TestServer::with_config(&format!("{seal}{plugins}{FILE}")).await;
+        let keys = server.client(None).init(&one_recovery_key()).await.unwrap();
+        server.active().await;
+        let root = server.client(Some(&keys.root_token));
+        mount_kv(&root).await;
+        root.write("kv/a", &json!({"n": 1})).await.unwrap();
+        let rest = fs::read_to_string(server.config()).unwrap().replace(seal, "");
+        Self { server, root, token: keys.root_token, rest }
+    }
+
     fn configure(&self, seals: &[String]) {
         fs::write(self.server.config(), format!("{}{}", seals.concat(), self.rest)).unwrap();
     }
@@ -107,6 +122,55 @@ async fn seals_are_added_replaced_and_migrated() {
     server.run(&["operator", "unseal", &keys.recovery_keys[0]]);
     server.server.active().await;
     assert_eq!(data(&server.root, "kv/a").await, json!({"n": 1}));
+}
+
+/// The template in C returns its nonce apart from the ciphertext, and needs it back in this form.
+#[tokio::test]
+async fn a_seal_plugin_survives_a_refused_reload_and_works_as_one_of_several() {
+    let files = tempfile::tempdir().unwrap();
+    for name in ["seal.c", "sha256.h"] {
+        let template = repository().join("core/plugin-tools/templates/c").join(name);
+        let text = fs::read_to_string(template).unwrap().replace("{{name}}", "own");
+        fs::write(files.path().join(name), text).unwrap();
+    }
+    let library = compile(&files.path().join("seal.c"), files.path());
+    let plugin = format!(
+        "plugin \"seal\" \"own\" {{\n path = {library:?}\n sha256 = \"{}\"\n trust = \"full\"\n}}\n",
+        sha256(&library)
+    );
+    let own = |name: &str, digit: &str| {
+        let key = digit.repeat(64);
+        format!(
+            "seal \"own\" {{\n name = \"{name}\"\n key_id = \"key-{digit}\"\n key = \"{key}\"\n}}\n"
+        )
+    };
+    let mut server = Fixture::start(&plugin, &own("a", "1")).await;
+    server.configure(&[own("a", "2")]);
+    server.server.reload().await;
+    server.server.logged("cannot reload the seals, keeping the previous ones").await;
+    server.configure(&[own("a", "1")]);
+    server.restart().await;
+
+    server.configure(&[own("b", "2"), own("a", "1")]);
+    server.server.reload().await;
+    server.has_seals(&["a", "b"]).await;
+    server.configure(&[own("b", "2")]);
+    server.restart().await;
+}
+
+#[tokio::test]
+async fn a_reload_with_a_seal_that_does_not_work_changes_no_seal() {
+    let first = stanza("first", '1', "");
+    let server = Fixture::start("", &first).await;
+    let down = format!(
+        "seal \"transit\" {{\n name = \"down\"\n address = \"http://{}\"\n token = \"t\"\n key_name = \"k\"\n mount_path = \"transit\"\n}}\n",
+        crate::support::free_address()
+    );
+    server.configure(&[first, stanza("second", '2', ""), down]);
+    server.server.reload().await;
+    server.server.logged("cannot reload the seals, keeping the previous ones").await;
+    assert!(server.server.log().contains("does not work"), "{}", server.server.log_tail());
+    server.has_seals(&["first"]).await;
 }
 
 #[tokio::test]
