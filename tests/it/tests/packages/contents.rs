@@ -36,7 +36,8 @@ fn one_command_builds_all_packages() {
         assert!(!files.contains("/var/"), "{files}");
     }
     let configuration = "/etc/strongroom/strongroom.hcl\n";
-    assert_eq!(bash(folder, "dpkg-deb --info *.deb conffiles"), configuration);
+    let conffiles = format!("/etc/needrestart/conf.d/strongroom.conf\n{configuration}");
+    assert_eq!(bash(folder, "dpkg-deb --info *.deb conffiles"), conffiles);
     assert_eq!(bash(folder, "rpm --dbpath $PWD/rpmdb -qcp *.rpm"), configuration);
     assert!(bash(folder, "dpkg-deb --field *.deb Depends").contains("libc6 (>= 2."));
 

@@ -116,11 +116,13 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     terminal.answer("How many of these", ENTER);
     terminal.answer("3, of which 2 are needed", "");
     terminal.answer("Set up this node now?", ENTER);
-    terminal.answer("Have you stored", "n");
+    terminal.answer("Have you stored", ENTER);
+    terminal.answer("The answer must be yes or no", "");
+    terminal.answer("Have you stored", "no\r");
     let unconfirmed = terminal.end(130);
 
     let mut terminal = Terminal::open(&first, "exec");
-    terminal.answer("Have you stored", ENTER);
+    terminal.answer("Have you stored", "Yes\r");
     terminal.answer("third machine with -witness", "");
     let lines = terminal.end(0);
     let keys = values(&lines, "Unseal Key");

@@ -105,6 +105,17 @@ impl Dialog {
         answer(cliclack::confirm(prompt(question, help)).initial_value(default).interact())
     }
 
+    /// Asks until the user types yes or no, so that a stray Enter decides nothing.
+    pub(super) fn confirm_in_words(self, question: &str, help: &str) -> Outcome<bool> {
+        loop {
+            match self.text(question, help, "")?.to_lowercase().as_str() {
+                "yes" | "y" => return Ok(true),
+                "no" | "n" => return Ok(false),
+                _ => self.reject("The answer must be yes or no."),
+            }
+        }
+    }
+
     /// Reports a finished step.
     pub(super) fn step(self, text: &str) {
         self.print("", text, log::step);

@@ -129,8 +129,8 @@ pub(super) fn keys(
     print(wizard, &format!("{table}\n{}", key_advice(plan, key_plan)), &all)?;
     if wizard.dialog.asks() {
         out::note("");
-        let help = "Until you confirm, the same command shows them again.";
-        if !wizard.dialog.confirm("Have you stored the keys and the root token?", help, true)? {
+        let help = "Type yes or no. Until you confirm, the same command shows them again.";
+        if !wizard.dialog.confirm_in_words("Have you stored the keys and the root token?", help)? {
             return Err(dialog::cancelled());
         }
         wizard.dialog.close("This machine no longer has a copy of them.");
