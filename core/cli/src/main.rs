@@ -21,6 +21,7 @@ mod globals;
 mod help;
 mod man_page;
 mod out;
+mod output_file;
 mod pairs;
 mod pasted;
 mod policy_format;

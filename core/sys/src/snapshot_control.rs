@@ -25,6 +25,9 @@ pub trait Snapshots: Send + Sync {
     /// Checks that the node can create a client for the bucket of a schedule. Sends no request.
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()>;
 
+    /// Checks that this node can write a file into the folder of a schedule.
+    async fn check_folder(&self, schedule: &SnapshotSchedule) -> Result<()>;
+
     /// Makes the node read the schedules again. Does not block.
     fn schedules_changed(&self);
 

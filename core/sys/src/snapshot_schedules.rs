@@ -89,8 +89,12 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
     let before = SnapshotSchedule::read(cx.view, name).await?;
     let mut schedule = before.clone().unwrap_or_default();
     schedule.update(input.changes)?;
+    let mut reply = Reply::none();
     if !schedule.is_local() {
         sys.control.snapshots().check_bucket(&schedule).await?;
+    } else if let Err(error) = sys.control.snapshots().check_folder(&schedule).await {
+        // A script may create the folder next, so this is no error.
+        reply = reply.with_warning(format!("the schedule saves no snapshots: {}", error.public));
     }
     schedule.store(cx.view, name).await?;
     if !before.as_ref().is_some_and(|before| before.has_same_files(&schedule)) {
@@ -100,7 +104,7 @@ async fn write(sys: &Services, cx: Context<'_>, input: ScheduleWrite) -> Result<
         ScheduleHistory { since: cx.now, last }.store(cx.view, name)?;
     }
     notify_node(sys, cx.view);
-    Ok(Reply::none())
+    Ok(reply)
 }
 
 async fn delete(sys: &Services, cx: Context<'_>, input: Named) -> Result<Reply> {

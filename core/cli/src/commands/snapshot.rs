@@ -2,10 +2,9 @@
 //!
 //! `operator raft snapshot …` are the names of the same commands in Vault.
 
-use std::{fs::File, path::Path};
+use std::{fs::File, io, path::Path};
 
 use client::{ApiRequest, Method, Transfer};
-use tempfile::NamedTempFile;
 
 use crate::{
     args::Args,
@@ -13,6 +12,7 @@ use crate::{
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::{self, Globals},
+    output_file::OutputFile,
     pairs,
     progress::Progress,
     session::Session,
@@ -95,24 +95,18 @@ const INSPECT: Command = Command {
 };
 
 fn save(args: &Args) -> Outcome {
-    let path = Path::new(args.argument(0).trim());
     let failed = |why: String| Failure::Remote(format!("Error taking the snapshot: {why}"));
-    if path.file_name().is_none() || (path.exists() && !path.is_file()) {
-        return Err(Failure::Local(format!("{} is not the name of a file", path.display())));
-    }
-    // The file gets its name when it is complete, so that an error does not destroy an older one.
-    // Only its owner may read it.
-    let file = NamedTempFile::new_in(path.parent().unwrap_or(path))
-        .map_err(|error| failed(pairs::cause(&error)))?;
+    let path = Path::new(args.argument(0).trim());
+    let output = OutputFile::open(path).map_err(|error| {
+        Failure::Local(format!("Cannot write {}: {}", path.display(), pairs::cause(&error)))
+    })?;
     let request = ApiRequest::get("sys/storage/raft/snapshot");
     let session = Session::open(args)?;
-    let progress = Progress::writing("Saving the snapshot", file.as_file());
-    session.transfer("Error taking the snapshot", &request, Transfer::Download(file.as_file()))?;
+    let progress = Progress::writing("Saving the snapshot", output.draft());
+    session.transfer("Error taking the snapshot", &request, Transfer::Download(output.draft()))?;
     drop(progress);
-    verify(file.as_file()).map_err(|error| failed(error.to_string()))?;
-    file.as_file().sync_all().map_err(|error| failed(pairs::cause(&error)))?;
-    file.persist(path).map_err(|error| failed(pairs::cause(&error.error)))?;
-    Ok(())
+    verify(output.draft()).map_err(|error| failed(error.to_string()))?;
+    output.finish().map_err(|error| failed(pairs::cause(&error)))
 }
 
 fn restore(args: &Args) -> Outcome {
@@ -146,9 +140,17 @@ fn verify(file: &File) -> snapshot::Result<snapshot::Summary> {
     snapshot::read(file, |_, _| Ok(()))
 }
 
+/// Opens a snapshot. The content of a pipe goes to a temporary file, because it is read twice.
 fn open(args: &Args) -> Outcome<File> {
     let path = args.argument(0).trim();
-    File::open(path).map_err(|error| {
+    let seekable = |mut file: File| {
+        if file.metadata()?.is_file() {
+            return Ok(file);
+        }
+        let mut copy = snapshot::temporary_file()?;
+        io::copy(&mut file, &mut copy).map(|_| copy)
+    };
+    File::open(path).and_then(seekable).map_err(|error| {
         let reason = pairs::cause(&error);
         Failure::Remote(format!("Error opening snapshot file: open {path}: {reason}"))
     })

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use logical::{Error, Result};
 use sys::{ScheduleStatus, SnapshotSchedule, Snapshots};
 
-use super::schedules;
+use super::{folder, schedules};
 use crate::node::control::NodeControl;
 
 #[async_trait]
@@ -33,6 +33,10 @@ impl Snapshots for NodeControl {
 
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
         self.node()?.open_bucket(schedule).await.map(drop)
+    }
+
+    async fn check_folder(&self, schedule: &SnapshotSchedule) -> Result<()> {
+        folder::check(schedule).await
     }
 
     fn schedules_changed(&self) {

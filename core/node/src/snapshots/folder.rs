@@ -14,6 +14,7 @@ use logical::{Code, Error, Result};
 use sys::{SavedSnapshot, SnapshotSchedule};
 use tokio::fs::{self, File, OpenOptions};
 
+use super::schedules::is_ahead;
 use crate::{Node, active::Active};
 
 struct SavedFile {
@@ -23,14 +24,35 @@ struct SavedFile {
 }
 
 /// Returns the newest snapshot in the folder of a schedule.
-pub(super) async fn newest(schedule: &SnapshotSchedule) -> Option<SavedSnapshot> {
+pub(super) async fn newest(schedule: &SnapshotSchedule, now: Timestamp) -> Option<SavedSnapshot> {
     // If the folder cannot be read, the next attempt reports the error.
-    let file = saved_files(schedule).await.ok()?.pop()?;
+    let file = saved_files(schedule, now).await.ok()?.pop()?;
     Some(SavedSnapshot { url: file.path.display().to_string(), time: file.time })
 }
 
-/// Returns the snapshot files that a schedule has saved, the newest one last.
-async fn saved_files(schedule: &SnapshotSchedule) -> io::Result<Vec<SavedFile>> {
+/// Writes and deletes a test file in the folder of a schedule.
+pub(super) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
+    let name = format!("{}.{}.test", schedule.file_prefix, crypto::random::uuid());
+    let path = Path::new(&schedule.path_prefix).join(name);
+    let written = fs::write(&path, b"test").await;
+    let removed = fs::remove_file(&path).await;
+    written.and(removed).map_err(|error| failure(schedule, &error))
+}
+
+fn failure(schedule: &SnapshotSchedule, error: &io::Error) -> Error {
+    let remedy = match error.kind() {
+        io::ErrorKind::NotFound => "; create the folder on each node",
+        io::ErrorKind::PermissionDenied => "; give the folder to the user of the server",
+        io::ErrorKind::ReadOnlyFilesystem => "; under systemd, add the folder to ReadWritePaths",
+        _ => "",
+    };
+    let text = format!("cannot save a file in {}: {error}{remedy}", schedule.path_prefix);
+    Error::new(Code::Internal, text)
+}
+
+/// Returns the snapshot files that a schedule has saved, the newest one last. Files from the future
+/// neither count nor are deleted, because either their time or the present one may be wrong.
+async fn saved_files(schedule: &SnapshotSchedule, now: Timestamp) -> io::Result<Vec<SavedFile>> {
     let mut files = Vec::new();
     let mut folder = fs::read_dir(&schedule.path_prefix).await?;
     while let Some(file) = folder.next_entry().await? {
@@ -38,6 +60,7 @@ async fn saved_files(schedule: &SnapshotSchedule) -> io::Result<Vec<SavedFile>> 
             files.push(SavedFile { time, path: file.path(), bytes: file.metadata().await?.len() });
         }
     }
+    files.retain(|file| !is_ahead(file.time, now));
     files.sort_by_key(|file| file.time);
     Ok(files)
 }
@@ -51,10 +74,7 @@ impl Node {
     ) -> Result<SavedSnapshot> {
         let folder = Path::new(&schedule.path_prefix);
         let unfinished = folder.join(format!("{}.part", schedule.file_prefix));
-        let failed = |error: io::Error| {
-            let text = format!("cannot save a file in {}: {error}", schedule.path_prefix);
-            Error::new(Code::Internal, text)
-        };
+        let failed = |error: io::Error| failure(schedule, &error);
         // A crash may have left this file.
         drop(fs::remove_file(&unfinished).await);
         let mut options = OpenOptions::new();
@@ -64,14 +84,14 @@ impl Node {
             let file = File::from_std(self.create_snapshot(active, file).await?);
             file.sync_all().await.map_err(failed)?;
             let bytes = file.metadata().await.map_err(failed)?.len();
-            let mut old = saved_files(schedule).await.map_err(failed)?;
+            let time = active.clock.now();
+            let mut old = saved_files(schedule, time).await.map_err(failed)?;
             let kept = old.split_off(old.len().saturating_sub(schedule.older_to_keep()));
             let total = kept.iter().map(|file| file.bytes).sum::<u64>() + bytes;
             if schedule.local_max_space > 0 && total > schedule.local_max_space {
                 let text = format!("local_max_space is too small: {total} bytes are necessary");
                 return Err(Error::invalid(text));
             }
-            let time = active.clock.now();
             let path = folder.join(schedule.file_name(time));
             fs::rename(&unfinished, &path).await.map_err(failed)?;
             // The old files must not disappear before the new one is durable.
@@ -104,7 +124,7 @@ mod tests {
             file_prefix: "a".to_owned(),
             ..SnapshotSchedule::default()
         };
-        let files = saved_files(&schedule).await.unwrap();
+        let files = saved_files(&schedule, jiff::Timestamp::now()).await.unwrap();
         let paths: Vec<_> = files.into_iter().map(|file| file.path).collect();
         assert_eq!(paths, [folder.path().join("a-1.snap")]);
     }

@@ -32,6 +32,8 @@ use crate::{
 const PERIOD: Duration = Duration::from_secs(10);
 /// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
+/// Time by which the clock of another node may be ahead.
+const AHEAD_MAX: Duration = Duration::from_mins(5);
 
 /// What an activation knows about the schedules.
 #[derive(Default)]
@@ -149,14 +151,14 @@ pub(crate) async fn status(
     schedule: &SnapshotSchedule,
 ) -> Result<ScheduleStatus> {
     let state = load(active, name, schedule).await?;
-    let (last, next) = state.last_and_next().await;
+    let (last, next) = state.last_and_next(active.clock.now()).await;
     Ok(ScheduleStatus { last, next, errors: state.errors, last_error: state.last_error })
 }
 
 /// Saves the snapshots of one schedule, until the task is stopped.
 async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: ScheduleState) {
     // The last snapshot of an earlier release is known only from its file.
-    let (found, _) = state.last_and_next().await;
+    let (found, _) = state.last_and_next(active.clock.now()).await;
     let [stored, newest] =
         [&state.history.last, &found].map(|last| last.as_ref().map(|it| it.time));
     if stored.is_none() || stored < newest {
@@ -164,7 +166,7 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
         state.store(&active, &name).await;
     }
     loop {
-        let (_, next) = state.last_and_next().await;
+        let (_, next) = state.last_and_next(active.clock.now()).await;
         if next.is_none_or(|next| next <= active.clock.now()) {
             let Some(node) = node.upgrade() else { return };
             state.retry = Some(after(active.clock.now(), RETRY));
@@ -193,13 +195,15 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
 impl ScheduleState {
     /// Returns the newest snapshot at the destination, and the time of the next one. Each node has
     /// its own folder, so there only the files count.
-    async fn last_and_next(&self) -> (Option<SavedSnapshot>, Option<Timestamp>) {
+    async fn last_and_next(&self, now: Timestamp) -> (Option<SavedSnapshot>, Option<Timestamp>) {
         let last = match self.schedule.is_local() {
-            true => folder::newest(&self.schedule).await,
+            true => folder::newest(&self.schedule, now).await,
             false => self.history.last.clone().filter(|last| last.time >= self.history.since),
         };
+        let last = last.filter(|last| !is_ahead(last.time, now));
         let interval = Duration::from_secs(self.schedule.interval);
-        let next = self.retry.or(last.as_ref().map(|last| after(last.time, interval)));
+        let retry = self.retry.map(|retry| if is_ahead(retry, now) { now } else { retry });
+        let next = retry.or(last.as_ref().map(|last| after(last.time, interval)));
         (last, next)
     }
 
@@ -239,6 +243,11 @@ impl ScheduleState {
         }
         active.schedules.update(name, self);
     }
+}
+
+/// Reports whether a time stems from a wrong clock, so that nothing may wait for it.
+pub(super) fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
+    time > after(now, AHEAD_MAX)
 }
 
 fn after(time: Timestamp, pause: Duration) -> Timestamp {

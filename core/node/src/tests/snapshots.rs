@@ -206,6 +206,26 @@ async fn a_snapshot_of_another_cluster_needs_force() {
 }
 
 #[tokio::test]
+async fn a_snapshot_from_the_future_neither_delays_nor_replaces_others() {
+    let server = SingleNode::start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let schedule = SnapshotSchedule {
+        interval: 3600,
+        retain: 2,
+        path_prefix: folder.path().to_str().unwrap().to_owned(),
+        ..SnapshotSchedule::default()
+    };
+    let active = Arc::clone(server.node.state.load().active().unwrap());
+    let future = active.clock.now() + std::time::Duration::from_hours(24);
+    std::fs::write(folder.path().join(schedule.file_name(future)), "").unwrap();
+    assert_eq!(schedules::status(&active, "hourly", &schedule).await.unwrap().next, None);
+    for files in [2, 3, 3] {
+        server.node.save_in_folder(&active, &schedule).await.unwrap();
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), files);
+    }
+}
+
+#[tokio::test]
 async fn old_automatic_snapshots_are_deleted() {
     let server = SingleNode::start().await;
     let folder = tempfile::tempdir().unwrap();

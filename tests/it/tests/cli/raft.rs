@@ -1,11 +1,11 @@
 //! Tests of `operator raft` with servers that store the data themselves.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, process::Command};
 
 use serde_json::json;
 
 use super::{Case, Terminal, fails, ok};
-use crate::support::{TestServer, cluster_listener};
+use crate::support::{TestServer, binary, cluster_listener};
 
 const STORAGE: &str = "storage \"raft\" {\n path = \"{folder}/data\"\n node_id = \"node-1\"\n}\n";
 
@@ -31,6 +31,23 @@ const COMMANDS: &[Case] = &[
     ok("operator raft snapshot restore {home}/a.snap", &[]),
     ok("read -field=n kv/a", &["saved"]),
     fails(2, "operator raft snapshot restore {home}/none.snap", &["Error opening snapshot file"]),
+    fails(1, "operator raft snapshot save {home}", &["Cannot write", "directory"]),
+    ok(
+        "write sys/storage/raft/snapshot-auto/config/a interval=24h path_prefix={home}/missing",
+        &[],
+    )
+    .err(&["the schedule saves no snapshots", "create the folder on each node"]),
+    ok("delete sys/storage/raft/snapshot-auto/config/a", &["Success!"]),
+    fails(
+        2,
+        "STRONGROOM_TOKEN= operator generate-root -init",
+        &["disable_unauthed_generate_root_endpoints"],
+    ),
+    fails(
+        2,
+        "STRONGROOM_TOKEN=lost operator generate-root -init",
+        &["disable_unauthed_generate_root_endpoints"],
+    ),
 ];
 
 #[tokio::test]
@@ -73,4 +90,34 @@ async fn operators_manage_members_and_snapshots() {
     server.until("save a snapshot", async |_| saved().is_some()).await;
     let saved = saved().unwrap().display().to_string();
     terminal.output(&format!("operator raft snapshot inspect {saved}"));
+}
+
+#[tokio::test]
+async fn snapshots_pass_through_pipes_and_links() {
+    let (server, _root, keys) =
+        TestServer::unsealed_with_listener(STORAGE, &cluster_listener()).await;
+    // A private link stands for /dev/stdout, which a faulty command would replace.
+    let script = r#"
+        s() { "$PROGRAM" operator snapshot "$@"; }
+        ln -s /proc/self/fd/1 stdout
+        touch real.snap
+        ln -s real.snap latest
+        s save stdout > redirected.snap
+        s save stdout | cat > piped.snap
+        s save latest
+        test -L stdout
+        test -L latest
+        for file in redirected piped real; do s inspect $file.snap; done
+        s save stdout | s inspect /dev/stdin
+        if s save stdout > /dev/full; then exit 1; fi
+        s restore <(cat piped.snap)
+    "#;
+    let folder = tempfile::tempdir().unwrap();
+    let mut bash = Command::new("bash");
+    bash.args(["-exo", "pipefail", "-c", script])
+        .current_dir(folder.path())
+        .env("PROGRAM", binary());
+    bash.env("STRONGROOM_ADDR", server.url()).env("STRONGROOM_TOKEN", &keys.root_token);
+    let output = bash.output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

@@ -74,7 +74,24 @@ pub(super) const COMMAND: Command = Command {
     run: generate_root,
 };
 
+/// Remedy for key holders without a token that the server accepts.
+const WITHOUT_TOKEN: &str = "This needs a token whose policies allow it. If no such token is left, \
+    set disable_unauthed_generate_root_endpoints = false in a listener of the server, restart and \
+    unseal the server, and repeat this command there without a token.";
+
 fn generate_root(args: &Args) -> Outcome {
+    run(args).map_err(|failure| match failure {
+        Failure::Remote(text)
+            if !args.flags.is("dr-token")
+                && ["Code: 403", "Code: 405"].iter().any(|it| text.contains(it)) =>
+        {
+            Failure::Remote(format!("{}\n\n{WITHOUT_TOKEN}", text.trim_end()))
+        }
+        other => other,
+    })
+}
+
+fn run(args: &Args) -> Outcome {
     let flags = &args.flags;
     if let Some(token) = flags.non_empty("decode") {
         return decode(args, token);
