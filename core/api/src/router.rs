@@ -40,7 +40,7 @@ impl Router {
     /// Returns the error for a request that no node has handled. The client may send it again.
     pub(crate) fn no_active_node(&self) -> Error {
         const TEXT: &str = "no active Vault instance found";
-        match self.node.missing_majority() {
+        match self.node.outage_cause() {
             Some(cause) => Error::new(Code::Standby, format!("{TEXT}: {cause}")),
             None => Error::new(Code::Standby, TEXT),
         }

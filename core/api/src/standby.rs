@@ -142,6 +142,13 @@ impl Router {
             Target::Unreachable { .. } if self.node.missing_majority().is_some() => {
                 Err(self.no_active_node().into())
             }
+            // This node was the last active one, and cannot become active again.
+            Target::Unreachable { active, .. }
+                if active.api_addr == self.node.settings().identity.api_addr
+                    && self.node.outage_cause().is_some() =>
+            {
+                Err(self.no_active_node().into())
+            }
             // The client wants to know the reason, and a redirect would hide it.
             Target::Unreachable { error, .. } if head.path == CONNECTIVITY => {
                 Err(Error::new(Code::Unavailable, error).into())

@@ -25,7 +25,7 @@ use logical::{Clock, Code, Error, Result};
 use mount::{NamespaceView, TransactionView, view::translate};
 use parking_lot::Mutex;
 use replication::{DR_SECONDARY_FOLDER, Roles};
-use sys::{Control, MemberState};
+use sys::Control;
 
 use crate::{
     active::{
@@ -35,6 +35,7 @@ use crate::{
         namespaces::{Namespaces, SharedServices},
         performance::Performance,
     },
+    cluster::autopilot::MemberHealth,
     errors::no_longer_active,
     metrics::Metrics,
     proof::SecretCache,
@@ -80,7 +81,7 @@ pub(crate) struct Active {
     /// Secret for nodes that want to join the cluster. Empty until a node asks for it.
     pub(crate) join_secret: tokio::sync::Mutex<SecretCache>,
     /// Members of a clustered storage with their health, as of the last check.
-    pub(crate) member_health: Mutex<Vec<MemberState>>,
+    pub(crate) member_health: Mutex<MemberHealth>,
     pub(crate) schedules: Schedules,
     pub(crate) metrics: Metrics,
     pub(crate) replication_metrics: ReplicationMetrics,

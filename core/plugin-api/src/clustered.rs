@@ -74,6 +74,12 @@ pub trait ClusteredStorage: Send + Sync {
         false
     }
 
+    /// Returns why this node cannot store writes or lead, such as a full disk, with the remedy.
+    /// Clients without a token can get the text, so it contains no names, paths or addresses.
+    fn problem(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the index of the last committed write, and of the last write that this node has
     /// applied.
     fn progress(&self) -> Progress;

@@ -30,7 +30,7 @@ pub trait StorageCluster: Send + Sync {
 pub struct MemberState {
     /// The cluster member, as the storage reports it.
     pub member: Member,
-    /// Whether the leader is in contact with the member, and the member has nearly all data.
+    /// Whether the leader is in contact with the member, and the member stores the writes.
     pub healthy: bool,
     /// Time when the cluster member last became healthy or unhealthy.
     pub since: Timestamp,

@@ -174,6 +174,10 @@ impl ClusteredStorage for RaftCluster {
         self.0.former_members.has_split_brain()
     }
 
+    fn problem(&self) -> Option<String> {
+        self.0.problem().map(str::to_owned)
+    }
+
     fn progress(&self) -> Progress {
         // openraft updates its metrics only after it has acknowledged a write. Standbys wait for the
         // leader's index, so it must include every acknowledged write.
@@ -185,6 +189,11 @@ impl ClusteredStorage for RaftCluster {
 
     async fn export(&self, op: Op) -> Result<Box<dyn EntryStream>> {
         self.0.confirm_state(op).await?;
+        self.0.update_free_space();
+        // A checkpoint keeps the copy of the unsaved changes small, but needs disk space.
+        if !self.0.is_full() {
+            self.0.state.checkpoint_async().await?;
+        }
         Ok(Box::new(self.0.state.export().await?))
     }
 

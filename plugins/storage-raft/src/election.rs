@@ -107,7 +107,11 @@ impl VoteObserver for Weak<Node> {
 impl Node {
     /// Tells openraft whether it may start an election when its timeout has passed.
     pub(crate) fn allow_elections(&self) {
-        self.raft.runtime_config().elect(self.elections.may_stand());
+        self.raft.runtime_config().elect(self.may_stand());
+    }
+
+    fn may_stand(&self) -> bool {
+        self.elections.may_stand() && !self.lost_entries.is_open()
     }
 
     /// Answers a candidate. A pre-vote only tells whether this node would vote.
@@ -120,6 +124,9 @@ impl Node {
             && !bug_enabled!(self.settings, VoteAfterRestart)
         {
             return Ok(ReplyBody::refused("this node was restarted and does not vote yet"));
+        }
+        if self.loss_forbids_vote(candidacy.last.map(Into::into)) {
+            return Ok(ReplyBody::refused("this node has lost entries and does not vote yet"));
         }
         // openraft forgets its lease when it sees a later term, but the server may still answer.
         if self.lock.is_held() {
@@ -223,7 +230,7 @@ impl Node {
         let deadline = start + timing.election_min;
         sleep_until(start.into()).await;
         while Instant::now() < deadline && self.follows(leader) {
-            if self.elections.may_stand() {
+            if self.may_stand() {
                 self.raft.trigger().elect(true).await.ok();
             }
             sleep(timing.election_max / 24).await;

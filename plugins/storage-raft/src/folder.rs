@@ -221,7 +221,16 @@ impl NodeFolder {
         write().map_err(|error| self.failed("write", name, &error))
     }
 
-    fn failed(&self, verb: &str, name: &str, error: &io::Error) -> Error {
+    /// Deletes a file durably, if it exists.
+    pub(crate) fn remove(&self, name: &str) -> Result<()> {
+        let removed = match fs::remove_file(self.path.join(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed.and_then(|()| File::open(&self.path)?.sync_all()),
+        };
+        removed.map_err(|error| self.failed("delete", name, &error))
+    }
+
+    pub(crate) fn failed(&self, verb: &str, name: &str, error: &io::Error) -> Error {
         let file = self.path.join(name);
         Error::new(ErrorKind::Corrupt, format!("cannot {verb} {}: {error}", file.display()))
     }

@@ -1,5 +1,5 @@
-//! What the followers report to the leader with each reply: their promise and the speed of their
-//! disks.
+//! What the followers report to the leader with each reply: their promise, the state of their
+//! disks, and the end of their logs.
 
 use std::{
     collections::BTreeMap,
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use crate::{
     message::{FollowerReport, millis},
     settings::Timing,
-    types::NodeId,
+    types::{LogId, NodeId},
 };
 
 /// Age after which a report says nothing about the follower's disk.
@@ -23,6 +23,8 @@ pub(crate) struct Followers {
     reports: Mutex<BTreeMap<NodeId, Report>>,
     /// Shortest promise in `reports`, in milliseconds. Each read of the storage needs it.
     shortest_promise: AtomicU64,
+    /// The last entry that each member has acknowledged, after the term of this node at that time.
+    acknowledged: Mutex<BTreeMap<NodeId, (u64, LogId)>>,
 }
 
 struct Report {
@@ -33,7 +35,11 @@ struct Report {
 
 impl Followers {
     pub(crate) fn new() -> Self {
-        Self { reports: Mutex::default(), shortest_promise: AtomicU64::new(u64::MAX) }
+        Self {
+            reports: Mutex::default(),
+            shortest_promise: AtomicU64::new(u64::MAX),
+            acknowledged: Mutex::default(),
+        }
     }
 
     /// Records the report of a reply. This must happen before openraft counts the reply for the
@@ -42,10 +48,26 @@ impl Followers {
         let shortest = Timing::with_multiplier(1).election_max;
         let report = Report {
             promise: report.map_or(shortest, |it| Duration::from_millis(it.promise_millis)),
-            sync_time: report.map(|it| Duration::from_millis(it.sync_millis)),
+            sync_time: report
+                .filter(|it| !it.is_full)
+                .map(|it| Duration::from_millis(it.sync_millis)),
             received_at: Instant::now(),
         };
         self.change(|reports| reports.extend([(id.clone(), report)]));
+    }
+
+    /// Records that a member has stored the log that this node has as the leader of `term`, up to
+    /// the entry `last`.
+    pub(crate) fn acknowledge(&self, id: &NodeId, term: u64, last: LogId) {
+        let mut all = self.acknowledged.lock();
+        let known = all.entry(id.clone()).or_insert((term, last));
+        *known = (*known).max((term, last));
+    }
+
+    /// Returns the last entry that a member has acknowledged in this term. Another leader may have
+    /// replaced the entries of earlier terms.
+    pub(crate) fn acknowledged(&self, id: &NodeId, term: u64) -> Option<LogId> {
+        self.acknowledged.lock().get(id).filter(|known| known.0 == term).map(|known| known.1)
     }
 
     /// Assumes the shortest possible promise for a member that has not answered yet.
@@ -58,6 +80,7 @@ impl Followers {
     /// Forgets the reports of nodes that have left the cluster.
     pub(crate) fn retain(&self, is_member: impl Fn(&NodeId) -> bool) {
         self.change(|reports| reports.retain(|id, _| is_member(id)));
+        self.acknowledged.lock().retain(|id, _| is_member(id));
     }
 
     fn change(&self, change: impl FnOnce(&mut BTreeMap<NodeId, Report>)) {
@@ -73,6 +96,7 @@ impl Followers {
     }
 
     /// Returns how long a follower's disk takes for a sync, if the follower has just reported it.
+    /// Returns `None` for a full disk.
     pub(crate) fn sync_time(&self, id: &NodeId) -> Option<Duration> {
         let reports = self.reports.lock();
         reports.get(id).filter(|report| report.received_at.elapsed() < REPORT_AGE_MAX)?.sync_time

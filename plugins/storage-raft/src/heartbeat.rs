@@ -95,6 +95,7 @@ impl Node {
         FollowerReport {
             promise_millis: millis(self.settings.timing.election_max),
             sync_millis: millis(self.log.sync_time()),
+            is_full: self.is_full(),
         }
     }
 }

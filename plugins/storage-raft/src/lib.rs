@@ -6,6 +6,7 @@
 //! start, maintenance          the start of a node and its regular work
 //! heartbeat, election         the lease and the choice of a leader, also on slow disks
 //! recovery, take_over         continue without a majority; former_members notices a split brain
+//! lost_entries, repair        return to the cluster with an older disk or a damaged log
 //! announcement, probe         the address and role of a member, and tests of its connections
 //! node                        holds openraft and its parts
 //! network, link ─▶ service    requests between the members
@@ -19,6 +20,7 @@
 #[macro_use]
 mod bugs;
 mod announcement;
+mod bad_disk;
 mod cluster;
 mod codec;
 mod command;
@@ -36,6 +38,7 @@ mod link;
 mod lock;
 mod lock_state;
 mod log;
+mod lost_entries;
 mod machine;
 mod maintenance;
 mod members;
@@ -46,9 +49,9 @@ mod peers;
 mod probe;
 mod provider;
 mod recovery;
+mod repair;
 mod service;
 mod settings;
-mod slow_disk;
 mod snapshot;
 mod start;
 mod state;

@@ -105,13 +105,8 @@ impl HaLock for RaftLock {
     ) -> Result<Option<Duration>> {
         let node = &self.0;
         let Some(term) = node.lock.term_of(key, owner) else { return Ok(None) };
-        if node.faster_successor().is_some() {
-            let problem = format!(
-                "a sync on the disk of this node takes {} ms, so a node with a faster disk takes \
-                 over; check the disk",
-                node.log.sync_time().as_millis()
-            );
-            return Err(Error::new(ErrorKind::Unavailable, problem));
+        if node.successor().is_some() {
+            return Err(Error::new(ErrorKind::Unavailable, node.disk_fault()));
         }
         match node.leadership() {
             Some(leadership) if leadership.term == term => {
@@ -128,7 +123,7 @@ impl HaLock for RaftLock {
     async fn release(&self, _: Op, key: &str, owner: &str) -> Result<()> {
         let node = &self.0;
         if node.lock.release(key, owner) && node.is_leader() {
-            node.hand_over(node.faster_successor()).await;
+            node.hand_over(node.successor()).await;
         }
         Ok(())
     }
@@ -170,6 +165,9 @@ impl Node {
     /// Tells the leader in the background that this node can be active.
     fn announce_readiness(&self, leader: Option<&NodeId>) {
         let Some(leader) = leader.filter(|leader| **leader != self.id).cloned() else { return };
+        if self.problem().is_some() {
+            return;
+        }
         let peers = self.peers.clone();
         // If this request fails, `acquire` sends another one after a second.
         let request = RequestBody::Ready(Empty {});

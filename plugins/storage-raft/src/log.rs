@@ -11,6 +11,7 @@
 //! After a crash, `recovery.rs` reads all groups. An incomplete group at the end was never
 //! acknowledged, so it is removed. All other damage is an error. There is one exception: if a crash
 //! leaves no group after a damaged one, the damaged group looks like an incomplete one.
+//! `salvage.rs` reads the rest of a damaged log.
 //!
 //! The crate `raft-log` is not used, because tests cannot interrupt its I/O. It also stops
 //! permanently after a write error, and a full disk can prevent a restart.
@@ -38,6 +39,7 @@ mod queue;
 mod reader;
 mod record;
 mod recovery;
+mod salvage;
 mod segment;
 mod shared;
 mod storage;
@@ -46,7 +48,7 @@ mod tests;
 mod timing;
 mod writer;
 
-pub(crate) use crate::log::{error::LogError, storage::VoteObserver};
+pub(crate) use crate::log::{error::LogError, salvage::Salvaged, storage::VoteObserver};
 use crate::log::{shared::SharedLog, writer::Writer};
 
 /// Sizes of the files and the cache of the Raft log, in bytes. Tests use smaller ones.
@@ -148,6 +150,11 @@ impl LogStore {
     /// Returns the ID of the last Raft log entry.
     pub(crate) fn last_log_id(&self) -> Option<LogId> {
         self.0.shared.with(|log| log.contents.last()).map(Into::into)
+    }
+
+    /// Returns the term of this node's vote.
+    pub(crate) fn vote_term(&self) -> u64 {
+        self.0.shared.with(|log| log.contents.state.vote.as_ref().map_or(0, |vote| vote.term))
     }
 
     /// Replaces the cluster membership that readers see in the Raft log entries up to `last`. The

@@ -40,6 +40,7 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.update_free_space();
         node.make_checkpoint().await;
         node.request_members().await;
+        node.complete_repair().await;
         node.announce_changes().await;
         node.complete_member_change(Op::within(PERIOD)).await;
         node.complete_recovery().await;
@@ -89,6 +90,9 @@ impl Node {
         }
         // Without the file, the node must find the new members after a crash.
         if self.state.checkpoint_async().await.is_err() {
+            return;
+        }
+        if self.lost_entries.close().is_err() {
             return;
         }
         let Some(recovery) = self.recovery.lock().take() else { return };
@@ -158,7 +162,12 @@ impl Node {
         }
         for reply in join_all(replies).await {
             match reply {
-                Ok(ReplyBody::Members(list)) => self.known_members.record(list),
+                Ok(ReplyBody::Members(list)) => {
+                    if let Some(last) = list.leader_last {
+                        self.lost_entries.limit(last.into());
+                    }
+                    self.known_members.record(list);
+                }
                 Ok(ReplyBody::Refused(refused)) => self.known_members.detect_removal(&refused),
                 _ => {}
             }

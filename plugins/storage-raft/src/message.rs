@@ -76,6 +76,10 @@ pub(crate) struct Append {
     /// Whether the reply only renews the leader's lease, and so need not wait for the disk.
     #[prost(bool, tag = "5")]
     pub(crate) is_heartbeat: bool,
+    /// The last entry that the receiver has acknowledged to this leader. Only the first request of
+    /// a stream has it.
+    #[prost(message, optional, tag = "6")]
+    pub(crate) acknowledged: Option<LogId>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -130,6 +134,9 @@ pub(crate) struct FollowerReport {
     /// Time that the follower's disk takes for a sync.
     #[prost(uint64, tag = "2")]
     pub(crate) sync_millis: u64,
+    /// Whether the follower accepts no entries, because its disk is almost full.
+    #[prost(bool, tag = "3")]
+    pub(crate) is_full: bool,
 }
 
 #[derive(Clone, PartialEq, Oneof)]
@@ -168,6 +175,9 @@ pub(crate) struct MemberList {
     pub(crate) log_id: Option<LogId>,
     #[prost(message, required, tag = "2")]
     pub(crate) members: Membership,
+    /// The sender's last entry, if the sender is a leader that a majority confirms.
+    #[prost(message, optional, tag = "3")]
+    pub(crate) leader_last: Option<LogId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -237,6 +247,7 @@ impl From<AppendEntriesRequest<TypeConfig>> for Append {
             entries: request.entries.into_iter().map(Entry::from).collect(),
             committed: request.leader_commit.map(LogId::from),
             is_heartbeat: false,
+            acknowledged: None,
         }
     }
 }

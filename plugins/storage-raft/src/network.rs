@@ -98,7 +98,7 @@ impl NetStreamAppend<TypeConfig> for PeerClient {
             let open =
                 self.link().take(option.soft_ttl()).await.map_err(|error| rpc_error(&error))?;
             let input = (!is_empty).then(|| stream::iter(first).chain(input));
-            let pipeline = Pipeline { client: self, open: Some(open), input, sent: 0 };
+            let pipeline = Pipeline { client: self, open: Some(open), input, sent: 0, term: None };
             let answers = stream::unfold(Some(pipeline), |pipeline| async move {
                 let mut pipeline = pipeline?;
                 let result = pipeline.next().await?;
@@ -119,6 +119,8 @@ struct Pipeline<'s, S> {
     input: Option<S>,
     /// Number of append requests that the Raft member has not answered yet.
     sent: usize,
+    /// Term of the leader. `None` before the first request.
+    term: Option<u64>,
 }
 
 impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S> {
@@ -145,7 +147,13 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 continue;
             };
             self.sent += 1;
-            let append = Append { is_heartbeat: self.client.sends_heartbeats, ..request.into() };
+            let mut append =
+                Append { is_heartbeat: self.client.sends_heartbeats, ..request.into() };
+            if self.term.replace(append.vote.term).is_none() {
+                let PeerClient { network, target, .. } = &*self.client;
+                let acknowledged = network.followers.acknowledged(target, append.vote.term);
+                append.acknowledged = acknowledged.map(Into::into);
+            }
             if let Err(error) = open.send(Request::encode(RequestBody::Append(append))).await {
                 self.open = None;
                 return Some(Err(rpc_error(&error)));
@@ -162,6 +170,11 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
         let result = match answer {
             Ok(ReplyBody::Matches(matches)) => {
                 self.sent -= 1;
+                let PeerClient { network, target, sends_heartbeats, .. } = &*self.client;
+                if let (Some(term), Some(last), false) = (self.term, matches.last, sends_heartbeats)
+                {
+                    network.followers.acknowledge(target, term, last.into());
+                }
                 return Ok(Ok(matches.last.map(Into::into)));
             }
             Ok(ReplyBody::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id.into()))),

@@ -18,6 +18,7 @@ use plugin_api::{Describe, Error, ErrorKind, NodeIdentity, Op, Result, Transport
 use tokio::{task::JoinHandle, time::timeout};
 
 use crate::{
+    bad_disk::BadDisk,
     command::{Change, Command},
     election::Elections,
     folder::NodeFolder,
@@ -26,12 +27,12 @@ use crate::{
     lease::Leadership,
     lock_state::LockState,
     log::LogStore,
+    lost_entries::LostEntries,
     machine::Raft,
     members::Members,
     peers::Peers,
     recovery::Recovery,
     settings::{COMMAND_BYTES_MAX, RaftSettings},
-    slow_disk::SlowDisk,
     state::{State, with_full_path},
     types::{Membership, Metrics, NodeId, NodeInfo, Outcome, TypeConfig},
 };
@@ -63,7 +64,8 @@ pub(crate) struct Node {
     /// know the members yet.
     pub(crate) join_peers: Mutex<Vec<NodeIdentity>>,
     pub(crate) elections: Elections,
-    pub(crate) slow_disk: SlowDisk,
+    pub(crate) bad_disk: BadDisk,
+    pub(crate) lost_entries: LostEntries,
     /// Mutex that allows only one change of the Raft membership at a time.
     pub(crate) member_change: tokio::sync::Mutex<()>,
     pub(crate) recovery: Mutex<Option<Recovery>>,
@@ -229,6 +231,18 @@ impl Node {
     /// Reports whether this node accepts no entries, because its disk is almost full.
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
+    }
+
+    /// Returns why this node cannot store writes or become the leader, and the remedy.
+    pub(crate) fn problem(&self) -> Option<&'static str> {
+        if self.is_full() {
+            return Some("the disk of the storage is almost full; free some space");
+        }
+        self.lost_entries.is_open().then_some(
+            "the disk of the storage has lost writes, so the node does not vote until a leader has \
+             sent them again; start the other nodes and upgrade older ones, or recover the cluster \
+             with peers.json if they are lost",
+        )
     }
 
     pub(crate) fn update_free_space(&self) {

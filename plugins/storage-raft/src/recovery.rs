@@ -11,7 +11,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::ErrorKind::NotFound,
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
 use openraft::StorageHelper;
@@ -19,13 +19,15 @@ use plugin_api::{Error, ErrorKind, Result};
 use serde::Deserialize;
 
 use crate::{
+    folder::NodeFolder,
     former_members::FormerMembers,
     log::LogStore,
+    lost_entries::LostEntries,
     machine::StateMachine,
     types::{LogId, Membership, NodeId, NodeInfo},
 };
 
-const FILE: &str = "peers.json";
+pub(crate) const FILE: &str = "peers.json";
 
 /// A recovery of the Raft cluster from `peers.json` that is in progress.
 pub(crate) struct Recovery {
@@ -49,13 +51,14 @@ impl Recovery {
     /// Begins a cluster recovery if `peers.json` exists: replaces the members that the Raft log and
     /// the state machine return.
     pub(crate) async fn begin(
-        folder: &Path,
+        folder: &NodeFolder,
         own: &NodeId,
         log: &mut LogStore,
         machine: &mut StateMachine,
         former_members: &FormerMembers,
+        lost_entries: &LostEntries,
     ) -> Result<Option<Self>> {
-        let file = folder.join(FILE);
+        let file = folder.path().join(FILE);
         let unusable = |problem: String| {
             let problem = format!("cannot use {}: {problem}", file.display());
             Error::new(ErrorKind::ConfigInvalid, problem)
@@ -69,6 +72,14 @@ impl Recovery {
         let stored = StorageHelper::new(log, machine).get_membership().await;
         let stored = stored.map_err(|error| Error::new(ErrorKind::Corrupt, error.to_string()))?;
         let members = new_members(peers, stored.effective().membership(), own).map_err(unusable)?;
+        // The election does not compare the log of a non-voter, which would keep the lost writes.
+        let non_voter = members.nodes().find(|(id, info)| info.is_non_voter && *id != own);
+        if let Some((_, NodeInfo { name, .. })) = non_voter.filter(|_| lost_entries.is_open()) {
+            return Err(unusable(format!(
+                "\"{name}\" may have writes that this node has lost; make it a voter, or leave it out"
+            )));
+        }
+        lost_entries.accept();
         former_members.remember(stored.effective(), &members, false).await?;
         tracing::warn!(
             "recovering the storage cluster: the file {} replaces the list of members; start all \

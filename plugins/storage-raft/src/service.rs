@@ -46,7 +46,8 @@ impl Node {
     fn member_list(&self) -> MemberList {
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
         let log_id = committed.log_id().map(LogId::from);
-        MemberList { log_id, members: committed.membership().clone().into() }
+        let leader_last = self.leadership().and_then(|_| self.log.last_log_id()).map(LogId::from);
+        MemberList { log_id, members: committed.membership().clone().into(), leader_last }
     }
 
     pub(crate) fn refusal(&self, peer: &NodeId) -> Refusal {
@@ -64,7 +65,12 @@ impl Node {
         mut receiver: Box<dyn MessageReceiver>,
     ) -> Result<()> {
         while let Some(message) = receiver.receive().await? {
-            let answer = match Request::parse(message)? {
+            let request = Request::parse(message)?;
+            if !self.admits(&request) {
+                let reason = "this node has lost entries, and waits for the present leader";
+                return sender.send(Reply::encode(ReplyBody::refused(reason))).await;
+            }
+            let answer = match request {
                 RequestBody::Append(first) => {
                     let served = match first.is_heartbeat {
                         true => self.serve_heartbeats(first, sender, receiver).await,

@@ -11,20 +11,22 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
+    bad_disk::BadDisk,
     election::Elections,
     folder::NodeFolder,
     former_members::{self, FormerMembers},
     heartbeat,
     lock_state::LockState,
     log::LogStore,
+    lost_entries::LostEntries,
     machine::{Raft, StateMachine},
     maintenance,
     message::millis,
     network::Network,
     node::{Node, corrupt},
     recovery::Recovery,
+    repair,
     settings::RaftSettings,
-    slow_disk::SlowDisk,
     state::{self, State, with_full_path},
     types::{Metrics, NodeId},
 };
@@ -65,11 +67,10 @@ impl Node {
         let former = FormerMembers::load(folder.clone())?;
         let config = Arc::new(config(&settings)?);
         let mut machine = StateMachine::new(state.clone());
-        let recovery = Recovery::begin(folder.path(), &id, &mut log, &mut machine, &former).await?;
-        let raft = Raft::new(id.clone(), config, network.clone(), log.clone(), machine).await;
-        let raft = raft.map_err(corrupt)?;
-        let metrics = loaded_metrics(&raft).await?;
-        network.members.observe(metrics.clone());
+        let lost = LostEntries::load(folder.clone())?;
+        let recovery =
+            Recovery::begin(&folder, &id, &mut log, &mut machine, &former, &lost).await?;
+        let (raft, metrics) = start_raft(&id, config, &network, &log, machine).await?;
 
         let pause = election_pause(&folder, &settings, &metrics)?;
         let node = Arc::new(Self {
@@ -89,7 +90,8 @@ impl Node {
             lock: LockState::default(),
             join_peers: Mutex::default(),
             elections: Elections::new(pause),
-            slow_disk: SlowDisk::default(),
+            bad_disk: BadDisk::default(),
+            lost_entries: lost,
             member_change: tokio::sync::Mutex::default(),
             recovery: Mutex::new(recovery),
             former_members: former,
@@ -109,6 +111,10 @@ impl Node {
         self.log.observe_votes(Arc::downgrade(self));
         self.update_free_space();
         let is_alone = self.members().voter_ids().eq([self.id.clone()]);
+        if is_alone && self.lost_entries.is_open() {
+            self.stop().await?;
+            return Err(repair::refusal("the Raft log of this node has lost writes"));
+        }
         if is_alone {
             // No other node can be the leader, so there is nothing to wait for.
             self.become_leader(Op::within(ELECTION_MAX)).await?;
@@ -148,8 +154,18 @@ async fn open_files(path: PathBuf) -> Result<(NodeFolder, LogStore, State)> {
         let (folder, lock) = NodeFolder::open(&path)?;
         let failed = |error: state::StateError| with_full_path(error.into(), folder.path());
         state::check_format(folder.path()).map_err(failed)?;
-        let log = LogStore::open(&folder.log_path()?, lock).map_err(corrupt)?;
+        repair::finish_replacement(folder.path())
+            .map_err(|error| folder.failed("repair", "log", &error))?;
+        let (log_path, lock) = (folder.log_path()?, Arc::new(lock));
+        let log = match LogStore::open(&log_path, lock.clone()) {
+            Err(error) if !error.is_damage() => return Err(corrupt(error)),
+            opened => opened,
+        };
         let state = State::open(folder.path()).map_err(failed)?;
+        let log = log.or_else(|damage| {
+            repair::repair_log(&folder, &state, &damage)?;
+            LogStore::open(&log_path, lock).map_err(corrupt)
+        })?;
         // An earlier release may have created empty files beside the data of another server.
         if log.last_log_id().is_none() && state.position().applied.is_none() {
             NodeFolder::refuse_foreign_data(&path)?;
@@ -190,6 +206,20 @@ async fn loaded_metrics(raft: &Raft) -> Result<Metrics> {
     Ok(metrics)
 }
 
+async fn start_raft(
+    id: &NodeId,
+    config: Arc<Config>,
+    network: &Network,
+    log: &LogStore,
+    machine: StateMachine,
+) -> Result<(Raft, Metrics)> {
+    let raft = Raft::new(id.clone(), config, network.clone(), log.clone(), machine).await;
+    let raft = raft.map_err(corrupt)?;
+    let metrics = loaded_metrics(&raft).await?;
+    network.members.observe(metrics.clone());
+    Ok((raft, metrics))
+}
+
 fn config(settings: &RaftSettings) -> Result<Config> {
     let timing = settings.timing;
     let config = Config {
@@ -205,6 +235,8 @@ fn config(settings: &RaftSettings) -> Result<Config> {
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.trailing_logs,
         replication_lag_threshold: u64::MAX,
+        // `LostEntries` keeps such a follower out of elections.
+        allow_log_reversion: Some(true),
         enable_pre_vote: Some(true),
         // `Node::allow_elections` allows elections as soon as this node may vote.
         enable_elect: false,

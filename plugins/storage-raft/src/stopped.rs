@@ -20,8 +20,10 @@ use plugin_api::{
 use crate::{
     disk::{self, Disk},
     folder::NodeFolder,
-    log::LogStore,
+    log::{LogStore, Salvaged},
+    lost_entries::LostEntries,
     node::corrupt,
+    repair,
     settings::RaftSettings,
     state::{State, StateError, with_full_path},
     types::{Membership, SnapshotMeta},
@@ -42,13 +44,35 @@ pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
     let (folder, lock) = NodeFolder::open_unchanged(&settings.path)?;
     let failed = |error: StateError| with_full_path(error.into(), folder.path());
     let state = State::open_unchanged(folder.path()).map_err(failed)?;
+    if LostEntries::load(folder.clone())?.is_open() {
+        return Err(repair::refusal("the Raft log of this node has lost writes"));
+    }
     let disk = Arc::new(UnchangedFolder(folder.log_path()?));
-    let mut log = LogStore::open_without_writer(disk).map_err(corrupt)?;
+    match LogStore::open_without_writer(disk.clone()) {
+        Ok(log) => apply_log(log, &state, &folder).await?,
+        Err(damage) if damage.is_damage() => {
+            let salvaged = Salvaged::read(&*disk, state.position().applied).map_err(corrupt)?;
+            if !salvaged.is_complete() {
+                return Err(repair::refusal(damage));
+            }
+            let entries = salvaged.entries.into_iter().map(Into::into).collect();
+            state.apply(entries).await.map_err(failed)?;
+        }
+        Err(error) => return Err(corrupt(error)),
+    }
+    let SnapshotMeta { last_membership, .. } = state.position().into();
+    check_only_voter(last_membership.membership(), &folder.stored_node_id()?, folder.path())?;
+    Ok(Arc::new(StoppedNode { state, _lock: lock }))
+}
+
+/// Applies all entries of the log that the state lacks.
+async fn apply_log(mut log: LogStore, state: &State, folder: &NodeFolder) -> Result<()> {
+    let failed = |error: StateError| with_full_path(error.into(), folder.path());
     let end = log.last_log_id().map_or(0, |last| last.index + 1);
     loop {
         let next = state.position().applied.map_or(0, |applied| applied.index + 1);
         if next >= end {
-            break;
+            return Ok(());
         }
         let entries = log.limited_get_log_entries(next, end).await.map_err(corrupt)?;
         if entries.first().is_none_or(|first| first.log_id.index != next) {
@@ -58,9 +82,6 @@ pub async fn open_stopped(settings: Settings) -> Result<Arc<dyn Storage>> {
         }
         state.apply(entries).await.map_err(failed)?;
     }
-    let SnapshotMeta { last_membership, .. } = state.position().into();
-    check_only_voter(last_membership.membership(), &folder.stored_node_id()?, folder.path())?;
-    Ok(Arc::new(StoppedNode { state, _lock: lock }))
 }
 
 fn check_only_voter(members: &Membership, own: &str, folder: &Path) -> Result<()> {

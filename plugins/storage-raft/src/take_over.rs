@@ -121,6 +121,12 @@ impl Node {
                  of its storage and let it join again, or use peers.json if all other data is lost",
             ));
         }
+        if self.lost_entries.is_open() {
+            return Err(refusal(
+                "the disk of this node has lost acknowledged writes; start the other voter, or use \
+                 peers.json if its data is lost",
+            ));
+        }
         let voters: BTreeSet<NodeId> = members.voter_ids().collect();
         // While the voters change, an earlier group without this node may still acknowledge writes.
         if !members.get_joint_config().iter().all(|group| group.contains(&self.id)) {

@@ -8,6 +8,7 @@ mod formats;
 mod full_disk;
 mod growth;
 mod lease;
+mod lost_entries;
 mod members;
 mod network;
 mod nodes;

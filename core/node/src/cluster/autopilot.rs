@@ -15,8 +15,9 @@
 //! and `min_quorum` voters remain.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Weak},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use jiff::Timestamp;
@@ -75,9 +76,12 @@ impl Node {
             nodes.iter().find(|node| node.cluster_address.strip_prefix("https://") == Some(address))
         };
         let mut health = active.member_health.lock();
+        let MemberHealth { states: known, stalls } = &mut *health;
+        stalls.update(&members, committed, Instant::now());
         let state = |member: Member| {
-            let healthy = is_healthy(&member, committed, config);
-            let since = match health.iter().find(|it| it.member.node.id == member.node.id) {
+            let healthy = is_healthy(&member, committed, config)
+                && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;
+            let since = match known.iter().find(|it| it.member.node.id == member.node.id) {
                 Some(before) if before.healthy == healthy => before.since,
                 _ => now,
             };
@@ -89,7 +93,7 @@ impl Node {
             MemberState { member, healthy, since, version, is_witness, is_unsealed }
         };
         let states: Vec<MemberState> = members.into_iter().map(state).collect();
-        health.clone_from(&states);
+        known.clone_from(&states);
         Ok(states)
     }
 
@@ -101,6 +105,34 @@ impl Node {
             MemberChange::Remove => clustered.remove(op(), id).await,
         };
         changed.map_err(member_error)
+    }
+}
+
+/// What the active node remembers between two checks of the members.
+#[derive(Default)]
+pub(crate) struct MemberHealth {
+    pub(crate) states: Vec<MemberState>,
+    stalls: Stalls,
+}
+
+/// The members that lack committed writes, each with its last index and the time since which it has
+/// had this index. A member with a full disk responds, and under a low load it is never far behind.
+#[derive(Default)]
+struct Stalls(BTreeMap<String, (Option<u64>, Instant)>);
+
+impl Stalls {
+    fn update(&mut self, members: &[Member], committed: u64, now: Instant) {
+        let behind = members.iter().filter(|it| !it.leader && it.last_index < Some(committed));
+        let stall = |member: &Member| {
+            let known = self.0.get(&member.node.id).filter(|known| known.0 == member.last_index);
+            (member.node.id.clone(), known.copied().unwrap_or((member.last_index, now)))
+        };
+        self.0 = behind.map(stall).collect();
+    }
+
+    /// Returns for how long a member has stored none of the writes that it lacks.
+    fn duration(&self, member: &Member, now: Instant) -> Duration {
+        self.0.get(&member.node.id).map_or(Duration::ZERO, |(_, since)| now.duration_since(*since))
     }
 }
 

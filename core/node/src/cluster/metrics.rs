@@ -13,7 +13,7 @@ impl Node {
         let state = self.state.load();
         if let Some(active) = state.active() {
             gauge!("vault.audit.devices").set(count(active.audit.list().len()));
-            autopilot_gauges(&active.member_health.lock());
+            autopilot_gauges(&active.member_health.lock().states);
             active.schedules.set_gauges(self.clock.now());
             active.replication_metrics.set_gauges(active.roles);
         }

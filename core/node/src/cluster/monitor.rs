@@ -57,6 +57,20 @@ impl Node {
         let this = self.storage.clustered()?.this_node().id;
         missing_majority(&self.members.load(), &this, self.is_witness())
     }
+
+    /// Explains why this node of a clustered storage cannot become active, such as a full disk.
+    pub fn storage_problem(&self) -> Option<String> {
+        self.storage.clustered()?.problem()
+    }
+
+    /// Returns all known reasons why no node is active, or `None` if there is none.
+    pub fn outage_cause(&self) -> Option<String> {
+        let causes = [
+            self.storage_problem().map(|it| format!("on this node, {it}")),
+            self.missing_majority(),
+        ];
+        causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
+    }
 }
 
 /// Reports whether the leader has recently heard from a member.

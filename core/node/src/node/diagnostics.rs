@@ -39,7 +39,7 @@ impl Node {
             lines
                 .push(format!("member {id:?}: {role} at {address}{}", contact.unwrap_or_default()));
         }
-        lines.extend(self.missing_majority());
+        lines.extend(self.outage_cause());
         lines
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct State {
 struct Server {
     /// Cluster address of the member.
     address: String,
-    /// Whether the leader is in contact with the member, and the member has nearly all data.
+    /// Whether the leader is in contact with the member, and the member stores the writes.
     healthy: bool,
     /// Node ID of the member.
     id: String,

@@ -67,6 +67,10 @@ impl Snapshots for TestNode {
         Err(Error::unsupported_operation())
     }
 
+    async fn check_folder(&self, _: &SnapshotSchedule) -> Result<()> {
+        Ok(())
+    }
+
     async fn check_bucket(&self, _: &SnapshotSchedule) -> Result<()> {
         Ok(())
     }

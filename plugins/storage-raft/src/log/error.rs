@@ -14,6 +14,9 @@ pub(crate) enum LogError {
     /// Raft log data that was synced cannot be read any more.
     #[error("the Raft log {} is damaged at byte {offset}; {REMEDY}", file.display())]
     Damaged { file: PathBuf, offset: u64 },
+    /// A Raft log segment that was in use has lost its end.
+    #[error("the Raft log {} is cut off at byte {length}; {REMEDY}", file.display())]
+    Truncated { file: PathBuf, length: usize },
     /// Raft log segments with entries that are needed do not exist.
     #[error("files of the Raft log are missing before {}; {REMEDY}", file.display())]
     Missing { file: PathBuf },
@@ -41,6 +44,16 @@ pub(crate) enum LogError {
 }
 
 impl LogError {
+    /// Reports whether synced records are lost.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self, Self::Damaged { .. } | Self::Truncated { .. } | Self::Missing { .. })
+    }
+
+    /// Returns the text of the error without the remedy for damage.
+    pub(crate) fn finding(&self) -> String {
+        self.to_string().replace(&format!("; {REMEDY}"), "")
+    }
+
     /// Converts an error of the operating system. `operation` is a verb.
     pub(super) fn io(operation: &'static str, path: PathBuf, source: io::Error) -> Self {
         match source.kind() {
@@ -54,7 +67,7 @@ impl From<LogError> for io::Error {
     fn from(error: LogError) -> Self {
         let kind = match &error {
             LogError::Full(_) => io::ErrorKind::StorageFull,
-            LogError::Damaged { .. } | LogError::Missing { .. } => io::ErrorKind::InvalidData,
+            error if error.is_damage() => io::ErrorKind::InvalidData,
             LogError::Io { source, .. } => source.kind(),
             _ => io::ErrorKind::Other,
         };

@@ -47,7 +47,7 @@ pub fn log_segment_seeds() -> Vec<Vec<u8>> {
 }
 
 fn open(data: &[u8]) {
-    let sizes = Sizes { segment: 1 << 12, reserve: 256, cache: 0 };
+    let sizes = Sizes { segment: data.len(), reserve: 256, cache: 0 };
     if let Ok((log, _)) = LogStore::open_on(Arc::new(OneSegment(data.into())), sizes)
         && let Ok(entries) = log.select(0..u64::MAX, usize::MAX).read()
     {

@@ -24,7 +24,7 @@ use crate::{
 
 /// How far ahead, in group numbers, recovery looks for later groups of records in a damaged Raft
 /// log. The limit only has to be small enough that random data hardly ever looks like a group.
-const GROUPS_MAX: u64 = 1 << 32;
+pub(super) const GROUPS_MAX: u64 = 1 << 32;
 
 /// State of the Raft log's recovery: what it has read from the segments so far.
 struct Recovery {
@@ -58,8 +58,14 @@ pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
     let first = needed.first().copied().unwrap_or_else(new);
 
     let mut recovery = Recovery::new(first);
+    let last = needed.last().copied();
     for id in needed {
-        if !recovery.read(disk, id)? {
+        let segment = Arc::new(Segment::open(disk, id)?);
+        let bytes = segment.read_all()?;
+        if is_truncated(&bytes, id, Some(id) == last, sizes) {
+            return Err(LogError::Truncated { file: segment.path.clone(), length: bytes.len() });
+        }
+        if !recovery.read(disk, segment, &bytes)? {
             obsolete.push(id);
         }
     }
@@ -80,8 +86,15 @@ pub(super) fn recover(disk: &dyn Disk, sizes: Sizes) -> Result<Log, LogError> {
     Ok(recovery.finish(sizes))
 }
 
+/// Reports whether a segment has lost its end. A segment has its full size before it gets its first
+/// record, and before the next one is created.
+pub(super) fn is_truncated(bytes: &Bytes, id: SegmentId, is_last: bool, sizes: Sizes) -> bool {
+    bytes.len() < sizes.segment
+        && (!is_last || record::read(bytes, 0, id, &(1..=u64::MAX)).is_some())
+}
+
 /// Returns all Raft log segments in their order.
-fn list(disk: &dyn Disk) -> Result<Vec<SegmentId>, LogError> {
+pub(super) fn list(disk: &dyn Disk) -> Result<Vec<SegmentId>, LogError> {
     let names = disk.list().map_err(|error| LogError::io("list", disk.path(""), error))?;
     let mut ids = Vec::with_capacity(names.len());
     for name in names {
@@ -103,18 +116,22 @@ impl Recovery {
 
     /// Replays the groups of records in a Raft log segment. Returns whether there are complete
     /// ones.
-    fn read(&mut self, disk: &dyn Disk, id: SegmentId) -> Result<bool, LogError> {
-        let segment = Arc::new(Segment::open(disk, id)?);
-        let bytes = segment.read_all()?;
+    fn read(
+        &mut self,
+        disk: &dyn Disk,
+        segment: Arc<Segment>,
+        bytes: &Bytes,
+    ) -> Result<bool, LogError> {
+        let id = segment.id;
         // If earlier segments were deleted, this one must begin with a durable group. Its number is
         // where the count of the groups continues.
         let is_synced = id == self.first && id.number > 1;
         if is_synced {
-            let first = record::read(&bytes, 0, id, &(1..=u64::MAX));
+            let first = record::read(bytes, 0, id, &(1..=u64::MAX));
             self.group = first.map_or(0, |record| record.group);
         }
         let mut end = 0;
-        while let Some(next) = self.apply_group(&segment, &bytes, end)? {
+        while let Some(next) = self.apply_group(&segment, bytes, end)? {
             self.last = Some(LastGroup {
                 segment: segment.clone(),
                 bytes: bytes.clone(),
@@ -128,8 +145,8 @@ impl Recovery {
         // A group is written after all previous ones are durable. So only the last group can be
         // incomplete.
         let later = self.group + 1..=self.group + GROUPS_MAX;
-        let is_later = |offset: &usize| record::read(&bytes, *offset, id, &later).is_some();
-        match (end..used_length(&bytes)).find(is_later) {
+        let is_later = |offset: &usize| record::read(bytes, *offset, id, &later).is_some();
+        match (end..used_length(bytes)).find(is_later) {
             // This segment is intact, but the end of the previous one is damaged.
             Some(0) => match &self.last {
                 Some(last) => Err(last.segment.damaged(last.end)),
@@ -225,7 +242,7 @@ impl Recovery {
 }
 
 /// Returns the length of the data without the zeros at the end.
-fn used_length(bytes: &[u8]) -> usize {
+pub(super) fn used_length(bytes: &[u8]) -> usize {
     const ZEROS: [u8; 4096] = [0; 4096];
     let zeros = bytes.rchunks(ZEROS.len()).take_while(|chunk| ZEROS.starts_with(chunk));
     let end = bytes.len() - zeros.map(<[u8]>::len).sum::<usize>();

@@ -1,6 +1,6 @@
 //! Read-only view of the Raft state machine at a checkpoint.
 
-use std::{mem, sync::Arc};
+use std::{collections::BTreeMap, mem, sync::Arc};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -9,7 +9,8 @@ use redb::{Database, ReadTransaction, ReadableTable};
 use tokio::sync::mpsc::Receiver;
 
 use super::{
-    ENTRIES, Position, ReadFailure, Record, State, StateError, Table, blocking_stream, record,
+    ENTRIES, Position, ReadFailure, Record, State, StateError, Table, blocking, blocking_stream,
+    changes::Changes, record,
 };
 
 /// Size in bytes of the storage keys and values that [`View::batches`] returns at once.
@@ -63,16 +64,54 @@ impl View {
 struct Export(Receiver<Result<Vec<(String, Bytes)>, StateError>>);
 
 impl State {
-    /// Returns a stream of all current storage entries, for an operator's snapshot.
+    /// Returns a stream of all current storage entries, for an operator's snapshot. Writes nothing.
     pub(crate) async fn export(&self) -> Result<impl EntryStream + use<>, StateError> {
-        let view = self.checkpoint_async().await?;
+        let state = self.clone();
+        let (view, mut changes) = blocking(move || state.view_with_changes()).await?;
         Ok(Export(blocking_stream(move |send| {
             view.batches(ENTRIES, |records| {
-                send(records.into_iter().map(|record| (record.key, record.value)).collect())
+                let end = records.last().map(|last| format!("{}\0", last.key)).unwrap_or_default();
+                let later = changes.split_off(&end);
+                send_changed(records, mem::replace(&mut changes, later), send)
             })?;
+            send_changed(Vec::new(), changes, send)?;
             send(Vec::new())
         })))
     }
+
+    /// Returns the view of the last checkpoint, and a copy of all later changes.
+    fn view_with_changes(&self) -> Result<(View, Changes), StateError> {
+        let _saving = self.0.saving.lock();
+        let unsaved = self.0.unsaved.read();
+        let mut changes = Changes::clone(&unsaved.saving);
+        changes.extend(unsaved.recent.clone());
+        Ok((self.view()?, changes))
+    }
+}
+
+/// Applies changes to saved entries, and sends the result in batches that are never empty.
+fn send_changed(
+    saved: Vec<Record>,
+    changes: Changes,
+    send: &dyn Fn(Vec<(String, Bytes)>) -> Result<(), StateError>,
+) -> Result<(), StateError> {
+    let mut entries: BTreeMap<_, _> = saved.into_iter().map(|it| (it.key, it.value)).collect();
+    for (key, change) in changes {
+        match change {
+            Some((_, value)) => entries.insert(key, value),
+            None => entries.remove(&key),
+        };
+    }
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for (key, value) in entries {
+        bytes += key.len() + value.len();
+        batch.push((key, value));
+        if bytes >= BATCH_BYTES {
+            send(mem::take(&mut batch))?;
+            bytes = 0;
+        }
+    }
+    if batch.is_empty() { Ok(()) } else { send(batch) }
 }
 
 #[async_trait]

@@ -15,7 +15,7 @@ use crate::settings::RaftSettings;
 const FORMAT: TableDefinition<'static, (), u32> = TableDefinition::new("format");
 
 /// Returns the contents of all files below a folder.
-fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(super) fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
         match path.is_dir() {

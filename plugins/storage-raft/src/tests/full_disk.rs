@@ -1,8 +1,8 @@
-//! Tests of a follower whose disk is full.
+//! Tests of nodes whose disks are full.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use plugin_api::ErrorKind;
+use plugin_api::{ErrorKind, Op};
 use tokio::time::sleep;
 
 use super::{
@@ -14,7 +14,7 @@ use crate::settings::Timing;
 /// Time that the test waits, so that the Raft leader tries several times to send its data.
 const RETRIES: Duration = Duration::from_secs(2);
 
-fn set_full(nodes: &Nodes, node: usize, is_full: bool) {
+pub(super) fn set_full(nodes: &Nodes, node: usize, is_full: bool) {
     nodes.node(node).simulates_full_disk.store(is_full, Ordering::Relaxed);
     nodes.node(node).update_free_space();
 }
@@ -76,4 +76,53 @@ async fn a_leader_hands_over_only_to_a_voter_with_all_entries() {
     })
     .await;
     wait_for_value(&nodes, 1, "a", "1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_with_a_full_disk_hands_over_if_a_majority_has_space() {
+    let nodes = Nodes::start_with(3, |it| it.timing = Timing::with_multiplier(10)).await;
+    let (lock, ttl) = (nodes.lock(0), Duration::from_secs(60));
+    lock.acquire(op(), "lock", "a", ttl).await.unwrap().unwrap();
+    let standby = nodes.lock(1);
+    let standby =
+        tokio::spawn(async move { standby.acquire(Op::within(ttl), "lock", "b", ttl).await });
+    set_full(&nodes, 2, true);
+    set_full(&nodes, 0, true);
+    for _ in 0..2 {
+        sleep(RETRIES).await;
+        lock.renew(op(), "lock", "a", ttl).await.unwrap().unwrap();
+    }
+
+    set_full(&nodes, 2, false);
+    until("the leader gives up its lock", async || {
+        let renewed = lock.renew(op(), "lock", "a", ttl).await;
+        renewed.is_err_and(|error| error.message.contains("almost full"))
+    })
+    .await;
+    lock.release(op(), "lock", "a").await.unwrap();
+    standby.await.unwrap().unwrap().unwrap();
+    put(&nodes, 1, "a", "1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_needs_no_space() {
+    let nodes = Nodes::start(1).await;
+    let large = "x".repeat(600 << 10);
+    for key in ["b", "d", "f", "h"] {
+        put(&nodes, 0, key, &large).await;
+    }
+    nodes.node(0).state.checkpoint_async().await.unwrap();
+    for key in ["a", "d", "e", "z"] {
+        put(&nodes, 0, key, "new").await;
+    }
+    nodes.storage(0).delete(op(), "f").await.unwrap();
+    set_full(&nodes, 0, true);
+
+    let mut export = nodes.cluster(0).export(op()).await.unwrap();
+    let mut found = Vec::new();
+    while let batch @ [_, ..] = export.next().await.unwrap().as_slice() {
+        found.extend(batch.iter().map(|(key, value)| format!("{key}:{}", value.len())));
+    }
+    assert_eq!(found, ["a:3", "b:614400", "d:3", "e:3", "h:614400", "z:3"]);
+    assert!(nodes.node(0).state.unsaved_bytes() > 0, "the snapshot has written a checkpoint");
 }

@@ -9,7 +9,7 @@ use super::{
 };
 
 /// Returns the content of a `peers.json` file with these members.
-fn peers<'a>(members: impl IntoIterator<Item = &'a NodeIdentity>) -> String {
+pub(super) fn peers<'a>(members: impl IntoIterator<Item = &'a NodeIdentity>) -> String {
     let peer = |node: &NodeIdentity| {
         format!(r#"{{"id": "{}", "address": "{}", "non_voter": false}}"#, node.id, node.address)
     };

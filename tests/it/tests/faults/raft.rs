@@ -1,12 +1,12 @@
 //! Tests of the storage `raft` with a full disk and with damaged files.
 
-use std::{fs, os::unix::fs::FileExt, path::PathBuf};
+use std::{fs, path::PathBuf};
 
 use client::{ApiRequest, Client};
 use serde_json::json;
 
 use super::{assert_value, mount::Disk, mount_kv, read, write};
-use crate::support::{RAFT, TestServer, cluster_listener};
+use crate::support::{RAFT, TestServer, cluster_listener, free_address};
 
 /// Size of the test file system, which holds the files of the Raft storage and its reserve of 128
 /// MiB.
@@ -37,6 +37,8 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
         is_refused(&root).await;
         assert_value(&root, "kv/before", "1").await;
         assert_eq!(read(&root, "kv/during").await.0, 404);
+        let snapshot = root.send(&ApiRequest::get("sys/storage/raft/snapshot")).await.unwrap();
+        assert_eq!(snapshot.status.as_u16(), 200);
         filler.remove();
         let after = format!("kv/after-{round}");
         server
@@ -51,6 +53,8 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
     server.kill_and_restart().await;
     server.client(None).unseal(&keys.keys[0]).await.unwrap();
     server.logged("this node cannot become active").await;
+    let refused = root.send(&ApiRequest::get("kv/before")).await.unwrap().text;
+    assert!(refused.contains("the disk of the storage is almost full"), "{refused}");
     filler.remove();
     server.active().await;
     for (path, n) in [("kv/before", "1"), ("kv/after-0", "3"), ("kv/after-1", "3")] {
@@ -67,24 +71,63 @@ async fn is_refused(root: &Client) {
 }
 
 #[tokio::test]
-async fn a_damaged_log_stops_the_server_with_the_remedy() {
-    let (mut server, root, _keys) =
+async fn another_node_takes_over_from_an_active_node_with_a_full_disk() {
+    let Some(disk) = Disk::mount(DISK) else { return };
+    let config = format!("storage \"raft\" {{ path = \"{}/data\" }}\n", disk.path().display());
+    let (first, root, keys) =
+        TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
+    mount_kv(&root).await;
+    let mut others = Vec::new();
+    for _ in 0..2 {
+        let config = "storage \"raft\" { path = \"{folder}/data\" }\n";
+        let other = TestServer::launch_at(free_address(), config, &cluster_listener(), Vec::new());
+        other.ready().await;
+        let join = json!({"leader_api_addr": first.url()});
+        other.client(None).write("sys/storage/raft/join", &join).await.unwrap();
+        other.client(None).unseal(&keys.keys[0]).await.unwrap();
+        others.push(other);
+    }
+    let client = others[0].client(Some(&keys.root_token));
+    let tolerates = async |count: u64| {
+        let state = read(&client, "sys/storage/raft/autopilot/state").await.1;
+        let healthy = state["healthy"] == (count == 1);
+        healthy && state["failure_tolerance"] == count
+    };
+    first.until("have three voters", async |_| tolerates(1).await).await;
+
+    let filler = disk.fill();
+    first.logged("so another node takes over").await;
+    first
+        .until("accept writes", async |_| write(&client, "kv/a", json!({"n": "1"})).await == 204)
+        .await;
+    let report = read(&client, "sys/ha-status/connectivity").await.1.to_string();
+    assert!(report.contains("the disk of the storage is almost full"), "{report}");
+    first.until("count as unhealthy", async |_| tolerates(0).await).await;
+    filler.remove();
+    first.until("count as healthy again", async |_| tolerates(1).await).await;
+    assert_value(&root, "kv/a", "1").await;
+}
+
+#[tokio::test]
+async fn a_damaged_log_stops_the_server_only_if_writes_are_lost() {
+    let (mut server, root, keys) =
         TestServer::unsealed_with_listener(RAFT, &cluster_listener()).await;
     mount_kv(&root).await;
+    assert_eq!(write(&root, "kv/a", json!({"n": "1"})).await, 204);
     assert!(server.stop().success());
-    let mut files: Vec<PathBuf> = fs::read_dir(server.folder().join("data/raft/log"))
-        .unwrap()
-        .map(|it| it.unwrap().path())
-        .collect();
-    files.sort();
-    let file = fs::File::options().read(true).write(true).open(&files[0]).unwrap();
-    let mut byte = [0];
-    file.read_exact_at(&mut byte, 10).unwrap();
-    file.write_all_at(&[byte[0] ^ 1], 10).unwrap();
-    let problem = format!("the Raft log {} is damaged at byte 0", files[0].display());
-    is_not_started(&mut server, &[&problem, "restore a snapshot"]).await;
-    file.write_all_at(&byte, 10).unwrap();
+    let files = fs::read_dir(server.folder().join("data/raft/log")).unwrap();
+    let file: PathBuf = files.map(|it| it.unwrap().path()).min().unwrap();
+    let mut content = fs::read(&file).unwrap();
+    fs::write(&file, &content[..500]).unwrap();
+    let problem = format!("the Raft log {} is cut off at byte 500", file.display());
+    is_not_started(&mut server, &[&problem, "restore a snapshot", "peers.json"]).await;
+
+    content[10] ^= 1;
+    fs::write(&file, content).unwrap();
     assert!(server.starts().await);
+    server.logged("is repaired: no write is lost").await;
+    server.unseal(&keys).await;
+    assert_value(&root, "kv/a", "1").await;
 }
 
 #[tokio::test]

@@ -1,12 +1,12 @@
 //! Tests of the decisions of autopilot about cluster members.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use plugin_api::{Candidate, Member, NodeIdentity};
 use sys::{AutopilotConfig, MemberChange, MemberState};
 
-use super::{is_healthy, next_change};
+use super::{Stalls, is_healthy, next_change};
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -106,4 +106,23 @@ fn healthy_members_have_nearly_all_writes() {
     check(Some(10), 100, false);
     check(None, 100, false);
     assert!(is_healthy(&member("a", "leader", true, 0).member, 5000, &config));
+}
+
+#[test]
+fn a_stall_lasts_while_a_member_stores_none_of_the_writes_that_it_lacks() {
+    let (mut stalls, start) = (Stalls::default(), Instant::now());
+    let mut member = member("b", "voter", true, 0).member;
+    for (second, stored, committed, want) in [
+        (0, 100, 100, 0),
+        (20, 100, 101, 0),
+        (25, 100, 102, 5),
+        (30, 101, 102, 0),
+        (45, 101, 102, 15),
+        (50, 102, 102, 0),
+    ] {
+        let now = start + Duration::from_secs(second);
+        member.last_index = Some(stored);
+        stalls.update(std::slice::from_ref(&member), committed, now);
+        assert_eq!(stalls.duration(&member, now).as_secs(), want, "at {second}");
+    }
 }

@@ -23,6 +23,8 @@ pub(super) struct Description {
     is_unsealing: bool,
     is_removed: bool,
     has_split_brain: bool,
+    /// Why the storage of the node cannot store writes or lead.
+    storage_problem: Option<String>,
     pub(super) time: Option<Timestamp>,
     /// Index of the last write that the node has applied.
     pub(super) applied: u64,
@@ -42,6 +44,10 @@ impl Description {
                  choose one cluster, repeat the writes of the other there, then stop the other and \
                  delete its data",
             );
+        }
+        if let Some(problem) = &self.storage_problem {
+            tested.fail(problem);
+            tested.mark_disconnected();
         }
         match self.role {
             NodeRole::Active | NodeRole::Standby | NodeRole::Witness | NodeRole::Unknown => {}
@@ -96,6 +102,7 @@ impl Node {
             is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
             is_removed,
             has_split_brain: self.has_split_brain(),
+            storage_problem: self.storage_problem(),
             time: Some(self.clock.now()),
             applied: self.storage_progress().unwrap_or_default().applied,
             hostname: identity.hostname.clone(),

@@ -5,14 +5,14 @@ use std::{io, path::Path};
 use bytes::Bytes;
 use conformance::Random;
 
-use super::{Change, LogContent, TestLog, vote};
+use super::{Change, LogContent, SMALL, TestLog, vote};
 use crate::{
     codec::{self, LogId},
     disk::{
         Disk as _,
         simulated::{Operation, SimulatedDisk},
     },
-    log::{LogError, record},
+    log::{LogError, Salvaged, record},
     tests::seed,
 };
 
@@ -238,4 +238,54 @@ fn entries_must_be_consecutive() {
     model.apply_part(&Change::Purge(LogId { term: 1, index: 7 }));
     let error = log.write(model.append(1, &mut random)).unwrap_err();
     assert_eq!(error.to_string(), "cannot append to the Raft log: entry 8 cannot follow entry 1");
+}
+
+/// Returns a log in which the end of one file is missing.
+fn cut(disk: &SimulatedDisk, name: &str, length: usize) -> SimulatedDisk {
+    let disk = SimulatedDisk::new(disk.image());
+    let kept = disk.open(name).unwrap().read(0, length).unwrap();
+    disk.create(name).unwrap().write(0, &kept).unwrap();
+    disk
+}
+
+#[test]
+fn a_file_that_is_cut_off_is_reported() {
+    let (disk, _) = long_log();
+    let names = disk.list().unwrap();
+    let (unused, used) = names.split_last().unwrap();
+    for length in [0, 1, 700, SMALL.segment - 1] {
+        for name in used {
+            let error = TestLog::open(&cut(&disk, name, length)).err().unwrap();
+            assert!(matches!(error, LogError::Truncated { .. }), "{name}, {length}: {error}");
+        }
+        // A crash can interrupt the creation of a file.
+        TestLog::open(&cut(&disk, unused, length)).unwrap();
+    }
+}
+
+/// Checks with each checkpoint that a salvage has only right entries, and knows if some are missing.
+#[test]
+fn a_salvage_is_complete_only_if_nothing_is_lost() {
+    let (disk, model) = long_log();
+    let names = disk.list().unwrap();
+    let mut outcomes = [0, 0];
+    for (name, offset) in names.iter().take(4).flat_map(|it| [(it, 5), (it, 600), (it, 1400)]) {
+        let flipped = SimulatedDisk::new(disk.image());
+        let file = flipped.open(name).unwrap();
+        file.write(offset as u64, &[!file.read(offset as u64, 1).unwrap()[0]]).unwrap();
+        for damaged in [flipped, cut(&disk, name, offset)] {
+            if TestLog::open(&SimulatedDisk::new(damaged.image())).is_ok() {
+                continue;
+            }
+            for (position, entry) in model.entries.iter().enumerate() {
+                let applied = Some(LogId { term: entry.term, index: entry.index });
+                let found = Salvaged::read_with(&damaged, applied, SMALL).unwrap();
+                let expected = &model.entries[position + 1..];
+                assert!(expected.starts_with(&found.entries), "{name}, {offset}, {position}");
+                assert!(!found.is_complete() || found.entries == expected, "{name}, {offset}");
+                outcomes[usize::from(found.is_complete())] += 1;
+            }
+        }
+    }
+    assert!(outcomes.iter().all(|count| *count > 10), "{outcomes:?}");
 }

@@ -1,0 +1,177 @@
+//! Keeps a node that has lost acknowledged entries out of elections, until it has them again.
+//!
+//! A node loses entries if its disk returns to an older image, or if its log is damaged. With its
+//! vote, a node that lacks committed entries could become the leader. Commits need no rule: a node
+//! acknowledges an entry only together with all earlier ones.
+//!
+//! A leader tells each follower what it has acknowledged, so the follower notices an older image.
+//! A node with a damaged log knows neither what it has lost, nor its last vote. It follows no leader
+//! until one shows that a majority confirms it without this node. Such a leader has all commits.
+
+use parking_lot::Mutex;
+use plugin_api::Result;
+
+use crate::{
+    folder::NodeFolder,
+    message::{Append, RequestBody},
+    node::Node,
+    types::LogId,
+};
+
+/// File with the term and the index of [`Loss::UpTo`]. Any other content is [`Loss::Unknown`].
+const FILE: &str = "lost-entries";
+
+/// The entries that a node must receive again.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Loss {
+    UpTo(LogId),
+    Unknown,
+}
+
+/// The loss of this node, if there is one. It is stored, because the leader may fail.
+pub(crate) struct LostEntries {
+    folder: NodeFolder,
+    loss: Mutex<Option<Loss>>,
+}
+
+impl LostEntries {
+    pub(crate) fn load(folder: NodeFolder) -> Result<Self> {
+        let loss = folder.read(FILE)?.map(|text| parse(&text).map_or(Loss::Unknown, Loss::UpTo));
+        Ok(Self { folder, loss: Mutex::new(loss) })
+    }
+
+    /// Stores that a stopped node has lost an unknown part of its log.
+    pub(crate) fn store_unknown(folder: &NodeFolder) -> Result<()> {
+        folder.write(FILE, b"")
+    }
+
+    /// Reports whether this node lacks entries that it has acknowledged.
+    pub(crate) fn is_open(&self) -> bool {
+        self.loss.lock().is_some()
+    }
+
+    /// Ignores the loss during a recovery with `peers.json`. It stays stored until that has ended.
+    pub(crate) fn accept(&self) {
+        *self.loss.lock() = None;
+    }
+
+    /// Limits an unknown loss to the log of a leader that a majority confirms.
+    pub(crate) fn limit(&self, leader_last: LogId) {
+        let mut loss = self.loss.lock();
+        if *loss == Some(Loss::Unknown) {
+            *loss = Some(self.store(leader_last));
+        }
+    }
+
+    /// Records that this node needs the entries up to `last`.
+    fn extend(&self, last: LogId) {
+        let mut loss = self.loss.lock();
+        match *loss {
+            Some(Loss::Unknown) => return,
+            Some(Loss::UpTo(known)) if known >= last => return,
+            Some(Loss::UpTo(_)) => {}
+            None => tracing::warn!(
+                "this node has lost writes that it had stored, for example because its disk is an \
+                 older image; it does not vote until the leader has sent them again"
+            ),
+        }
+        *loss = Some(self.store(last));
+    }
+
+    /// Blocks for one sync, which is rare enough.
+    fn store(&self, last: LogId) -> Loss {
+        let text = format!("{} {}\n", *last.leader_id, last.index);
+        if let Err(error) = self.folder.write(FILE, text.as_bytes()) {
+            tracing::error!(
+                %error,
+                "cannot store that this node has lost writes; do not restart it before it has them"
+            );
+        }
+        Loss::UpTo(last)
+    }
+
+    /// Ends the loss, whatever this node has received.
+    pub(crate) fn close(&self) -> Result<()> {
+        self.close_if(|_| true).map(drop)
+    }
+
+    fn close_if(&self, is_over: impl FnOnce(Option<Loss>) -> bool) -> Result<bool> {
+        let mut loss = self.loss.lock();
+        if !is_over(*loss) {
+            return Ok(false);
+        }
+        self.folder.remove(FILE)?;
+        *loss = None;
+        Ok(true)
+    }
+}
+
+fn parse(text: &[u8]) -> Option<LogId> {
+    let (term, index) = str::from_utf8(text).ok()?.trim().split_once(' ')?;
+    Some(LogId::new_term_index(term.parse().ok()?, index.parse().ok()?))
+}
+
+impl Node {
+    /// Reports whether this node may serve a request, and notices a loss that it reveals. A disk
+    /// changes only between two connections, so the first entries of each connection are enough.
+    pub(crate) fn admits(&self, request: &RequestBody) -> bool {
+        let term = match request {
+            RequestBody::Append(append) => {
+                self.detect_loss(append);
+                append.vote.term
+            }
+            RequestBody::Snapshot(vote) => vote.term,
+            RequestBody::Transfer(_) => return !self.lost_entries.is_open(),
+            _ => return true,
+        };
+        // The node may have forgotten its vote for the successor of this leader.
+        match *self.lost_entries.loss.lock() {
+            Some(Loss::Unknown) => false,
+            Some(Loss::UpTo(last)) => term >= *last.leader_id,
+            None => true,
+        }
+    }
+
+    /// Reports whether a loss forbids a vote for a candidate whose log ends with `last`. Of two
+    /// voters, each has all commits, and the other one cannot send them without this vote.
+    pub(crate) fn loss_forbids_vote(&self, last: Option<LogId>) -> bool {
+        let loss = *self.lost_entries.loss.lock();
+        loss.is_some_and(|loss| match loss {
+            Loss::UpTo(needed) => last < Some(needed) || self.members().voter_ids().count() != 2,
+            Loss::Unknown => true,
+        })
+    }
+
+    fn detect_loss(&self, append: &Append) {
+        let Some(acknowledged) = append.acknowledged.map(LogId::from) else { return };
+        // A later leader may replace entries. It gets this node's vote first, so the order matters.
+        if self.last_entry() < Some(acknowledged) && self.log.vote_term() <= append.vote.term {
+            let committed = append.committed.map_or(acknowledged, LogId::from);
+            self.lost_entries.extend(acknowledged.max(committed));
+            self.allow_elections();
+        }
+    }
+
+    /// Returns the last entry of this node. Directly after a snapshot, the log does not show it.
+    fn last_entry(&self) -> Option<LogId> {
+        self.log.last_log_id().max(self.state.position().applied.map(LogId::from))
+    }
+
+    /// Lets this node vote again if it has received all entries that it had lost.
+    pub(crate) async fn complete_repair(&self) {
+        if !self.lost_entries.is_open() {
+            return;
+        }
+        let last = self.last_entry();
+        let is_over = |loss| matches!(loss, Some(Loss::UpTo(needed)) if Some(needed) <= last);
+        // `Storage::health` reports a failure of the log.
+        if self.log.sync().await.is_err() {
+            return;
+        }
+        match self.lost_entries.close_if(is_over) {
+            Ok(true) => tracing::info!("this node has received its lost writes, and votes again"),
+            Ok(false) => {}
+            Err(error) => tracing::error!(%error, "this node cannot vote again; check its disk"),
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Replaces a damaged Raft log by what is left of it, when a node starts.
+//!
+//! If writes are lost, the node starts only if the other voters can send them again, or if an
+//! operator has accepted the loss with `peers.json`. The damaged files stay, under another name.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::Path,
+};
+
+use plugin_api::{Error, Result};
+
+use crate::{
+    disk::Folder,
+    folder::NodeFolder,
+    log::{LogError, Salvaged},
+    lost_entries::LostEntries,
+    node::corrupt,
+    recovery,
+    state::State,
+    types::Membership,
+};
+
+const LOG: &str = "log";
+const NEW_LOG: &str = "log.new";
+const DAMAGED_LOG: &str = "log.damaged";
+
+/// Replaces the log, whose opening has failed with `damage`. Changes nothing if it refuses.
+pub(crate) fn repair_log(folder: &NodeFolder, state: &State, damage: &LogError) -> Result<()> {
+    let failed = |error: io::Error| folder.failed("repair", LOG, &error);
+    let path = folder.path();
+    let position = state.position();
+    let disk = Folder::open(&path.join(LOG)).map_err(failed)?;
+    let salvaged = Salvaged::read(&disk, position.applied).map_err(corrupt)?;
+    let outcome = if salvaged.is_complete() {
+        "no write is lost"
+    } else {
+        let members = salvaged.entries.iter().rev().find_map(|entry| entry.membership.clone());
+        let members = members.or(position.membership).map(Membership::from).unwrap_or_default();
+        let outcome = if path.join(recovery::FILE).exists() {
+            "the writes after the damage are lost, unless another voter in peers.json has them"
+        } else if others_are_majority(&members, &folder.stored_node_id()?) {
+            "the node does not vote until the leader has sent the lost writes again"
+        } else {
+            return Err(refusal(damage));
+        };
+        LostEntries::store_unknown(folder)?;
+        outcome
+    };
+    replace(path, salvaged).map_err(failed)?;
+    tracing::warn!(
+        damage = damage.finding(),
+        "the Raft log was damaged and is repaired: {outcome}; check the disk, and then delete {}",
+        path.join(DAMAGED_LOG).display()
+    );
+    Ok(())
+}
+
+/// Returns the error of a node that has lost writes, and cannot get them from other nodes.
+pub(crate) fn refusal(problem: impl std::fmt::Display) -> Error {
+    corrupt(format!(
+        "{problem}; to continue without the writes after the damage, recover the cluster with \
+         peers.json"
+    ))
+}
+
+/// Reports whether the cluster can have a leader without the member with this name.
+fn others_are_majority(members: &Membership, own: &str) -> bool {
+    let is_other = |id: &_| members.get_node(id).is_some_and(|info| info.name != own);
+    let is_member = members.nodes().any(|(_, info)| info.name == own);
+    is_member && members.voter_ids().filter(is_other).count() > members.voter_ids().count() / 2
+}
+
+fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {
+    for name in [NEW_LOG, DAMAGED_LOG] {
+        if path.join(name).exists() {
+            fs::remove_dir_all(path.join(name))?;
+        }
+    }
+    salvaged.write(&path.join(NEW_LOG))?;
+    fs::rename(path.join(LOG), path.join(DAMAGED_LOG))?;
+    finish_replacement(path)
+}
+
+/// Gives a repaired log its name. A crash may have interrupted the repair before this step.
+pub(crate) fn finish_replacement(path: &Path) -> io::Result<()> {
+    let exists = |name| path.join(name).exists();
+    if !exists(LOG) && exists(NEW_LOG) && exists(DAMAGED_LOG) {
+        fs::rename(path.join(NEW_LOG), path.join(LOG))?;
+        File::open(path)?.sync_all()?;
+    }
+    Ok(())
+}
