@@ -198,7 +198,8 @@ async fn a_protected_key_is_blocked_only_by_those_who_control_it() {
     };
     assert_eq!(block("transit/keys/* delete").await, 403);
     let token = world.token(&["transit/keys/* update delete", "transit/keys/+/config read"]).await;
-    world.check(&token, "DELETE transit/keys/k/soft-delete/", 403).await;
+    let reply = world.send(&token, "DELETE transit/keys/k/soft-delete/", json!({})).await;
+    assert_eq!(reply.status, 403);
     for rule in ["transit/keys/* delete update", "transit/keys/+/soft-delete delete"] {
         assert_eq!(block(rule).await, 200);
         world.put("transit/keys/k/soft-delete-restore", json!({})).await;

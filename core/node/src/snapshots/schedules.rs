@@ -200,7 +200,6 @@ impl ScheduleState {
             true => folder::newest(&self.schedule, now).await,
             false => self.history.last.clone().filter(|last| last.time >= self.history.since),
         };
-        let last = last.filter(|last| !is_ahead(last.time, now));
         let interval = Duration::from_secs(self.schedule.interval);
         let retry = self.retry.map(|retry| if is_ahead(retry, now) { now } else { retry });
         let next = retry.or(last.as_ref().map(|last| after(last.time, interval)));
