@@ -101,7 +101,7 @@ impl ParameterConverter for EndpointInfo {
             is_set: !is_empty(value) && !is_empty(&used),
             is_interpreted: !nested
                 && !matches!(field.format, ValueFormat::Path | ValueFormat::Location),
-            resets: value.is_null() && (self.is_patch || field.null == NullMeaning::Kept),
+            resets: value.is_null() && (self.is_patch || field.null == NullMeaning::Reset),
             value: used,
             nested,
         }

@@ -36,6 +36,8 @@ pub enum NullMeaning {
     Missing,
     /// The handler gets `null`.
     Kept,
+    /// The handler gets `null`, and restores the default of a setting.
+    Reset,
 }
 
 impl Field {
@@ -48,7 +50,7 @@ impl Field {
     ) -> Result<Option<Cow<'v, Value>>, String> {
         Ok(match (self.kind, value) {
             (kind, Value::Null) => match self.null {
-                NullMeaning::Kept => Some(Cow::Borrowed(value)),
+                NullMeaning::Kept | NullMeaning::Reset => Some(Cow::Borrowed(value)),
                 NullMeaning::Empty if !is_patch => kind.empty().map(Cow::Owned),
                 NullMeaning::Word(word) if !is_patch => Some(Cow::Owned(word.into())),
                 NullMeaning::Empty | NullMeaning::Word(_) | NullMeaning::Missing => None,

@@ -357,6 +357,15 @@ async fn null_in_a_write_cannot_set_a_denied_value() {
 }
 
 #[tokio::test]
+async fn null_that_restores_no_default_matches_no_denied_value() {
+    let world = World::with(&[]).await;
+    let rule = json!({"capabilities": ["create", "update"], "denied_parameters": {"cas": [7]}});
+    let token = world.token_of(json!({ "sys/policies/acl/a": rule })).await;
+    let body = json!({"policy": r#"path "a" { capabilities = ["read"] }"#, "cas": null});
+    assert_eq!(world.send(&token, "POST sys/policies/acl/a", body).await.status, 204);
+}
+
+#[tokio::test]
 async fn a_rule_for_the_source_of_a_copy_tells_a_folder_from_a_secret() {
     let world = World::with(&[]).await;
     for name in ["app", "app/a"] {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use crate::params::{
-    schema::{self, KEEPS_NULL},
+    schema::{self, KEEPS_NULL, NULL_RESETS},
     values::parse,
 };
 
@@ -123,6 +123,7 @@ impl<T: JsonSchema> JsonSchema for Change<T> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = Option::<T>::json_schema(generator);
         schema.insert(KEEPS_NULL.to_owned(), true.into());
+        schema.insert(NULL_RESETS.to_owned(), true.into());
         schema
     }
 }

@@ -8,8 +8,8 @@ use serde_json::Value;
 const ALIASES: &str = "x-aliases";
 /// Keyword of a schema that marks a parameter for which `null` has a meaning.
 pub(super) const KEEPS_NULL: &str = "x-keeps-null";
-/// Keyword of a schema that marks a choice of words to which `null` gives its default.
-const NULL_RESETS: &str = "x-null-resets";
+/// Keyword of a schema that marks a parameter to which `null` gives its default.
+pub(super) const NULL_RESETS: &str = "x-null-resets";
 /// Keyword of a schema that marks a value that responses leave out.
 const SENSITIVE: &str = "writeOnly";
 
@@ -61,7 +61,7 @@ fn null_meaning(input: &Value, name: &str, property: &Value) -> NullMeaning {
     let is_required =
         input["required"].as_array().is_some_and(|all| all.iter().any(|it| it == name));
     if property[KEEPS_NULL] == true {
-        NullMeaning::Kept
+        if property[NULL_RESETS] == true { NullMeaning::Reset } else { NullMeaning::Kept }
     } else if (is_required && property["type"] != "array") || !has_empty_value(property) {
         let word = property["default"].as_str().filter(|_| property[NULL_RESETS] == true);
         word.map_or(NullMeaning::Missing, |word| NullMeaning::Word(word.to_owned().leak()))
