@@ -198,7 +198,7 @@ impl ScheduleState {
     async fn last_and_next(&self, now: Timestamp) -> (Option<SavedSnapshot>, Option<Timestamp>) {
         let last = match self.schedule.is_local() {
             true => folder::newest(&self.schedule, now).await,
-            false => self.history.last.clone().filter(|last| last.time >= self.history.since),
+            false => last_in_bucket(&self.history, now),
         };
         let interval = Duration::from_secs(self.schedule.interval);
         let retry = self.retry.map(|retry| if is_ahead(retry, now) { now } else { retry });
@@ -215,8 +215,7 @@ impl ScheduleState {
             (node.save_in_bucket(active, &self.schedule, bucket.as_ref()).await?, Some(bucket))
         };
         let time = saved.time;
-        // The clock of the node that has stored the schedule may be ahead.
-        self.history = ScheduleHistory { since: self.history.since.min(time), last: Some(saved) };
+        self.history = with_snapshot(&self.history, saved);
         self.retry = None;
         self.store(active, name).await;
         let Some(bucket) = bucket else { return Ok(()) };
@@ -244,6 +243,20 @@ impl ScheduleState {
     }
 }
 
+/// Returns the last snapshot at the present destination, unless a wrong clock has dated it.
+fn last_in_bucket(history: &ScheduleHistory, now: Timestamp) -> Option<SavedSnapshot> {
+    let is_here = |last: &SavedSnapshot| last.time >= history.since || is_ahead(history.since, now);
+    history.last.clone().filter(|last| is_here(last) && !is_ahead(last.time, now))
+}
+
+/// Returns the history after a snapshot. `since` follows only the small difference between the
+/// clocks of two nodes, because it protects the objects of other servers from deletion.
+fn with_snapshot(history: &ScheduleHistory, saved: SavedSnapshot) -> ScheduleHistory {
+    let since = history.since;
+    let since = if is_ahead(since, saved.time) { since } else { since.min(saved.time) };
+    ScheduleHistory { since, last: Some(saved) }
+}
+
 /// Reports whether a time stems from a wrong clock, so that nothing may wait for it.
 pub(super) fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
     time > after(now, AHEAD_MAX)
@@ -251,4 +264,21 @@ pub(super) fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
 
 fn after(time: Timestamp, pause: Duration) -> Timestamp {
     time.saturating_add(pause).unwrap_or(Timestamp::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SavedSnapshot, ScheduleHistory, Timestamp, last_in_bucket, with_snapshot};
+
+    #[test]
+    fn a_wrong_clock_neither_stops_a_schedule_nor_lets_it_delete_older_objects() {
+        let at = |minute: i64| Timestamp::from_second(minute * 60).unwrap();
+        let mut history = ScheduleHistory::new(at(1000));
+        for (now, since) in [(999, 999), (10, 999), (1100, 999)] {
+            assert!(last_in_bucket(&history, at(now)).is_none(), "nothing is due at {now}");
+            history = with_snapshot(&history, SavedSnapshot { url: String::new(), time: at(now) });
+            assert_eq!(history.since, at(since));
+            assert!(last_in_bucket(&history, at(now)).is_some(), "a second one is due at {now}");
+        }
+    }
 }
