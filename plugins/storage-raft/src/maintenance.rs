@@ -144,7 +144,7 @@ impl Node {
     ///
     /// The leader may have joined or moved while this node was down, or this node may have been
     /// removed. In these cases, this node cannot rely on receiving the change in its log.
-    async fn request_members(&self) {
+    pub(crate) async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
         // A joining node knows only old lists of members. `listed_at` must also run while a leader

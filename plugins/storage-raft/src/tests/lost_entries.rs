@@ -3,7 +3,6 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use plugin_api::{ErrorKind, Settings};
@@ -16,14 +15,11 @@ use super::{
     replication::{put, wait_for_value},
 };
 use crate::{
-    message::{Candidacy, ReplyBody},
+    message::{Candidacy, ReplyBody, RequestBody},
     open_stopped,
     settings::Timing,
     types::Vote,
 };
-
-/// Time in which a majority would elect a leader several times.
-const ELECTIONS: Duration = Duration::from_secs(4);
 
 /// The files of a node at one time.
 type Image = std::collections::BTreeMap<PathBuf, Vec<u8>>;
@@ -113,12 +109,15 @@ async fn a_node_that_knows_its_loss_elects_nobody() {
     nodes.restart(1).await;
     nodes.restart(2).await;
     assert!(nodes.cluster(1).problem().unwrap().contains("has lost writes"));
-    tokio::time::sleep(ELECTIONS).await;
-    let vote = Vote::new(99, nodes.node(2).id.clone()).into();
-    let last = nodes.node(2).log.last_log_id().map(Into::into);
-    let reply = nodes.node(1).answer_candidate(Candidacy { vote, last, is_transfer: false }, true);
-    let Ok(ReplyBody::Refused(refusal)) = reply.await else { panic!("the node has voted") };
-    assert!(refusal.reason.contains("has lost entries"), "{}", refusal.reason);
+    until("the pause after the restart has ended", async || {
+        let vote = Vote::new(99, nodes.node(2).id.clone()).into();
+        let last = nodes.node(2).log.last_log_id().map(Into::into);
+        let candidacy = Candidacy { vote, last, is_transfer: false };
+        let reply = nodes.node(1).answer_candidate(candidacy, true).await;
+        let Ok(ReplyBody::Refused(refusal)) = reply else { panic!("the node has voted") };
+        refusal.reason.contains("has lost entries")
+    })
+    .await;
     assert!(!nodes.node(1).is_leader() && !nodes.node(2).is_leader());
 
     nodes.restart(0).await;
@@ -179,9 +178,11 @@ async fn a_node_with_a_damaged_log_follows_no_leader_without_a_majority() {
     crash(&mut nodes, 1).await;
     damage(nodes.folder(1), "first-key", Vec::truncate);
     nodes.stop(2).await;
+    until("no majority confirms the leader", async || nodes.node(0).leadership().is_none()).await;
     nodes.restart(1).await;
-    tokio::time::sleep(ELECTIONS).await;
-    assert!(nodes.node(0).leadership().is_none());
+    nodes.node(1).request_members().await;
+    let vote = Vote::new(nodes.cluster(0).progress().term, nodes.node(0).id.clone());
+    assert!(!nodes.node(1).admits(&RequestBody::Snapshot(vote.into())));
     assert_eq!(nodes.storage(1).get(op(), "first-key").await.unwrap(), None);
     nodes.restart(2).await;
     wait_for_value(&nodes, 1, "first-key", "1").await;
