@@ -4,11 +4,13 @@
 use std::{future::poll_fn, sync::Arc, task::Poll, time::Instant};
 
 use plugin_api::{Bytes, Check, Error, ErrorKind, Storage, Write};
+use plugin_host::ProviderKind;
 
-use crate::fixtures::{CALL_TIME, faulty, op, open, storage, with_call_time};
+use crate::fixtures::{CALL_TIME, faulty, op, open, spec, storage, with_call_time};
 
+/// Opens the plugin with the default limits, which a busy machine does not exceed.
 async fn open_storage() -> Option<Arc<dyn Storage>> {
-    Some(storage(&with_call_time(&faulty(&[])?), &[]).await)
+    Some(storage(&spec(ProviderKind::Storage, &faulty(&[])?), &[]).await)
 }
 
 async fn good_call(storage: &dyn Storage) {
@@ -70,7 +72,8 @@ async fn answers_to_writes() {
 
 #[tokio::test]
 async fn deadlines() {
-    let Some(storage) = open_storage().await else { return };
+    let Some(path) = faulty(&[]) else { return };
+    let storage = storage(&with_call_time(&path), &[]).await;
     let it = storage.as_ref();
     let began = Instant::now();
     let words = "the plugin tested did not answer get within 500.0ms";
