@@ -11,6 +11,8 @@ use crate::{
 
 /// Type of the `otherName` with an international e-mail address (RFC 9598).
 const SMTP_UTF8_MAILBOX: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 8, 9];
+/// Type of the `otherName` with a user principal name of Windows.
+const PRINCIPAL_NAME: &[u8] = &[0x2b, 6, 1, 4, 1, 0x82, 0x37, 20, 2, 3];
 
 /// The name constraints of an authority.
 #[derive(Clone, Debug)]
@@ -114,7 +116,7 @@ impl Subtree {
 
     /// Reports whether a name lies in the subtree. Returns `None` if they cannot be compared.
     fn contains(&self, name: &GeneralName) -> Option<bool> {
-        use GeneralName::{Directory, Dns, Email, Ip, Uri};
+        use GeneralName::{Directory, Dns, Email, Ip, Other, Uri};
         Some(match (name, &self.base) {
             _ if self.has_distance => return None,
             // Other programs would end such a name early, for example at a null byte.
@@ -137,6 +139,10 @@ impl Subtree {
                 let (network, mask) = base.split_at(base.len() / 2);
                 let mut bytes = address.iter().zip(network).zip(mask);
                 address.len() == network.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0)
+            }
+            (Other(id, name), Other(_, base)) if id == PRINCIPAL_NAME => {
+                let subtree = Self { base: Email(text(base)?), has_distance: false };
+                subtree.contains(&Email(text(name)?))?
             }
             (Directory(name), Directory(base)) => name.starts_with(base),
             _ => return None,

@@ -132,7 +132,8 @@ fn index(
         )));
     }
     old.difference(new).try_for_each(|key| view.delete(&format!("{INDEX}{key}/{name}")))?;
-    new.difference(old)
+    // The index of a role from an earlier release can lack some of the old keys.
+    new.iter()
         .try_for_each(|key| view.put(&format!("{INDEX}{key}/{name}"), Bytes::from_static(b"{}")))
 }
 

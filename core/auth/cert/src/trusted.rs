@@ -132,13 +132,13 @@ impl TrustedRole {
 
     /// Returns the keys under which the index has this role.
     pub(crate) fn lookup_keys(&self) -> BTreeSet<String> {
-        let key = |anchor: &Certificate| match anchor.is_authority() {
-            true => lookup_key(&anchor.subject),
-            false => anchor.fingerprint(),
+        let keys = |anchor: &Certificate| match anchor.is_authority() {
+            true => vec![lookup_key(&anchor.subject), plain_lookup_key(&anchor.subject)],
+            false => vec![anchor.fingerprint()],
         };
         let issuers = self.others.iter().filter(|it| it.is_authority());
         let issuers = issuers.map(|issuer| untrusted_issuer_key(&lookup_key(&issuer.subject)));
-        self.anchors.iter().map(key).chain(issuers).collect()
+        self.anchors.iter().flat_map(keys).chain(issuers).collect()
     }
 
     /// Returns the trusted authorities, and those that follow a trusted client certificate.

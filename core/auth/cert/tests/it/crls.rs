@@ -163,6 +163,9 @@ async fn a_list_revokes_a_certificate_that_spells_its_issuer_differently() {
     mount.ca.issue("cy", "twin", "/CN=cy", &[]);
     mount.role("r", &["team"], json!({})).await;
     mount.login(&["cy"]).await.unwrap();
+    mount.ca.issue("di", "team", "/CN=di", &[]);
+    mount.role("r", &["twin"], json!({})).await;
+    mount.login(&["di"]).await.unwrap();
     mount.role("r", &["root"], json!({})).await;
     mount.login(&["cy", "team"]).await.unwrap();
     mount.kit.write("crls/team", json!({"crl": mount.crl("team", &["cy"])})).await.unwrap();

@@ -123,11 +123,7 @@ impl Certificate {
     pub(crate) fn check_names(&self, constraints: &NameConstraints) -> Result<()> {
         // Damaged alternative names would count as none.
         self.alt_names()?;
-        let mut names = self.parsed.constrained_names(!self.is_ca());
-        // Only the clients that know such a type of name, as Windows knows a UPN, can compare it.
-        names.retain(|name| {
-            !matches!(name, x509::GeneralName::Other(..) | x509::GeneralName::Unsupported(_))
-        });
+        let names = self.parsed.constrained_names(!self.is_ca());
         constraints.check(&names).map_err(|violation| {
             Error::invalid(format!(
                 "{violation} of the issuer or its parents; use another name or issuer"

@@ -211,7 +211,7 @@ async fn name_constraints_hold_for_the_names_in_a_subject() {
 }
 
 #[tokio::test]
-async fn a_constraint_on_principal_names_is_left_to_the_clients() {
+async fn principal_names_are_constrained_like_email_addresses() {
     const UPN: &str = "1.3.6.1.4.1.311.20.2.3;UTF8:";
     let (mut kit, openssl) = (mount_now(), Openssl::default());
     let root = openssl.run(
@@ -225,8 +225,11 @@ async fn a_constraint_on_principal_names_is_left_to_the_clients() {
     let role =
         json!({"allow_any_name": true, "allowed_other_sans": "*", "key_type": "ec", "ttl": "1h"});
     kit.write("roles/r", role).await.unwrap();
-    let order = json!({"common_name": "ada", "other_sans": format!("{UPN}ada@a.test")});
-    assert!(kit.write("issue/r", order).await.unwrap()["certificate"].is_string());
+    let order = |name: &str| json!({"common_name": "ada", "other_sans": format!("{UPN}{name}")});
+    assert!(kit.write("issue/r", order("ada@A.test")).await.unwrap()["certificate"].is_string());
+    for name in ["ada@b.test", "ada@sub.a.test", "ada"] {
+        assert_refused(&mut kit, "issue/r", order(name), "name constraint").await;
+    }
 }
 
 #[tokio::test]
