@@ -186,6 +186,10 @@ async fn lists_leave_out_the_details_of_denied_entries() {
         let has = |name| listed["data"]["key_info"].get(format!("{folder}{name}")).is_some();
         assert_eq!((has("hidden"), has("shown")), (false, true), "{line}");
     }
+    world.put("identity/entity/name/ada", json!({})).await;
+    let token = world.token(&["identity/* deny", "identity/entity/id list"]).await;
+    let listed = world.json(&token, "LIST identity/entity/id", json!({})).await;
+    assert_eq!(listed["data"]["key_info"].as_object().unwrap().len(), 1, "{listed}");
 }
 
 #[tokio::test]
@@ -228,6 +232,22 @@ async fn each_principal_of_a_certificate_is_judged() {
             let body = json!({"key_type": "ed25519", "valid_principals": names});
             assert_eq!(world.send(&token, "POST ssh/issue/r", body).await.status, status);
         }
+    }
+}
+
+#[tokio::test]
+async fn the_key_of_a_map_is_limited_by_the_role_and_not_by_a_denied_value() {
+    let world = World::with(&["ssh"]).await;
+    world.put("ssh/config/ca", json!({"key_type": "ed25519"})).await;
+    let role = json!({"key_type": "ca", "allow_user_certificates": true, "default_user": "a",
+        "allowed_users": "a", "allowed_extensions": "permit-pty"});
+    world.put("ssh/roles/r", role).await;
+    let denied = json!({"extensions": ["permit-pty"]});
+    let rule = json!({"capabilities": ["update"], "denied_parameters": denied});
+    let token = world.token_of(json!({ "ssh/*": rule })).await;
+    for (name, status) in [("permit-pty", 200), ("permit-user-rc", 400)] {
+        let body = json!({"key_type": "ed25519", "extensions": {name: ""}});
+        assert_eq!(world.send(&token, "POST ssh/issue/r", body).await.status, status, "{name}");
     }
 }
 
