@@ -9,7 +9,8 @@
 //! - `slot.rs`: replaces an open plugin while calls are running.
 //! - `storage.rs`, `ha_lock.rs`, `seal.rs`: implement the contracts by calls of the current plugin.
 //! - `metrics.rs`: statistics about calls. `failures.rs`: log lines about failed calls.
-//! - `reload.rs`: loads and checks a new version. `status.rs`: `sys/plugins/runtime`.
+//! - `reload.rs`: loads and checks a new version. `seen.rs`: identifies the data of a broken storage.
+//! - `status.rs`: `sys/plugins/runtime`.
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ mod ha_lock;
 mod metrics;
 mod reload;
 mod seal;
+mod seen;
 mod slot;
 mod status;
 mod storage;
@@ -85,7 +87,7 @@ impl OpenProvider {
     fn has_plugin(&self) -> bool {
         match &self.contract {
             Contract::Storage(storage) => storage.slot.plugin().is_some(),
-            Contract::HaLock(lock) => lock.has_plugin(),
+            Contract::HaLock(lock) => lock.plugin().is_some(),
             Contract::Seal(seal) => seal.slot.plugin().is_some(),
         }
     }
@@ -155,6 +157,14 @@ impl Runtime {
         let opened = catalog.seal(label, settings.clone()).await?;
         let metrics = ProviderMetrics::new(ProviderKind::Seal, label);
         let seal = Arc::new(ReloadableSeal::new(opened, &metrics));
+        // A reload of other seals opens this one again, and nothing may use it afterwards.
+        for earlier in self.open_providers(ProviderKind::Seal, label) {
+            if let Contract::Seal(known) = &earlier.contract
+                && earlier.is_opened_with(Some(&settings))
+            {
+                seal.last_blob.lock().clone_from(&known.last_blob.lock());
+            }
+        }
         self.add(ProviderKind::Seal, label, Contract::Seal(Arc::clone(&seal)), metrics, settings);
         Ok(seal)
     }

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use config::{Config, Stanza};
+use config::{Config, SealStanza, Stanza};
 use logical::Data;
 use plugin_api::Settings;
-use plugin_host::{Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
+use plugin_host::{Catalog, Change, PluginSpec, ProviderKind, ReloadRequest, Runtime};
 
 use crate::{
     error::{Error, Result},
     providers::{bundled_providers, provider_name},
+    seals,
 };
 
 /// Loads the plugins of all `plugin` stanzas, but opens none of them. Fails if one cannot be
@@ -59,9 +60,15 @@ pub(crate) fn specs(config: &Config) -> Result<Vec<PluginSpec>> {
     Ok(specs)
 }
 
-/// Replaces the plugins whose stanzas have changed. If that fails, the previous plugin stays in
-/// use, and the log says why. Returns `false` if the new stanza of a seal's plugin is not in effect.
-pub(crate) async fn reload(runtime: &Runtime, config: &Config) -> bool {
+/// Replaces the plugins whose stanzas have changed, and reports whether that has succeeded. Otherwise
+/// all plugins stay, and the log says why.
+///
+/// `replaced_seals` are the seals in use, if the reload changes them too. Then the new seals must work.
+pub(crate) async fn reload(
+    runtime: &Runtime,
+    config: &Config,
+    replaced_seals: Option<&[SealStanza]>,
+) -> bool {
     let specs = match specs(config) {
         Ok(specs) => specs,
         Err(error) => {
@@ -73,8 +80,13 @@ pub(crate) async fn reload(runtime: &Runtime, config: &Config) -> bool {
         let settings = stanza_using(config, &spec).map(|stanza| Settings::new(stanza.flat()));
         ReloadRequest { spec, settings }
     });
-    let mut has_seals = true;
-    for result in runtime.reload(wanted.collect()).await {
+    let try_seals = |catalog: Catalog| async move {
+        let Some(used) = replaced_seals else { return Ok(()) };
+        let opened = seals::open_checked(&Runtime::new(catalog), config, used).await;
+        opened.map(drop).map_err(|error| error.to_string())
+    };
+    let mut is_applied = true;
+    for result in runtime.reload_if(wanted.collect(), try_seals).await {
         let (kind, plugin) = (result.kind, result.name);
         match result.outcome {
             Ok(Change::None) => (),
@@ -86,11 +98,11 @@ pub(crate) async fn reload(runtime: &Runtime, config: &Config) -> bool {
             }
             Err(error) => {
                 tracing::error!(%error, "cannot replace a plugin, keeping the previous one");
-                has_seals &= kind != ProviderKind::Seal;
+                is_applied = false;
             }
         }
     }
-    has_seals
+    is_applied
 }
 
 /// Returns the storage, lock or seal stanza that uses a plugin, unless several do.

@@ -72,21 +72,22 @@ impl Reload<'_> {
             let error = error.with_cause();
             tracing::error!(error, "cannot reload the audit stanzas, keeping the previous ones");
         }
-        let has_plugins = plugins::reload(self.plugins, config).await;
-        self.replace_seals(config, has_plugins).await;
+        self.replace_providers(config).await;
     }
 
-    /// Opens the seals again if a `seal` stanza has changed. If one is refused, all seals stay. A
-    /// plugin that has passed its own reload keeps its new settings, because it has the same key.
-    async fn replace_seals(&self, config: &Config, has_plugins: bool) {
+    /// Replaces the plugins and the seals that have changed. If one is refused, all stay.
+    async fn replace_providers(&self, config: &Config) {
         let mut used = self.seals.lock().await;
         // A change of the role needs a restart. Until then, each node keeps its seals.
-        if *used == config.seals || config.witness || self.node.is_witness() {
+        let keeps_seals = *used == config.seals || config.witness || self.node.is_witness();
+        let replaced_seals = (!keeps_seals).then_some(used.as_slice());
+        let has_plugins = plugins::reload(self.plugins, config, replaced_seals).await;
+        if keeps_seals {
             return;
         }
         let opened = match has_plugins {
             true => seals::open_checked(self.plugins, config, &used).await,
-            false => Err(Error::new("the plugin of a seal was not replaced")),
+            false => Err(Error::new("the new plugins or their settings were refused")),
         };
         match opened {
             Ok(seals) => {

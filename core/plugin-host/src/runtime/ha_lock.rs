@@ -37,13 +37,13 @@ impl ReloadableHaLock {
         *self.current.write() = lock;
     }
 
-    pub(super) fn has_plugin(&self) -> bool {
-        self.current.read().is_some()
+    pub(super) fn plugin(&self) -> Option<Arc<dyn HaLock>> {
+        self.current.read().clone()
     }
 
     fn current(&self) -> Result<Arc<dyn HaLock>> {
         let absent = || Error::new(ErrorKind::Unavailable, "the reloaded plugin offers no HA lock");
-        self.current.read().clone().ok_or_else(absent)
+        self.plugin().ok_or_else(absent)
     }
 }
 

@@ -13,6 +13,7 @@ use crate::runtime::{
     failures::Access,
     ha_lock::ReloadableHaLock,
     metrics::{OperationMetrics, ProviderMetrics},
+    seen::SeenEntries,
     slot::Slot,
 };
 
@@ -20,7 +21,7 @@ use crate::runtime::{
 pub(super) struct ReloadableStorage {
     pub(super) slot: Slot<dyn Storage>,
     /// The HA lock of the storage's plugin, if the stanza enabled the lock when the server started.
-    ha_lock: Option<Arc<ReloadableHaLock>>,
+    pub(super) ha_lock: Option<Arc<ReloadableHaLock>>,
     /// Capabilities of the storage. A reloaded plugin must have the same ones.
     capabilities: Capabilities,
     /// The storage, if it is linked into the server. It is never replaced, so `clustered` can
@@ -29,6 +30,8 @@ pub(super) struct ReloadableStorage {
     /// Test entry from a failed reload that left no version of the plugin open. The old version
     /// wrote it, and the next version must find it.
     pub(super) probe: Mutex<Option<Entry>>,
+    /// Empty for a bundled storage, which is never reloaded.
+    pub(super) seen: Mutex<SeenEntries>,
     get: Arc<OperationMetrics>,
     list: Arc<OperationMetrics>,
     list_page: Arc<OperationMetrics>,
@@ -53,6 +56,7 @@ impl ReloadableStorage {
             ha_lock,
             bundled: bundled.then(|| Arc::clone(&storage)),
             probe: Mutex::default(),
+            seen: Mutex::default(),
             slot: Slot::new(storage),
             get: metrics.operation("get", Access::Reads),
             list: metrics.operation("list", Access::Reads),
@@ -63,10 +67,6 @@ impl ReloadableStorage {
             changes: metrics.operation("changes", Access::Reads),
             health: metrics.operation("health", Access::Reads),
         }
-    }
-
-    pub(super) fn has_ha_lock(&self) -> bool {
-        self.ha_lock.is_some()
     }
 
     /// Uses the HA lock of a new version of the plugin.
@@ -86,7 +86,11 @@ impl Storage for ReloadableStorage {
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
         let current = self.slot.current(op).await?;
         let timer = self.get.start();
-        timer.end(current.plugin.get(op, key).await)
+        let found = timer.end(current.plugin.get(op, key).await)?;
+        if let Some(entry) = found.as_ref().filter(|_| self.bundled.is_none()) {
+            self.seen.lock().record_entry(key, entry);
+        }
+        Ok(found)
     }
 
     async fn list(&self, op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
@@ -103,7 +107,11 @@ impl Storage for ReloadableStorage {
             [Write::Delete(_)] => self.delete.start(),
             _ => self.apply.start(),
         };
-        timer.end(current.plugin.apply(op, checks, writes).await)
+        let applied = timer.end(current.plugin.apply(op, checks, writes).await);
+        if self.bundled.is_none() {
+            self.seen.lock().record_writes(writes, &applied);
+        }
+        applied
     }
 
     async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {

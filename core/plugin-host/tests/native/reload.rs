@@ -186,3 +186,55 @@ async fn a_plugin_is_replaced_for_all_seals_that_use_it() {
     }
     assert_eq!(reload(&runtime, next, settings(&[])).await, Ok(Change::None));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_repairs_a_storage_whose_password_is_revoked() {
+    for ha_enabled in ["false", "true"] {
+        let folder = tempfile::tempdir().unwrap();
+        let with = |service: &str, password: &str| {
+            let file = folder.path().join(password);
+            let (service, file) = (format!("{service}-{ha_enabled}"), file.to_str().unwrap());
+            settings(&[("service", &service), ("password_file", file), ("ha_enabled", ha_enabled)])
+        };
+        std::fs::write(folder.path().join("old"), "").unwrap();
+        let spec = spec(ProviderKind::Storage, &everything());
+        let runtime = runtime(&spec);
+        let storage = runtime.storage("tested", with("own", "old"), None).await.unwrap().storage;
+        storage.put(op(), "a", Bytes::from_static(b"value")).await.unwrap();
+        std::fs::rename(folder.path().join("old"), folder.path().join("new")).unwrap();
+        storage.put(op(), "a", Bytes::from_static(b"refused")).await.unwrap_err();
+
+        let why = reload(&runtime, spec.clone(), with("other", "new")).await.unwrap_err();
+        assert!(why.contains("does not see the data"), "{why}");
+        let why = reload(&runtime, spec.clone(), with("own", "wrong")).await.unwrap_err();
+        assert!(why.contains("a test write of the new version failed"), "{why}");
+        let done = reload(&runtime, spec, with("own", "new")).await;
+        assert_eq!(done, Ok(Change::Replaced { generation: 2 }));
+        storage.put(op(), "b", Bytes::from_static(b"more")).await.unwrap();
+        assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["a", "b"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refusal_keeps_all_plugins() {
+    let specs = [ProviderKind::Seal, ProviderKind::HaLock].map(|kind| spec(kind, &everything()));
+    let mut catalog = Catalog::default();
+    catalog.load(&specs).unwrap();
+    let runtime = Runtime::new(catalog);
+    let _seal = runtime.seal("tested", settings(&[])).await.unwrap();
+    let _lock = runtime.ha_lock("tested", settings(&[("service", "locks")])).await.unwrap();
+    let requests = |service: &str| {
+        let settings = Some(settings(&[("service", service), ("ha_enabled", "true")]));
+        specs.clone().map(|spec| ReloadRequest { spec, settings: settings.clone() }).into()
+    };
+    let shown = |field: &str| Vec::from_iter(runtime.status().iter().map(|it| it[field].clone()));
+
+    runtime.reload(requests("other locks")).await;
+    assert_eq!(shown("generation"), [1, 1]);
+    let errors = format!("{:?}", shown("reload_error"));
+    assert!(errors.contains("does not see the HA locks") && errors.contains("or none"), "{errors}");
+    runtime.reload_if(requests("locks"), |_| async { Err("no".to_owned()) }).await;
+    assert_eq!(shown("generation"), [1, 1]);
+    runtime.reload(requests("locks")).await;
+    assert_eq!(shown("generation"), [2, 2]);
+}

@@ -82,6 +82,10 @@ async fn a_new_seal_must_unwrap_existing_secrets() {
     let second = new_version(&first, folder.path());
     assert_eq!(reload(&runtime, second).await, Ok(Change::Replaced { generation: 2 }));
     assert_eq!(seal.unwrap(op(), &blob, b"").await.unwrap(), secret);
+    // A reload of another seal opens this one again.
+    drop(seal);
+    let seal = runtime.seal("tested", settings(&own)).await.unwrap();
+    runtime.close_unused_seals();
     // Another KMS cannot unwrap the secret, so the present seal stays in use.
     let other = Kms::start().await;
     let mut moved = first.clone();

@@ -7,6 +7,8 @@
 #![forbid(unsafe_code)]
 
 use std::{
+    collections::BTreeMap,
+    path::Path,
     sync::{Arc, Condvar, Mutex},
     time::Duration,
 };
@@ -18,6 +20,12 @@ use plugin_api::{
 use storage::{Inmem, InmemLock};
 
 struct Everything;
+
+/// The data and the locks that instances share.
+type Service = (Arc<Inmem>, Arc<InmemLock>);
+
+/// The services by the setting `service`. An instance without this setting has its own.
+static SERVICES: Mutex<BTreeMap<String, Service>> = Mutex::new(BTreeMap::new());
 
 plugin_api::export! {
     provider = Everything,
@@ -42,13 +50,19 @@ impl Provider for Everything {
         let panics_in_capabilities =
             settings.take_bool("panics_in_capabilities")?.unwrap_or_default();
         let has_ha_lock = settings.take_bool("ha_enabled")?.unwrap_or(true);
+        let new = || (Arc::new(Inmem::new()), Arc::new(InmemLock::new()));
+        let (inner, lock) = match settings.take("service") {
+            Some(name) => SERVICES.lock().unwrap().entry(name).or_insert_with(new).clone(),
+            None => new(),
+        };
+        let password_file = settings.take("password_file");
         settings.finish()?;
         tracing::info!(what = "everything", "opened");
         let storage =
-            Misbehaving { inner: Inmem::new(), panics_in_capabilities, gate: Gate::default() };
+            Misbehaving { inner, password_file, panics_in_capabilities, gate: Gate::default() };
         Ok(Opened {
             storage: Some(Arc::new(storage)),
-            ha_lock: if has_ha_lock { Some(Arc::new(InmemLock::new())) } else { None },
+            ha_lock: if has_ha_lock { Some(lock) } else { None },
             seal: Some(Arc::new(Toy)),
         })
     }
@@ -56,7 +70,9 @@ impl Provider for Everything {
 
 /// A storage in memory that misbehaves for some keys.
 struct Misbehaving {
-    inner: Inmem,
+    inner: Arc<Inmem>,
+    /// A file that stands for a password. Writes fail unless it exists.
+    password_file: Option<String>,
     /// Whether the test storage's `capabilities` method panics.
     panics_in_capabilities: bool,
     gate: Gate,
@@ -123,6 +139,9 @@ impl Storage for Misbehaving {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
+        if self.password_file.as_ref().is_some_and(|file| !Path::new(file).exists()) {
+            return Err(Error::new(ErrorKind::Unauthenticated, "the password is revoked"));
+        }
         for write in writes {
             self.misbehave(write.key()).await;
         }

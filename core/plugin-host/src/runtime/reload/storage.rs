@@ -1,0 +1,284 @@
+//! Checks and replaces the plugin of a storage.
+//!
+//! The new version gets calls only if it is healthy and sees the same data. Some storages can be
+//! opened only once, for example because they lock a folder. Then the old version is closed first,
+//! calls wait, and the old version is opened again if the new one fails.
+
+use std::{sync::Arc, time::Duration};
+
+use plugin_api::{Bytes, Entry, HaLock, Opened, Provider, Settings, Storage};
+
+use super::{RUNNING_CALLS_MAX, cannot_open, checks, op, unhealthy};
+use crate::{
+    ProviderKind, Runtime,
+    runtime::{OpenProvider, storage::ReloadableStorage},
+};
+
+/// Prefix of the storage key for testing a plugin reload. The old version writes the entry, and the
+/// new version must read it. The entry is then deleted.
+const PROBE_PREFIX: &str = "core/plugin-reload-probe-";
+/// Number of attempts to open the old plugin again after a failed reload. Its lock may be released
+/// late.
+const REOPEN_TRIES: u32 = 50;
+/// Pause between two attempts to reopen the old plugin version after a failed reload.
+const REOPEN_PAUSE: Duration = Duration::from_millis(200);
+
+/// An opened storage, and the HA lock of the same plugin.
+pub(super) type StorageAndLock = (Arc<dyn Storage>, Option<Arc<dyn HaLock>>);
+
+/// The reload of an open storage. Errors are texts that say why the old version stays.
+pub(super) struct StorageReload<'r> {
+    provider: &'r OpenProvider,
+    storage: &'r ReloadableStorage,
+    /// Whether other nodes may write to the storage.
+    is_shared: bool,
+}
+
+impl<'r> StorageReload<'r> {
+    pub(super) fn new(
+        runtime: &Runtime,
+        provider: &'r OpenProvider,
+        storage: &'r ReloadableStorage,
+    ) -> Self {
+        let has_lock = runtime.open.lock().iter().any(|it| it.kind == ProviderKind::HaLock);
+        Self { provider, storage, is_shared: has_lock || storage.ha_lock.is_some() }
+    }
+
+    /// Checks a new version while the old one serves the calls.
+    pub(super) async fn check_beside_old(&self, opened: Opened) -> Result<StorageAndLock, String> {
+        let Some(old) = self.storage.slot.plugin() else {
+            // An earlier reload closed the old version. Its probe entry is still there.
+            let probe = self.storage.probe.lock().clone().map(Probe);
+            return self.check_or_close(opened, probe.as_ref(), None).await;
+        };
+        let probe = self.probe_of_old(old.as_ref()).await;
+        let old_lock = self.storage.ha_lock.as_ref().and_then(|lock| lock.plugin());
+        let checked = self.check_or_close(opened, probe.as_ref(), old_lock.as_deref()).await;
+        remove(probe.as_ref(), old.as_ref()).await;
+        checked
+    }
+
+    /// Sends the calls to a checked version, and closes the old one.
+    pub(super) async fn replace(&self, (new, ha_lock): StorageAndLock) {
+        let left_over = self.storage.probe.lock().take().map(Probe);
+        remove(left_over.as_ref(), new.as_ref()).await;
+        self.storage.replace_ha_lock(ha_lock);
+        if let Some(old) = self.storage.slot.replace(new, RUNNING_CALLS_MAX).await {
+            if !old.is_idle {
+                let plugin = &self.provider.name;
+                tracing::warn!(
+                    plugin,
+                    "closing the old version of a plugin, although calls are still running after \
+                     {RUNNING_CALLS_MAX:?}; the requests that wait for these calls may fail"
+                );
+            }
+            close(old.plugin.as_ref()).await;
+        }
+    }
+
+    /// Closes the old version, and then opens and checks the new one. `old_provider` opens the old
+    /// version again if that fails.
+    pub(super) async fn close_and_open(
+        &self,
+        old_provider: Option<&dyn Provider>,
+        new_provider: &dyn Provider,
+        settings: &Settings,
+    ) -> Result<(), String> {
+        let probe = self.close_old().await?;
+        let opened = match new_provider.open(settings.clone()).await {
+            Ok(opened) => self.check_or_close(opened, probe.as_ref(), None).await,
+            Err(error) => Err(cannot_open(&error)),
+        };
+        *self.storage.probe.lock() = probe.map(|probe| probe.0);
+        let why = match opened {
+            Ok(new) => {
+                self.replace(new).await;
+                return Ok(());
+            }
+            Err(why) => why,
+        };
+        match self.reopen_old(old_provider).await {
+            Ok(old) => {
+                self.replace(old).await;
+                Err(why)
+            }
+            Err(reopen) => Err(format!(
+                "{why}; the old version cannot be opened again either ({reopen}), so all calls \
+                 wait: correct the configuration and reload"
+            )),
+        }
+    }
+
+    /// Takes the old version out of service. Returns the test entry that it has written.
+    async fn close_old(&self) -> Result<Option<Probe>, String> {
+        let slot = &self.storage.slot;
+        let old = slot.plugin().ok_or("another process uses the data")?;
+        let probe = self.probe_of_old(old.as_ref()).await;
+        if slot.take(RUNNING_CALLS_MAX).await.is_none() {
+            remove(probe.as_ref(), old.as_ref()).await;
+            return Err("calls of the old version do not end, so it cannot be closed".to_owned());
+        }
+        // An old version that still works stays. A broken one must not prevent its repair.
+        if let Err(error) = old.close().await
+            && probe.is_some()
+            && old.health(op()).await.is_ok()
+        {
+            remove(probe.as_ref(), old.as_ref()).await;
+            slot.fill(old);
+            return Err(format!("the old version cannot be closed: {error}"));
+        }
+        Ok(probe)
+    }
+
+    async fn reopen_old(&self, provider: Option<&dyn Provider>) -> Result<StorageAndLock, String> {
+        let provider = provider.ok_or("it is not a loaded plugin")?;
+        let settings = self.provider.state.lock().settings.clone();
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            match provider.open(settings.clone()).await {
+                Ok(opened) => {
+                    let storage = opened.storage.ok_or("it provides no storage")?;
+                    return Ok((storage, opened.ha_lock));
+                }
+                Err(error) if tries >= REOPEN_TRIES => return Err(error.to_string()),
+                Err(_in_use) => tokio::time::sleep(REOPEN_PAUSE).await,
+            }
+        }
+    }
+
+    /// Writes a test entry with the old version. Returns `None` if that version is broken: the reload
+    /// may be the repair, for example after the old password was revoked.
+    async fn probe_of_old(&self, old: &dyn Storage) -> Option<Probe> {
+        let written = Probe::write(old).await.inspect_err(|error| {
+            tracing::warn!(
+                plugin = self.provider.name,
+                %error,
+                "the old version of the storage plugin cannot write; checking the new version with \
+                 the entries that were used last"
+            );
+        });
+        written.ok()
+    }
+
+    /// Returns the new version if it passes all checks, and closes it otherwise.
+    async fn check_or_close(
+        &self,
+        opened: Opened,
+        probe: Option<&Probe>,
+        old_lock: Option<&dyn HaLock>,
+    ) -> Result<StorageAndLock, String> {
+        let new = opened.storage.ok_or("the new version provides no storage")?;
+        let checked = self.check(new.as_ref(), opened.ha_lock.as_deref(), probe, old_lock).await;
+        if checked.is_err() {
+            close(new.as_ref()).await;
+        }
+        checked.map(|()| (new, opened.ha_lock))
+    }
+
+    /// Checks that the new version is healthy, has the data and the HA lock of the old one, and writes.
+    async fn check(
+        &self,
+        new: &dyn Storage,
+        new_lock: Option<&dyn HaLock>,
+        probe: Option<&Probe>,
+        old_lock: Option<&dyn HaLock>,
+    ) -> Result<(), String> {
+        const RESTART: &str = "restart the server to use it";
+        if new.capabilities() != self.storage.capabilities() {
+            return Err(format!("the new version has other capabilities; {RESTART}"));
+        }
+        new.health(op()).await.map_err(|error| unhealthy(&error.to_string()))?;
+        let needs_lock = self.storage.ha_lock.is_some();
+        if needs_lock && new_lock.is_none() {
+            return Err(format!("the new version provides no HA lock; {RESTART}"));
+        }
+        match probe {
+            Some(Probe(entry)) => expect_entry(new, &Probe::key(&entry.value), entry).await?,
+            None => self.check_seen_entries(new).await?,
+        }
+        let written = Probe::write(new).await;
+        let own = written.map_err(|it| format!("a test write of the new version failed: {it}"))?;
+        remove(Some(&own), new).await;
+        match new_lock.filter(|_| needs_lock) {
+            Some(new_lock) => checks::ha_lock(old_lock, new_lock).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that the new version has the last write of this node. Other nodes may have replaced any
+    /// entry of a shared storage, so there one of the recent entries is enough.
+    async fn check_seen_entries(&self, new: &dyn Storage) -> Result<(), String> {
+        let seen = self.storage.seen.lock().clone();
+        if let Some((key, entry)) = seen.last_write.as_ref().filter(|_| !self.is_shared) {
+            return expect_entry(new, key, entry).await;
+        }
+        let mut checked = Ok(());
+        for (key, entry) in &seen.recent {
+            checked = expect_entry(new, key, entry).await;
+            if checked.is_ok() {
+                break;
+            }
+        }
+        checked
+    }
+}
+
+/// A test entry with a random value. It shows whether a reloaded plugin sees the same data. A copy
+/// or an older state of the data lacks the entry.
+struct Probe(Entry);
+
+impl Probe {
+    /// Returns the storage key of a test entry. It contains the random value, because several nodes
+    /// may reload the plugin of a shared storage at the same time.
+    fn key(value: &[u8]) -> String {
+        format!("{PROBE_PREFIX}{}", hex::encode(value))
+    }
+
+    async fn write(storage: &dyn Storage) -> plugin_api::Result<Self> {
+        let value: [u8; 16] = crypto::random::bytes();
+        let value = Bytes::copy_from_slice(&value);
+        let version = storage.put(op(), &Self::key(&value), value.clone()).await?;
+        Ok(Self(Entry { value, version }))
+    }
+}
+
+/// Checks that the new version returns an entry of the old one.
+async fn expect_entry(new: &dyn Storage, key: &str, expected: &Entry) -> Result<(), String> {
+    let read = new.get(op(), key).await;
+    match read.map_err(|error| format!("a test read of the new version failed: {error}"))? {
+        Some(entry) if entry == *expected => Ok(()),
+        // Commits check versions that were read with the old plugin.
+        Some(entry) if entry.value == expected.value => Err(
+            "the new version of the plugin reports other versions of the stored values; restart \
+             the server to use it"
+                .to_owned(),
+        ),
+        _ => Err("the new version does not see the data of the old one; check its settings and \
+                  grants"
+            .to_owned()),
+    }
+}
+
+/// Deletes a test entry, if there is one.
+async fn remove(probe: Option<&Probe>, storage: &dyn Storage) {
+    let Some(Probe(entry)) = probe else { return };
+    let key = Probe::key(&entry.value);
+    if let Err(error) = storage.delete(op(), &key).await {
+        tracing::warn!(
+            %error,
+            key,
+            "cannot delete the storage entry that tested a reloaded plugin; no action is needed"
+        );
+    }
+}
+
+pub(super) async fn close(storage: &dyn Storage) {
+    if let Err(error) = storage.close().await {
+        tracing::warn!(
+            %error,
+            "cannot close an unused version of the storage plugin; its files and connections may \
+             stay open until the server restarts"
+        );
+    }
+}
