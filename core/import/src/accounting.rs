@@ -71,8 +71,8 @@ pub(crate) fn find_damaged(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
             Err(Error::Item(reason)) => {
                 run.old.hide(key.clone(), Unreadable::Damaged, &reason)?;
                 match run.skips(&key) {
-                    true => run.report().add_skipped(part, "damaged entries"),
-                    false => run.report().add_problem(part, key, reason),
+                    true => run.report().add_skipped(part, "damaged entries", &key),
+                    false => run.report().add_problem(part, "damaged entries", key, reason),
                 }
             }
             Err(fatal) => return Err(fatal),
@@ -103,7 +103,7 @@ pub(crate) fn find_unknown(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
         let owner = owners.find(&key);
         let part = owner.path.unwrap_or_default();
         if run.skips(&key) {
-            run.report().add_skipped(part, "unknown entries");
+            run.report().add_skipped(part, "unknown entries", &key);
             continue;
         }
         let path = unknown_path(run, &key, owner.folder);
@@ -111,7 +111,7 @@ pub(crate) fn find_unknown(run: &Run<'_>, tenants: &[Rc<Tenant<'_>>]) -> Result 
             path.clone_into(&mut reported);
             let reason = "Strongroom does not know this stored data; it may belong to a feature \
                           that Strongroom lacks, or to a newer version";
-            run.report().add_problem(part, path.to_owned(), reason.to_owned());
+            run.report().add_problem(part, "unknown entries", path.to_owned(), reason.to_owned());
         }
     }
     Ok(())

@@ -72,7 +72,7 @@ async fn convert_mounts(tenant: &Tenant<'_>) -> Result {
 /// Reports an error that belongs to no single item as a problem of the whole mount.
 fn stop_part_on_error(part: &Part<'_>, converted: Result) -> Result {
     let Err(Error::Item(reason)) = converted else { return converted };
-    part.run.report().add_problem(&part.path, part.path.clone(), reason);
+    part.run.report().add_problem(&part.path, "mounts", part.path.clone(), reason);
     part.covered(&[""]);
     Ok(())
 }

@@ -109,7 +109,7 @@ impl Part<'_> {
             false => self.run.skips(&path),
         };
         if is_skipped {
-            self.run.report().add_skipped(&self.path, what);
+            self.run.report().add_skipped(&self.path, what, &path);
             return Ok(None);
         }
         let transaction = self.run.new.begin().without_read_checks();
@@ -126,7 +126,7 @@ impl Part<'_> {
                 Ok(Some(value))
             }
             Err(Error::Item(reason)) => {
-                self.run.report().add_problem(&self.path, path, reason);
+                self.run.report().add_problem(&self.path, what, path, reason);
                 Ok(None)
             }
             Err(fatal) => Err(fatal),

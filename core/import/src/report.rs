@@ -2,11 +2,14 @@
 //!
 //! Its size does not grow with the number of items: it counts them, and keeps only the first problems.
 
+mod security;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::{self, Display, Formatter},
 };
 
+use self::security::{ChangedPolicies, WeakeningSkips};
 use crate::shown;
 
 /// Maximum number of problems whose paths and reasons the report keeps.
@@ -22,6 +25,8 @@ pub struct Report {
     moved: u64,
     problems: usize,
     unused_skips: Vec<String>,
+    weakening_skips: WeakeningSkips,
+    changed_policies: ChangedPolicies,
 }
 
 #[derive(Debug, Default)]
@@ -42,6 +47,8 @@ struct PartReport {
 struct Problem {
     path: String,
     reason: String,
+    /// Name of such items, in the plural.
+    what: &'static str,
 }
 
 // === impl Report ===
@@ -58,6 +65,11 @@ impl Report {
         self.moved
     }
 
+    /// Returns the section about skips that weaken security. It is empty if there are none.
+    pub fn weakening_skips(&self) -> String {
+        self.weakening_skips.to_string()
+    }
+
     /// Adds a line for a mount, even if the mount is empty.
     pub(crate) fn add_part(&mut self, part: &str, kind: &str) {
         kind.clone_into(&mut self.part(part).kind);
@@ -68,15 +80,23 @@ impl Report {
         *self.part(part).moved.entry(what).or_default() += 1;
     }
 
-    pub(crate) fn add_skipped(&mut self, part: &str, what: &'static str) {
+    pub(crate) fn add_skipped(&mut self, part: &str, what: &'static str, path: &str) {
+        self.weakening_skips.add(what, path);
         *self.part(part).skipped.entry(what).or_default() += 1;
     }
 
     /// Adds an item that cannot move. `-skip` must accept `path`.
-    pub(crate) fn add_problem(&mut self, part: &str, path: String, reason: String) {
+    pub(crate) fn add_problem(
+        &mut self,
+        part: &str,
+        what: &'static str,
+        path: String,
+        reason: String,
+    ) {
+        self.weakening_skips.add(what, &path);
         self.problems += 1;
         match self.problems <= PROBLEMS_MAX {
-            true => self.part(part).problems.push(Problem { path, reason }),
+            true => self.part(part).problems.push(Problem { path, reason, what }),
             false => self.part(part).unlisted_problems += 1,
         }
     }
@@ -90,6 +110,11 @@ impl Report {
                 false => part.has_more_notes = true,
             }
         }
+    }
+
+    /// Adds a policy whose rule at `line` has another meaning, which the sentence `change` describes.
+    pub(crate) fn add_changed_policy(&mut self, change: &'static str, path: &str, line: u32) {
+        self.changed_policies.add(change, path, line);
     }
 
     pub(crate) fn add_unused_skip(&mut self, path: &str) {
@@ -112,11 +137,27 @@ impl Report {
                 "Only the first {PROBLEMS_MAX} are listed. A flag can name a whole folder."
             )?;
         }
-        writeln!(f, "To leave {them} behind, add:\n")?;
-        let problems = self.parts.values().flat_map(|part| &part.problems);
-        let paths: BTreeSet<&str> = problems.map(|it| it.path.as_str()).collect();
-        let flags: Vec<_> = paths.iter().map(|path| format!("  -skip={}", quoted(path))).collect();
-        writeln!(f, "{}", flags.join(" \\\n"))
+        writeln!(f, "To leave {them} behind, add:")?;
+        let (mut harmless, mut weakening) = (BTreeSet::new(), BTreeSet::new());
+        let weakens = |what: &&str| security::consequence(what).is_some();
+        for part in self.parts.values() {
+            for Problem { path, what, .. } in &part.problems {
+                // The leases of a mount stay behind with it.
+                match weakens(what) || *what == "mounts" && part.skipped.keys().any(weakens) {
+                    true => weakening.insert(path),
+                    false => harmless.insert(path),
+                };
+            }
+        }
+        harmless.retain(|path| !weakening.contains(path));
+        let warning = "These flags weaken security, as the warning above explains:\n\n";
+        for (heading, paths) in [("", harmless), (warning, weakening)] {
+            let flags: Vec<_> = paths.iter().map(|it| format!("  -skip={}", quoted(it))).collect();
+            if !flags.is_empty() {
+                writeln!(f, "\n{heading}{}", flags.join(" \\\n"))?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -128,6 +169,7 @@ impl Display for Report {
                 path => write!(f, "{}{part}", shown(path))?,
             }
         }
+        write!(f, "{}{}", self.changed_policies, self.weakening_skips)?;
         for path in &self.unused_skips {
             writeln!(
                 f,
@@ -159,7 +201,7 @@ impl Display for PartReport {
         if self.has_more_notes {
             writeln!(f, "  {:<12} only the first {NOTES_MAX} notes are listed", "note")?;
         }
-        for Problem { path, reason } in &self.problems {
+        for Problem { path, reason, .. } in &self.problems {
             writeln!(f, "  {:<12} {}: {}", "CANNOT MOVE", shown(path), printable(reason))?;
         }
         if self.unlisted_problems > 0 {
@@ -198,7 +240,7 @@ mod tests {
     fn text_ends_with_flags_that_a_shell_reads_as_the_paths() {
         let mut report = Report::default();
         for path in ["kv/a", "kv/it's $HOME", "kv/\x1b[2J"] {
-            report.add_problem("kv/", path.to_owned(), "it is\nodd".to_owned());
+            report.add_problem("kv/", "secrets", path.to_owned(), "it is\nodd".to_owned());
         }
         let text = report.to_string();
         let flags = "  -skip=$'kv/\\x1b\\x5b2J' \\\n  -skip=kv/a \\\n  -skip='kv/it'\\''s $HOME'\n";
@@ -207,10 +249,30 @@ mod tests {
     }
 
     #[test]
+    fn skips_that_weaken_security_stand_apart() {
+        let mut report = Report::default();
+        report.add_skipped("kv/", "secrets", "kv/old");
+        assert_eq!(report.weakening_skips(), "");
+        report.add_skipped("sys/", "audit devices", "sys/audit/file");
+        report.add_skipped("db/", "leases", "db/");
+        for (part, what, path) in
+            [("kv/", "secrets", "kv/a"), ("sys/", "policies", "sys/p"), ("db/", "mounts", "db/")]
+        {
+            report.add_problem(part, what, path.to_owned(), "it is odd".to_owned());
+        }
+        let (text, warning) = (report.to_string(), report.weakening_skips());
+        assert!(text.contains(&warning) && !warning.contains("kv/"), "{text}");
+        assert!(warning.contains("nothing is audited.\n    sys/audit/file\n"), "{warning}");
+        let (harmless, weakening) = text.split_once("These flags weaken").unwrap();
+        assert!(harmless.ends_with("add:\n\n  -skip=kv/a\n\n"), "{text}");
+        assert!(weakening.ends_with("  -skip=db/ \\\n  -skip=sys/p\n"), "{text}");
+    }
+
+    #[test]
     fn problems_beyond_the_limit_are_only_counted() {
         let mut report = Report::default();
         for number in 0..PROBLEMS_MAX + 7 {
-            report.add_problem("kv/", format!("kv/{number}"), "it is odd".to_owned());
+            report.add_problem("kv/", "secrets", format!("kv/{number}"), "it is odd".to_owned());
         }
         let text = report.to_string();
         assert_eq!(text.matches("-skip=").count(), PROBLEMS_MAX);

@@ -162,12 +162,12 @@ async fn convert_mount<'a>(
         store(&mount).await?;
         mount.state = MountState::Moved;
     } else if run.skips(&path) {
-        run.report().add_skipped(&path, "mounts");
+        run.report().add_skipped(&path, "mounts", &path);
     } else {
         mount.state = match enable(&mut mount, obstacle).await {
             Ok(()) => MountState::Moved,
             Err(Error::Item(reason)) => {
-                run.report().add_problem(&path, path.clone(), reason);
+                run.report().add_problem(&path, "mounts", path.clone(), reason);
                 MountState::Refused
             }
             Err(fatal) => return Err(fatal),

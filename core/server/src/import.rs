@@ -61,6 +61,8 @@ pub struct ImportOptions<'a> {
 pub struct Imported {
     /// What moves and what cannot, for each mount.
     pub report: String,
+    /// The part of the report about skips that weaken security; empty if there are none.
+    pub weakening_skips: String,
     /// How far the import has come.
     pub state: ImportState,
     /// How a server with the new configuration gets unsealed.
@@ -158,7 +160,8 @@ impl Import {
             ImportState::Written(entries.await?)
         };
         let is_raft = config.storage.label == "raft";
-        Ok(Imported { report: report.to_string(), state, unseal, is_raft })
+        let weakening_skips = report.weakening_skips();
+        Ok(Imported { report: report.to_string(), weakening_skips, state, unseal, is_raft })
     }
 
     /// Copies the encrypted entries of the source. A dry run also reads a source that is in use.

@@ -6,7 +6,7 @@
 mod command;
 mod damage;
 mod harness;
-mod recorded;
+pub(crate) mod recorded;
 mod sources;
 
 // The areas.

@@ -67,8 +67,9 @@ impl Entities<'_> {
     async fn aliases(&self, entity: &str, records: Vec<Bytes>) -> Result {
         let part = self.part;
         if is_skipped(part, &format!("entity/id/{entity}")) {
+            let path = format!("{}entity/id/{entity}", part.path);
             for _ in &records {
-                part.run.report().add_skipped(&part.path, ALIASES);
+                part.run.report().add_skipped(&part.path, ALIASES, &path);
             }
             return Ok(());
         }

@@ -1,5 +1,7 @@
 //! ACL policies and password policies.
 
+mod changes;
+
 use access::{Policies, PolicyRecord};
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -24,13 +26,15 @@ pub(super) async fn convert(part: &Part<'_>) -> Result {
         }
         part.item(&format!("policies/acl/{name}"), "policies", async |target| {
             let record = Record::parse(&part.get(&key)?.unwrap_or_default())?;
-            let policy = acl_policy(part, &name, record)?;
+            let (policy, inserts_wildcards) = acl_policy(part, &name, record)?;
             Policies::import(target.view, &policy).map_err(|error| {
                 Error::item(format!(
                     "{error}; correct the policy in the source. Without the policy, its tokens lose \
                      both what it allows and what it denies"
                 ))
-            })
+            })?;
+            report_changes(part, &policy, inserts_wildcards);
+            Ok(())
         })
         .await?;
     }
@@ -76,16 +80,29 @@ async fn store_built_in(part: &Part<'_>) -> Result {
     Ok(transaction.commit().await.map_err(translate)?)
 }
 
-fn acl_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<PolicyRecord> {
+/// Names a policy in the report, once for each way in which its meaning changes.
+fn report_changes(part: &Part<'_>, record: &PolicyRecord, inserts_wildcards: bool) {
+    let path = format!("{}policies/acl/{}", part.path, record.name);
+    let mut reported = Vec::new();
+    for rule in policy::Policy::parse(&record.name, &record.text).iter().flat_map(|it| &it.rules) {
+        for change in changes::of_rule(rule, inserts_wildcards) {
+            if !reported.contains(&change) {
+                reported.push(change);
+                part.run.report().add_changed_policy(change, &path, rule.line);
+            }
+        }
+    }
+}
+
+/// Returns a policy, and whether the source inserts values with wildcards into its templates.
+fn acl_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<(PolicyRecord, bool)> {
     // Vault has the version 2 of the record. OpenBao has no such field.
     if !matches!(record.take("Version")?, None | Some(2_u64)) {
         return Err(Error::item("its record has an unknown format version"));
     }
     let is_templated: bool = record.take("Templated")?;
     let slashes: Option<bool> = record.take("AllowSlashesInIdentityTemplates")?;
-    if is_templated && slashes.is_none() && !OF_EVERY_SERVER.contains(&name) {
-        part.note("A rule with a template does not apply if the inserted value has a wildcard.");
-    }
+    let inserts_wildcards = slashes.is_none() && !OF_EVERY_SERVER.contains(&name);
     let policy = PolicyRecord {
         name: name.to_owned(),
         text: record.take("Raw")?,
@@ -97,7 +114,7 @@ fn acl_policy(part: &Part<'_>, name: &str, mut record: Record) -> Result<PolicyR
         // Vault inserts values with slashes, such as the names of Kubernetes service accounts.
         slashes: slashes.unwrap_or(is_templated),
     };
-    record.finish().map(|_| policy)
+    record.finish().map(|_| (policy, inserts_wildcards))
 }
 
 /// Takes a time. Go writes the year 1 for none.

@@ -45,7 +45,7 @@ pub(super) async fn convert(lineage: &Lineage<'_, '_>) -> Result {
                 }
             }
             Some((mount, MountState::Skipped | MountState::Refused)) => {
-                part.run.report().add_skipped(&mount.part.path, WHAT);
+                part.run.report().add_skipped(&mount.part.path, WHAT, &mount.part.path);
                 mount.part.note(UNREVOKED);
             }
             None => {

@@ -26,7 +26,7 @@ pub(super) async fn convert(
         });
         match read {
             Ok((Fate::Ended, ..)) => ended += 1,
-            Ok((Fate::Skipped, ..)) => part.run.report().add_skipped(&part.path, WHAT),
+            Ok((Fate::Skipped, ..)) => part.run.report().add_skipped(&part.path, WHAT, &part.path),
             Ok((Fate::Moves, token, lease)) => {
                 let cubbyhole = cubbyholes.of(home, &token)?;
                 let id = cubbyhole.id.clone();

@@ -13,11 +13,11 @@ use crate::{
 };
 
 /// Keys of the snapshot that the tests of the crate `snapshot` read.
-const SNAPSHOT_KEYS: [&str; 2] = [
+pub(crate) const SNAPSHOT_KEYS: [&str; 2] = [
     "8R/dEGNqPkMUWF2Fq9ggZM3+qU3nk55ots8kHLaEUh7L",
     "xzdgggfz1do7hnKtniFyu5nSqoV1l45LWKmb1U4y75Vm",
 ];
-const SNAPSHOT_ROOT_TOKEN: &str = "s.Lr0ApH5XiiDMaf2D1eFbq0pZ";
+pub(crate) const SNAPSHOT_ROOT_TOKEN: &str = "s.Lr0ApH5XiiDMaf2D1eFbq0pZ";
 
 /// A copy of a store, and the configuration of the server that gets its data.
 struct Recorded {
@@ -109,6 +109,14 @@ async fn a_folder_of_openbao_with_a_shamir_seal_moves() {
     assert_small_content(&root).await;
     let mounts = data(&root, ApiRequest::get("sys/mounts")).await;
     assert_eq!(differences("", &store.fixture.facts["secrets_mounts"], &mounts), [""; 0]);
+}
+
+#[test]
+fn a_skip_that_weakens_security_is_the_last_output() {
+    let text = Recorded::shamir().import(&["-skip=sys/policies/acl/reader", "-dry-run"]).unwrap();
+    let warning = "other limits of these policies.\n    sys/policies/acl/reader\n";
+    let (report, end) = text.split_once("Success!").unwrap();
+    assert!(report.contains(warning) && end.contains(warning), "{text}");
 }
 
 #[tokio::test]

@@ -245,7 +245,8 @@ async fn unknown_entries_and_unusable_mounts_stop_the_import() {
         assert!(refused.text.contains(cause), "{cause}\n{}", refused.text);
     }
     let flags = refused.skips();
-    let paths = ["external/", &in_mount, "sys/future/", "tainted/"];
+    // The flags for unknown entries weaken security, so they come last.
+    let paths = ["external/", "tainted/", &in_mount, "sys/future/"];
     assert_eq!(flags, paths.map(|path| format!("-skip={path}")));
 
     let further = ["-skip=sys/policies/acl/default", "-skip=kept/a", "-skip=kept/b/"];

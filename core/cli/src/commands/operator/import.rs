@@ -1,6 +1,7 @@
 //! `operator import`: moves the data of Vault or OpenBao into an empty storage.
 
 mod keys_file;
+pub(super) mod snapshot_verify;
 
 use std::{
     io::{IsTerminal, stdin},
@@ -156,6 +157,10 @@ fn conclude(imported: &Imported, config: &[&str]) -> Outcome {
                 out::line(&format!("  {number}. {step}"));
             }
         }
+    }
+    // The report may be long, and its end is what remains on the screen.
+    if !imported.weakening_skips.is_empty() {
+        out::line(imported.weakening_skips.trim_end());
     }
     Ok(())
 }
