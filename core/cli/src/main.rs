@@ -20,6 +20,7 @@ mod format;
 mod globals;
 mod help;
 mod man_page;
+mod node_file;
 mod out;
 mod output_file;
 mod pairs;

@@ -15,6 +15,7 @@ use crate::{
     api_path,
     args::Args,
     failure::{Failure, Outcome},
+    node_file::NodeFile,
     out, pasted,
     show::{self, Secret},
     token_file,
@@ -50,6 +51,11 @@ impl Session {
         let local = |error: client::Error| Failure::Local(error.to_string());
         let mut settings = ClientSettings::from_lookup(&pasted::variable).map_err(local)?;
         apply(&mut settings, args);
+        if !has_address(args)
+            && let Some(node) = NodeFile::read()?
+        {
+            node.apply(&mut settings);
+        }
         warn_of_path(&settings.address);
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -161,6 +167,13 @@ impl Session {
 /// Returns a request whose path has no empty segments, `.` or `..`.
 fn cleaned(request: &ApiRequest) -> Outcome<ApiRequest> {
     Ok(ApiRequest { path: api_path::clean(&request.path)?, ..request.clone() })
+}
+
+/// Reports whether a flag or a variable names a server or an agent.
+fn has_address(args: &Args) -> bool {
+    ["address", "agent-address"].iter().any(|name| args.flags.non_empty(name).is_some())
+        || pasted::variable("ADDR").is_some_and(|address| !address.is_empty())
+        || agent_address().is_some()
 }
 
 /// Returns the address of an agent in the environment. An address of a server with a stronger

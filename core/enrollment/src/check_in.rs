@@ -40,3 +40,28 @@ pub async fn check_in(folder: &PeerFolder, enrollment: &Enrollment) -> Result<Re
     let interval = Duration::from_secs(response.interval.max(1));
     Ok(Renewal { certificate: response.certificate, interval })
 }
+
+/// What a cluster thinks of the enrollment of a node.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Standing {
+    /// The enrollment is valid, and a clustered storage has a member with the node's ID.
+    Member,
+    /// The enrollment is valid.
+    Enrolled,
+    /// The cluster refuses the node, or another cluster answers at its addresses.
+    Refused,
+    /// No active node answers.
+    Unknown,
+}
+
+/// Asks the cluster whether it accepts an enrollment. Writes no file.
+pub async fn standing(folder: &PeerFolder, enrollment: &Enrollment) -> Standing {
+    let Ok(ticket) = folder.ticket(enrollment) else { return Standing::Refused };
+    let attempt = |address| exchange::<CheckIn>(address, None, &ticket, CHECK_IN, &());
+    match first_answer(&enrollment.addresses, &attempt).await {
+        Ok((_, found)) if found.members.iter().any(|it| it.id == ticket.id) => Standing::Member,
+        Ok(_) => Standing::Enrolled,
+        Err(Failure::Refused(_) | Failure::Foreign(_)) => Standing::Refused,
+        Err(Failure::Temporary(_)) => Standing::Unknown,
+    }
+}

@@ -43,17 +43,24 @@ pub fn prepare_authority(folder: &PeerFolder, node: &NewNode, settings: &SharedS
     folder.write(&folder.ca_file(), &authority.certificate(now)?, PUBLIC)
 }
 
-/// Stores the shared settings and the authority in a new cluster, and enrolls its first node. `root`
-/// is a client of this node with a root token. Waits until the node is active.
+/// Stores the shared settings and the authority in a cluster, and enrolls its first node. `root` is a
+/// client of this node with a root token. Waits until the node is active.
+///
+/// A cluster with restored data keeps its authority and its names, because its clients rely on them.
 pub async fn found(
     folder: &PeerFolder,
     root: &Client,
     node: &NewNode,
     settings: &SharedSettings,
 ) -> Result<Enrollment> {
-    let mut settings = settings.clone();
+    let reply = send(root, &ApiRequest::get(CONFIG)).await?;
+    let stored: SharedSettings = serde_json::from_value(reply.data().cloned().unwrap_or_default())
+        .map_err(|error| Error(format!("{CONFIG} has an unknown format: {error}")))?;
+    let mut settings = merged(settings.clone(), &stored);
     let mut authority = None;
-    if settings.tls.kind == OWN_AUTHORITY {
+    if settings.tls.kind == OWN_AUTHORITY && stored.tls.kind == OWN_AUTHORITY {
+        settings.ca_pem = stored.ca_pem;
+    } else if settings.tls.kind == OWN_AUTHORITY {
         authority = folder::read(&folder.authority_file(), Authority::from_pem)?;
         settings.ca_pem =
             folder::read(&folder.ca_file(), tls::certificates_pem)?.unwrap_or_default();
@@ -62,7 +69,7 @@ pub async fn found(
     if let (Some(authority), Some(fields)) = (authority, body.as_object_mut()) {
         fields.insert("authority_key".to_owned(), authority.to_pem().expose().as_str().into());
     }
-    write(root, CONFIG, body).await?;
+    send(root, &ApiRequest::put(CONFIG, body)).await?;
     let path = folder.authority_file();
     folder::remove(&path).map_err(|error| {
         Error(format!("cannot delete {}: {}", path.display(), folder::reason(&error)))
@@ -74,22 +81,38 @@ pub async fn found(
     enroll_at(&address, folder, Proof::Credential(&credential), node, &UNTIL_ACTIVE, true).await
 }
 
+/// Returns new shared settings with the names and the snapshot folder of the stored ones.
+fn merged(mut new: SharedSettings, stored: &SharedSettings) -> SharedSettings {
+    for name in &stored.tls_names {
+        if !new.tls_names.contains(name) {
+            new.tls_names.push(name.clone());
+        }
+    }
+    if new.snapshot_folder.is_empty() {
+        new.snapshot_folder.clone_from(&stored.snapshot_folder);
+    }
+    // Only an empty kind removes a stored lock.
+    if stored.ha_storage.is_some() {
+        new.ha_storage.get_or_insert_default();
+    }
+    new
+}
+
 /// Creates a peer credential for one more node. The client's token needs `sudo`.
 pub async fn create_credential(client: &Client) -> Result<String> {
     request_credential(client, json!({})).await
 }
 
 async fn request_credential(client: &Client, body: Value) -> Result<String> {
-    let reply = write(client, CREDENTIALS, body).await?;
+    let reply = send(client, &ApiRequest::put(CREDENTIALS, body)).await?;
     let text = reply.data().and_then(|data| data.get("peer_credential")?.as_str());
     text.map(str::to_owned)
         .ok_or_else(|| Error("the server has sent no peer credential".to_owned()))
 }
 
-/// Sends a write with the client's token, and repeats it until the node is active.
-async fn write(client: &Client, path: &str, body: Value) -> Result<Reply> {
-    let (address, request) = ([client.settings().address.clone()], ApiRequest::put(path, body));
-    let request = &request;
+/// Sends a request with the client's token, and repeats it until the node is active.
+async fn send(client: &Client, request: &ApiRequest) -> Result<Reply> {
+    let (address, path) = ([client.settings().address.clone()], &request.path);
     let attempt = |address| async move {
         let reply = client.send(request).await.and_then(Reply::check);
         reply.map_err(|error| match error.status().map(|status| status.as_u16()) {

@@ -10,7 +10,7 @@ mod found;
 mod join;
 
 pub use crate::{
-    check_in::{Renewal, check_in},
+    check_in::{Renewal, Standing, check_in, standing},
     contact::{Failure, Patience, send},
     folder::{Enrollment, PeerFolder},
     found::{create_credential, found, prepare_authority},

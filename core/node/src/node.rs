@@ -105,6 +105,8 @@ pub struct Node {
     pub(crate) peers: parking_lot::Mutex<BTreeMap<String, HaNode>>,
     /// Members of a clustered storage, as [`Node::monitor_cluster`] has last seen them.
     pub(crate) members: ArcSwap<Vec<Member>>,
+    /// Whether the cluster refuses to renew the certificate of this node.
+    pub(crate) is_renewal_refused: AtomicBool,
     /// The last result of [`Node::local_connectivity`].
     pub(crate) local_connectivity: Mutex<Option<Arc<LocalConnectivity>>>,
     /// Audit devices that the configuration declares at present. A reload replaces them.
@@ -168,6 +170,7 @@ impl Node {
             id: crypto::random::uuid(),
             peers: parking_lot::Mutex::default(),
             members: ArcSwap::default(),
+            is_renewal_refused: AtomicBool::new(false),
             local_connectivity: Mutex::default(),
             declared_audit: ArcSwap::from_pointee(settings.audit_devices.clone()),
             lock: lock.unwrap_or_else(Lock::always_free),

@@ -62,6 +62,10 @@ pub struct SharedSettings {
     pub tls_names: Vec<String>,
     /// Certificate authority that clients trust, in PEM. May be empty.
     pub ca_pem: String,
+    /// Whether the set-up gives each data node an audit log in a file.
+    pub audit_log: bool,
+    /// Folder of the daily snapshots, which each data node needs. May be empty.
+    pub snapshot_folder: String,
 }
 
 impl SharedSettings {

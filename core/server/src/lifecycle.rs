@@ -171,7 +171,7 @@ async fn run_until_stop(
         tokio::select! {
             () = signals.wait_for_stop(reload) => Ok(()),
             error = storage_health::wait_for_damage(storage) => Err(error),
-            never = crate::peer::renewal::run(reload.started_with, reload.servers) => match never {},
+            never = crate::peer::renewal::run(node, reload.started_with, reload.servers) => match never {},
         }
     };
     let outcome = systemd::while_ready(node, serving).await;

@@ -1,6 +1,7 @@
 //! Tests of `operator setup`, with real servers on loopback ports.
 
 mod answers;
+mod existing_data;
 mod faults;
 mod machine;
 mod providers;

@@ -7,6 +7,7 @@ use std::{convert::Infallible, future::pending, time::Duration};
 use api::Server;
 use config::Config;
 use enrollment::{Failure, PeerFolder, Renewal};
+use node::Node;
 use peering::OWN_AUTHORITY;
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -15,30 +16,42 @@ use tokio::{
 
 /// Pause after the first failure. It doubles with each further one.
 const RETRY_MIN: Duration = Duration::from_secs(1);
-/// Longest pause after a temporary failure. Shorter outages are not logged.
+/// Longest pause after a failure. Shorter outages are not logged.
 const RETRY_MAX: Duration = Duration::from_secs(60);
-/// Pause after a refusal, and for a node whose certificate has another source.
+/// Longest pause after a success, and for a node whose certificate has another source.
 const IDLE: Duration = Duration::from_secs(3600);
+/// Time between two looks at the ID of the node's cluster.
+const CLUSTER_POLL_PERIOD: Duration = Duration::from_secs(1);
+/// Remedy for an enrollment that the cluster does not accept.
+const ENROLL_AGAIN: &str = "if a snapshot was restored, create a credential with \"strongroom \
+                            operator peer create -node-id=ID\", and run \"strongroom operator setup \
+                            -join=CREDENTIAL\" on this node";
 
-/// Asks for the node's certificate at the start, regularly and on SIGHUP. Reloads the listeners when
-/// the certificate has changed.
-pub(crate) async fn run(config: &Config, servers: &[Server]) -> Infallible {
+/// Asks for the node's certificate at the start, regularly, on SIGHUP, and when the node has unsealed
+/// the data of another cluster. Reloads the listeners when the certificate has changed.
+pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Infallible {
     let Some(path) = &config.peer_directory else { return pending().await };
     let folder = PeerFolder::new(path);
     let mut hangup = signal(SignalKind::hangup()).ok();
     let (mut served, mut logged, mut retry) = (None, String::new(), RETRY_MIN);
     loop {
+        let cluster = cluster_id(node);
         let pause = match attempt(&folder, servers, &mut served).await {
             Ok(interval) => {
+                node.set_renewal_refused(false);
                 (logged, retry) = (String::new(), RETRY_MIN);
                 interval
             }
             Err(failure) => {
-                let pause = if matches!(failure, Failure::Refused(_)) { IDLE } else { retry };
+                let (pause, is_refused) = (retry, !matches!(failure, Failure::Temporary(_)));
+                if is_refused {
+                    node.set_renewal_refused(true);
+                }
                 retry = (retry * 2).min(RETRY_MAX);
                 // One line is enough as long as the reason is the same.
-                if pause >= RETRY_MAX && failure.to_string() != logged {
+                if (is_refused || pause >= RETRY_MAX) && failure.to_string() != logged {
                     tracing::warn!(
+                        remedy = is_refused.then_some(ENROLL_AGAIN),
                         "cannot renew the certificate of this node, retrying: {failure}"
                     );
                     logged = failure.to_string();
@@ -48,8 +61,21 @@ pub(crate) async fn run(config: &Config, servers: &[Server]) -> Infallible {
         };
         tokio::select! {
             () = sleep(pause) => {}
+            () = other_cluster(node, cluster) => {}
             Some(()) = async { hangup.as_mut()?.recv().await } => {}
         }
+    }
+}
+
+/// Returns the ID of the node's cluster, unless the node is sealed.
+fn cluster_id(node: &Node) -> Option<String> {
+    node.health().cluster.map(|cluster| cluster.id)
+}
+
+/// Waits until the node is unsealed, and its cluster has another ID than `known`.
+async fn other_cluster(node: &Node, known: Option<String>) {
+    while cluster_id(node).is_none_or(|id| Some(&id) == known.as_ref()) {
+        sleep(CLUSTER_POLL_PERIOD).await;
     }
 }
 

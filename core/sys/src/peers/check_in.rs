@@ -93,8 +93,8 @@ async fn authenticate<T: DeserializeOwned>(
     };
     if cluster.members.is_some() && !record.is_member(cluster) && !record.is_joining(cx.now) {
         return Err(Error::invalid(
-            "this node was removed from the cluster, or has not joined it within an hour; set it up \
-             again with a new peer credential",
+            "this node was removed from the cluster, or has not joined it within an hour; repeat \
+             \"strongroom operator setup\" on it with -join and a new peer credential",
         ));
     }
     Ok((record, content))

@@ -45,6 +45,10 @@ struct ConfigChanges {
     tls_names: Option<Vec<String>>,
     /// Certificate authority that clients trust, in PEM.
     ca_pem: Option<String>,
+    /// Whether the set-up gives each data node an audit log in a file.
+    audit_log: Option<bool>,
+    /// Folder of the daily snapshots, which each data node needs.
+    snapshot_folder: Option<String>,
     /// Private key of the cluster's own authority, in PEM. It cannot be read or replaced later.
     #[schemars(extend("x-keeps-null" = true))]
     authority_key: Option<Sensitive>,
@@ -113,6 +117,8 @@ async fn write(_: &Services, cx: Context<'_>, input: ConfigChanges) -> Result<Re
         tls: input.tls.unwrap_or(old.tls),
         tls_names: input.tls_names.unwrap_or(old.tls_names),
         ca_pem: input.ca_pem.unwrap_or(old.ca_pem),
+        audit_log: input.audit_log.unwrap_or(old.audit_log),
+        snapshot_folder: input.snapshot_folder.unwrap_or(old.snapshot_folder),
     };
     settings.check().map_err(invalid)?;
     let certificate_ttl = input.certificate_ttl.unwrap_or(certificate_ttl);

@@ -95,12 +95,13 @@ impl Machine {
         text(&fs::read(self.dir.join("strongroom.log")).unwrap_or_default())
     }
 
-    /// Returns the content and the time of each file, except the data and the log.
+    /// Returns the content and the time of each file, except the data and the logs.
     pub(super) fn files(&self) -> BTreeMap<PathBuf, (String, SystemTime)> {
         let folders = [self.dir.clone(), self.dir.join("setup"), self.dir.join("peer")];
         let entries = folders.into_iter().flat_map(fs::read_dir).flatten().flatten();
         let paths = entries.map(|entry| entry.path());
-        let paths = paths.filter(|path| path.is_file() && !path.ends_with("strongroom.log"));
+        let paths =
+            paths.filter(|path| path.is_file() && path.extension().is_none_or(|it| it != "log"));
         let describe = |path: PathBuf| {
             let time = fs::metadata(&path).unwrap().modified().unwrap();
             (path.clone(), (text(&fs::read(&path).unwrap()), time))
@@ -154,7 +155,7 @@ impl Cluster {
     }
 
     /// Runs a command with the root token against a node.
-    fn attempt(&self, node: &Machine, arguments: &[&str]) -> Output {
+    pub(super) fn attempt(&self, node: &Machine, arguments: &[&str]) -> Output {
         let mut command = node.command(&binary());
         command.env("STRONGROOM_ADDR", format!("https://{}", node.address));
         command.env("STRONGROOM_CACERT", node.dir.join("ca.pem"));

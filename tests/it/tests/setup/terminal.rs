@@ -114,6 +114,8 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     }
     terminal.answer("How many people", "3\r");
     terminal.answer("How many of these", ENTER);
+    terminal.answer("Write an audit log?", ENTER);
+    terminal.answer("Save a snapshot every day?", ENTER);
     terminal.answer("3, of which 2 are needed", "");
     terminal.answer("Set up this node now?", ENTER);
     terminal.answer("Have you stored", ENTER);
@@ -139,6 +141,11 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     cluster.write_secret();
     cluster.expect_secret(&second);
     assert_eq!(cluster.voters(), 2);
+    for node in [&cluster.first, &second] {
+        let log = fs::read_to_string(node.dir.join("audit.log")).unwrap();
+        assert!(node.dir == second.dir || log.contains("cubbyhole/app"), "{log}");
+    }
+    cluster.run(&second, &["read", "sys/storage/raft/snapshot-auto/config/daily"]);
 }
 
 fn join(machine: &Machine, credential: &str, keys: &[&str]) {

@@ -2,6 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use client::{Client, ClientSettings};
 use serde_json::{Value, json};
 use server::checks::{self, Check, DiagnoseOptions, Finding, Status};
 
@@ -12,6 +13,7 @@ use crate::{
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::{self, Globals},
+    node_file::NodeFile,
     out,
     progress::Progress,
     show::{self, Document},
@@ -19,6 +21,8 @@ use crate::{
 
 /// Maximum time limit of a check, in seconds.
 const TIMEOUT_SECONDS_MAX: u64 = 3600;
+/// Time limit of the request that finds out whether the local node runs.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Width at which the lines of the report are wrapped.
 const COLUMNS: usize = 80;
 
@@ -26,7 +30,8 @@ const FLAGS: &[Flag] = &[
     Flag::new(
         &["config"],
         FlagType::List,
-        "A configuration file, or a folder of them, as for \"server\". May be repeated.",
+        "A configuration file, or a folder of them, as for \"server\". May be repeated. The default \
+         is the node that \"operator setup\" has created on this machine.",
     ),
     Flag::new(
         &["skip"],
@@ -95,9 +100,15 @@ fn run(args: &Args) -> Outcome {
 }
 
 fn options(args: &Args) -> Outcome<DiagnoseOptions> {
-    let config: Vec<_> = args.flags.list("config").into_iter().map(PathBuf::from).collect();
+    let mut config: Vec<_> = args.flags.list("config").into_iter().map(PathBuf::from).collect();
+    let mut skip: Vec<_> =
+        args.flags.list("skip").into_iter().map(skipped).collect::<Outcome<_>>()?;
     if config.is_empty() && client::settings::variable("CONFIG_PATH").is_none() {
-        return Err(Failure::local("Must specify a configuration file using -config."));
+        let missing = || Failure::local("Must specify a configuration file using -config.");
+        let node = NodeFile::read()?.ok_or_else(missing)?;
+        // The node's own server has the ports.
+        skip.extend(responds(&node).then_some(Check::Listener));
+        config.push(node.config);
     }
     let timeout = match args.flags.text("timeout") {
         None => checks::TIMEOUT,
@@ -106,9 +117,18 @@ fn options(args: &Args) -> Outcome<DiagnoseOptions> {
             .map(Duration::from_secs)
             .ok_or_else(|| Failure::local("-timeout: must be a duration from 1s to 1h"))?,
     };
-    let skip = args.flags.list("skip").into_iter().map(skipped).collect::<Outcome<_>>()?;
     let ca_file = args.flags.text("ca-cert").map(PathBuf::from);
     Ok(DiagnoseOptions { config, skip, ca_file, timeout })
+}
+
+/// Reports whether the server of a node answers with a valid certificate.
+fn responds(node: &NodeFile) -> bool {
+    let mut settings =
+        ClientSettings { max_retries: 0, timeout: NODE_TIMEOUT, ..ClientSettings::default() };
+    node.apply(&mut settings);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let ready = runtime.ok().zip(Client::from_settings(settings).ok());
+    ready.is_some_and(|(runtime, client)| runtime.block_on(client.seal_status()).is_ok())
 }
 
 /// Returns the check for its short word or, as in Vault, for its name in the report.

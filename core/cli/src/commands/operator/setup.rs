@@ -1,10 +1,11 @@
 //! `operator setup`: turns this machine into a node of a cluster.
 //!
 //! `questions` is the table behind prompts, flags and the answer file. `interview` checks the
-//! answers and returns a `Plan`, without changing anything. `first` and `join` carry the plan out.
-//! They store it first (`record`), and each of their steps can be repeated, so the same command
-//! finishes an interrupted run.
+//! answers and returns a `Plan`, without changing anything. `first`, `adopt` and `join` carry the
+//! plan out. They store it first (`record`), and each of their steps can be repeated, so the same
+//! command finishes an interrupted run. `rejoin` enrolls a finished node again.
 
+mod adopt;
 mod answer_file;
 mod answers;
 mod configuration;
@@ -21,6 +22,7 @@ mod local_node;
 mod plan;
 mod questions;
 mod record;
+mod rejoin;
 mod report;
 mod service;
 mod theme;
@@ -32,9 +34,10 @@ use self::{
     answers::Answers,
     dialog::Dialog,
     layout::Layout,
-    plan::{Plan, Role},
-    questions::{DRY_RUN, YES},
+    plan::{Origin, Plan, Role},
+    questions::{DRY_RUN, IMPORTED, YES},
     record::Record,
+    rejoin::Rejoin,
 };
 use crate::{
     args::Args,
@@ -71,6 +74,10 @@ pub(super) const COMMAND: Command = Command {
         (
             "Add a node, which keeps all its files in one folder:",
             "strongroom operator setup -join=CREDENTIAL -dir=node-2 -yes",
+        ),
+        (
+            "Replace a lost cluster by a first node with the data of a snapshot:",
+            "sudo strongroom operator setup -first -restore=backup.snap",
         ),
         (
             "Check an answer file and show the result:",
@@ -112,7 +119,7 @@ fn run(wizard: &Wizard) -> Outcome {
     if let Some(record) = Record::load(&wizard.layout)? {
         return resume(wizard, record);
     }
-    existing::refuse_other_server(&wizard.layout)?;
+    existing::refuse_other_server(&wizard.layout, wizard.answers.is(IMPORTED))?;
     let (plan, invitation) = interview::run(wizard)?;
     if wizard.answers.is(DRY_RUN) {
         return report::dry_run(wizard, &plan);
@@ -130,7 +137,8 @@ fn run(wizard: &Wizard) -> Outcome {
     };
     let record = Record::create(&wizard.layout, plan)?;
     match invitation {
-        None => first::begin(wizard, record),
+        None if record.plan.origin == Origin::New => first::begin(wizard, record),
+        None => adopt::begin(wizard, record),
         Some(invitation) => join::begin(wizard, record, &invitation),
     }
 }
@@ -138,25 +146,28 @@ fn run(wizard: &Wizard) -> Outcome {
 /// Continues with a node that an earlier run has set up, completely or in part.
 fn resume(wizard: &Wizard, record: Record) -> Outcome {
     let credential = interview::given_credential(&wizard.answers)?;
-    existing::refuse_other_answers(wizard, &record, credential.as_ref())?;
+    let rejoin = match credential.as_ref().filter(|_| record.is_finished) {
+        Some(credential) => Rejoin::needed(wizard, &record, credential)?,
+        None => None,
+    };
+    existing::refuse_other_answers(wizard, &record, credential.as_ref(), rejoin.is_some())?;
     if record.is_finished {
-        existing::refuse_missing_files(&wizard.layout, &record.plan)?;
+        existing::refuse_missing_files(&wizard.layout, &record.plan, rejoin.is_some())?;
     }
     if wizard.answers.is(DRY_RUN) {
         return report::dry_run_again(wizard, &record);
     }
     interrupt::changes_begin();
+    if let Some((rejoin, credential)) = rejoin.zip(credential) {
+        return rejoin.run(wizard, record, credential);
+    }
     if record.is_finished {
-        if let Some(credential) = credential
-            && wizard.layout.enrollment()?.is_none()
-        {
-            join::enroll_again(wizard, &record.plan, credential)?;
-        }
         return start_again(wizard, &record.plan);
     }
     wizard.dialog.step("An earlier run was interrupted. This run finishes it.");
     match record.plan.role {
-        Role::First => first::resume(wizard, record),
+        Role::First if record.plan.origin == Origin::New => first::resume(wizard, record),
+        Role::First => adopt::resume(wizard, record),
         Role::Member | Role::Witness => join::finish(wizard, record),
     }
 }
@@ -165,6 +176,7 @@ fn resume(wizard: &Wizard, record: Record) -> Outcome {
 fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
     wizard.dialog.step(&format!("The node {} is already set up.", plan.node.id));
     keys::forget(&wizard.layout)?;
+    configuration::install_node_file(&wizard.layout, plan)?;
     let node = local_node::LocalNode::new(wizard, plan)?;
     node.start()?;
     unseal::if_possible(wizard, plan, &node)?;

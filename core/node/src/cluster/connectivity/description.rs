@@ -2,13 +2,13 @@
 //!
 //! A witness receives this too, so it contains no settings.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sys::{NodeConnection, NodeRole};
 
-use super::findings::{Findings, SEALED};
+use super::findings::{Findings, NO_RENEWAL, SEALED};
 use crate::{
     Node,
     node::state::{SealedBy, State},
@@ -23,6 +23,7 @@ pub(super) struct Description {
     is_unsealing: bool,
     is_removed: bool,
     has_split_brain: bool,
+    is_renewal_refused: bool,
     /// Why the storage of the node cannot store writes or lead.
     storage_problem: Option<String>,
     pub(super) time: Option<Timestamp>,
@@ -49,6 +50,9 @@ impl Description {
             tested.fail(problem);
             tested.mark_disconnected();
         }
+        if self.is_renewal_refused && !self.is_removed {
+            tested.fail(NO_RENEWAL);
+        }
         match self.role {
             NodeRole::Active | NodeRole::Standby | NodeRole::Witness | NodeRole::Unknown => {}
             NodeRole::Sealed if self.is_unsealing => tested.wait(
@@ -72,6 +76,11 @@ impl Description {
 }
 
 impl Node {
+    /// Records whether the cluster refuses to renew this node's certificate, for the reports.
+    pub fn set_renewal_refused(&self, is_refused: bool) {
+        self.is_renewal_refused.store(is_refused, Ordering::Relaxed);
+    }
+
     /// Tells a clustered storage the role of this node, and how to describe it to other members.
     pub(crate) fn describe_to_storage(&self) {
         let Some(clustered) = self.storage.clustered() else { return };
@@ -102,6 +111,7 @@ impl Node {
             is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
             is_removed,
             has_split_brain: self.has_split_brain(),
+            is_renewal_refused: self.is_renewal_refused.load(Ordering::Relaxed),
             storage_problem: self.storage_problem(),
             time: Some(self.clock.now()),
             applied: self.storage_progress().unwrap_or_default().applied,

@@ -16,6 +16,11 @@ pub(super) const SEALED: &str = "the node cannot become active until it is unsea
                                  \"strongroom operator unseal\" on it, or restart it if it has \
                                  auto-unseal";
 
+/// Problem of an enrolled node whose cluster does not accept the enrollment.
+pub(super) const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
+     example after a restore; create a credential with \"strongroom operator peer create \
+     -node-id=ID\", and run \"strongroom operator setup -join=CREDENTIAL\" on the node";
+
 /// Methods that add findings to the result of a node.
 pub(super) trait Findings {
     /// Adds a problem that needs an operator.

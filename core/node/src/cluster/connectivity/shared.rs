@@ -1,6 +1,9 @@
 //! Tests the nodes of a shared storage: those that send heartbeats, and those that once did.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
 
 use ::cluster::{ClusterSecret, ConnectError, connect};
 use futures_util::future::join_all;
@@ -12,7 +15,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::findings::{Findings, SEALED};
+use super::findings::{Findings, NO_RENEWAL, SEALED};
 use crate::{Node, cluster::known_nodes::KnownNode};
 
 /// Time limit for testing the connection to a node.
@@ -42,6 +45,9 @@ impl Node {
         let role = if node.active { NodeRole::Active } else { NodeRole::Unknown };
         let mut tested =
             NodeConnection { node: node.clone().into(), role, ..NodeConnection::default() };
+        if node.active && self.is_renewal_refused.load(Ordering::Relaxed) {
+            tested.fail(NO_RENEWAL);
+        }
         let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
         else {
             tested.fail(if secret.is_none() { ALONE } else { NO_ADDRESS });

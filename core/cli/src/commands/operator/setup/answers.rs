@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, fmt::Display, time::Duration};
 use super::{
     answer_file,
     plan::Settings,
-    questions::{self, FIRST, JOIN, JOIN_ADDRESS, Question, UNSEAL_KEYS_FILE, WITNESS},
+    questions::{
+        self, FIRST, IMPORTED, JOIN, JOIN_ADDRESS, Question, RESTORE, UNSEAL_KEYS_FILE, WITNESS,
+    },
 };
 use crate::{
     args::Args,
@@ -160,6 +162,18 @@ impl Answers {
         if self.has(FIRST) {
             let problem = "the first node joins no cluster; remove this answer or -first";
             self.forbid(&[JOIN, JOIN_ADDRESS, WITNESS], problem)?;
+        }
+        if self.exact(RESTORE).is_some() && !self.has(RESTORE) {
+            return Err(self.refuse(RESTORE, "the path is empty; give a snapshot"));
+        }
+        if self.has(RESTORE) {
+            self.forbid(&[IMPORTED], "a snapshot would replace the import; give only one of them")?;
+        }
+        if !self.has(FIRST) {
+            self.forbid(
+                &[RESTORE, IMPORTED],
+                "only the first node gets data this way; add -first",
+            )?;
         }
         if self.has(JOIN) {
             let problem = "the peer credential has the addresses; remove this answer or -join";

@@ -4,10 +4,14 @@ use std::{fmt::Write, path::Path};
 
 use super::{
     files::{self, Readers},
-    layout::{Layout, PACKAGED_CONFIGURATION},
-    plan::{KEY_VAULT, OWN_AUTHORITY, Plan, RAFT, Role, SHAMIR, Selection, Settings},
+    layout::{self, Layout, PACKAGED_CONFIGURATION},
+    local_node,
+    plan::{KEY_VAULT, OWN_AUTHORITY, Origin, Plan, RAFT, Role, SHAMIR, Selection, Settings},
 };
-use crate::failure::Outcome;
+use crate::{
+    failure::{Failure, Outcome},
+    node_file::NodeFile,
+};
 
 const HEADER: &str = "# Configuration of the Strongroom server, written by \"strongroom operator \
                       setup\".\n# You can edit this file. The command never overwrites it.\n";
@@ -15,11 +19,17 @@ const SERVER_IDENTITY: &str = "
 # Mounts in namespaces cannot use the cloud or pod identity of this server.
 disable_server_identity_in_namespaces = true
 ";
+const LOGROTATE_FOLDER: &str = "/etc/logrotate.d";
+const LOGROTATE_RULE: &str = include_str!("../../../../../../config/package/logrotate.conf");
 
 /// Writes the files that the server needs at its start. Keeps a configuration that exists, unless
 /// it is the unchanged one of the package.
 pub(super) fn install(layout: &Layout, plan: &Plan) -> Outcome {
     files::create_folder(&layout.peer_path())?;
+    // Existing data may have a schedule for this folder.
+    if plan.duties.daily_snapshots || plan.origin != Origin::New {
+        files::create_folder(&layout.snapshot_folder())?;
+    }
     layout.hand_over()?;
     let authority = match plan.tls.is_own() {
         true => files::read(&layout.peer_folder().ca_file())?.unwrap_or_default(),
@@ -32,7 +42,39 @@ pub(super) fn install(layout: &Layout, plan: &Plan) -> Outcome {
         let readers = layout.service_user.map_or(Readers::Nobody, |it| Readers::Group(it.group));
         files::write(&layout.config_file(), render(layout, plan).as_bytes(), readers)?;
     }
-    Ok(())
+    // A full disk would stop the audit log, and with it all requests.
+    let rule = Path::new(LOGROTATE_FOLDER).join(layout::SERVICE);
+    let has_logrotate = layout.is_packaged() && Path::new(LOGROTATE_FOLDER).is_dir();
+    if plan.duties.audit_log && has_logrotate && !rule.exists() {
+        files::write(&rule, LOGROTATE_RULE.as_bytes(), Readers::Everybody)?;
+    }
+    install_node_file(layout, plan)
+}
+
+/// Returns the description of the node for other commands.
+pub(super) fn node_file(layout: &Layout, plan: &Plan) -> NodeFile {
+    let name = local_node::certificate_name(plan);
+    let needs_name = !plan.tls.is_own() && name != plan.node.api.host;
+    NodeFile {
+        address: plan.url(),
+        ca_file: plan.tls.has_ca_file().then(|| layout.ca_file()),
+        tls_server_name: needs_name.then_some(name),
+        config: match layout.is_packaged() {
+            true => layout.config_folder.clone(),
+            false => layout.config_file(),
+        },
+    }
+}
+
+/// Writes the description of the node for other commands, unless it is up to date.
+pub(super) fn install_node_file(layout: &Layout, plan: &Plan) -> Outcome {
+    let text = serde_json::to_string_pretty(&node_file(layout, plan))
+        .map_err(|error| Failure::Local(format!("Cannot encode the node's address: {error}")))?;
+    let (path, text) = (layout.node_file(), text + "\n");
+    match files::read(&path)? {
+        Some(present) if present == text => Ok(()),
+        _ => files::write(&path, text.as_bytes(), Readers::Everybody),
+    }
 }
 
 /// Reports whether the configuration is missing, or is the unchanged one of the package.
@@ -60,6 +102,10 @@ pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
         parts.push(stanza("seal", &seal.kind, &assignments(&seal.settings, 1)));
     }
     parts.push(stanza("listener", "tcp", &listener(layout, plan)));
+    if plan.duties.audit_log {
+        let options = assignments(&map([("file_path", text(&layout.audit_file()))]), 2);
+        parts.push(format!("audit \"file\" \"file\" {{\n  options {{\n{options}  }}\n}}\n"));
+    }
     parts.join("\n")
 }
 

@@ -9,11 +9,12 @@ use super::{
     Wizard, configuration, files,
     interview::{self, addresses},
     layout::{self, Layout, SERVICE},
-    plan::{Plan, Role, Selection},
+    plan::{Origin, Plan, RAFT, Role, Selection},
     questions::{
-        ADDRESS, CLUSTER_ADDRESS, FIRST, HA_STORAGE, HA_STORAGE_SETTING, JOIN, JOIN_ADDRESS,
-        KEY_SHARES, KEY_THRESHOLD, NODE_ID, Question, SEAL, SEAL_SETTING, STORAGE, STORAGE_SETTING,
-        TLS, TLS_CERT_FILE, TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, WITNESS,
+        ADDRESS, AUDIT_LOG, CLUSTER_ADDRESS, DAILY_SNAPSHOTS, FIRST, HA_STORAGE,
+        HA_STORAGE_SETTING, IMPORTED, JOIN, JOIN_ADDRESS, KEY_SHARES, KEY_THRESHOLD, NODE_ID,
+        Question, RESTORE, SEAL, SEAL_SETTING, STORAGE, STORAGE_SETTING, TLS, TLS_CERT_FILE,
+        TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, WITNESS,
     },
     record::Record,
 };
@@ -34,12 +35,12 @@ const OWN_KEYS: [&str; 10] = [
     "join_address",
 ];
 
-/// Fails if a new node would replace a configuration or take over data.
-pub(super) fn refuse_other_server(layout: &Layout) -> Outcome {
+/// Fails if a new node would replace a configuration, or take over data that is not `imported`.
+pub(super) fn refuse_other_server(layout: &Layout, imported: bool) -> Outcome {
     let remedy = "move it away, or give another folder with -dir";
     // The unchanged configuration of the package keeps its data in the folder "raft".
     let packaged = layout.is_packaged().then(|| layout.state_folder.join("raft"));
-    let mut folders = packaged.into_iter().chain([layout.data_folder()]);
+    let mut folders = packaged.into_iter().chain((!imported).then(|| layout.data_folder()));
     let mut found = folders.find(|folder| files::has_content(folder));
     if found.is_none() && layout.enrollment()?.is_some() {
         found = Some(layout.peer_path());
@@ -95,30 +96,41 @@ fn refuse_other_service(layout: &Layout) -> Outcome {
 }
 
 /// Fails if a finished node has lost its configuration or its data. Its server would start empty.
-pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan) -> Outcome {
-    let lost = if configuration::is_replaceable(layout)? {
-        layout.config_file()
-    } else if plan.storage.is_local() && !files::has_content(&layout.data_folder()) {
-        layout.data_folder()
+/// A Raft node that `rejoins` gets the data from its cluster.
+pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan, rejoins: bool) -> Outcome {
+    let lacks_data = plan.storage.is_local() && !files::has_content(&layout.data_folder());
+    let is_raft = plan.storage.kind == RAFT;
+    let (lost, remedy) = if configuration::is_replaceable(layout)? {
+        (layout.config_file(), "restore it")
+    } else if lacks_data && !is_raft {
+        (layout.data_folder(), "restore it")
+    } else if lacks_data && !rejoins {
+        (
+            layout.data_folder(),
+            "remove the node from its cluster and give -join with a new credential",
+        )
     } else {
         return Ok(());
     };
     Err(Failure::Local(format!(
-        "The node {} has lost the content of {}; restore it, or, {}.",
+        "The node {} has lost the content of {}; {remedy}, or, {}.",
         plan.node.id,
         lost.display(),
         layout.how_to_start_anew()
     )))
 }
 
-/// Fails if an answer differs from the node that an earlier run has set up.
+/// Fails if an answer differs from the node that an earlier run has set up. A node that `rejoins` may
+/// use its credential.
 pub(super) fn refuse_other_answers(
     wizard: &Wizard,
     record: &Record,
     credential: Option<&Credential>,
+    rejoins: bool,
 ) -> Outcome {
     let (Wizard { answers, layout, .. }, plan) = (wizard, &record.plan);
-    let changed = other_role(wizard, record, credential)?
+    let changed = other_role(wizard, record, credential, rejoins)?
+        .or_else(|| other_data(wizard, plan))
         .or_else(|| other_value(wizard, plan))
         .or_else(|| other_setting(wizard, plan));
     let Some((question, fact)) = changed else { return Ok(()) };
@@ -140,11 +152,12 @@ fn other_role(
     wizard: &Wizard,
     record: &Record,
     credential: Option<&Credential>,
+    rejoins: bool,
 ) -> Outcome<Option<Difference>> {
     let enrolled = wizard.layout.enrollment()?.map(|enrollment| enrollment.cluster_id);
     let (others, fact): (&[&Question], _) = match record.plan.role {
         // A first node that has lost its enrollment needs a credential for a new one.
-        Role::First if record.is_finished && enrolled.is_none() => {
+        Role::First if rejoins || record.is_finished && enrolled.is_none() => {
             (&[JOIN_ADDRESS, WITNESS], FIRST_NODE)
         }
         Role::First => (&[JOIN, JOIN_ADDRESS, WITNESS], FIRST_NODE),
@@ -155,8 +168,27 @@ fn other_role(
         return Ok(Some((question, fact.to_owned())));
     }
     let own = enrolled.as_deref().or(record.cluster_id.as_deref());
-    let is_other = credential.is_some_and(|it| Some(it.cluster_id()) != own);
+    let is_other = !rejoins && credential.is_some_and(|it| Some(it.cluster_id()) != own);
     Ok(is_other.then(|| (JOIN, "as a node of another cluster".to_owned())))
+}
+
+/// Compares the origin of the data, the audit log and the snapshots.
+fn other_data(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
+    let answers = &wizard.answers;
+    let snapshot = answers.text(RESTORE).map(|path| layout::absolute(path).map(Origin::Snapshot));
+    if snapshot.is_some_and(|given| given.as_ref() != Ok(&plan.origin)) {
+        return Some((RESTORE, "with other data".to_owned()));
+    }
+    let stored = [
+        (IMPORTED, plan.origin == Origin::Import),
+        (AUDIT_LOG, plan.duties.audit_log),
+        (DAILY_SNAPSHOTS, plan.duties.daily_snapshots),
+    ];
+    let differs = |(question, stored): &(&Question, bool)| {
+        answers.text(question).is_some() && answers.is(question) != *stored
+    };
+    let (question, stored) = stored.into_iter().find(differs)?;
+    Some((question, format!("with -{}={stored}", question.flag)))
 }
 
 fn other_value(wizard: &Wizard, plan: &Plan) -> Option<Difference> {

@@ -5,7 +5,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use client::{InitRequest, NodeSealStatus, Token};
+use client::{Client, InitRequest, NodeSealStatus, Token};
+use serde_json::json;
 use server::peer;
 
 use super::{
@@ -15,7 +16,7 @@ use super::{
     keys::{self, NewKeys, Pending},
     layout::PACKAGED_CONFIGURATION,
     local_node::{self, LocalNode},
-    plan::{KeyPlan, Plan},
+    plan::{KeyPlan, Origin, Plan},
     record::{self, Record},
     report,
     service::Service,
@@ -26,13 +27,16 @@ use crate::failure::{Failure, Outcome};
 /// Time after an initialization without a response in which the data counts as unused. Later,
 /// somebody may have initialized the node by hand and stored secrets.
 const LOST_KEYS_AGE_MAX: Duration = Duration::from_secs(3600);
+/// The schedule of the daily snapshots.
+const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/daily";
+const SNAPSHOTS_KEPT: u32 = 7;
 
 /// Sets up a new node. A failure before the initialization leaves the machine as it was.
 pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
     let was_packaged = wizard.layout.config_file().exists();
     let (node, keys) = initialized(wizard, &record.plan).inspect_err(|_| {
         if matches!(keys::pending(&wizard.layout), Ok(Pending::None)) {
-            undo(wizard, was_packaged);
+            undo(wizard, &record.plan, was_packaged);
         }
     })?;
     finish(wizard, &record, &node, &keys)
@@ -44,37 +48,72 @@ pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
     finish(wizard, &record, &node, &keys)
 }
 
-/// Returns the running node and its keys, which are on disk by then.
-fn initialized<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<(LocalNode<'w>, NewKeys)> {
+/// Writes the files of the node, and starts its server.
+pub(super) fn started<'w>(
+    wizard: &'w Wizard,
+    plan: &Plan,
+) -> Outcome<(LocalNode<'w>, NodeSealStatus)> {
     let layout = &wizard.layout;
-    let peer_folder = layout.peer_folder();
     if plan.tls.is_own() && layout.enrollment()?.is_none() {
         files::create_folder(&layout.peer_path())?;
-        peer::prepare_authority(&peer_folder, &plan.new_node(), &plan.shared_settings())?;
+        let shared = plan.shared_settings(layout);
+        peer::prepare_authority(&layout.peer_folder(), &plan.new_node(), &shared)?;
     }
     configuration::install(layout, plan)?;
     wizard.dialog.step(&format!("The configuration is in {}.", layout.config_file().display()));
     let node = LocalNode::new(wizard, plan)?;
-    let mut status = node.start()?;
-    let keys = match keys::pending(layout)? {
+    let status = node.start()?;
+    Ok((node, status))
+}
+
+/// Returns the running node and its keys, which are on disk by then.
+fn initialized<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<(LocalNode<'w>, NewKeys)> {
+    let (node, status) = started(wizard, plan)?;
+    let keys = match keys::pending(&wizard.layout)? {
         Pending::Received(keys) => keys,
-        Pending::None if status.initialized => return Err(initialized_by_another(wizard, plan)),
-        Pending::None => initialize(wizard, plan, &node, &status)?,
-        Pending::Requested(time) => {
-            // The server may still be working on the request of the killed run.
-            if node.service.is_running() && !status.initialized {
-                node.service.stop()?;
-                status = node.start()?;
-            }
-            if status.initialized {
-                set_data_aside(wizard, plan, &node, time)?;
-                status = node.start()?;
-            }
-            initialize(wizard, plan, &node, &status)?
-        }
+        _ => initialize(wizard, plan, &node, &emptied(wizard, plan, &node, status)?)?,
     };
     wizard.dialog.step("The node is initialized.");
     Ok((node, keys))
+}
+
+/// Returns the status of the node once it is uninitialized. Fails if it has data that is not left
+/// over from an interrupted run.
+pub(super) fn emptied(
+    wizard: &Wizard,
+    plan: &Plan,
+    node: &LocalNode<'_>,
+    mut status: NodeSealStatus,
+) -> Outcome<NodeSealStatus> {
+    let Pending::Requested(time) = keys::pending(&wizard.layout)? else {
+        return if status.initialized {
+            Err(initialized_by_another(wizard, plan))
+        } else {
+            Ok(status)
+        };
+    };
+    // The server may still be working on the request of the killed run.
+    if node.service.is_running() && !status.initialized {
+        node.service.stop()?;
+        status = node.start()?;
+    }
+    if status.initialized {
+        set_data_aside(wizard, plan, node, time)?;
+        status = node.start()?;
+    }
+    Ok(status)
+}
+
+/// Returns the request for unseal keys, or for recovery keys if the node has a KMS.
+pub(super) fn init_request(status: &NodeSealStatus, shares: u64, threshold: u64) -> InitRequest {
+    match status.recovery_seal {
+        true => InitRequest {
+            recovery_shares: Some(shares),
+            recovery_threshold: Some(threshold),
+            ..InitRequest::default()
+        },
+        false => InitRequest::shamir(shares, threshold),
+    }
 }
 
 /// Initializes the node, and saves its keys until they are shown.
@@ -85,15 +124,7 @@ fn initialize(
     status: &NodeSealStatus,
 ) -> Outcome<NewKeys> {
     let KeyPlan { shares, threshold, .. } = key_plan(plan)?;
-    let (shares, threshold) = (u64::from(*shares), u64::from(*threshold));
-    let request = match status.recovery_seal {
-        true => InitRequest {
-            recovery_shares: Some(shares),
-            recovery_threshold: Some(threshold),
-            ..InitRequest::default()
-        },
-        false => InitRequest::shamir(shares, threshold),
-    };
+    let request = init_request(status, u64::from(*shares), u64::from(*threshold));
     let work = || {
         keys::announce(&wizard.layout)?;
         let error = match wizard.runtime.block_on(node.client.init(&request)) {
@@ -118,8 +149,14 @@ fn set_data_aside(
     node: &LocalNode<'_>,
     requested: SystemTime,
 ) -> Outcome {
-    let lost = "An earlier run was interrupted while it initialized the node, and nobody has \
-                received the keys";
+    let (lost, next) = match plan.origin {
+        Origin::Snapshot(_) => ("An earlier run has not finished its restore", "repeats it"),
+        Origin::New | Origin::Import => (
+            "An earlier run was interrupted while it initialized the node, and nobody has received \
+             the keys",
+            "creates new keys",
+        ),
+    };
     let is_recent = requested.elapsed().is_ok_and(|age| age < LOST_KEYS_AGE_MAX);
     let data = wizard.layout.data_folder();
     if !plan.storage.is_local() || !is_recent || !node.service.is_running() {
@@ -135,10 +172,9 @@ fn set_data_aside(
     node.service.stop()?;
     let aside = data.with_extension(format!("unused-{}", crypto::random::base62(6)));
     fs::rename(&data, &aside).map_err(|error| files::failed("move", &data, &error))?;
-    wizard.dialog.warn(&format!(
-        "{lost}. This run creates new keys. The unused data is now in {}.",
-        aside.display()
-    ));
+    wizard
+        .dialog
+        .warn(&format!("{lost}. This run {next}. The unused data is now in {}.", aside.display()));
     Ok(())
 }
 
@@ -182,15 +218,10 @@ fn found(
     if plan.has_shamir_seal() && node.status().is_none_or(|status| status.sealed) {
         unseal::with_keys(wizard, node, &keys.keys).map_err(again)?;
     }
-    node.wait_to("become active", |node| node.health().is_some_and(|it| it.status.is_success()))?;
+    node.wait_until_active()?;
     wizard.dialog.step("The node is unsealed and active.");
     let root = node.client.with_token(Token::parse(&keys.root_token));
-    let (folder, shared) = (wizard.layout.peer_folder(), plan.shared_settings());
-    if wizard.layout.enrollment()?.is_none() {
-        let new_node = plan.new_node();
-        wizard.runtime.block_on(peer::found(&folder, &root, &new_node, &shared)).map_err(again)?;
-    }
-    wizard.layout.hand_over()?;
+    store_settings(wizard, plan, &root)?;
     // Whoever encrypts the root token wants no secret in plain text.
     if !plan.has_lock() || key_plan(plan)?.root_token_pgp_key.is_some() {
         return Ok(None);
@@ -198,7 +229,39 @@ fn found(
     wizard.runtime.block_on(peer::create_credential(&root)).map(Some).map_err(again)
 }
 
-fn again(problem: impl std::fmt::Display) -> Failure {
+/// Stores the schedule of the snapshots and the shared settings, and enrolls the active node.
+pub(super) fn store_settings(wizard: &Wizard, plan: &Plan, root: &Client) -> Outcome {
+    let layout = &wizard.layout;
+    if layout.enrollment()?.is_none() {
+        if plan.duties.daily_snapshots {
+            schedule_snapshots(wizard, root).map_err(|it| again(local_node::reason(&it)))?;
+        }
+        let (folder, shared) = (layout.peer_folder(), plan.shared_settings(layout));
+        let new_node = plan.new_node();
+        wizard.runtime.block_on(peer::found(&folder, root, &new_node, &shared)).map_err(again)?;
+    }
+    layout.hand_over()
+}
+
+/// Writes the schedule of the daily snapshots. Restored data keeps a schedule that saves to a bucket.
+fn schedule_snapshots(wizard: &Wizard, root: &Client) -> client::Result<()> {
+    let present = wizard.runtime.block_on(root.read(SCHEDULE))?;
+    let field = |name: &str| present.as_ref()?.data()?.get(name);
+    if field("storage_type").is_some_and(|kind| kind != "local") {
+        wizard.dialog.step("The schedule \"daily\" of the existing data stays as it is.");
+        return Ok(());
+    }
+    let folder = wizard.layout.snapshot_folder().display().to_string();
+    let schedule = match present {
+        Some(_) => json!({ "path_prefix": folder }),
+        None => json!({ "path_prefix": folder, "interval": "24h", "retain": SNAPSHOTS_KEPT }),
+    };
+    wizard.runtime.block_on(root.write(SCHEDULE, &schedule))?;
+    wizard.dialog.step(&format!("The daily snapshots go to {folder}."));
+    Ok(())
+}
+
+pub(super) fn again(problem: impl std::fmt::Display) -> Failure {
     Failure::Remote(format!("The set-up is not finished: {problem}; run the same command again."))
 }
 
@@ -206,14 +269,19 @@ fn key_plan(plan: &Plan) -> Outcome<&KeyPlan> {
     plan.keys.as_ref().ok_or_else(|| Failure::local("The record of the first node has no keys."))
 }
 
-/// Removes what this run has created. The data folder was empty before it, and has no keys yet.
-fn undo(wizard: &Wizard, was_packaged: bool) {
+/// Removes what this run has created. Except after an import, the data folder was empty before it,
+/// and has nothing that anybody needs.
+pub(super) fn undo(wizard: &Wizard, plan: &Plan, was_packaged: bool) {
     let layout = &wizard.layout;
     if Service::new(layout).stop().is_err() {
         return;
     }
     // The error of the run matters more than a file that remains.
-    drop(fs::remove_dir_all(layout.data_folder()));
+    if plan.origin != Origin::Import {
+        drop(fs::remove_dir_all(layout.data_folder()));
+    }
+    drop(fs::remove_dir(layout.snapshot_folder()));
+    drop(files::remove(&layout.node_file()));
     drop(fs::remove_dir_all(layout.peer_path()));
     for file in [layout.ca_file(), layout.log_file(), layout.pid_file(), layout.config_file()] {
         drop(files::remove(&file));

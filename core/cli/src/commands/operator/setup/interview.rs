@@ -3,6 +3,7 @@
 pub(super) mod addresses;
 mod certificate;
 mod cluster;
+mod data;
 mod key_holders;
 mod providers;
 
@@ -21,11 +22,11 @@ use super::{
     dialog::{Choice, Dialog},
     join::Invitation,
     layout::{self, Layout},
-    plan::{Plan, RAFT, Role, Selection, Topology},
+    plan::{Origin, Plan, RAFT, Role, Selection, Topology},
     questions::{
-        FIRST, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE, NODES, PAIR,
-        PGP_KEYS, PLUGIN_DIRECTORY, Question, ROOT_TOKEN_PGP_KEY, SEAL, SEAL_SETTING,
-        UNSEAL_KEYS_FILE, WITNESS,
+        AUDIT_LOG, DAILY_SNAPSHOTS, FIRST, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, KEY_SHARES,
+        KEY_THRESHOLD, KEYS_FILE, NODES, PAIR, PGP_KEYS, PLUGIN_DIRECTORY, Question,
+        ROOT_TOKEN_PGP_KEY, SEAL, SEAL_SETTING, TOKEN_FILE, UNSEAL_KEYS_FILE, WITNESS,
     },
     unseal,
 };
@@ -114,12 +115,14 @@ impl Interview<'_> {
         let node = self.addresses(&[])?;
         let (storage, ha_storage) = self.storages(topology, &node.id)?;
         self.check_space(&storage)?;
-        let seal = Some(self.seal(None)?);
+        let seal = self.seal(None)?;
+        let origin = self.origin(&storage, &seal)?;
         let tls = self.certificate(&node, None)?;
-        let keys = Some(self.key_holders()?);
-        let topology = Some(topology);
+        let keys = (origin == Origin::New).then(|| self.key_holders()).transpose()?;
+        let (role, topology, seal, duties) =
+            (Role::First, Some(topology), Some(seal), self.duties()?);
         let mut plan =
-            Plan { role: Role::First, topology, node, storage, ha_storage, seal, tls, keys };
+            Plan { role, topology, node, storage, ha_storage, seal, tls, keys, origin, duties };
         if !plan.has_lock() {
             plan.topology = Some(Topology::Single);
         } else if plan.storage.kind != RAFT && topology == Some(Topology::PairWithWitness) {
@@ -129,8 +132,18 @@ impl Interview<'_> {
     }
 
     fn joining(&self, role: Role) -> Outcome<(Plan, Invitation)> {
-        let of_first =
-            [NODES, PAIR, KEY_SHARES, KEY_THRESHOLD, PGP_KEYS, ROOT_TOKEN_PGP_KEY, KEYS_FILE];
+        let of_first = [
+            NODES,
+            PAIR,
+            KEY_SHARES,
+            KEY_THRESHOLD,
+            PGP_KEYS,
+            ROOT_TOKEN_PGP_KEY,
+            KEYS_FILE,
+            TOKEN_FILE,
+            AUDIT_LOG,
+            DAILY_SNAPSHOTS,
+        ];
         self.answers.forbid(&of_first, "only the first node has this answer; remove it")?;
         if role == Role::Witness {
             let problem = "a witness has no seal and is never unsealed; remove this answer";
@@ -150,7 +163,10 @@ impl Interview<'_> {
             (proven, _) => proven,
         };
         let tls = self.certificate(&node, Some(&shared))?;
-        let plan = Plan { role, topology: None, node, storage, ha_storage, seal, tls, keys: None };
+        let (topology, keys, origin) = (None, None, Origin::New);
+        let duties = self.inherited_duties(role, &shared);
+        let plan =
+            Plan { role, topology, node, storage, ha_storage, seal, tls, keys, origin, duties };
         Ok((plan, invitation))
     }
 

@@ -14,9 +14,7 @@ use super::{
     plan::{Plan, RAFT, Role},
     questions::JOIN_TIMEOUT,
     record::{self, Record},
-    report,
-    service::Service,
-    unseal,
+    report, unseal,
 };
 use crate::failure::{Failure, Outcome};
 
@@ -80,15 +78,8 @@ pub(super) fn begin(wizard: &Wizard, record: Record, invitation: &Invitation) ->
     finish(wizard, record)
 }
 
-/// Gives a finished node a new enrollment, after an operator has deleted its old one.
-pub(super) fn enroll_again(wizard: &Wizard, plan: &Plan, credential: Credential) -> Outcome {
-    let invitation = Invitation { proof: Proof::Credential(credential), limit: CREDENTIAL_TIMEOUT };
-    enroll(wizard, plan, &invitation)?;
-    wizard.layout.hand_over()?;
-    Service::new(&wizard.layout).reload()
-}
-
-fn enroll(wizard: &Wizard, plan: &Plan, invitation: &Invitation) -> Outcome {
+/// Spends the credential, and writes the enrollment to the folder of the node.
+pub(super) fn enroll(wizard: &Wizard, plan: &Plan, invitation: &Invitation) -> Outcome {
     let (folder, admission) = (wizard.layout.peer_folder(), invitation.admission());
     files::create_folder(&wizard.layout.peer_path())?;
     let enrolled = wizard.dialog.during("Joining the cluster", |on_wait| {
@@ -130,6 +121,13 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     wizard.dialog.step(&format!("The configuration is in {}.", layout.config_file().display()));
     let node = LocalNode::new(wizard, plan)?;
     node.start()?;
+    if node.is_removed() {
+        return Err(Failure::Local(format!(
+            "The node was removed from its cluster; stop its server, move {} away, and run the \
+             command again.",
+            layout.data_folder().display()
+        )));
+    }
     let advice = match plan.storage.kind.as_str() {
         RAFT => {
             format!("check that the other nodes can connect to {}", plan.node.cluster.advertised)

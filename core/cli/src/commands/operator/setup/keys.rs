@@ -95,8 +95,16 @@ pub(super) fn check_file(layout: &Layout, text: &str) -> Result<PathBuf, String>
     let is_configuration = layout.is_packaged()
         && path.parent() == Some(&layout.config_folder)
         && path.extension().is_some_and(|end| end == "hcl" || end == "json");
-    let own_files = [layout.config_file(), layout.ca_file(), layout.pid_file(), layout.log_file()];
-    let own_folders = [layout.setup_folder(), layout.data_folder(), layout.peer_path()];
+    let own_files = [
+        layout.config_file(),
+        layout.ca_file(),
+        layout.pid_file(),
+        layout.log_file(),
+        layout.node_file(),
+        layout.audit_file(),
+    ];
+    let own_folders =
+        [layout.setup_folder(), layout.data_folder(), layout.peer_path(), layout.snapshot_folder()];
     if is_configuration
         || own_files.contains(&path)
         || own_folders.iter().any(|own| path.starts_with(own) || own.starts_with(&path))

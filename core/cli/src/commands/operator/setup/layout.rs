@@ -14,7 +14,10 @@ use super::{
     files::{self, Owner},
     questions::DIR,
 };
-use crate::failure::{Failure, Outcome};
+use crate::{
+    failure::{Failure, Outcome},
+    node_file,
+};
 
 /// Name of the package's user, group and systemd unit.
 pub(super) const SERVICE: &str = "strongroom";
@@ -108,6 +111,26 @@ impl Layout {
         }
     }
 
+    /// Returns the file that points other commands at the node.
+    pub(super) fn node_file(&self) -> PathBuf {
+        match self.is_packaged() {
+            true => PathBuf::from(node_file::PACKAGED),
+            false => self.config_folder.join("node.json"),
+        }
+    }
+
+    /// Returns the audit log. The package's unit creates its folder.
+    pub(super) fn audit_file(&self) -> PathBuf {
+        match self.is_packaged() {
+            true => PathBuf::from("/var/log/strongroom/audit.log"),
+            false => self.state_folder.join("audit.log"),
+        }
+    }
+
+    pub(super) fn snapshot_folder(&self) -> PathBuf {
+        self.state_folder.join("snapshots")
+    }
+
     pub(super) fn data_folder(&self) -> PathBuf {
         self.state_folder.join("data")
     }
@@ -170,7 +193,13 @@ impl Layout {
     pub(super) fn hand_over(&self) -> Outcome {
         let Some(owner) = self.service_user else { return Ok(()) };
         files::give(&self.state_folder, owner)?;
+        files::give(&self.snapshot_folder(), owner)?;
         files::give_tree(&self.peer_path(), owner)
+    }
+
+    /// Gives the data to the server's user, after root may have imported it.
+    pub(super) fn hand_over_data(&self) -> Outcome {
+        self.service_user.map_or(Ok(()), |owner| files::give_tree(&self.data_folder(), owner))
     }
 }
 

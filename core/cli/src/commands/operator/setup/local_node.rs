@@ -122,9 +122,18 @@ impl<'w> LocalNode<'w> {
         self.health()?.member(name).and_then(Value::as_bool)
     }
 
+    /// Reports whether the storage of the node knows that it was removed from its cluster.
+    pub(super) fn is_removed(&self) -> bool {
+        self.health_field("removed_from_cluster") == Some(true)
+    }
+
     /// Waits until a condition holds. `goal` completes the words "Waiting for the node to".
     pub(super) fn wait_to(&self, goal: &str, is_reached: impl Fn(&Self) -> bool) -> Outcome {
         self.wait_with_advice(goal, "read its log", STEP_TIMEOUT, is_reached)
+    }
+
+    pub(super) fn wait_until_active(&self) -> Outcome {
+        self.wait_to("become active", |node| node.health().is_some_and(|it| it.status.is_success()))
     }
 
     /// Waits like `wait_to`, and gives the advice if that takes long.

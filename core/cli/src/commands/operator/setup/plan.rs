@@ -7,6 +7,8 @@ use std::{collections::BTreeMap, path::PathBuf};
 use serde::{Deserialize, Serialize};
 use server::peer::{NewNode, Provider, SharedSettings};
 
+use super::layout::Layout;
+
 /// Settings of a provider, by name.
 pub(super) type Settings = BTreeMap<String, String>;
 
@@ -31,8 +33,30 @@ pub(super) struct Plan {
     /// The seal; `None` for a witness.
     pub(super) seal: Option<Selection>,
     pub(super) tls: Tls,
-    /// The keys to create; only the first node has them.
+    /// The keys to create; only the first node of a cluster with new data has them.
     pub(super) keys: Option<KeyPlan>,
+    #[serde(default)]
+    pub(super) origin: Origin,
+    #[serde(default)]
+    pub(super) duties: Duties,
+}
+
+/// Where the data of the first node comes from.
+#[derive(Clone, Default, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Origin {
+    #[default]
+    New,
+    Snapshot(PathBuf),
+    /// `operator import` has filled the storage.
+    Import,
+}
+
+/// The audit log and the backups of a node.
+#[derive(Clone, Copy, Default, Deserialize, Serialize)]
+pub(super) struct Duties {
+    pub(super) audit_log: bool,
+    pub(super) daily_snapshots: bool,
 }
 
 #[derive(Clone, Copy, Deserialize, Eq, PartialEq, Serialize)]
@@ -140,7 +164,8 @@ impl Plan {
     }
 
     /// Returns the settings that the cluster hands to joining nodes. They contain no secret.
-    pub(super) fn shared_settings(&self) -> SharedSettings {
+    pub(super) fn shared_settings(&self, layout: &Layout) -> SharedSettings {
+        let folder = self.duties.daily_snapshots.then(|| layout.snapshot_folder());
         SharedSettings {
             storage: self.storage.shared(),
             ha_storage: self.ha_storage.as_ref().map(Selection::shared),
@@ -148,6 +173,8 @@ impl Plan {
             tls: self.tls.source.shared(),
             tls_names: self.tls.names.clone(),
             ca_pem: self.tls.ca_pem.clone(),
+            audit_log: self.duties.audit_log,
+            snapshot_folder: folder.unwrap_or_default().display().to_string(),
         }
     }
 

@@ -49,6 +49,14 @@ questions! {
         "The default is 30s with -join, 30m with -join-address, and 3m for the data.";
     WITNESS: "witness", Bool, "",
         "Join as a witness, which votes and holds only encrypted data.";
+    RESTORE: "restore", Text, "",
+        "A snapshot whose data the first node gets. Its keys and tokens stay valid.",
+        "The node acts as the original, so stop all nodes of the old cluster first.";
+    IMPORTED: "imported", Bool, "",
+        "The storage of the first node has the result of \"operator import\".";
+    TOKEN_FILE: "token-file", Text, "Enter a root token of the existing data",
+        "With -restore and -imported, the command needs a token to enroll the node.",
+        "The file has the token, or the JSON output of the first set-up or of \"operator init\".";
     DIR: "dir", Text, "Which folder gets the files of this node?",
         "The configuration, the data and the log stay in this folder, and the server runs in the \
          background.",
@@ -119,6 +127,12 @@ questions! {
     UNSEAL_KEYS_FILE: "unseal-keys-file", Text, "",
         "A file with unseal keys for this node, such as the output of the first node.",
         "With -, the keys come from standard input or from the terminal.";
+    AUDIT_LOG: "audit-log", Bool, "Write an audit log?",
+        "Each node records all requests in a file, and refuses them if it cannot.",
+        "Nodes that join inherit this. The default is yes in the dialog, and no with -yes.";
+    DAILY_SNAPSHOTS: "daily-snapshots", Bool, "Save a snapshot every day?",
+        "The active node keeps the last 7 on its own disk. Copy them to another machine.",
+        "The default is yes in the dialog, and no with -yes.";
     YES: "yes", Bool, "",
         "Ask nothing, and use the default of each question that has no answer.";
     DRY_RUN: "dry-run", Bool, "",

@@ -12,8 +12,8 @@ use super::{
     files::{self, Readers},
     keys::{self, NewKeys},
     layout::{Layout, SERVICE},
-    local_node::{self, LocalNode},
-    plan::{KeyPlan, Plan, RAFT, Role, Selection, Topology},
+    local_node::LocalNode,
+    plan::{KeyPlan, Origin, Plan, RAFT, Role, Selection, Topology},
     questions::KEYS_FILE,
     record::Record,
 };
@@ -52,6 +52,12 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
         if plan.tls.is_own() { "from the cluster's own authority" } else { &plan.tls.source.kind };
     let keys = |keys: &KeyPlan| format!("{}, of which {} are needed", keys.shares, keys.threshold);
     let service = format!("the systemd unit {SERVICE}");
+    let path = |path: &Path| path.display().to_string();
+    let data = match &plan.origin {
+        Origin::New => None,
+        Origin::Snapshot(file) => Some(format!("from {}", path(file))),
+        Origin::Import => Some("from the import".to_owned()),
+    };
     let rows = [
         ("Node", Some(format!("{}, {role}", plan.node.id))),
         ("Clients", Some(plan.url())),
@@ -60,8 +66,11 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
         ("HA lock", plan.ha_storage.as_ref().map(kind)),
         ("Seal", plan.seal.as_ref().map(kind)),
         ("Keys", plan.keys.as_ref().map(keys)),
+        ("Data", data),
         ("Certificate", Some(tls.to_owned())),
         ("Other names", names),
+        ("Audit log", plan.duties.audit_log.then(|| path(&layout.audit_file()))),
+        ("Snapshots", plan.duties.daily_snapshots.then(|| path(&layout.snapshot_folder()))),
         ("Configuration", Some(layout.config_file().display().to_string())),
         (
             "Runs as",
@@ -269,12 +278,11 @@ pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second
 
 /// Returns the shell commands that point the command line at the node.
 fn exports(layout: &Layout, plan: &Plan) -> String {
-    let name = local_node::certificate_name(plan);
-    let needs_name = !plan.tls.is_own() && name != plan.node.api.host;
+    let node = configuration::node_file(layout, plan);
     let variables = [
-        ("ADDR", Some(plan.url())),
-        ("CACERT", plan.tls.has_ca_file().then(|| layout.ca_file().display().to_string())),
-        ("TLS_SERVER_NAME", needs_name.then_some(name)),
+        ("ADDR", Some(node.address)),
+        ("CACERT", node.ca_file.map(|file| file.display().to_string())),
+        ("TLS_SERVER_NAME", node.tls_server_name),
     ];
     let line = |(name, value): (&str, Option<String>)| {
         Some(format!("  export STRONGROOM_{name}={}", shell_word(&value?)))

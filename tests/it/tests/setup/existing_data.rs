@@ -1,0 +1,123 @@
+//! Tests of nodes that start with a snapshot or an import, or that enroll again.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::machine::{Cluster, Machine, eventually, text};
+use crate::{
+    import::recorded::{SNAPSHOT_KEYS, SNAPSHOT_ROOT_TOKEN},
+    support::{binary, repository},
+};
+
+/// Saves a snapshot with a secret, and stops the cluster. Returns the path of the file.
+fn lose(cluster: &Cluster) -> String {
+    cluster.write_secret();
+    cluster.run(&cluster.first, &["operator", "snapshot", "save", "backup.snap"]);
+    cluster.first.kill_server();
+    cluster.first.home().join("backup.snap").display().to_string()
+}
+
+/// Checks that the first node gets a new certificate.
+fn expect_renewal(cluster: &Cluster) {
+    let node = &cluster.first;
+    cluster.run(node, &["write", "sys/peers/config", "tls_names=renewed.test"]);
+    assert!(node.command("kill".as_ref()).args(["-HUP", &node.pid()]).status().unwrap().success());
+    let status = || cluster.attempt(node, &["status", "-tls-server-name=renewed.test"]).status;
+    eventually("the new certificate", || status().success().then_some(()));
+}
+
+#[test]
+fn a_first_node_takes_a_snapshot_and_keeps_its_authority() {
+    let old = Cluster::found(&["-tls-name=old.test"]);
+    let restore = format!("-restore={}", lose(&old));
+    let (new, keys) = (Machine::new(), old.unseal_flag());
+    let token = keys.replace("-unseal-keys-file", "-token-file");
+    fs::write(new.home().join("wrong"), "s.wrong").unwrap();
+    new.leaves_nothing(&["-first", "-restore=wrong", &keys, &token], "-restore");
+    new.leaves_nothing(&["-first", &restore, &keys], "needs a root token");
+    new.leaves_nothing(&["-first", &restore, &token], "needs the unseal keys");
+    old.first.refuses(&["-first", &restore], "already set up with other data");
+
+    let flags = ["-first", &restore, &keys, "-daily-snapshots", "-audit-log"];
+    new.refuses(&[&flags[..], &["-token-file=wrong"]].concat(), "has no such token");
+    assert_eq!(new.json(&[&flags[..], &[&token]].concat())["state"], "active");
+    let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
+    assert_eq!(authority(&new), authority(&old.first));
+    let cluster = Cluster { first: new, keys: old.keys.clone() };
+    cluster.expect_secret(&cluster.first);
+    cluster.run(&cluster.first, &["status", "-tls-server-name=old.test"]);
+    let schedule = ["read", "-field=path_prefix", "sys/storage/raft/snapshot-auto/config/daily"];
+    let folder = cluster.first.dir.join("snapshots");
+    assert_eq!(cluster.run(&cluster.first, &schedule), folder.display().to_string());
+    assert!(folder.is_dir());
+    expect_renewal(&cluster);
+}
+
+#[test]
+fn a_first_node_takes_an_import_and_plain_commands_find_it() {
+    let mut node = Machine::new();
+    fs::write(node.home().join("keys"), SNAPSHOT_KEYS.join("\n")).unwrap();
+    fs::write(node.home().join("token"), SNAPSHOT_ROOT_TOKEN).unwrap();
+    let flags = ["-first", "-imported", "-unseal-keys-file=keys", "-token-file=token"];
+    node.leaves_nothing(&flags, "import into this folder first");
+    let shown = node.json(&["-first", "-dry-run"]);
+    fs::write(node.home().join("new.hcl"), shown["configuration"].as_str().unwrap()).unwrap();
+    let snapshot = repository().join("core/snapshot/tests/golden/cluster.snap");
+    let mut import = node.command(&binary());
+    import.args(["operator", "import", "-config=new.hcl", "-keys-file=keys", "-from"]);
+    let output = import.arg(snapshot).output().unwrap();
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    node.refuses(&["-first"], "has data of another server");
+    assert_eq!(node.json(&flags)["state"], "active");
+
+    let file = node.dir.join("node.json").display().to_string();
+    node.variables.push(("STRONGROOM_NODE_FILE", file));
+    let plain = |arguments: &[&str]| node.command(&binary()).args(arguments).output().unwrap();
+    assert!(plain(&["status"]).status.success());
+    let report = plain(&["operator", "diagnose", "-format=json"]).stdout;
+    let report: Value = serde_json::from_slice(&report).unwrap();
+    assert!(report["status"] != "fail" && !report.to_string().contains("listens"), "{report}");
+    let cluster = Cluster { first: node, keys: json!({ "root_token": SNAPSHOT_ROOT_TOKEN }) };
+    let read = ["read", "-field=password", "kv1/alpha"];
+    assert_eq!(cluster.run(&cluster.first, &read), "kv1-alpha-secret");
+    expect_renewal(&cluster);
+}
+
+#[test]
+fn a_restore_that_ends_the_renewal_is_reported_and_repaired() {
+    let (old, new) = (Cluster::found(&[]), Cluster::found(&[]));
+    new.run(&new.first, &["operator", "snapshot", "restore", "-force", &lose(&old)]);
+    let cluster = Cluster { first: new.first, keys: old.keys.clone() };
+    let node = &cluster.first;
+    node.json(&[&cluster.unseal_flag()]);
+    let report = || text(&cluster.attempt(node, &["operator", "connectivity", "-wait=0"]).stdout);
+    eventually("the problem", || report().contains("does not renew").then_some(()));
+
+    let id = format!("-node-id={}", new.keys["node_id"].as_str().unwrap());
+    let credential =
+        cluster.run(node, &["operator", "peer", "create", "-field=peer_credential", &id]);
+    node.json(&[&format!("-join={credential}")]);
+    expect_renewal(&cluster);
+    eventually("the end of the problem", || {
+        report().trim_end().ends_with("Connected").then_some(())
+    });
+}
+
+#[test]
+fn a_node_with_a_new_disk_joins_again() {
+    let (cluster, second, third) = (Cluster::found(&[]), Machine::new(), Machine::new());
+    let keys = cluster.unseal_flag();
+    let id = second.json(&[&cluster.join_flag(), &keys])["node_id"].clone();
+    third.json(&[&cluster.join_flag()]);
+    cluster.write_secret();
+    second.kill_server();
+    fs::remove_dir_all(second.dir.join("data")).unwrap();
+    second.refuses(&[], "give -join with a new credential");
+    let flag = cluster.join_flag();
+    second.refuses(&[&flag], "raft remove-peer");
+    cluster.run(&cluster.first, &["operator", "raft", "remove-peer", id.as_str().unwrap()]);
+    assert_eq!(second.json(&[&flag, &keys])["state"], "standby");
+    assert_eq!(cluster.voters(), 3);
+    cluster.expect_secret(&second);
+}
