@@ -32,7 +32,7 @@ struct Input {
     #[schemars(extend("format" = "location"))]
     source: String,
     /// New path with its mount. With a slash at the end, a secret keeps its name in this folder.
-    #[schemars(extend("format" = "path"))]
+    #[schemars(extend("format" = "location"))]
     destination: String,
     /// Whether existing secrets at the destination are replaced. Their history is lost.
     #[serde(default)]

@@ -141,8 +141,9 @@ impl Subtree {
                 address.len() == network.len() && bytes.all(|((a, b), mask)| (a ^ b) & mask == 0)
             }
             (Other(id, name), Other(_, base)) if id == PRINCIPAL_NAME => {
-                let subtree = Self { base: Email(text(base)?), has_distance: false };
-                subtree.contains(&Email(text(name)?))?
+                // Windows also ignores the case of the user.
+                let address = |value| text(value).map(|it| Email(it.to_lowercase()));
+                Self { base: address(base)?, has_distance: false }.contains(&address(name)?)?
             }
             (Directory(name), Directory(base)) => name.starts_with(base),
             _ => return None,

@@ -144,15 +144,19 @@ impl Node {
     ///
     /// The leader may have joined or moved while this node was down, or this node may have been
     /// removed. In these cases, this node cannot rely on receiving the change in its log.
-    pub(crate) async fn request_members(&self) {
+    async fn request_members(&self) {
         let has_leader =
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
         // A joining node knows only old lists of members. `listed_at` must also run while a leader
         // is in contact, because it records the log entry that reveals a later removal.
         let is_joining = self.known_members.listed_at().is_none();
-        if has_leader || is_joining || self.known_members.is_removed() {
-            return;
+        if !has_leader && !is_joining && !self.known_members.is_removed() {
+            self.ask_members().await;
         }
+    }
+
+    /// Asks each other member for its list of members, and records the replies.
+    pub(crate) async fn ask_members(&self) {
         let members = self.known_members.newest();
         let mut replies = Vec::new();
         for (id, member) in members.nodes().filter(|(id, _)| **id != self.id) {

@@ -405,6 +405,34 @@ async fn a_rule_for_the_source_of_a_copy_tells_a_folder_from_a_secret() {
             assert_eq!(reply.status, status, "{kind}, {source}: {reply:?}");
         }
     }
+    for (kind, values) in [
+        ("allowed_parameters", json!({"destination": ["secret/new"], "*": []})),
+        ("denied_parameters", json!({"destination": ["secret/new/*"]})),
+    ] {
+        let copy = json!({"capabilities": ["update"], kind: values});
+        let all = json!({"capabilities": ["create", "read"]});
+        let token = world.token_of(json!({"sys/kv/copy": copy, "secret/*": all})).await;
+        for (target, status) in [("/secret/new", 200), ("secret/new/", 403), ("/secret/new/", 403)]
+        {
+            let body = json!({"source": "secret/app", "destination": target, "dry_run": true});
+            let reply = world.send(&token, "POST sys/kv/copy", body).await;
+            assert_eq!(reply.status, status, "{kind}, {target}: {reply:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn null_is_denied_for_statements_and_not_for_a_duration() {
+    let world = World::with(&["database"]).await;
+    let denied = json!({"revocation_statements": [[]], "delete_version_after": ["1s"]});
+    let rule = json!({"capabilities": ["create", "update"], "denied_parameters": denied});
+    let token = world.token_of(json!({ "*": rule })).await;
+    for (line, name, status) in [
+        ("POST database/roles/r", "revocation_statements", 403),
+        ("POST secret/metadata/a", "delete_version_after", 204),
+    ] {
+        assert_eq!(world.send(&token, line, json!({name: null})).await.status, status, "{line}");
+    }
 }
 
 #[tokio::test]

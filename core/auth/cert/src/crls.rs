@@ -1,6 +1,6 @@
 //! The endpoints for revocation lists, and the regular download of lists that have a URL.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
@@ -11,15 +11,15 @@ use sdk::{
     http::{Client, Limits, Settings},
 };
 use serde::{Deserialize, Serialize};
-use x509::{Certificate, Crl, Signed};
+use x509::{Certificate, Crl, Name, Signed};
 
 use crate::{
     CertMethod,
-    certificates::{decimal, lookup_key},
+    certificates::{decimal, lookup_key, plain_lookup_key},
     responders::check_url,
     revoked::{self, CATALOG, Description, Prepared, Source},
     roles::{self, Named, ROLES},
-    trusted::TrustedRole,
+    trusted::{TrustedRole, untrusted_issuer_key},
 };
 
 const DOWNLOAD_BYTES_MAX: usize = 16 << 20;
@@ -201,6 +201,7 @@ async fn download(url: &str) -> Result<Bytes> {
 /// A file with a CRL.
 struct ParsedFile {
     der: Vec<u8>,
+    issuer: Name,
     list: Prepared,
 }
 
@@ -209,27 +210,33 @@ impl ParsedFile {
     fn new(file: &Bytes) -> Result<Self> {
         let invalid = |why: &str| Error::invalid(format!("failed to parse CRL: {why}"));
         let mut found = match Crl::parse(file) {
-            Some(crl) => return Ok(Self { list: Prepared::new(&crl)?, der: file.to_vec() }),
+            Some(crl) => {
+                let list = Prepared::new(&crl)?;
+                return Ok(Self { list, issuer: crl.issuer, der: file.to_vec() });
+            }
             None => tls::pem_contents(file, "X509 CRL").map_err(|why| invalid(&why.to_string()))?,
         };
         let (Some(der), None) = (found.pop(), found.pop()) else {
             return Err(invalid("give one block that starts with -----BEGIN X509 CRL-----"));
         };
         let crl = Crl::parse(&der).ok_or_else(|| invalid("it is damaged; get it again"))?;
-        Ok(Self { list: Prepared::new(&crl)?, der })
+        Ok(Self { list: Prepared::new(&crl)?, issuer: crl.issuer.clone(), der })
     }
 
     /// Verifies the signature, if a role has an authority with the name of the issuer. Downloads
     /// usually have no TLS, so somebody on the way could otherwise remove entries.
     async fn check_signature(&self, view: &dyn View) -> Result<()> {
-        let issuer = &self.list.description.issuer;
+        let (issuer, mut names) = (plain_lookup_key(&self.issuer), BTreeSet::new());
+        for key in BTreeSet::from([&lookup_key(&self.issuer), &issuer]) {
+            names.extend(roles::indexed(view, key).await?);
+            names.extend(roles::indexed(view, &untrusted_issuer_key(key)).await?);
+        }
         let mut authorities = BTreeMap::<String, Certificate>::new();
-        let others = roles::indexed(view, &crate::trusted::untrusted_issuer_key(issuer)).await?;
-        for name in roles::indexed(view, issuer).await?.into_iter().chain(others) {
+        for name in names {
             let Some(role) = ROLES.get_parsed::<TrustedRole>(&PeekView(view), &name).await? else {
                 continue;
             };
-            let named = role.issuers().filter(|it| lookup_key(&it.subject) == *issuer);
+            let named = role.issuers().filter(|it| plain_lookup_key(&it.subject) == issuer);
             authorities.extend(named.map(|it| (it.fingerprint(), it.clone())));
         }
         let is_trusted =

@@ -52,7 +52,7 @@ impl Engine for CertMethod {
             .read(crls::read)
             .write(crls::write)
             .delete(crls::delete);
-        routes.task(crls::refresh);
+        routes.internal_task(crls::refresh);
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {

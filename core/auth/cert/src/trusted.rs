@@ -137,7 +137,7 @@ impl TrustedRole {
             false => vec![anchor.fingerprint()],
         };
         let issuers = self.others.iter().filter(|it| it.is_authority());
-        let issuers = issuers.map(|issuer| untrusted_issuer_key(&lookup_key(&issuer.subject)));
+        let issuers = issuers.flat_map(keys).map(|key| untrusted_issuer_key(&key));
         self.anchors.iter().flat_map(keys).chain(issuers).collect()
     }
 

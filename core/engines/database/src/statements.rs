@@ -70,6 +70,6 @@ impl JsonSchema for Statements {
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         // With a type for the items, the SDK would split a single text at its commas.
-        json_schema!({ "type": "array", "items": {}, "x-keeps-null": true })
+        json_schema!({ "type": "array", "items": {}, "x-keeps-null": true, "x-null-resets": true })
     }
 }

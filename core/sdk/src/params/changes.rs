@@ -123,7 +123,9 @@ impl<T: JsonSchema> JsonSchema for Change<T> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let mut schema = Option::<T>::json_schema(generator);
         schema.insert(KEEPS_NULL.to_owned(), true.into());
-        schema.insert(NULL_RESETS.to_owned(), true.into());
+        // Only a patch resets a duration.
+        let resets = schema.get("format").is_none_or(|format| format != "duration");
+        schema.insert(NULL_RESETS.to_owned(), resets.into());
         schema
     }
 }

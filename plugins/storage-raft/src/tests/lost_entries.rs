@@ -180,7 +180,7 @@ async fn a_node_with_a_damaged_log_follows_no_leader_without_a_majority() {
     nodes.stop(2).await;
     until("no majority confirms the leader", async || nodes.node(0).leadership().is_none()).await;
     nodes.restart(1).await;
-    nodes.node(1).request_members().await;
+    nodes.node(1).ask_members().await;
     let vote = Vote::new(nodes.cluster(0).progress().term, nodes.node(0).id.clone());
     assert!(!nodes.node(1).admits(&RequestBody::Snapshot(vote.into())));
     assert_eq!(nodes.storage(1).get(op(), "first-key").await.unwrap(), None);

@@ -166,6 +166,11 @@ async fn a_list_revokes_a_certificate_that_spells_its_issuer_differently() {
     mount.ca.issue("di", "team", "/CN=di", &[]);
     mount.role("r", &["twin"], json!({})).await;
     mount.login(&["di"]).await.unwrap();
+    let publisher = Publisher::default();
+    mount.ca.issue("false", "false", "/CN=a team", &[AUTHORITY]);
+    mount.publish(&publisher, Some(mount.crl("false", &[]))).await;
+    let forged = mount.kit.write("crls/team", json!({"url": publisher.url()})).await;
+    assert_fails(forged, "not signed by the trusted authority");
     mount.role("r", &["root"], json!({})).await;
     mount.login(&["cy", "team"]).await.unwrap();
     mount.kit.write("crls/team", json!({"crl": mount.crl("team", &["cy"])})).await.unwrap();
