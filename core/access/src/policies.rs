@@ -59,7 +59,9 @@ impl Policies {
         for (name, text) in
             [(DEFAULT, policy::DEFAULT), (RESPONSE_WRAPPING, policy::RESPONSE_WRAPPING)]
         {
-            if view.get(&key(name)).await?.is_none() {
+            // The text of `default` may have been stricter, so only an operator may replace it.
+            let stored = logical::Error::unless_damaged(view.get(&key(name)).await)?;
+            if stored.map_or(name == RESPONSE_WRAPPING, |stored| stored.is_none()) {
                 json::put(view, &key(name), &PolicyRecord::first(name, text, now))?;
             }
         }
@@ -119,9 +121,10 @@ impl Policies {
         self.cache.forget(name);
     }
 
-    /// Reports whether a policy exists.
+    /// Reports whether a policy exists. A damaged one does.
     pub async fn exists(&self, view: &dyn View, name: &str, now: Timestamp) -> Result<bool> {
-        Ok(name == ROOT || self.get(view, name, now).await?.is_some())
+        let stored = logical::Error::unless_damaged(self.get(view, name, now).await)?;
+        Ok(stored.is_none_or(|stored| stored.is_some()))
     }
 
     /// Returns a policy. The name is case-insensitive. The text of `root` is empty.
@@ -158,7 +161,7 @@ impl Policies {
         }
         let key = checked_key(&name)?;
         Policy::parse_new(&name, &text).map_err(Error::from)?;
-        let old = self.get(view, &name, now).await?;
+        let old = logical::Error::unless_damaged(self.get(view, &name, now).await)?.flatten();
         let cas_required = old.as_ref().is_some_and(|old| old.cas_required);
         check_version(&write, old.as_ref(), cas_required)?;
         let record = PolicyRecord {

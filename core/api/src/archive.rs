@@ -30,7 +30,11 @@ use crate::{error_log::logged, response::HttpResponse};
 pub(crate) const GZIP: HeaderValue = HeaderValue::from_static("application/gzip");
 /// Endpoints that receive or return a snapshot archive. Their requests have no limits for size and
 /// duration.
-const ENDPOINTS: [&str; 2] = ["sys/storage/raft/snapshot", "sys/storage/raft/snapshot-force"];
+const ENDPOINTS: [&str; 3] = [
+    "sys/storage/raft/snapshot",
+    "sys/storage/raft/snapshot-force",
+    "sys/storage/raft/snapshot-copy",
+];
 /// Maximum time to wait for the next part of a snapshot archive that a client uploads.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Number of bytes that are read from a file at once.

@@ -25,7 +25,8 @@ impl Broker {
     /// nothing if the names are stored already.
     pub async fn store_declared(&self, view: &dyn View, declared: &[DeclaredDevice]) -> Result<()> {
         let names: BTreeSet<String> = declared.iter().map(|device| device.record().path).collect();
-        if names == stored_names(view).await? {
+        let is_intact = Error::unless_damaged(view.get(KEY).await)?.is_some();
+        if is_intact && names == stored_names(view).await? {
             return Ok(());
         }
         view.put(KEY, serde_json::to_vec(&names).map_err(Error::internal)?.into())
@@ -110,6 +111,7 @@ fn has_name(devices: &[Arc<OpenDevice>], name: &str) -> bool {
 /// Reads the names of the declared audit devices. A damaged entry counts as empty, and the next
 /// activation replaces it.
 pub(crate) async fn stored_names(view: &dyn View) -> Result<BTreeSet<String>> {
-    let stored = view.get(KEY).await?;
+    // The names only serve a warning.
+    let stored = Error::unless_damaged(view.get(KEY).await)?.flatten();
     Ok(stored.and_then(|value| serde_json::from_slice(&value).ok()).unwrap_or_default())
 }

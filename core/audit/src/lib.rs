@@ -23,6 +23,7 @@ mod remote;
 mod restrictions;
 pub mod store;
 pub mod trail;
+mod trial;
 
 pub use crate::{
     device::Device,

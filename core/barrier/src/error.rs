@@ -103,6 +103,15 @@ pub enum Error {
 }
 
 impl Error {
+    /// Reports whether a read has failed because of its entry, and not because of the whole store.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Corrupt { .. } | Self::UnknownTerm { .. } => true,
+            Self::Storage(cause) => cause.kind == ErrorKind::Corrupt,
+            _ => false,
+        }
+    }
+
     pub(crate) fn corrupt(key: &str, reason: Corruption) -> Self {
         Self::Corrupt { key: key.to_owned(), reason }
     }

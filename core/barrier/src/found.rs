@@ -29,12 +29,13 @@ impl Value {
         }
     }
 
-    pub(crate) fn decrypted(self, barrier: &Barrier, key: &str) -> Result<Self> {
+    /// Returns the decrypted value. It stays encrypted if it is damaged.
+    pub(crate) fn decrypted(self, barrier: &Barrier, key: &str) -> Self {
         match self {
             Self::Encrypted(source, _) => {
-                Ok(Self::Decrypted(source, self.plaintext(barrier, key)?))
+                self.plaintext(barrier, key).map_or(self, |plain| Self::Decrypted(source, plain))
             }
-            Self::Decrypted(..) | Self::Written(_) => Ok(self),
+            Self::Decrypted(..) | Self::Written(_) => self,
         }
     }
 

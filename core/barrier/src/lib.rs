@@ -61,7 +61,7 @@ pub use crate::{
     store::Store,
     stream::{
         ActivationId, Change, ChangedKeys, Commit, CommitLimits, CommitLog, Cursor, Ending,
-        KeyList, LogOptions, LoggedKeys, Position, Scan, Stream, StreamOptions,
+        EntryLimits, KeyList, LogOptions, LoggedKeys, Position, Scan, Stream, StreamOptions,
     },
     term::Term,
     transaction::{Callback, Transaction},

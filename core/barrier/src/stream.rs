@@ -7,6 +7,7 @@
 //! - With replication, the [`CommitLog`] gives the commits an order. The `sequencer` writes them one
 //!   batch at a time, each with one of the log `records`. The `history` names their activations.
 
+mod followers;
 mod history;
 mod lifetime;
 mod log;
@@ -22,14 +23,15 @@ use std::{fmt, sync::Arc};
 
 use plugin_api::{Version, Write};
 
-pub(crate) use self::{history::HISTORY, records::LOG};
 pub use self::{
+    followers::EntryLimits,
     lifetime::Ending,
     log::{Change, Commit, CommitLimits, CommitLog, LogOptions},
     position::{ActivationId, Cursor, Position},
     recent::{ChangedKeys, KeyList},
     scan::{LoggedKeys, Scan},
 };
+pub(crate) use self::{history::HISTORY, records::LOG};
 use self::{lifetime::Lifetime, recent::RecentKeys};
 use crate::{
     Barrier, Claim, Error, Result, Transaction, commit::Batch, detached::detached, keyring::KEYRING,

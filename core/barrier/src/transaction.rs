@@ -126,7 +126,8 @@ impl Transaction {
         }
         self.record_key(key);
         let found = self.barrier.load_encrypted(key).await?;
-        let found = found.map(|value| value.decrypted(&self.barrier, key)).transpose()?;
+        // A damaged value is recorded too, so that a commit which replaces it checks its version.
+        let found = found.map(|value| value.decrypted(&self.barrier, key));
         let known = self.state.lock().record(key, found);
         self.plaintext(key, known)
     }

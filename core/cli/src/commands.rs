@@ -108,6 +108,12 @@ pub(crate) const GROUPS: &[Group] = &[
         about: "These commands are for operators of a server.",
     },
     Group {
+        name: "operator hold",
+        summary: "Show and release work that a copy of a cluster holds",
+        about: "A test copy, a restored secondary and a former primary must not act as the original. \
+                They hold revocations, rotations, automatic snapshots or their links.",
+    },
+    Group {
         name: "operator peer",
         summary: "Manage the credentials with which new nodes join",
         about: "A peer credential lets one machine join the cluster with \"strongroom operator \

@@ -59,6 +59,15 @@ pub struct Error {
     pub source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
 
+/// The cause of an [`Error`] about a stored entry that cannot be decrypted or read.
+#[derive(Debug, thiserror::Error)]
+#[error("{cause}")]
+struct Damaged {
+    key: String,
+    #[source]
+    cause: Box<dyn std::error::Error + Send + Sync>,
+}
+
 impl Error {
     /// Creates an error with this text for the client.
     pub fn new(code: Code, public: impl Into<Cow<'static, str>>) -> Self {
@@ -106,6 +115,29 @@ impl Error {
     /// Creates an internal error. The cause goes to the log, and the client gets "internal error".
     pub fn internal(source: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self { code: Code::Internal, public: "internal error".into(), source: Some(source.into()) }
+    }
+
+    /// Creates the error for a stored entry that cannot be decrypted or read. Clients do not see the
+    /// storage key, because it can contain the names of other users' objects.
+    pub fn damaged(key: &str, cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        let public = "a stored entry that this request needs is damaged; an operator finds it with \
+                      \"strongroom operator verify\"";
+        let source = Some(Damaged { key: key.to_owned(), cause: cause.into() }.into());
+        Self { code: Code::Internal, public: public.into(), source }
+    }
+
+    /// Returns the storage key of the damaged entry that has caused this error, if there is one.
+    pub fn damaged_key(&self) -> Option<&str> {
+        self.chain::<Damaged>().next().map(|damaged| damaged.key.as_str())
+    }
+
+    /// Returns the result of a read, or `None` if the entry is damaged. The caller must not treat
+    /// such an entry as absent if that would lift a restriction.
+    pub fn unless_damaged<T>(read: Result<T>) -> Result<Option<T>> {
+        match read {
+            Err(error) if error.damaged_key().is_some() => Ok(None),
+            read => read.map(Some),
+        }
     }
 
     /// Creates an internal error from the payload of a panic. `context` precedes the message of the

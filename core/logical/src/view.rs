@@ -100,6 +100,14 @@ pub trait View: Send + Sync {
     }
 }
 
+impl dyn View + '_ {
+    /// Reports whether a key has a value, like a call of [`View::get`]. A damaged entry exists, so
+    /// that only a client who may update it can replace it.
+    pub async fn contains(&self, key: &str) -> Result<bool> {
+        Ok(Error::unless_damaged(self.get(key).await)?.is_none_or(|value| value.is_some()))
+    }
+}
+
 #[async_trait]
 impl KeyTree for dyn View + '_ {
     type Error = Error;

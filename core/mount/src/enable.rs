@@ -58,6 +58,7 @@ impl MountTable {
         if catalog.find(class, &record.kind).is_some_and(|kind| kind.builtin) {
             return Err(not_mountable(class, &record.kind));
         }
+        self.check_undamaged()?;
         let routes = self.begin(view).await?;
         if let Some(taken) = routes.conflict(&format!("{}{path}", class.prefix())) {
             let taken = &taken.record.path;

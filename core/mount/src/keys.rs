@@ -26,7 +26,8 @@ const NAMESPACE_RECORDS: &str = "core/namespaces/";
 /// Index from the ID of a namespace to its UUID.
 const NAMESPACE_IDS: &str = "core/namespace-ids/";
 const NAMESPACE_DELETIONS: &str = "core/namespace-deletions/";
-const REMOVED_MOUNTS: &str = "core/removed/";
+/// Folder of the last records of removed mounts, by UUID.
+pub const REMOVED_MOUNTS: &str = "core/removed/";
 
 const MOUNT_CLASSES: [MountClass; 2] = [MountClass::Secret, MountClass::Auth];
 
@@ -90,6 +91,7 @@ const PREFIXES: &[(&str, Class)] = &[
     ("core/init-unfinished", Private),
     ("core/migration-state", Private),
     ("core/restore", Private),
+    ("core/hold", Private),
     ("core/check-", Private),
     ("core/plugin-reload-probe-", Private),
 ];
@@ -181,6 +183,11 @@ pub fn mount_record(key: &str) -> Option<(&str, MountClass, &str)> {
     let (namespace, inner) = Namespace::split_key(key);
     let record = |class: MountClass| Some((namespace, class, inner.strip_prefix(class.records())?));
     MOUNT_CLASSES.into_iter().find_map(record)
+}
+
+/// Returns the class of the mount whose shared data has this key.
+pub fn class_of_data(key: &str) -> Option<MountClass> {
+    mount_data(Namespace::split_key(key).1).map(|(class, _)| class)
 }
 
 /// Returns the class and the UUID of the mount that stores its shared data at this key.

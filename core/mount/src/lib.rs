@@ -14,6 +14,7 @@ pub mod builtin;
 pub mod catalog;
 pub mod class;
 mod closing;
+pub mod damaged;
 pub mod disable;
 pub mod enable;
 pub mod import;

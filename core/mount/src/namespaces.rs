@@ -22,6 +22,7 @@ impl MountTable {
 
     /// Checks that no mount begins with the name of a new child namespace.
     pub async fn check_no_mount(&self, view: &dyn View, name: &str) -> Result<()> {
+        self.check_undamaged()?;
         match self.begin(view).await?.conflict(&format!("{name}/")) {
             Some(mount) => Err(Error::invalid(format!(
                 "new namespace conflicts with existing mount: {}",

@@ -63,7 +63,7 @@ impl MountTable {
         record: MountRecord,
         before: Option<Arc<Mount>>,
     ) -> Mount {
-        match before.filter(|before| before.record.options == record.options) {
+        match before.filter(|it| !it.is_damaged() && it.record.options == record.options) {
             Some(before) => {
                 let kind = catalog.find(class, &record.kind);
                 before.with_record(record, kind, self.system)

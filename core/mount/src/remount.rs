@@ -19,6 +19,7 @@ impl MountTable {
     ///
     /// The caller revokes the leases and tokens below `from` in the same transaction.
     pub async fn remount(&self, view: &dyn View, from: &str, to: &str) -> Result<()> {
+        self.check_undamaged()?;
         let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
         let is_protected = |path: &str| match path.strip_prefix(MountClass::Auth.prefix()) {
             Some(method) => method.is_empty() || method.starts_with("token/"),

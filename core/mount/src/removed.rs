@@ -53,12 +53,14 @@ impl RemovedMounts {
 /// Deletes shared and local data of a removed mount, as much as one transaction can. `key` is the
 /// storage key of the intent, which is written again if there is more to delete. The caller makes
 /// sure that the backend has no leases left, and no intents that this cluster carries out.
-pub async fn purge(view: &dyn View, key: &str) -> Result<()> {
+/// With `keeps_local`, the local data stays.
+pub async fn purge(view: &dyn View, key: &str, keeps_local: bool) -> Result<()> {
     let Some(value) = view.get(key).await? else { return Ok(()) };
     let prefix = String::from_utf8_lossy(&value);
     view.delete(&key.replacen(PURGE_INTENTS, RECORDS, 1))?;
     let mut left = PURGE_MAX.min(view.writes_max());
-    for folder in [prefix.to_string(), format!("{LOCAL}{prefix}"), format!("{INTENTS}{prefix}")] {
+    let local = (!keeps_local).then(|| format!("{LOCAL}{prefix}"));
+    for folder in [prefix.to_string(), format!("{INTENTS}{prefix}")].into_iter().chain(local) {
         let names = Walk::new(view, folder.as_str()).with_page_size(left).take(left).await?;
         for name in &names {
             view.delete(&format!("{folder}{name}"))?;

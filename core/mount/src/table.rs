@@ -63,12 +63,25 @@ impl MountTable {
     /// `view` must be the whole barrier. The table changes when the transaction of the view is
     /// committed.
     pub async fn load(&self, view: &dyn View, catalog: Arc<BackendCatalog>) -> Result<()> {
-        let generation = read_generation(view).await?;
-        let mut mounts = Vec::new();
+        let generation = Error::unless_damaged(read_generation(view).await)?.unwrap_or(0);
+        let (mut mounts, mut damaged) = (Vec::new(), Vec::new());
         for class in [MountClass::Secret, MountClass::Auth] {
-            for record in read_records(view, class).await? {
+            for uuid in view.list(class.records(), "", 0).await?.keys {
                 budget::spend(1).await;
-                mounts.push(Arc::new(self.open_stored(&catalog, class, record)));
+                let key = record_key(class, &uuid);
+                let mount = match view.get(&key).await {
+                    Ok(None) => continue,
+                    Ok(Some(value)) => {
+                        self.open_stored(&catalog, class, MountRecord::decode(&key, &value)?)
+                    }
+                    Err(error) if error.damaged_key().is_some() => {
+                        tracing::error!(key, "a mount is disabled, because its record is damaged");
+                        damaged.push((class, error));
+                        self.placeholder(class, &uuid)
+                    }
+                    Err(error) => return Err(error),
+                };
+                mounts.push(Arc::new(mount));
             }
         }
         for builtin in BUILTINS {
@@ -76,6 +89,11 @@ impl MountTable {
                 mount.class == builtin.class && mount.record.path == builtin.path
             };
             if !mounts.iter().any(is_builtin) {
+                // A new record would drop the data and the limits of the built-in mount.
+                if let Some((_, error)) = damaged.extract_if(.., |it| it.0 == builtin.class).next()
+                {
+                    return Err(error);
+                }
                 let record = builtin.record();
                 put_record(view, builtin.class, &record)?;
                 mounts.push(Arc::new(self.open_stored(&catalog, builtin.class, record)));
@@ -157,9 +175,10 @@ impl MountTable {
     /// Begins a change of the mount table. Returns the present snapshot, or a conflict if the
     /// stored table is newer.
     pub(crate) async fn begin(&self, view: &dyn View) -> Result<Arc<Routes>> {
-        let stored = read_generation(view).await?;
+        // The change replaces a damaged counter.
+        let stored = Error::unless_damaged(read_generation(view).await)?;
         let routes = self.routes.load_full();
-        if stored == routes.generation() {
+        if stored.is_none_or(|stored| stored == routes.generation()) {
             return Ok(routes);
         }
         // Another change was just committed and will replace the snapshot in a moment.
@@ -222,17 +241,6 @@ pub(crate) fn put_record(view: &dyn View, class: MountClass, record: &MountRecor
 /// Returns the storage key of a mount record.
 pub(crate) fn record_key(class: MountClass, uuid: &str) -> String {
     format!("{}{uuid}", class.records())
-}
-
-async fn read_records(view: &dyn View, class: MountClass) -> Result<Vec<MountRecord>> {
-    let mut records = Vec::new();
-    for uuid in view.list(class.records(), "", 0).await?.keys {
-        let key = record_key(class, &uuid);
-        if let Some(value) = view.get(&key).await? {
-            records.push(MountRecord::decode(&key, &value)?);
-        }
-    }
-    Ok(records)
 }
 
 async fn read_generation(view: &dyn View) -> Result<u64> {

@@ -68,6 +68,7 @@ impl MountTable {
     ) -> Result<Vec<String>> {
         let catalog = self.catalog()?;
         let routes = self.begin(view).await?;
+        routes.at(path).map(|mount| mount.check_undamaged()).transpose()?;
         let Some(mount) = routes.at(path) else {
             let path = crate::enable::with_slash(path);
             return Err(Error::invalid(format!(

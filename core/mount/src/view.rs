@@ -22,11 +22,11 @@ pub struct TransactionView<'a>(pub &'a Transaction);
 // The view of a namespace calls these functions, because each call through the trait allocates.
 impl TransactionView<'_> {
     pub(crate) async fn read(&self, key: &str) -> Result<Option<Bytes>> {
-        spend_on(self.0.get(key).await.map_err(translate)?).await
+        spend_on(self.0.get(key).await.map_err(|it| translate_read(key, it))?).await
     }
 
     pub(crate) async fn read_with(&self, key: &str, parser: Parser) -> Result<Option<Parsed>> {
-        let found = self.0.find(key).await.map_err(translate)?;
+        let found = self.0.find(key).await.map_err(|it| translate_read(key, it))?;
         budget::spend(1 + budget::of_bytes(found.as_ref().map_or(0, Found::bytes))).await;
         let Some(found) = found else { return Ok(None) };
         if let Some(parsed) = found.cached(parser.id) {
@@ -49,7 +49,7 @@ impl View for TransactionView<'_> {
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {
-        spend_on(self.0.peek(key).await.map_err(translate)?).await
+        spend_on(self.0.peek(key).await.map_err(|it| translate_read(key, it))?).await
     }
 
     async fn list(&self, prefix: &str, after: &str, limit: usize) -> Result<Page> {
@@ -110,6 +110,11 @@ async fn spend_on(value: Option<Bytes>) -> Result<Option<Bytes>> {
     Ok(value)
 }
 
+/// Converts the error of a read. A storage that cannot decode an entry does not report its key.
+fn translate_read(key: &str, error: barrier::Error) -> Error {
+    if error.is_damage() { Error::damaged(key, error) } else { translate(error) }
+}
+
 /// Converts an error of the barrier into one that clients can read. The barrier's error becomes its
 /// source.
 pub fn translate(error: barrier::Error) -> Error {
@@ -125,6 +130,9 @@ pub fn translate(error: barrier::Error) -> Error {
         barrier::Error::Sealed => with_source(Error::new(Code::Sealed, "Vault is sealed"), error),
         barrier::Error::Reserved(_) | barrier::Error::Replicated(_) => {
             with_source(Error::invalid(public), error)
+        }
+        barrier::Error::Corrupt { key, .. } | barrier::Error::UnknownTerm { key, .. } => {
+            Error::damaged(key, error.clone())
         }
         barrier::Error::Storage(cause) => match cause.kind {
             ErrorKind::InvalidArgument => with_source(Error::invalid(public), error),

@@ -7,6 +7,7 @@
 pub(crate) mod cluster_record;
 pub(crate) mod contention;
 pub(crate) mod gate;
+pub(crate) mod hold;
 pub(crate) mod intent_queue;
 pub(crate) mod lease_counts;
 pub(crate) mod mounts;
@@ -121,13 +122,14 @@ impl Active {
             quotas: Arc::new(quota::Quotas::load(&view).await?),
             batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
             control,
+            hold: Arc::default(),
             settings: settings.clone(),
         };
         let namespaces = Namespaces::open(&view, shared, now).await?;
         drop(view);
         transaction.commit().await.map_err(translate)?;
-        let gate = Gate::new(claim.as_ref().and_then(Claim::stream).cloned());
         Ok(Self {
+            gate: Gate::new(claim.as_ref().and_then(Claim::stream).cloned()),
             cluster,
             roles,
             replication: Transfers::default(),
@@ -141,7 +143,6 @@ impl Active {
             namespaces,
             audit,
             intents: Arc::new(IntentQueue::new()),
-            gate,
             contention: Contention::default(),
             join_secret: tokio::sync::Mutex::default(),
             member_health: Mutex::default(),
@@ -150,6 +151,10 @@ impl Active {
             replication_metrics: ReplicationMetrics::default(),
             address: settings.identity.api_addr.clone(),
         })
+    }
+
+    pub(crate) fn hold(&self) -> &hold::Hold {
+        &self.namespaces.shared.hold
     }
 
     /// Returns the stream of the commits of this activation. There is none without a claim.

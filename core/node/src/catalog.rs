@@ -95,6 +95,12 @@ pub(crate) fn catalog(
     Arc::new(BackendCatalog::new(types.into_iter().chain(plain).collect()))
 }
 
+/// Reports whether a mount needs its settings to revoke its leases in another system.
+pub(crate) fn has_external_leases(mount: &mount::Mount) -> bool {
+    let kind = mount.record.kind.as_str();
+    kind == "database" || (cfg!(test) && kind == "simulated-database")
+}
+
 fn of_class(
     class: MountClass,
     types: &'static [(&str, Open)],

@@ -17,6 +17,17 @@ pub(crate) fn barrier_error(error: barrier::Error) -> Error {
     }
 }
 
+/// Adds the entry and the remedy to the error of an activation that has failed on a damaged entry.
+pub(crate) fn explain_damage(error: Error) -> Error {
+    let Some(key) = error.damaged_key() else { return error };
+    let public = format!(
+        "the storage entry {key:?} is damaged, and the server cannot work safely without it; \
+         restore a snapshot into an empty storage, or start the server with -recovery, and replace \
+         or delete the entry with sys/raw"
+    );
+    Error { public: public.into(), ..error }
+}
+
 /// Returns the error of a request that needs an unsealed node.
 pub(crate) fn sealed() -> Error {
     Error::new(Code::Sealed, "Vault is sealed")

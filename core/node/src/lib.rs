@@ -20,6 +20,7 @@
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
 //! | `snapshots` | saving and restoring all data, automatic snapshots |
 //! | `trial` | loading imported data without a node |
+//! | `verify`, `recovery` | finding damaged entries, and recovery mode |
 //! | `standby` | the reads of a standby: its state, and its calls of the active node |
 //! | `lifecycle` | initialization, unsealing, leadership and activation |
 //!
@@ -41,12 +42,14 @@ mod lifecycle;
 mod links;
 mod node;
 mod performance;
+mod recovery;
 mod replication_metrics;
 mod request;
 mod roles;
 mod snapshots;
 mod standby;
 mod trial;
+mod verify;
 
 #[cfg(test)]
 mod tests;
@@ -58,9 +61,9 @@ pub use plugin_api::Progress;
 pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles};
 pub use snapshot::temporary_file;
 pub use sys::{
-    CloudSettings, HaNode, LogControl, LogQuery, LogStream, MetricsFormat, SnapshotSchedule,
-    StorageType, SysSettings, TOKEN_REQUIRED, check_path_in_namespace, decode_key,
-    is_take_over_path,
+    CloudSettings, DamagedEntry, HaNode, LogControl, LogQuery, LogStream, MetricsFormat,
+    SnapshotSchedule, StorageType, SysSettings, TOKEN_REQUIRED, VerifyReport,
+    check_path_in_namespace, decode_key, is_take_over_path,
 };
 
 pub use crate::{
@@ -80,6 +83,7 @@ pub use crate::{
     },
     snapshots::{
         bucket::{SnapshotBucket, SnapshotBuckets},
+        copy::HOLD_MARKER,
         stage::RESTORE_MARKER,
     },
     standby::ActiveLink,
@@ -88,4 +92,5 @@ pub use crate::{
         JoinResult, Leader, NodeSealStatus, SealBackend, UnsealRequest, WitnessState,
     },
     trial::load_on_trial,
+    verify::verify,
 };

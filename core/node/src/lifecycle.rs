@@ -7,6 +7,7 @@
 
 mod activation;
 mod audit_stanzas;
+pub(crate) mod hold;
 mod init;
 mod leadership;
 mod reopen;

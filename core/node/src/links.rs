@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::{
     Node, active::Active, background::workers::StepResult, cluster::known_nodes,
-    errors::no_longer_active, node::state::State,
+    errors::no_longer_active, node::state::State, roles::readiness,
 };
 
 /// Time limit for a standby's reply to another cluster. The standby reads the storage for it.
@@ -43,10 +43,19 @@ struct Acceptor(Weak<Node>);
 /// Runs the links of an activation until it ends.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let links = of(&active, node);
+    let running = async {
+        let problem = active.hold().0.borrow().sentences().join("; ");
+        tokio::select! {
+            biased;
+            () = active.hold().until(|reasons| reasons.restored.is_none()) => {}
+            () = links.stay_closed(&problem) => {}
+        }
+        links.run().await
+    };
     tokio::select! {
         biased;
         () = active.ended() => {}
-        result = links.run() => result?,
+        result = running => result?,
     }
     Ok(StepResult::Done)
 }
@@ -157,6 +166,25 @@ impl Host for ActiveHost {
 
     async fn answer(&self, id: &str, request: Bytes) -> Bytes {
         crate::request::remote::answer(Arc::clone(&self.active), id, request).await
+    }
+
+    fn log(&self) -> Option<&barrier::CommitLog> {
+        self.active.stream()?.log()
+    }
+
+    fn duties(&self) -> link::Duties {
+        let node = self.node.upgrade();
+        node.map(|node| readiness::duties(&node, &self.active)).unwrap_or_default()
+    }
+
+    async fn obstacle(&self, is_thorough: bool) -> Option<String> {
+        let node = self.node.upgrade()?;
+        readiness::check(&node, &self.active, is_thorough).await.err().map(|it| it.with_cause())
+    }
+
+    async fn has_filter(&self, id: &str) -> Option<bool> {
+        let filters = sys::PathFilters::read(&mount::TransactionView(&self.active.begin())).await;
+        Some(filters.ok()?.of(id).is_some())
     }
 }
 

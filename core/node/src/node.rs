@@ -123,6 +123,8 @@ pub struct Node {
     pub(crate) restoring: Mutex<()>,
     /// Mutex that serializes the attempts to finish a restore. It comes after `transition`.
     pub(crate) replacing: Mutex<replace::Marker>,
+    /// The flag `-hold`, as long as it applies.
+    pub(crate) hold_flag: parking_lot::Mutex<Option<crate::lifecycle::hold::HoldFlag>>,
     /// Whether this node is being initialized.
     pub(crate) is_initializing: AtomicBool,
     /// The state with which this node answers reads while it is a standby.
@@ -133,6 +135,8 @@ pub struct Node {
     pub(crate) pending_cleanup: Mutex<Option<Cleanup>>,
     /// Opens the cluster port for other clusters. Without it, the port counts as open.
     pub(crate) link_port: std::sync::OnceLock<Arc<dyn crate::LinkPort>>,
+    /// The recovery token, if this node is in recovery mode.
+    pub(crate) recovery: std::sync::OnceLock<sys::RecoveryToken>,
     /// Reference to this node for the `sys/` endpoints and the background workers.
     pub(crate) weak_self: Weak<Self>,
 }
@@ -182,11 +186,13 @@ impl Node {
             transition: Mutex::new(()),
             restoring: Mutex::new(()),
             replacing: Mutex::default(),
+            hold_flag: parking_lot::Mutex::default(),
             is_initializing: AtomicBool::new(false),
             standby: StandbyReads::default(),
             joining: Joining::default(),
             pending_cleanup: Mutex::new(pending_cleanup),
             link_port: std::sync::OnceLock::new(),
+            recovery: std::sync::OnceLock::new(),
             weak_self: weak_self.clone(),
         });
         node.describe_to_storage();
@@ -218,6 +224,9 @@ impl Node {
     /// `Standby` if the node is not active.
     pub fn handle(&self, request: Request) -> BoxFuture<'_, Result<Response>> {
         Box::pin(async move {
+            if let Some(token) = self.recovery.get() {
+                return Box::pin(self.recover(token, request)).await;
+            }
             let state = self.valid_state().await?;
             let active = match &*state {
                 State::Active(activation) => &activation.active,

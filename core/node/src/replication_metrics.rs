@@ -18,8 +18,9 @@ use crate::{Node, active::Active, background::workers::StepResult, cluster::metr
 
 /// Time between two readings of the status.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// The codes of the problems in the status. Each always has a gauge.
-const PROBLEM_CODES: [&str; 3] = ["link", "data", "higher-epoch"];
+/// The codes of the problems and warnings in the status. Each always has a gauge.
+const PROBLEM_CODES: [&str; 6] =
+    ["link", "data", "higher-epoch", "not-ready", "no-snapshots", "no-audit"];
 
 /// The last status of each kind in which the cluster has a role.
 #[derive(Default)]
@@ -66,7 +67,8 @@ fn kind_gauges(kind: Kind, mode: Mode, details: &ReplicationDetails) {
     gauge!("vault.replication.epoch", "kind" => name, "mode" => mode.as_str(), "replication_id" => id)
         .set(number(details.epoch));
     for code in PROBLEM_CODES {
-        let count = details.problems.iter().filter(|problem| problem.code == code).count();
+        let all = details.problems.iter().chain(&details.warnings);
+        let count = all.filter(|problem| problem.code == code).count();
         gauge!("vault.replication.problems", "kind" => name, "code" => code)
             .set(number(count as u64));
     }

@@ -8,6 +8,7 @@
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
+mod damage;
 mod dr_secondary;
 mod execute;
 mod forward;
@@ -20,5 +21,5 @@ pub(crate) mod pipeline;
 mod placement;
 pub(crate) mod remote;
 pub(crate) mod role;
-mod stages;
+pub(crate) mod stages;
 pub(crate) mod standby;

@@ -2,7 +2,7 @@
 //!
 //! `save` writes an archive, and `archive` checks and reads one. `restore` replaces the data. A
 //! clustered storage does this in one step. For other storages, `stage` copies the archive into the
-//! storage, and `replace` changes the entries.
+//! storage, and `replace` changes the entries. `copy` marks the snapshot of another cluster.
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
 //! endpoints.
@@ -10,6 +10,7 @@
 mod archive;
 pub(crate) mod bucket;
 mod control;
+pub(crate) mod copy;
 pub(crate) mod folder;
 pub(crate) mod replace;
 mod restore;

@@ -19,6 +19,7 @@ mod classes;
 mod cluster;
 mod conflicts;
 mod connection;
+mod damage;
 pub(crate) mod database;
 mod engines;
 pub(crate) mod identity;

@@ -35,6 +35,7 @@ pub async fn load_on_trial(barrier: &Barrier, settings: &NodeSettings) -> Result
         quotas: Arc::new(quota::Quotas::load(&root).await?),
         batch_keys: Arc::new(access::BatchKeys::new(&cluster.id)),
         control: Arc::new(NodeControl::new(Weak::new())),
+        hold: Arc::default(),
         settings: settings.clone(),
     };
     shared.batch_keys.load(&root).await?;

@@ -1,7 +1,7 @@
 //! The quotas of a server: their storage, and their copy in memory.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     sync::{
         Arc,
@@ -40,6 +40,8 @@ struct State {
     generation: u64,
     config: Arc<Config>,
     quotas: BTreeMap<(Kind, String), Arc<Quota>>,
+    /// The quotas whose entries cannot be read.
+    damaged: BTreeSet<(Kind, String)>,
     rates: Arc<Index>,
     leases: Arc<Index>,
 }
@@ -54,7 +56,10 @@ impl Quotas {
         }
         let mut state = State::default();
         for key in keys {
-            state.apply(&key, view.peek(&key).await?.as_deref())?;
+            match Error::unless_damaged(view.peek(&key).await)? {
+                Some(value) => state.apply(&key, value.as_deref())?,
+                None => state.note_damage(&key),
+            }
         }
         Ok(Self { state: Arc::new(ArcSwap::from_pointee(state.indexed())), ..Self::default() })
     }
@@ -79,6 +84,18 @@ impl Quotas {
     /// Reports whether the server has a quota of this kind.
     pub fn has_any(&self, kind: Kind) -> bool {
         !self.state.load().index(kind).is_empty()
+    }
+
+    /// Fails if a quota of this kind is damaged. Its scope is unknown, so it may apply anywhere.
+    pub fn check_undamaged(&self, kind: Kind) -> Result<()> {
+        let state = self.state.load();
+        let Some((_, name)) = state.damaged.iter().find(|it| it.0 == kind) else { return Ok(()) };
+        let text = format!(
+            "the quota {} is damaged, and may apply to this request; an operator must write it \
+             again or delete it",
+            key(kind, name)
+        );
+        Err(Error::new(Code::Unavailable, text))
     }
 
     /// Reports whether the quota of a login depends on its role.
@@ -156,6 +173,16 @@ impl Quotas {
         self.commit(view, &state, keys)
     }
 
+    /// Deletes the quota with this name if it is damaged.
+    pub async fn delete_damaged(&self, view: &dyn View, kind: Kind, name: &str) -> Result<()> {
+        let id = (kind, name.to_owned());
+        if !self.state.load().damaged.contains(&id) {
+            return Ok(());
+        }
+        let state = self.begin(view).await?;
+        self.commit(view, &state, [(key(kind, name), None)])
+    }
+
     /// Changes the settings of all rate limits.
     pub async fn configure(
         &self,
@@ -169,8 +196,11 @@ impl Quotas {
 
     /// Returns the state for a change, or a conflict if another change was just committed.
     async fn begin(&self, view: &dyn View) -> Result<Arc<State>> {
-        let stored: Option<u64> = decode(GENERATION, view.get(GENERATION).await?.as_deref())?;
+        let stored = Error::unless_damaged(view.get(GENERATION).await)?;
         let state = self.state.load_full();
+        // The change replaces a damaged counter.
+        let Some(stored) = stored else { return Ok(state) };
+        let stored: Option<u64> = decode(GENERATION, stored.as_deref())?;
         if stored.unwrap_or(0) == state.generation { Ok(state) } else { Err(conflict()) }
     }
 
@@ -203,8 +233,8 @@ impl State {
             CONFIG => self.config = Arc::new(decode(key, value)?.unwrap_or_default()),
             GENERATION => self.generation = decode(key, value)?.unwrap_or(0),
             _ => {
-                let named = |kind| Some((kind, key.strip_prefix(&self::key(kind, ""))?.to_owned()));
-                let Some(id) = KINDS.into_iter().find_map(named) else { return Ok(()) };
+                let Some(id) = id_of(key) else { return Ok(()) };
+                self.damaged.remove(&id);
                 let old = self.quotas.remove(&id);
                 let Some(record) = decode(key, value)? else { return Ok(()) };
                 let quota = Quota {
@@ -217,6 +247,15 @@ impl State {
             }
         }
         Ok(())
+    }
+
+    /// Replaces an entry that cannot be read by the strictest value that it may have had.
+    fn note_damage(&mut self, key: &str) {
+        if key == CONFIG {
+            let config = Config { audits: true, exempt_paths: Vec::new(), ..Config::default() };
+            self.config = Arc::new(config);
+        }
+        self.damaged.extend(id_of(key));
     }
 
     /// Empties the lease counters if a scope has changed since `old`. Leases may then belong to
@@ -253,6 +292,12 @@ impl State {
 
 fn key(kind: Kind, name: &str) -> String {
     format!("{FOLDER}{}/{name}", kind.name())
+}
+
+/// Returns the kind and the name of the quota that is stored at a key.
+fn id_of(stored_at: &str) -> Option<(Kind, String)> {
+    let named = |kind| Some((kind, stored_at.strip_prefix(&key(kind, ""))?.to_owned()));
+    KINDS.into_iter().find_map(named)
 }
 
 fn conflict() -> Error {

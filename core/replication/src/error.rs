@@ -104,6 +104,11 @@ impl Error {
         }
     }
 
+    /// Returns the storage key that the text of the other cluster's error names, or its beginning.
+    pub(crate) fn key_in(reason: &str) -> Option<&str> {
+        Some(reason.split_once("the entry \"")?.1.split_once("\" ")?.0)
+    }
+
     pub(crate) fn diverged(secondary: Option<Position>, primary: u64) -> Self {
         Self::Diverged { secondary: secondary.map_or(0, |position| position.number), primary }
     }

@@ -8,10 +8,14 @@
 mod accept;
 mod addresses;
 mod announce;
+mod ask;
 mod channel;
 mod follow;
+mod held;
+mod limits;
 mod manage;
 mod messages;
+mod readiness;
 mod records;
 mod register;
 mod search;
@@ -23,7 +27,7 @@ mod token;
 use std::{fmt, sync::Arc};
 
 use async_trait::async_trait;
-use barrier::Transaction;
+use barrier::{CommitLog, Transaction};
 use bytes::Bytes;
 pub use cluster::link::{CallError, LinkRequest};
 use jiff::Timestamp;
@@ -34,8 +38,10 @@ use serde::{Deserialize, Serialize};
 pub use self::{
     accept::{answer_as_standby, answer_when_sealed},
     addresses::{ADDRESSES_MAX, parse_address},
+    ask::Answer,
     manage::{IssuedToken, TokenRequest},
     messages::DATA_FORMAT,
+    readiness::Duties,
     register::Registration,
     state::LinkState,
     status::{ConnectionState, LinkStatus, PrimaryStatus, SecondaryStatus},
@@ -50,6 +56,14 @@ const ATTEMPTS_MAX: usize = 16;
 pub async fn origin(view: &dyn View, kind: Kind) -> Result<Option<(String, u64)>> {
     let own = records::read::<records::Own>(view, records::own_key(kind)).await?;
     Ok(own.map(|own| (own.set_id, own.epoch)))
+}
+
+/// Returns the IDs of the secondaries that have used their token. `view` is the view of the root
+/// namespace.
+pub async fn secondary_ids(view: &dyn View, kind: Kind) -> Result<Vec<String>> {
+    let records = records::Records::read(view, kind).await?;
+    let records = records.filter(|records| records.own.side != records::Side::Secondary);
+    Ok(records.iter().flat_map(|it| it.registered()).map(|(id, _)| id.clone()).collect())
 }
 
 /// The kind of replication.
@@ -141,6 +155,27 @@ pub trait Host: Send + Sync {
 
     /// Answers a call of a performance secondary.
     async fn answer(&self, id: &str, request: Bytes) -> Bytes;
+
+    /// Returns the commits of this activation, if it numbers them.
+    fn log(&self) -> Option<&CommitLog> {
+        None
+    }
+
+    /// Returns the duties of this cluster that replication does not copy.
+    fn duties(&self) -> Duties {
+        Duties::default()
+    }
+
+    /// Returns the reason why this secondary could not serve its data, if there is one. The quick
+    /// check is repeated all the time, and the thorough one precedes a planned switch.
+    async fn obstacle(&self, _is_thorough: bool) -> Option<String> {
+        None
+    }
+
+    /// Reports whether this primary has a path filter for a performance secondary, if it can tell.
+    async fn has_filter(&self, _id: &str) -> Option<bool> {
+        None
+    }
 }
 
 /// The links of one activation.

@@ -164,6 +164,7 @@ impl Role {
         let key = key(kind);
         let stored = transaction.get(key).await.map_err(|cause| match cause {
             barrier::Error::Sealed => Error::new(logical::Code::Sealed, "Vault is sealed"),
+            cause if cause.is_damage() => Error::damaged(key, cause),
             cause => Error::unavailable("cannot read the replication role; try again", cause),
         })?;
         let Some(value) = stored else { return Ok(Self::default()) };

@@ -50,7 +50,14 @@ impl Sender {
 
     async fn serve(&self, mut link: Link, is_demoted: bool) -> Error {
         let connected = self.progress.connect(Some(self.source.log()));
-        let Err(error) = self.converse(&mut link, is_demoted).await;
+        let Err(mut error) = self.converse(&mut link, is_demoted).await;
+        // Only the primary is sure to have the record of the mount.
+        if let Error::Remote { reason, .. } = &mut error
+            && let Some(key) = Error::key_in(reason)
+            && let Some(place) = self.source.locate(key).await
+        {
+            *reason = format!("{reason}. {place}");
+        }
         self.progress.fail(&error);
         drop(connected);
         link.close(&error).await;

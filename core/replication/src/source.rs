@@ -17,6 +17,12 @@ pub trait Source: Send + Sync {
     /// Returns the positions at which this cluster has taken over from earlier primaries.
     fn took_over(&self) -> &[TookOver];
 
+    /// Returns a sentence that names the mount and the path of a storage key, if it has any.
+    async fn locate(&self, key: &str) -> Option<String> {
+        let _ = key;
+        None
+    }
+
     /// Checks that no other node has become active. Fails with
     /// [`Error::Inactive`](crate::Error::Inactive) otherwise.
     async fn confirm(&self) -> Result<()>;

@@ -24,6 +24,13 @@ pub trait Target: Send + Sync {
     /// it asks about local keys only during the first copy.
     fn is_replicated(&self, key: &str, is_first_copy: bool) -> bool;
 
+    /// Returns a further change for the set in which a changed path filter causes this deletion.
+    /// With it, a secondary remembers that the primary may still have the entry.
+    fn mark_filtered(&self, key: &str) -> Option<Change> {
+        let _ = key;
+        None
+    }
+
     /// Shows a performance secondary all changes of a complete set, in parts, before the first is
     /// applied. After a failure it sees the remaining changes again. It may commit local keys.
     ///

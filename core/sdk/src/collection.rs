@@ -44,7 +44,7 @@ impl<T: Record> Collection<T> {
 
     /// Reports whether a record exists.
     pub async fn contains(&self, view: &dyn View, name: &str) -> Result<bool> {
-        Ok(view.get(&self.key(name)?).await?.is_some())
+        view.contains(&self.key(name)?).await
     }
 
     /// Creates or replaces a record.

@@ -52,7 +52,7 @@ impl<E: Engine> Routes<E> {
             endpoints: Vec::new(),
             leases: Vec::new(),
             task: None,
-            has_internal_tasks: false,
+            has_internal_tasks: true,
         };
         E::routes(&mut routes);
         routes.endpoints.iter_mut().for_each(Endpoint::finish);
@@ -69,6 +69,9 @@ impl<E: Engine> Routes<E> {
 
     /// Sets the handler of the tasks that [`add_task`](crate::add_task) stores. `T` is usually an
     /// enum. After a failover a task runs twice, a minute apart, so it must be idempotent.
+    ///
+    /// This marks the engine as one that changes other systems. A test copy of a cluster holds its
+    /// tasks, its periodic work, and the renewal and revocation of its leases.
     pub fn task<T: Record, H>(&mut self, handler: H)
     where
         H: for<'a> Handler<'a, E, BackgroundCall<'a>, T, ()>,
@@ -77,6 +80,7 @@ impl<E: Engine> Routes<E> {
             let running = decode("task", work).map(|task| handler.call(engine, call, task));
             Box::pin(async move { running?.await })
         }));
+        self.has_internal_tasks = false;
     }
 
     /// Sets the handler of tasks that change only the engine's part of the storage. They are not

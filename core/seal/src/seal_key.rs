@@ -18,10 +18,10 @@ pub const SHAMIR_KEK: &str = "core/shamir-kek";
 /// Storage folder with copies of the keys of all seals except the main seal.
 const OTHERS: &str = "core/seal-keys/";
 
-/// Reads the key of the main seal. Returns `None` if the barrier does not contain it.
+/// Reads the key of the main seal. Returns `None` if the barrier has no intact copy.
 pub async fn stored_seal_key(barrier: &Barrier) -> Result<Option<Secret<Vec<u8>>>> {
     // A transaction would keep a copy of the key in memory without wiping it.
-    Ok(barrier.get(SHAMIR_KEK).await?.map(secret))
+    intact(barrier.get(SHAMIR_KEK).await)
 }
 
 /// Stores the key of the main seal with the commit of a transaction.
@@ -39,7 +39,15 @@ pub(crate) fn path(records: &Records, record: &Record) -> String {
 
 pub(crate) async fn read(transaction: &Transaction, path: &str) -> Result<Option<Secret<Vec<u8>>>> {
     // `peek` keeps no copy.
-    Ok(transaction.peek(path).await?.map(secret))
+    intact(transaction.peek(path).await)
+}
+
+/// Treats a damaged copy as missing. The next unseal with its seal stores the copy again.
+fn intact(read: barrier::Result<Option<Bytes>>) -> Result<Option<Secret<Vec<u8>>>> {
+    match read {
+        Err(error) if error.is_damage() => Ok(None),
+        read => Ok(read?.map(secret)),
+    }
 }
 
 pub(crate) fn put(transaction: &Transaction, path: &str, key: Secret<Vec<u8>>) {

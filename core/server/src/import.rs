@@ -17,7 +17,10 @@ use node::NodeSettings;
 use plugin_host::{Catalog, Runtime};
 
 use self::keys::OpenSeal;
-pub use self::keys::{KeyLines, Unseal, UnsealKeys};
+pub use self::{
+    backup::{VerifiedSnapshot, verify_snapshot},
+    keys::{KeyLines, Unseal, UnsealKeys},
+};
 use crate::{
     ServerOptions,
     error::{Error, Result},
@@ -29,6 +32,7 @@ use crate::{
     reload, seals, setup,
 };
 
+mod backup;
 mod destination;
 mod keys;
 
@@ -139,7 +143,7 @@ impl Import {
         let converted = async {
             let old_seals = self.old_config.as_ref().map_or(&[][..], |old| &old.seals);
             let opened = keys::open(&old, seals, old_seals, &options.keys, reporter).await?;
-            opened.check_snapshot(&copied).await?;
+            opened.check_snapshot(copied.snapshot.as_ref()).await?;
             let report = convert(&old, &new, &opened, &settings, &options.skips, reporter).await?;
             Ok::<_, Error>((report, opened.unseal))
         };

@@ -43,6 +43,7 @@ mod systemd;
 mod telemetry;
 mod web_ui;
 
+pub use node::VerifyReport;
 pub use plugin_host::ProviderKind;
 
 pub use crate::{

@@ -61,9 +61,8 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     let generated = dev_config(options)?;
     let (config, log) = load_config_and_start_log(options, generated.as_ref())?;
     let open_files = process::prepare(&config);
-    let telemetry = Telemetry::start()?;
+    let (telemetry, mut signals) = (Telemetry::start()?, Signals::listen()?);
     let upkeep = telemetry.upkeep();
-    let mut signals = Signals::listen()?;
     systemd::starting();
     diagnostics::start(telemetry.clone())?;
     // Listeners come before the storage: a wrong address or certificate must not leave it open.
@@ -83,6 +82,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         // A storage or plugin that hangs must not delay the end of the process.
         () = signals.stop.received() => return Ok(()),
     };
+    apply_start_flags(options, &node);
     if peers.is_none() && node.has_ha() && !config.disable_clustering {
         cluster_ports = listeners::open_cluster_ports(&config, &shared, None).await?;
     }
@@ -110,6 +110,16 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
     tokio::join!(pod_labels.stop(), stop(servers, &node, storage.as_ref(), &log));
     upkeep.abort();
     outcome
+}
+
+/// Applies the flags that limit what the node does, before it gets a request or unseals itself.
+fn apply_start_flags(options: &ServerOptions, node: &Node) {
+    if options.is_recovery {
+        node.enter_recovery_mode();
+    }
+    if options.holds_work {
+        node.hold_work();
+    }
 }
 
 /// Generates the configuration of a development server, unless its files are complete.
@@ -171,7 +181,8 @@ async fn run_until_stop(
         tokio::select! {
             () = signals.wait_for_stop(reload) => Ok(()),
             error = storage_health::wait_for_damage(storage) => Err(error),
-            never = crate::peer::renewal::run(node, reload.started_with, reload.servers) => match never {},
+            never = crate::peer::renewal::run(node, reload.started_with, reload.servers),
+                if !node.is_in_recovery_mode() => match never {},
         }
     };
     let outcome = systemd::while_ready(node, serving).await;

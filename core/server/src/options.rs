@@ -17,6 +17,10 @@ pub struct ServerOptions {
     pub log_file: LogFileSettings,
     /// Whether log lines in the standard format are coloured.
     pub log_colours: bool,
+    /// Whether work on other systems waits until an operator releases it.
+    pub holds_work: bool,
+    /// Whether the server stays sealed, and only lets the key holders repair its entries.
+    pub is_recovery: bool,
     /// Options of a development server; `None` for any other server.
     pub dev: Option<DevOptions>,
     /// Folder of this server if it is a node of a development cluster. The server ends with this

@@ -74,6 +74,7 @@ pub(crate) async fn while_reloading(reload: impl Future<Output = ()>) {
 fn status_line(node: &Node) -> &'static str {
     match node.health_state() {
         HealthState::Uninitialized => "not initialized",
+        HealthState::Sealed if node.is_in_recovery_mode() => "recovery mode",
         HealthState::Sealed if node.is_witness() => "witness",
         HealthState::Sealed => "sealed",
         HealthState::Standby => "standby",

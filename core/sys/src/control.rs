@@ -54,9 +54,24 @@ pub trait Control: Send + Sync {
         Err(Error::unsupported_path())
     }
 
+    /// Returns a sentence for each cause why the cluster holds work or links.
+    fn hold_reasons(&self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    /// Ends the hold on work and links.
+    async fn release_hold(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the operations on the replication between clusters.
     fn replication(&self) -> Option<&dyn Replication> {
         None
+    }
+
+    /// Checks as many stored entries after a key as one request may.
+    async fn verify(&self, _after: &str) -> Result<crate::VerifyReport> {
+        Err(Error::unsupported_path())
     }
 
     /// Returns the seal of the node.

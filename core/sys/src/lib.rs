@@ -20,6 +20,7 @@ mod errors;
 mod events;
 mod explain;
 mod help;
+mod hold;
 mod host_info;
 pub mod import;
 mod in_flight;
@@ -46,6 +47,7 @@ mod plugins;
 mod policies;
 mod quotas;
 mod raw;
+mod recovery;
 mod rekey;
 mod remount;
 mod replication;
@@ -66,6 +68,7 @@ mod tools;
 mod twins;
 mod unwrapped;
 mod values;
+mod verify;
 mod versions;
 mod wrapping;
 
@@ -86,8 +89,9 @@ pub use crate::{
         record::{NAMESPACE_DELETIONS, NAMESPACE_IDS, NAMESPACE_RECORDS, NamespaceRecord},
         root_only::check_path_in_namespace,
     },
-    path_filters::filter::{PathFilter, PathFilters, is_built_in},
+    path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     peers::{ClusterState, PeerAccess},
+    recovery::{RecoveryToken, recovery_backend},
     replication::{
         Replication, ReplicationCommand,
         status::{
@@ -107,5 +111,6 @@ pub use crate::{
     storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
     sys::{SysSettings, backend},
     take_over::{TakeOver, is_take_over_path},
+    verify::{DamagedEntry, VerifyReport},
     versions::InstalledVersion,
 };

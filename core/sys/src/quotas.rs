@@ -131,6 +131,8 @@ async fn list(sys: &Services, cx: Context<'_>, paging: Paging) -> Result<Reply<K
 async fn delete(sys: &Services, cx: Context<'_>, input: Name) -> Result<Reply> {
     if let Some(quota) = sys.quotas.get(kind(&cx), &input.name) {
         sys.quotas.delete(cx.view, &[quota]).await?;
+    } else {
+        sys.quotas.delete_damaged(cx.view, kind(&cx), &input.name).await?;
     }
     Ok(Reply::none())
 }

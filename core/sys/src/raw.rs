@@ -1,5 +1,5 @@
 //! `sys/raw`: reads and writes decrypted entries of the store, for repairs. The configuration must
-//! enable the endpoint.
+//! enable the endpoint, except in recovery mode.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use sdk::{Context, Error, JsonSchema, Keys, Paging, PathAuth, Reply, Result, Routes};
@@ -23,6 +23,27 @@ const PROTECTED: &[&str] = &[
     "core/retired-root-key",
     access::BATCH_KEYS,
 ];
+
+/// Protected entries that recovery mode deletes if they are damaged. They prevent the unseal, and no
+/// other endpoint can replace them.
+const DELETABLE_IF_DAMAGED: &[&str] = &["core/replication", access::BATCH_KEYS];
+
+/// An engine that has the endpoint `raw/`.
+pub(crate) trait RawAccess: sdk::Engine {
+    /// Whether the engine is that of recovery mode.
+    const IS_RECOVERY: bool;
+
+    /// Reports whether clients may use the endpoint.
+    fn is_enabled(&self) -> bool;
+}
+
+impl RawAccess for Services {
+    const IS_RECOVERY: bool = false;
+
+    fn is_enabled(&self) -> bool {
+        self.settings.raw
+    }
+}
 
 #[derive(Deserialize, JsonSchema)]
 struct Location {
@@ -65,15 +86,15 @@ struct Listing {
     paging: Paging,
 }
 
-pub(crate) fn routes(routes: &mut Routes<Services>) {
+pub(crate) fn routes<E: RawAccess>(routes: &mut Routes<E>) {
     routes
         .at("raw/:path*", "Reads, writes, deletes or lists decrypted entries of the store.")
-        .only_if(|sys| sys.settings.raw)
+        .only_if(E::is_enabled)
         .auth(PathAuth::Sudo)
-        .read(read)
-        .write(write)
-        .delete(delete)
-        .list(list);
+        .read(read::<E>)
+        .write(write::<E>)
+        .delete(delete::<E>)
+        .list(list::<E>);
 }
 
 fn key(location: &Location) -> Result<&str> {
@@ -84,7 +105,7 @@ fn key(location: &Location) -> Result<&str> {
     Ok(key)
 }
 
-async fn read(_: &Services, cx: Context<'_>, input: Entry) -> Result<Reply<Content>> {
+async fn read<E: RawAccess>(_: &E, cx: Context<'_>, input: Entry) -> Result<Reply<Content>> {
     let value = match key(&input.location)? {
         "" => None,
         key => cx.view.get(key).await?,
@@ -98,7 +119,7 @@ async fn read(_: &Services, cx: Context<'_>, input: Entry) -> Result<Reply<Conte
     Reply::new(&Content { value })
 }
 
-async fn write(_: &Services, cx: Context<'_>, input: NewEntry) -> Result<Reply> {
+async fn write<E: RawAccess>(_: &E, cx: Context<'_>, input: NewEntry) -> Result<Reply> {
     let text = input.content.value;
     let value = match input.entry.encoding.as_str() {
         "base64" => BASE64_STANDARD
@@ -112,12 +133,16 @@ async fn write(_: &Services, cx: Context<'_>, input: NewEntry) -> Result<Reply> 
     Ok(Reply::none().ignoring(&cx.request.data, &names, "values are not compressed"))
 }
 
-async fn delete(_: &Services, cx: Context<'_>, input: Location) -> Result<Reply> {
-    cx.view.delete(key(&input)?)?;
+async fn delete<E: RawAccess>(_: &E, cx: Context<'_>, input: Location) -> Result<Reply> {
+    let path = input.path.as_str();
+    let is_damaged = E::IS_RECOVERY
+        && DELETABLE_IF_DAMAGED.iter().any(|prefix| path.starts_with(prefix))
+        && Error::unless_damaged(cx.view.peek(path).await)?.is_none();
+    cx.view.delete(if is_damaged { path } else { key(&input)? })?;
     Ok(Reply::none())
 }
 
-async fn list(_: &Services, cx: Context<'_>, input: Listing) -> Result<Reply<Keys>> {
+async fn list<E: RawAccess>(_: &E, cx: Context<'_>, input: Listing) -> Result<Reply<Keys>> {
     let prefix = match key(&input.location)? {
         "" => String::new(),
         key => format!("{key}/"),

@@ -111,6 +111,14 @@ async fn run(
     Ok(Reply::none())
 }
 
+/// Returns what this secondary, or the secondary with this ID, would lack as the primary.
+async fn shortcomings(sys: &Services, call: &Call<'_>, id: Option<&str>) -> Result<Vec<String>> {
+    let details = control(sys)?.status(kind(call)).await?.details.unwrap_or_default();
+    let obstacles = details.problems.into_iter().filter(|problem| problem.code == "not-ready");
+    let all = obstacles.chain(details.warnings).filter(|it| it.secondary_id.as_deref() == id);
+    Ok(all.filter_map(|problem| problem.message).collect())
+}
+
 /// Returns a parameter without the white space that may surround a pasted text, unless it is empty.
 fn given(text: &str) -> Option<&str> {
     Some(text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}'))

@@ -31,11 +31,11 @@ const OF_DR_SECONDARY: &str = "replication/";
 
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default)]
-struct NewAttempt {
+pub(crate) struct NewAttempt {
     /// One-time password that encrypts the token, with 26 or 28 characters.
-    otp: String,
+    pub(crate) otp: String,
     /// PGP key that encrypts the token.
-    pgp_key: String,
+    pub(crate) pgp_key: String,
 }
 
 #[derive(Default, Deserialize, JsonSchema)]

@@ -22,6 +22,12 @@ pub trait Snapshots: Send + Sync {
     /// with the same seal.
     async fn check(&self, archive: Arc<File>, force: bool) -> Result<()>;
 
+    /// Returns the archive that replaces the data. It is a new one if the restored cluster must hold
+    /// its work or its links.
+    async fn prepare(&self, archive: Arc<File>, _is_test_copy: bool) -> Result<Arc<File>> {
+        Ok(archive)
+    }
+
     /// Checks that the node can create a client for the bucket of a schedule. Sends no request.
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()>;
 

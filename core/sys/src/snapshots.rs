@@ -1,5 +1,5 @@
-//! `sys/storage/raft/snapshot` and `snapshot-force`: saves all entries of the storage in an
-//! archive, and restores them. Despite their names, these paths work with every storage.
+//! `sys/storage/raft/snapshot`, `snapshot-force` and `snapshot-copy`: saves all entries of the storage
+//! in an archive, and restores them. Despite their names, these paths work with every storage.
 
 use std::sync::Arc;
 
@@ -15,6 +15,17 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("storage/raft/snapshot-force", "Restores a snapshot of any cluster.")
         .write(restore_any)
         .writes(Writes::Local);
+    routes
+        .at("storage/raft/snapshot-copy", "Restores a snapshot of any cluster as a test copy.")
+        .write(restore_copy)
+        .writes(Writes::Local);
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Mode {
+    Own,
+    Any,
+    TestCopy,
 }
 
 async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
@@ -24,19 +35,25 @@ async fn save(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
 }
 
 async fn restore_own(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    restore(sys, cx, false).await
+    restore(sys, cx, Mode::Own).await
 }
 
 async fn restore_any(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
-    restore(sys, cx, true).await
+    restore(sys, cx, Mode::Any).await
+}
+
+async fn restore_copy(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {
+    restore(sys, cx, Mode::TestCopy).await
 }
 
 /// Receives and checks a snapshot archive. The node replaces its data only after the request is
 /// committed and audited, because the snapshot may contain other tokens and audit devices.
-async fn restore(sys: &Services, cx: Context<'_>, force: bool) -> Result<Reply> {
+async fn restore(sys: &Services, cx: Context<'_>, mode: Mode) -> Result<Reply> {
     let upload = cx.request.upload.as_ref();
     let upload = upload.ok_or_else(|| Error::invalid("the request contains no snapshot"))?;
     let archive = upload.file().await?;
-    sys.control.snapshots().check(Arc::clone(&archive), force).await?;
+    let snapshots = sys.control.snapshots();
+    snapshots.check(Arc::clone(&archive), mode != Mode::Own).await?;
+    let archive = snapshots.prepare(archive, mode == Mode::TestCopy).await?;
     Ok(Reply::none().edit(|response| response.then = Some(NodeAction::Restore(archive))))
 }

@@ -73,9 +73,11 @@ impl Engine for Services {
         take_over::routes(routes);
         autopilot::routes(routes);
         snapshots::routes(routes);
+        crate::hold::routes(routes);
         snapshot_schedules::routes(routes);
         crate::path_filters::routes(routes);
         replication::routes(routes);
+        crate::verify::routes(routes);
         raw::routes(routes);
     }
 

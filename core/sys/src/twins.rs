@@ -35,9 +35,17 @@ pub(crate) const TWINS: &[Twins] = &[
     Twins::Reaches("storage/raft/demote", MEMBERS),
     Twins::Reaches("storage/raft/promote", MEMBERS),
     Twins::Reaches("storage/raft/take-over", MEMBERS),
+    Twins::Reaches("storage/raft/snapshot-copy", &["storage/raft/snapshot-force"]),
     Twins::Reaches("storage/raft/snapshot-status", &["storage/raft/snapshot-auto/status"]),
     // These handlers check the policies for each path that they use.
     Twins::None(&["kv/copy", "kv/move", "policies/explain", "policies/who-can"]),
     // These show only what clients also see without a token, or what no other path has.
-    Twins::None(&["seals", "wrapping/pubkey", "internal/counters/tokens"]),
+    Twins::None(&[
+        "hold",
+        "hold/release",
+        "seals",
+        "wrapping/pubkey",
+        "internal/counters/tokens",
+        "verify",
+    ]),
 ];

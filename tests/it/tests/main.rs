@@ -73,6 +73,8 @@ mod pki_revocation;
 #[cfg(test)]
 mod plugin;
 #[cfg(test)]
+mod recovery;
+#[cfg(test)]
 mod replication;
 #[cfg(test)]
 mod requests;

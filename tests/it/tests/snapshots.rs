@@ -82,6 +82,37 @@ async fn travel(stanzas: &[&str]) {
 }
 
 #[tokio::test]
+async fn a_test_copy_saves_no_automatic_snapshots_until_its_release() {
+    let folder = TempDir::new().unwrap();
+    let (file, backups) = (folder.path().join("a.snap"), folder.path().join("backups"));
+    let (first, root, keys) = TestServer::unsealed(FILE).await;
+    let schedule = json!({"interval": "1h", "path_prefix": backups});
+    root.write("sys/storage/raft/snapshot-auto/config/hourly", &schedule).await.unwrap();
+    run(&first, &keys.root_token, &["save"], &file);
+    drop(first);
+    std::fs::create_dir(&backups).unwrap();
+
+    let stanza = format!("api_addr = \"http://127.0.0.1:1\"\n{RAFT}");
+    let (lab, _, own) = TestServer::unsealed_with_listener(&stanza, &cluster_listener()).await;
+    let refused = command(&lab, &own.root_token, &["restore", "-test-copy"], &file).output();
+    assert!(String::from_utf8(refused.unwrap().stderr).unwrap().contains("needs -force"));
+    run(&lab, &own.root_token, &["restore", "-force", "-test-copy"], &file);
+    lab.unseal(&keys).await;
+    let hold = |verb| {
+        let mut command = Command::new(binary());
+        command.env_clear().env("HOME", lab.folder()).env("STRONGROOM_ADDR", lab.url());
+        command.env("STRONGROOM_TOKEN", &keys.root_token).args(["operator", "hold", verb]);
+        String::from_utf8(command.output().unwrap().stdout).unwrap()
+    };
+    assert!(hold("status").starts_with("Held: this cluster is a test copy"));
+    let saved = || std::fs::read_dir(&backups).unwrap().count();
+    assert_eq!(saved(), 0);
+    assert!(hold("release").starts_with("Success!"));
+    lab.until("the schedule saves a snapshot", async |_| saved() > 0).await;
+    assert_eq!(hold("status"), "Nothing is held.\n");
+}
+
+#[tokio::test]
 async fn a_snapshot_travels_through_the_storages() {
     let postgresql = Store::start(StoreKind::Postgresql).await;
     travel(&[RAFT, &postgresql.stanza("storage"), FILE]).await;

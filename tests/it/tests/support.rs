@@ -266,6 +266,14 @@ impl TestServer {
         self.ready().await;
     }
 
+    /// Starts the server process again after its end, in recovery mode.
+    pub(crate) async fn start_in_recovery_mode(&mut self) {
+        let mut command = serve(&self.config);
+        command.arg("-recovery");
+        self.child = spawn(command, self.folder.path(), &self.variables);
+        self.ready().await;
+    }
+
     /// Starts the server process again without waiting until it responds.
     pub(crate) fn launch(&mut self) {
         self.child = spawn(serve(&self.config), self.folder.path(), &self.variables);

@@ -61,7 +61,9 @@ pub struct PublicPoint {
 impl Jwts {
     /// Loads the key that signs JWT wrapping tokens, or creates one in a new store.
     pub(crate) async fn load(view: &dyn View) -> Result<Self> {
-        if let Some(record) = json::get::<Record>(view, KEY).await? {
+        // A new key replaces a damaged one, which only ends the JWTs that it has signed.
+        let stored = logical::Error::unless_damaged(json::get::<Record>(view, KEY).await)?;
+        if let Some(record) = stored.flatten() {
             let corrupt = || logical::Error::internal(format!("corrupt JWT signing key at {KEY}"));
             let stored = STANDARD.decode(&record.pkcs8).map_err(|_| corrupt())?;
             let key = PrivateKey::from_pkcs8(&Secret::new(stored)).map_err(|_| corrupt())?;

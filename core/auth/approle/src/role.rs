@@ -182,6 +182,17 @@ impl Named {
     }
 }
 
+/// Deletes a role that cannot be read. Its role ID must not lead to a later role with the same name.
+/// Its secret IDs stay, but no role has the key that finds them.
+pub(crate) async fn delete_damaged(view: &dyn View, name: &str) -> Result<()> {
+    for key in NAMES.page(view, "", 0).await?.keys {
+        if NAMES.get(&logical::PeekView(view), &key).await?.is_some_and(|it| it == name) {
+            NAMES.delete(view, &key)?;
+        }
+    }
+    ROLES.delete(view, name)
+}
+
 /// Returns the name of the role with this role ID.
 pub(crate) async fn name_of(view: &dyn View, role_id: &str) -> Result<Option<String>> {
     NAMES.get(view, &index_key(role_id)).await

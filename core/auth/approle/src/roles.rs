@@ -114,7 +114,11 @@ fn adjust_token_type(sent: &Data, changes: &mut Changes<Settings>) -> Result<Opt
 }
 
 async fn delete(_: &AppRole, cx: Context<'_>, name: Named) -> Result<Reply> {
-    if let Some(role) = ROLES.get(cx.view, &name.key()?).await? {
+    let name = name.key()?;
+    let Some(stored) = Error::unless_damaged(ROLES.get(cx.view, &name).await)? else {
+        return crate::role::delete_damaged(cx.view, &name).await.map(|()| Reply::none());
+    };
+    if let Some(role) = stored {
         role.delete(cx.view)?;
         // Each cluster finds its local secret IDs without a role in its periodic work.
         if !role.settings.local_secret_ids {

@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 
 use super::{
     Context,
+    followers::Followers,
     history::History,
     owners::Owners,
     records::{self, EMPTY_RECORD_BYTES, RecordName},
@@ -61,6 +62,7 @@ pub(super) struct Inner {
     pub(super) history: History,
     pub(super) queue: Mutex<Queue>,
     pub(super) state: Mutex<State>,
+    pub(super) followers: Mutex<Arc<Followers>>,
     /// Wakes the followers after each batch.
     pub(super) advanced: Notify,
 }
@@ -164,6 +166,7 @@ impl CommitLog {
             history,
             queue: Mutex::new(queue),
             state: Mutex::new(state),
+            followers: Mutex::default(),
             advanced: Notify::new(),
         })))
     }

@@ -36,6 +36,7 @@ pub struct Scan {
     keys: KeyScan,
     owners: Owners,
     least: Class,
+    lists_damaged: bool,
 }
 
 impl CommitLog {
@@ -106,7 +107,8 @@ impl CommitLog {
         // The listings do not see the writes that wait in the journal.
         drop(store.settled().await?);
         let keys = KeyScan::after(store.storage.clone(), LISTINGS_MAX, after);
-        Ok(Scan { log: self.clone(), keys, owners: self.owners(), least: least.max(Class::Local) })
+        let (owners, least) = (self.owners(), least.max(Class::Local));
+        Ok(Scan { log: self.clone(), keys, owners, least, lists_damaged: false })
     }
 
     /// Reads and decrypts several entries at the same time.
@@ -127,6 +129,28 @@ impl CommitLog {
 }
 
 impl Scan {
+    /// Makes the scan return a damaged entry without a value, instead of failing.
+    #[must_use]
+    pub fn listing_damaged(self) -> Self {
+        Self { lists_damaged: true, ..self }
+    }
+
+    /// Returns `None` for an entry that is gone, and `Some(None)` for a damaged one.
+    async fn values(&mut self, keys: &[String]) -> Result<Vec<Option<Option<Bytes>>>> {
+        match self.log.values(keys).await {
+            Err(error) if self.lists_damaged && error.is_damage() => {}
+            values => return Ok(values?.into_iter().map(|value| value.map(Some)).collect()),
+        }
+        let mut values = Vec::with_capacity(keys.len());
+        for key in keys.chunks(1) {
+            values.push(match self.log.values(key).await {
+                Err(error) if error.is_damage() => Some(None),
+                value => value?.pop().flatten().map(Some),
+            });
+        }
+        Ok(values)
+    }
+
     /// Returns the next entries in the order of their keys. An empty list marks the end.
     pub async fn next(&mut self) -> Result<Vec<Change>> {
         let mut changes = Vec::new();
@@ -145,10 +169,10 @@ impl Scan {
             if keys.is_empty() {
                 break;
             }
-            let values = self.log.values(&keys).await?;
+            let values = self.values(&keys).await?;
             for ((key, rule), value) in keys.into_iter().zip(rules).zip(values) {
                 let class = self.owners.class(&rule, &[]).await?;
-                if value.is_some() && class >= self.least {
+                if let Some(value) = value.filter(|_| class >= self.least) {
                     changes.push(Change { key, value, class });
                 }
             }

@@ -5,6 +5,7 @@
 
 use std::{
     iter, mem,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -14,6 +15,7 @@ use tokio::sync::oneshot;
 
 use super::{
     Ending, HISTORY,
+    followers::{self, Followers},
     log::Buffered,
     owners::Owners,
     records::{self, EMPTY_RECORD_BYTES, KEY_BYTES, RecordName},
@@ -50,6 +52,8 @@ struct Waiting {
     classes: Vec<Class>,
     /// Widest class that the commit may write.
     writable: Class,
+    /// The limits of the secondaries. `None` for a commit that the primary has accepted already.
+    followers: Option<Arc<Followers>>,
     /// Whether the commit can change the class of other keys. It then has a batch of its own.
     writes_owner: bool,
     deadline: Instant,
@@ -105,6 +109,7 @@ impl CommitLog {
             writes: batch.writes,
             classes: Vec::new(),
             writable: if batch.is_replicated { Class::Shared } else { self.0.options.writable },
+            followers: (!batch.is_replicated).then(|| Arc::clone(&self.0.followers.lock())),
             writes_owner: rules.iter().any(|rule| rule.is_owner),
             rules,
             deadline: Instant::now() + WAIT_MAX,
@@ -324,6 +329,7 @@ impl Waiting {
             if class > self.writable {
                 return Err(Error::Replicated(write.key().to_owned()));
             }
+            self.followers.iter().try_for_each(|it| followers::check(it, write, class))?;
             self.classes.push(class);
         }
         Ok(())

@@ -3,6 +3,7 @@
 mod connectivity;
 pub(crate) mod diagnose;
 mod generate_root;
+mod hold;
 #[cfg(feature = "import")]
 mod import;
 mod init;
@@ -17,6 +18,7 @@ mod seals;
 mod setup;
 mod unseal;
 mod unseal_keys;
+mod verify;
 
 use client::ApiRequest;
 use serde_json::{Map, Value, json};
@@ -39,9 +41,14 @@ pub(super) const COMMANDS: &[Command] = &[
     rekey::ROTATE_KEYS,
     generate_root::COMMAND,
     diagnose::COMMAND,
+    verify::COMMAND,
     migrate::COMMAND,
     #[cfg(feature = "import")]
     import::COMMAND,
+    #[cfg(feature = "import")]
+    import::snapshot_verify::COMMAND,
+    hold::STATUS,
+    hold::RELEASE,
     members::MEMBERS,
     connectivity::COMMAND,
     peer::CREATE,

@@ -59,6 +59,11 @@ const FLAGS: &[Flag] = &[
         "A configuration file (HCL or JSON), or a folder of them. May be repeated.",
     )
     .or_variable("CONFIG_PATH"),
+    Flag::new(
+        &["hold"],
+        FlagType::Bool,
+        "Change no other systems, such as databases, until \"strongroom operator hold release\".",
+    ),
     Flag::new(&["log-level"], FlagType::Text, "Log level: trace, debug, info, warn or error.")
         .or_variable("LOG_LEVEL"),
     Flag::new(&["log-format"], FlagType::Text, "Log format: standard or json.")
@@ -82,6 +87,12 @@ const FLAGS: &[Flag] = &[
         &["log-rotate-max-files"],
         FlagType::Text,
         "The number of rotated log files to keep. The default, 0, keeps all; -1 keeps none.",
+    ),
+    Flag::new(
+        &["recovery"],
+        FlagType::Bool,
+        "Start in recovery mode: the server stays sealed and serves no clients. The key holders \
+         create a recovery token, which repairs stored entries with sys/raw.",
     ),
     Flag::new(
         &["dev"],
@@ -141,6 +152,10 @@ const FLAGS: &[Flag] = &[
 const DEV_FLAGS: [&str; 2] = ["dev", "dev-tls"];
 
 fn run(args: &Args) -> Outcome {
+    let is_dev = |flag: &Flag| flag.name().starts_with("dev") && args.flags.has(flag.name());
+    if args.flags.is("recovery") && FLAGS.iter().any(is_dev) {
+        return Err(Failure::local("-recovery cannot be used with a development server"));
+    }
     if let Some(folder) = args.flags.text("dev-node-dir") {
         return run_dev_node(args, Path::new(folder));
     }
@@ -195,13 +210,14 @@ fn options(args: &Args) -> Outcome<ServerOptions> {
              tls_key_file in its stanza, or remove the stanza",
         ));
     }
-    Ok(ServerOptions { config, dev, ..log_flags(args)? })
+    Ok(ServerOptions { config, dev, holds_work: args.flags.is("hold"), ..log_flags(args)? })
 }
 
 /// Returns server options that contain only the log settings.
 pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
     Ok(ServerOptions {
         config: Vec::new(),
+        holds_work: false,
         log_level: parse_flag(args, "log-level", LogLevel::parse)?,
         log_format: parse_flag(args, "log-format", LogFormat::parse)?,
         log_file: LogFileSettings {
@@ -219,6 +235,7 @@ pub(super) fn log_flags(args: &Args) -> Outcome<ServerOptions> {
             )?,
         },
         log_colours: stderr().is_terminal() && !out::colours_disabled(),
+        is_recovery: args.flags.is("recovery"),
         dev: None,
         dev_node: None,
     })

@@ -2,7 +2,11 @@
 //!
 //! `operator raft snapshot …` are the names of the same commands in Vault.
 
-use std::{fs::File, io, path::Path};
+use std::{
+    fs::File,
+    io::{self, IsTerminal},
+    path::Path,
+};
 
 use client::{ApiRequest, Method, Transfer};
 
@@ -12,6 +16,7 @@ use crate::{
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::{self, Globals},
+    out,
     output_file::OutputFile,
     pairs,
     progress::Progress,
@@ -68,14 +73,26 @@ const RESTORE: Command = Command {
         ("Return to a snapshot:", "strongroom operator snapshot restore backup.snap"),
         (
             "Restore the data of a lost cluster in a new one:",
-            "strongroom operator snapshot restore -force backup.snap",
+            "strongroom operator snapshot restore -force -test-copy=false backup.snap",
+        ),
+        (
+            "Try a backup on a test cluster:",
+            "strongroom operator snapshot restore -force -test-copy backup.snap",
         ),
     ],
-    flags: &[&[Flag::new(
-        &["force"],
-        FlagType::Bool,
-        "Accept a snapshot of another cluster. All servers then need the keys of that cluster.",
-    )]],
+    flags: &[&[
+        Flag::new(
+            &["force"],
+            FlagType::Bool,
+            "Accept a snapshot of another cluster. All servers then need the keys of that cluster.",
+        ),
+        Flag::new(
+            &["test-copy"],
+            FlagType::Bool,
+            "With -force: the restored cluster changes no other systems, and keeps its links closed. \
+         Without this flag, the command asks in a terminal.",
+        ),
+    ]],
     globals: Globals::Http,
     arguments: Arguments::Exactly(1),
     run: restore,
@@ -111,13 +128,48 @@ fn save(args: &Args) -> Outcome {
 
 fn restore(args: &Args) -> Outcome {
     let file = open(args)?;
-    let endpoint = if args.flags.is("force") { "snapshot-force" } else { "snapshot" };
+    let endpoint = match (args.flags.is("force"), args.flags.boolean("test-copy")) {
+        (false, Some(true)) => {
+            return Err(Failure::local(
+                "-test-copy needs -force, because it replaces all data of the cluster that gets the \
+                 request; check that this is the test cluster, and add -force",
+            ));
+        }
+        (false, _) => "snapshot",
+        (true, given) => match given.map_or_else(|| ask_for_test_copy(args), Ok)? {
+            true => "snapshot-copy",
+            false => "snapshot-force",
+        },
+    };
     let request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
     let context = "Error installing the snapshot";
     let session = Session::open(args)?;
     let _progress = Progress::reading("Restoring the snapshot", &file);
     session.transfer(context, &request, Transfer::Upload(&file))?;
     Ok(())
+}
+
+/// Asks whether the restore is a test. Without a terminal, it is none.
+fn ask_for_test_copy(args: &Args) -> Outcome<bool> {
+    if args.flags.is("output-curl-string") || args.flags.is("output-policy") {
+        return Ok(false);
+    }
+    out::warning(
+        "WARNING! Unless it is a test copy, the restored cluster acts as the original: it drops the\n\
+         database users of expired leases, rotates passwords, and deletes old automatic snapshots.\n\
+         Choose with -test-copy or -test-copy=false.",
+    );
+    if !io::stdin().is_terminal() || !io::stderr().is_terminal() || args.flags.is("non-interactive")
+    {
+        return Ok(false);
+    }
+    out::note("Is this a test copy? Type \"yes\" or \"no\":");
+    let mut answer = String::new();
+    match io::stdin().read_line(&mut answer).map(|_| answer.trim().to_lowercase()).as_deref() {
+        Ok("yes" | "y") => Ok(true),
+        Ok("no" | "n") => Ok(false),
+        _ => Err(Failure::local("The answer must be yes or no. Nothing was changed.")),
+    }
 }
 
 fn inspect(args: &Args) -> Outcome {

@@ -57,7 +57,7 @@ fn token_view<'a>(caller: Option<&Caller>, view: &'a dyn View) -> Result<PrefixV
 async fn exists(_: &Cubbyhole, target: WriteTarget<'_>, input: AtPath) -> Result<bool> {
     let view = token_view(target.caller, target.view)?;
     let Some(path) = path::secret(&input.path)? else { return Ok(false) };
-    Ok(view.get(path).await?.is_some())
+    <dyn View>::contains(&view, path).await
 }
 
 async fn read(_: &Cubbyhole, cx: Context<'_>, input: AtPath) -> Result<Reply<Data>> {

@@ -21,3 +21,8 @@ pub fn open(options: &BTreeMap<String, String>) -> Result<Arc<dyn Backend>> {
         _ => Err(Error::invalid("nil backend of type \"kv\" returned from factory")),
     }
 }
+
+/// Returns the API path of the secret that a mount stores at a key, for reports about damage.
+pub fn path_of_entry(key: &str) -> Option<String> {
+    key.strip_prefix(v1::PREFIX).map(str::to_owned).or_else(|| v2::path_of_entry(key))
+}

@@ -18,7 +18,7 @@ async fn data_is_deleted_in_several_transactions() {
     store.put(&key, Bytes::from_static(b"logical/gone/")).unwrap();
     let mut left = store.keys().len();
     while store.keys().contains(&key) {
-        purge(&store, &key).await.unwrap();
+        purge(&store, &key, false).await.unwrap();
         let now = store.keys().len();
         assert!(left - now <= PURGE_MAX + 1, "{left} {now}");
         left = now;
@@ -39,7 +39,7 @@ async fn a_removed_mount_is_known_until_its_data_is_deleted() {
     let (prefix, key) = (mount.data_prefix(), format!("{PURGE_INTENTS}{}", mount.record.uuid));
     assert!(table.by_data_prefix(prefix).is_none());
     assert_eq!(table.removed(&store, prefix).await.unwrap().unwrap().path(), "kv/");
-    purge(&store, &key).await.unwrap();
+    purge(&store, &key, false).await.unwrap();
     assert!(table.removed(&store, prefix).await.unwrap().is_none());
     assert!(!store.keys().iter().any(|key| key.contains(&mount.record.uuid)));
 }

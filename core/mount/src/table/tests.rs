@@ -180,7 +180,7 @@ async fn disabling_deletes_the_data_of_a_mount() {
     assert_eq!(left(), 700);
     let key = store.keys().into_iter().find(|key| key.starts_with(crate::PURGE_INTENTS)).unwrap();
     while store.keys().contains(&key) {
-        crate::purge(&store, &key).await.unwrap();
+        crate::purge(&store, &key, false).await.unwrap();
     }
     assert_eq!(left(), 0);
     assert!(!store.keys().iter().any(|key| key.starts_with("core/removed/")));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{settings::NodeSettings, status::Cluster};
 
 /// Storage key of the cluster name and ID.
-const CLUSTER: &str = "core/cluster/local/info";
+pub(crate) const CLUSTER: &str = "core/cluster/local/info";
 /// A secondary stores a JSON string of this text and the record. An older release logs the string.
 const OF_SECONDARY: &str = "this cluster is a replication secondary; upgrade this node: ";
 
@@ -53,6 +53,12 @@ pub(crate) async fn open(
     }
     view.put(CLUSTER, value.into())?;
     Ok(record.configured(settings))
+}
+
+/// Reports whether an encrypted record is that of `cluster`.
+pub(crate) fn is_of(barrier: &Barrier, encrypted: &[u8], cluster: &Cluster) -> bool {
+    let value = barrier.decrypt_entry(CLUSTER, encrypted).ok();
+    value.and_then(|value| parse(&value).ok()).is_some_and(|(record, _)| record.id == cluster.id)
 }
 
 /// Parses the record, and reports whether it has the form of a secondary.

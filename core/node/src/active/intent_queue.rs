@@ -43,6 +43,8 @@ pub(crate) struct OpenIntent {
 pub(crate) struct IntentQueue {
     open: Mutex<BTreeSet<OpenIntent>>,
     changed: Notify,
+    /// Storage keys of the intents that wait for the end of the hold.
+    held: Mutex<BTreeSet<String>>,
     /// Storage keys of the intents that background tasks carry out at present.
     running: Mutex<BTreeSet<String>>,
     ended: Notify,
@@ -64,6 +66,7 @@ impl IntentQueue {
         Self {
             open: Mutex::default(),
             changed: Notify::new(),
+            held: Mutex::default(),
             running: Mutex::default(),
             ended: Notify::new(),
             second_round: Instant::now() + LATE_CALL_TIME,
@@ -108,6 +111,28 @@ impl IntentQueue {
         });
         self.open.lock().extend(open);
         self.changed.notify_one();
+    }
+
+    /// Keeps an intent until [`release`](Self::release), if `is_held` returns true.
+    pub(crate) fn hold_if(&self, key: &str, is_held: impl FnOnce() -> bool) -> bool {
+        // The lock comes first, so that a release cannot miss this intent.
+        let mut held = self.held.lock();
+        let is_held = is_held();
+        if is_held {
+            held.insert(key.to_owned());
+        }
+        is_held
+    }
+
+    #[cfg(test)]
+    pub(crate) fn has_held(&self) -> bool {
+        !self.held.lock().is_empty()
+    }
+
+    /// Queues the intents that were held.
+    pub(crate) fn release(&self) {
+        let held = std::mem::take(&mut *self.held.lock());
+        self.add(held.into_iter().collect(), "");
     }
 
     /// Removes an intent that is due from the queue of background work, and returns it.

@@ -55,6 +55,7 @@ impl fmt::Debug for NamespaceQuotas {
 
 impl LeaseObserver for NamespaceQuotas {
     fn admit(&self, view: &dyn View, id: &str, lease: &Lease) -> Result<()> {
+        self.all.check_undamaged(Kind::LeaseCount)?;
         let quota = self.of_lease(id, &lease.login_role);
         let admission = quota.map(|quota| quota.admit(id, &lease.path)).transpose()?;
         let (quotas, id, role) = (self.clone(), id.to_owned(), lease.login_role.clone());

@@ -12,12 +12,13 @@ use jiff::Timestamp;
 use logical::{Data, Error, LeaseCall, LeaseTerms, LoginRenewal, LoginTerms, Result, View, Writes};
 use mount::{Mount, MountClass, MountTable};
 
-use crate::background::leases::call_in_time;
+use crate::{active::hold::Hold, background::leases::call_in_time};
 
 /// Implements [`MountLookup`] with a weak reference, because the mount table owns the `auth/token`
 /// backend, which in turn uses this lookup.
 pub(crate) struct NodeMounts {
     pub(crate) mounts: Weak<MountTable>,
+    pub(crate) hold: Arc<Hold>,
 }
 
 impl NodeMounts {
@@ -63,6 +64,7 @@ impl MountLookup for NodeMounts {
     ) -> Result<LeaseTerms> {
         let gone = || Error::invalid("the mount of this lease was removed");
         let (mount, path) = self.find(&lease.path).ok_or_else(gone)?;
+        self.hold.check(&mount)?;
         let mount_view = mount.view_for(view, Writes::Local);
         let call = LeaseCall {
             path,
@@ -99,7 +101,8 @@ impl MountLookup for NodeMounts {
                 None => mounts.removed(view, prefix).await?,
             },
         };
-        let Some(mount) = mount else { return Ok(()) };
+        let Some(mount) = mount else { return mounts.check_undamaged() };
+        self.hold.check(&mount)?;
         let path = lease.path.strip_prefix(mount.path()).unwrap_or(&lease.path);
         let mount_view = mount.view_for(view, Writes::Local);
         let call = LeaseCall {

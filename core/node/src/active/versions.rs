@@ -15,7 +15,8 @@ pub(super) async fn open(
     current: Option<&str>,
     now: Timestamp,
 ) -> Result<Vec<InstalledVersion>> {
-    let stored = view.get(HISTORY).await?;
+    // A damaged history begins again.
+    let stored = Error::unless_damaged(view.get(HISTORY).await)?.flatten();
     let mut history: Vec<InstalledVersion> = match stored.map(|it| serde_json::from_slice(&it)) {
         None => Vec::new(),
         Some(Ok(history)) => history,

@@ -43,7 +43,8 @@ pub(super) async fn resume(
     let uuid = key.strip_prefix(NAMESPACE_DELETIONS).unwrap_or(key);
     let view = root.in_namespace(&Namespace::storage_prefix_of(uuid))?;
     let Some(record) = NamespaceRecord::by_uuid(root, uuid).await? else {
-        return if erase(&*view).await? { root.put(key, progress) } else { root.delete(key) };
+        let has_erased = crate::performance::filtered::erase_namespace(root, uuid, &[]).await?;
+        return if has_erased { root.put(key, progress) } else { root.delete(key) };
     };
     let Some(namespace) = active.namespace(uuid).await? else { return Err(mount::conflict()) };
     if progress != WAITING {
@@ -59,7 +60,7 @@ pub(super) async fn resume(
     // Leases are checked first, because the revocation of a lease may create a task.
     let has_leases = has_keys(&*view, LEASES).await?;
     let has_tasks = has_tasks(active, &namespace, &*view).await?;
-    if has_leases || (has_tasks && !gives_up) {
+    if has_leases || (!gives_up && (has_tasks || is_awaited(active, &namespace).await?)) {
         active.intents.retry(open.clone());
         return Ok(());
     }
@@ -112,14 +113,16 @@ async fn has_tasks(active: &Active, namespace: &NamespaceState, view: &dyn View)
     Ok(false)
 }
 
-async fn has_keys(view: &dyn View, folder: &str) -> Result<bool> {
-    Ok(Walk::new(view, folder).with_page_size(1).next().await?.is_some())
+/// Reports whether a performance secondary still needs the data of one of the mounts.
+async fn is_awaited(active: &Active, namespace: &NamespaceState) -> Result<bool> {
+    for mount in namespace.mounts.list(mount::MountClass::Secret) {
+        if crate::performance::is_awaited(active, &mount).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
-/// Deletes as many keys as one transaction can. Reports whether there were any.
-async fn erase(view: &dyn View) -> Result<bool> {
-    let limit = view.writes_max();
-    let keys = Walk::new(view, "").with_page_size(limit).take(limit).await?;
-    keys.iter().try_for_each(|key| view.delete(key))?;
-    Ok(!keys.is_empty())
+async fn has_keys(view: &dyn View, folder: &str) -> Result<bool> {
+    Ok(Walk::new(view, folder).with_page_size(1).next().await?.is_some())
 }

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use logical::{INTENTS, LOCAL};
-use mount::Mount;
+use logical::{INTENTS, LOCAL, Response, Result, View};
+use mount::{Mount, TransactionView};
 use replication::Kind;
 use tokio::time::timeout;
 
@@ -18,10 +18,14 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } el
 
 /// Waits until the connected DR secondaries have all commits so far, if the task at `key` needs this.
 pub(super) async fn before_task(active: &Active, mount: &Mount, key: &str) {
-    let is_local =
-        mount.record.local || key.strip_prefix(INTENTS).is_some_and(|rest| rest.starts_with(LOCAL));
-    if is_local || mount.backend.has_internal_intents() {
+    if !is_shared(active, mount)
+        || key.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
+    {
         return;
+    }
+    // The task itself reports a storage that fails.
+    for warning in warnings(active).await.unwrap_or_default() {
+        tracing::warn!(mount = mount.path(), "{warning}");
     }
     let Some(log) = active.stream().and_then(|stream| stream.log()) else { return };
     let number = log.position().number;
@@ -42,4 +46,39 @@ pub(super) async fn before_task(active: &Active, mount: &Mount, key: &str) {
         }
     };
     join_all(active.links.connected(Kind::Dr).into_iter().map(wait)).await;
+}
+
+/// Warns the client whose request waits for a shared task while a DR secondary is away. `view` is the
+/// view of the mount's namespace.
+pub(crate) async fn warn_client(
+    active: &Active,
+    mount: &Mount,
+    view: &dyn View,
+    response: &mut Response,
+) -> Result<()> {
+    let Some(name) = &response.awaited_intent else { return Ok(()) };
+    let key = format!("{INTENTS}{}{name}", mount.data_prefix());
+    if is_shared(active, mount) && view.peek(&key).await?.is_some() {
+        response.warnings.extend(warnings(active).await?);
+    }
+    Ok(())
+}
+
+/// Reports whether this DR primary runs shared tasks of a mount that change other systems.
+fn is_shared(active: &Active, mount: &Mount) -> bool {
+    let is_primary = active.roles.is_primary(Kind::Dr) && active.roles.owns_shared_data();
+    is_primary && !mount.record.local && !mount.backend.has_internal_intents()
+}
+
+/// Returns a warning for each DR secondary that is not connected.
+async fn warnings(active: &Active) -> Result<Vec<String>> {
+    let connected = active.links.connected(Kind::Dr);
+    let ids = replication::link::secondary_ids(&TransactionView(&active.begin()), Kind::Dr).await?;
+    let warning = |id| {
+        format!(
+            "the DR secondary {id} is not connected, so it does not know of this change of another \
+             system, such as a new password; let it catch up before you promote it"
+        )
+    };
+    Ok(ids.iter().filter(|id| !connected.contains(id)).map(warning).collect())
 }

@@ -89,6 +89,12 @@ pub(crate) async fn commit(
         None => None,
     };
     let key = awaited.as_ref().map_or("", |awaited| &awaited.open.key);
+    if awaited.is_some()
+        && let Some(mount) =
+            namespace.mounts.by_data_prefix(data_prefix(Namespace::split_key(key).1))
+    {
+        active.hold().check(&mount)?;
+    }
     active.commit_awaiting(transaction, key).await.map_err(|error| {
         // Nothing was written, so the request can be sent to the node that is active now.
         let has_successor = is_deposed(&error) && !active.leader_lease.is_unlimited();

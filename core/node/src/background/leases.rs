@@ -96,6 +96,8 @@ pub(crate) async fn expire_leases(
     active: Arc<Active>,
     namespace: Arc<NamespaceState>,
 ) -> Result<StepResult> {
+    // Tokens wait too, because their leases end with them.
+    active.hold().work_released().await;
     let for_jobs = (Arc::clone(&active), Arc::clone(&namespace));
     let mut scheduler =
         Scheduler::new(move |id| expire(Arc::clone(&for_jobs.0), Arc::clone(&for_jobs.1), id));

@@ -92,9 +92,9 @@ impl Work<'_> {
         match self {
             Self::Expire(id) => leases.expire(view, id, now).await,
             Self::Failed(id, error) => leases.record_failure(view, id, error, now).await,
-            Self::Resume(open) => resume(active, namespace, view, open, now).await,
+            Self::Resume(open) => resume(active, namespace, view, open, false, now).await,
             Self::Awaited(Awaited { open, lease }) => {
-                resume(active, namespace, view, open, now).await?;
+                resume(active, namespace, view, open, true, now).await?;
                 let Some(lease) = lease else { return Ok(()) };
                 leases.deliver(view, lease).await
             }
@@ -140,6 +140,7 @@ async fn resume(
     namespace: &NamespaceState,
     view: &dyn View,
     open: &OpenIntent,
+    is_awaited: bool,
     now: Timestamp,
 ) -> Result<()> {
     let (_, key) = Namespace::split_key(&open.key);
@@ -155,7 +156,7 @@ async fn resume(
             return Ok(());
         }
         namespace.mounts.forget_removed(view, key);
-        return mount::purge(view, key).await;
+        return crate::performance::filtered::purge(view, key).await;
     }
     let Some(work) = view.get(key).await? else { return Ok(()) };
     let prefix = data_prefix(key);
@@ -173,6 +174,11 @@ async fn resume(
             }
         },
     };
+    if is_awaited {
+        active.hold().check(&mount)?;
+    } else if active.intents.hold_if(&open.key, || active.hold().holds(&mount)) {
+        return Ok(());
+    }
     dr_wait::before_task(active, &mount, key).await;
     if !runs_here(active, &mount, key) {
         return Ok(());
@@ -219,7 +225,7 @@ pub(crate) async fn is_needed(
             return Ok(true);
         }
     }
-    Ok(false)
+    crate::performance::is_awaited(active, &mount).await
 }
 
 /// Returns the storage prefix of the mount that created a shared or local intent.

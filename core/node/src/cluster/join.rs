@@ -107,6 +107,7 @@ impl Node {
     pub fn join<'a>(&'a self, request: &'a JoinRequest) -> BoxFuture<'a, Result<JoinResult>> {
         Box::pin(async move {
             self.clustered()?;
+            self.refuse_in_recovery_mode()?;
             self.refuse_on_witness(witness::NEEDS_CREDENTIAL)?;
             if self.is_removed() {
                 // Clients would repeat the request after the status of a sealed node.

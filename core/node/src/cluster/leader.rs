@@ -65,7 +65,8 @@ pub(crate) async fn announce(active: &Active, node: &str, settings: &NodeSetting
         roles: active.roles,
     };
     transaction.put(LEADER, serde_json::to_vec(&record).map_err(Error::internal)?);
-    if transaction.get(CLUSTER_SECRET).await.map_err(translate)?.is_none() {
+    let secret = transaction.get(CLUSTER_SECRET).await.map_err(translate);
+    if Error::unless_damaged(secret)?.flatten().is_none() {
         transaction.put(CLUSTER_SECRET, crypto::random::bytes::<SECRET_BYTES>().to_vec());
     }
     active.commit(transaction).await

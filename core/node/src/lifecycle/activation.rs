@@ -18,7 +18,7 @@ use crate::{
     },
     cluster::{autopilot, known_nodes, leader},
     errors::{seal_error, unfinished_restore},
-    lifecycle::{reopen, seals},
+    lifecycle::{hold, reopen, seals},
     node::{
         control::NodeControl,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
@@ -53,6 +53,7 @@ impl Node {
         let active =
             Active::start(barrier, claim, lease, &self.settings, &audit, control, clock).await?;
         let active = Arc::new(active);
+        self.begin_hold(&active).await?;
         crate::performance::start(&active).await?;
         roles::begin::complete(&active, &self.links(&active)).await?;
         if let Some(key) = unsealed.seal_key() {
@@ -112,6 +113,7 @@ impl Node {
                 "deleting old records of the commit log",
                 crate::background::stream::trim,
             ),
+            start(active, "the hold on work", with_node(node, hold::run)),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with_node(node, seals::run)),
             start(

@@ -40,6 +40,7 @@ impl Node {
     /// initialization removes everything that it has written.
     pub fn initialize(&self, request: InitRequest) -> BoxFuture<'_, Result<InitResult>> {
         Box::pin(async move {
+            self.refuse_in_recovery_mode()?;
             self.refuse_on_witness("it cannot be initialized; initialize another node")?;
             let _transition = self.transition.lock().await;
             if self.is_initialized() {

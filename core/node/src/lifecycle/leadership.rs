@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::{
     Node,
-    errors::lock_error,
+    errors::{explain_damage, lock_error},
     metrics,
     node::state::{LeadershipCommand, State, Unsealed},
     storage_calls::STORAGE_TIMEOUT,
@@ -69,7 +69,8 @@ impl Node {
         unsealed: &Arc<Unsealed>,
         held_lock: &Arc<HeldLock>,
     ) -> Result<()> {
-        let active = self.activate(unsealed, held_lock.lease(), None).await?;
+        let active = self.activate(unsealed, held_lock.lease(), None).await;
+        let active = active.map_err(explain_damage)?;
         // A command for an earlier activation must not end this one.
         unsealed.send(LeadershipCommand::Lead);
         unsealed.set_held_lock(Arc::clone(held_lock));

@@ -27,6 +27,7 @@ impl Node {
     /// unseals the node.
     pub fn unseal(&self, request: UnsealRequest) -> BoxFuture<'_, Result<NodeSealStatus>> {
         Box::pin(async move {
+            self.refuse_in_recovery_mode()?;
             self.refuse_on_witness("it stays sealed; enter unseal keys only on the other nodes")?;
             self.find_initialization().await?;
             if !self.is_initialized() {
@@ -121,10 +122,15 @@ impl Node {
     /// join the clusters that the configuration names.
     pub fn auto_unseal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
+            if self.is_in_recovery_mode() {
+                return;
+            }
             self.wait_for_data().await;
             let mut logged = String::new();
             while let Err(error) = self.try_auto_unseal().await {
-                let cause = error.source.as_ref().map_or(error.to_string(), ToString::to_string);
+                // The text about a damaged entry has the remedy.
+                let cause = error.source.as_ref().filter(|_| error.damaged_key().is_none());
+                let cause = cause.map_or(error.to_string(), ToString::to_string);
                 // One line is enough as long as the reason is the same.
                 if cause != logged {
                     tracing::warn!("auto unseal failed, retrying until it succeeds: {cause}");

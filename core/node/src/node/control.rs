@@ -71,6 +71,21 @@ impl Control for NodeControl {
         self.node()?.admit(node, candidate, answer).await
     }
 
+    fn hold_reasons(&self) -> Result<Vec<String>> {
+        let (_node, active) = self.active()?;
+        Ok(active.hold().0.borrow().sentences())
+    }
+
+    async fn release_hold(&self) -> Result<()> {
+        let (node, active) = self.active()?;
+        node.release_hold(&active).await
+    }
+
+    async fn verify(&self, after: &str) -> Result<sys::VerifyReport> {
+        let (node, active) = self.active()?;
+        node.verify(&active.barrier, after).await
+    }
+
     fn peers(&self) -> Result<&dyn PeerAccess> {
         Ok(self)
     }

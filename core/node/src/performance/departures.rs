@@ -10,14 +10,15 @@ use std::collections::HashSet;
 use access::{LEASES, RevokeMode};
 use barrier::Transaction;
 use bytes::Bytes;
-use logical::{Error, Namespace, Parse, Result, View, Walk};
+use logical::{Error, Namespace, Parse, Result, View};
 use mount::{
     MountClass, MountRecord, NamespaceView, PURGE_INTENTS, TransactionView, keys, translate,
 };
-use replication::{Change, Target};
+use replication::{Change, Kind, Target};
 use serde::{Deserialize, Serialize};
 use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord};
 
+use super::filtered::{self, FILTERED};
 use crate::active::{ATTEMPTS_MAX, Active, back_off};
 
 /// Folder of the departures, by the SHA-256 hash of the record's key.
@@ -91,7 +92,9 @@ fn is_removal(key: &str, value: Option<&Bytes>) -> Result<bool> {
 /// when the secondary has no leases.
 pub(super) async fn note(root: &dyn View, change: &Change, has_data: bool) -> Result<()> {
     let key = change.key.as_str();
-    let former = if has_data { root.peek(key).await? } else { None };
+    // A full copy may replace a damaged record.
+    let former =
+        if has_data { Error::unless_damaged(root.peek(key).await)?.flatten() } else { None };
     let departs = match (&change.value, &former) {
         (Some(new), Some(old)) if !key.starts_with(NAMESPACE_RECORDS) => {
             MountRecord::parse(key, new.clone())?.path != MountRecord::parse(key, old.clone())?.path
@@ -100,8 +103,13 @@ pub(super) async fn note(root: &dyn View, change: &Change, has_data: bool) -> Re
     };
     let name: String = crypto::sha256(key.as_bytes()).map(|byte| format!("{byte:02x}")).concat();
     let stored = format!("{FOLDER}{name}");
+    let is_stored = root.peek(&stored).await?.is_some();
+    // A filtered object returns, or the primary deletes it. No full copy deletes an absent record.
+    if former.is_none() && !is_stored && root.peek(&filtered::mark_key(key)).await?.is_some() {
+        root.delete(&filtered::mark_key(key))?;
+    }
     // An earlier departure has the record under which the leases were issued.
-    if !departs || root.peek(&stored).await?.is_some() {
+    if !departs || is_stored {
         return Ok(());
     }
     let former = former.map(|record| String::from_utf8_lossy(&record).into_owned());
@@ -113,6 +121,7 @@ pub(super) async fn note(root: &dyn View, change: &Change, has_data: bool) -> Re
 
 /// Settles all stored departures, each in a commit of its own.
 pub(super) async fn settle(active: &Active) -> Result<()> {
+    end_marks(active).await?;
     for name in TransactionView(&active.begin()).list(FOLDER, "", 0).await?.keys {
         let mut tried = 0;
         while let Err(error) = settle_one(active, &format!("{FOLDER}{name}")).await {
@@ -122,6 +131,31 @@ pub(super) async fn settle(active: &Active) -> Result<()> {
             back_off(tried).await;
             tried += 1;
         }
+    }
+    Ok(())
+}
+
+/// Deletes the marks on a secondary without a filter. The primary has deleted each marked object that
+/// has not returned, so it departs for good.
+async fn end_marks(active: &Active) -> Result<()> {
+    let marks = TransactionView(&active.begin()).list(FILTERED, "", 0).await?.keys;
+    if marks.is_empty() || !active.roles.is_performance_secondary() {
+        return Ok(());
+    }
+    let filter = replication::stored_filter(&active.barrier, Kind::Performance).await;
+    if filter.map_err(Error::internal)? != 0 {
+        return Ok(());
+    }
+    for mark in marks.iter().map(|uuid| format!("{FILTERED}{uuid}")) {
+        let transaction = active.begin().without_read_checks();
+        let root: &dyn View = &TransactionView(&transaction);
+        let Some(record) = root.get(&mark).await? else { continue };
+        let key = String::from_utf8_lossy(&record).into_owned();
+        if root.get(&key).await?.is_none() {
+            note(root, &Change { key, value: None }, true).await?;
+        }
+        root.delete(&mark)?;
+        active.commit(transaction).await?;
     }
     Ok(())
 }
@@ -224,7 +258,7 @@ pub(super) async fn clear_returning(target: &dyn Target, change: &Change) -> Res
         }
         was_removed = true;
         match mount {
-            Some(_) => mount::purge(&view, &intent).await?,
+            Some(_) => filtered::purge(&view, &intent).await?,
             None => erase_namespace(&view, namespace, &intent).await?,
         }
         match target.commit(transaction).await {
@@ -237,17 +271,7 @@ pub(super) async fn clear_returning(target: &dyn Target, change: &Change) -> Res
 /// Deletes some keys of a namespace, and at last the intent to delete it. Its leases stay, because
 /// the mounts that return can revoke them.
 async fn erase_namespace(root: &dyn View, uuid: &str, intent: &str) -> Result<()> {
-    let view = root.in_namespace(&Namespace::storage_prefix_of(uuid))?;
     let local_intents = format!("{}{}", logical::INTENTS, logical::LOCAL);
-    let (mut walk, mut left) = (Walk::new(&*view, ""), view.writes_max());
-    let mut keys = Vec::new();
-    while left > 0 {
-        let Some(key) = walk.next().await? else { break };
-        if !key.starts_with(LEASES) && !key.starts_with(&local_intents) {
-            keys.push(key);
-            left -= 1;
-        }
-    }
-    keys.iter().try_for_each(|key| view.delete(key))?;
-    if keys.is_empty() { root.delete(intent) } else { Ok(()) }
+    let has_erased = filtered::erase_namespace(root, uuid, &[LEASES, &local_intents]).await?;
+    if has_erased { Ok(()) } else { root.delete(intent) }
 }

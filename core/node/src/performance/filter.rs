@@ -1,7 +1,7 @@
 //! Applies the path filter of a secondary to the changes that the primary sends.
 //!
-//! Keys name UUIDs, and filters name paths. So the present records decide, and the data of a mount
-//! or namespace that no longer exists is never sent.
+//! Keys name UUIDs, and filters name paths. So the present records decide, or the last record of a
+//! removed mount. Data without a record is never sent.
 
 use std::sync::Arc;
 
@@ -56,6 +56,10 @@ impl SecondaryFilter {
 
 async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Result<bool> {
     let (key, is_deletion) = (change.key.as_str(), change.value.is_none());
+    // The filters name paths that this secondary must not learn.
+    if key == sys::SHARED_FILTERS {
+        return Ok(false);
+    }
     // Nothing tells any more whether the secondary has a deleted object. Its key is only a UUID.
     if is_deletion && key.starts_with(NAMESPACE_RECORDS) {
         return Ok(true);
@@ -79,6 +83,12 @@ async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Resul
             let mount = format!("{}{}", class.prefix(), record.path);
             return Ok(is_built_in(&mount) || filter.has_mount(&format!("{path}{mount}")));
         }
+    }
+    if let Some(class) = keys::class_of_data(key).filter(|_| !is_deletion) {
+        let removed = format!("{prefix}{}{uuid}", keys::REMOVED_MOUNTS);
+        let record = root.get_parsed::<MountRecord>(&removed).await?;
+        let full = record.map(|record| format!("{path}{}{}", class.prefix(), record.path));
+        return Ok(full.is_some_and(|full| filter.has_mount(&full)));
     }
     Ok(is_deletion && keys::mount_record(key).is_some())
 }

@@ -13,7 +13,10 @@ use parking_lot::Mutex;
 use plugin_api::ErrorKind;
 use replication::{Change, Target};
 
-use super::departures::{self, Removed};
+use super::{
+    departures::{self, Removed},
+    filtered,
+};
 use crate::active::{Active, gate::Invalidation};
 
 /// Folder of the role, the link and the position of the secondary.
@@ -76,7 +79,11 @@ impl Target for Secondary {
     /// The first copy also deletes the tokens, leases and local mounts. They refer to policies and
     /// namespaces that the cluster no longer has.
     fn is_replicated(&self, key: &str, _: bool) -> bool {
-        !key.starts_with(OWN_RECORDS)
+        !key.starts_with(OWN_RECORDS) || key == sys::SHARED_FILTERS
+    }
+
+    fn mark_filtered(&self, key: &str) -> Option<Change> {
+        departures::is_record(key).then(|| filtered::mark(key))
     }
 
     async fn prepare(&self, changes: &[Change]) -> barrier::Result<()> {
@@ -85,7 +92,9 @@ impl Target for Secondary {
     }
 
     fn accepts(&self, change: &Change) -> bool {
-        self.set.lock().removed.as_ref().is_none_or(|removed| !removed.has_data_at(&change.key))
+        // The last settings of a removed mount may be needed to revoke its leases.
+        (change.value.is_some() && mount::keys::class_of_data(&change.key).is_some())
+            || self.set.lock().removed.as_ref().is_none_or(|it| !it.has_data_at(&change.key))
     }
 
     async fn applied(&self, keys: &[String]) {

@@ -11,6 +11,7 @@ use mount::{IssuedTokens, Mount, MountClass, Scope};
 
 use crate::{
     active::{Active, mounts::limits},
+    background::dr_wait,
     request::{forward, listing, remote, role, stages::Authorized},
 };
 
@@ -54,6 +55,9 @@ pub(crate) async fn execute(
         && let Some(caller) = identified.caller()
     {
         Box::pin(identified.namespace().access.tokens.attach_cubbyhole(view, caller)).await?;
+    }
+    if response.awaited_intent.is_some() {
+        Box::pin(dr_wait::warn_client(active, &target.mount, view, &mut response)).await?;
     }
     listing::filter(authorized, view, &mut response).await?;
     if let Some(login) = &mut response.login {

@@ -143,7 +143,7 @@ async fn attempt<'r>(
     let (start, transaction) = (Instant::now(), active.begin());
     let view = routed.namespace.view(&transaction);
     let identified = identify(active, routed, &transaction).await?;
-    let (used, decided) = match invalid.or(dr_secondary::missing_token(active, &identified)) {
+    let (used, decided) = match invalid.or_else(|| early_refusal(active, &identified)) {
         Some(error) => (Use::Unlimited, Decided::refused_early(identified, error)),
         None => {
             let used = count_token_use(&identified, &transaction).await?;
@@ -184,6 +184,11 @@ async fn attempt<'r>(
         active.metrics.logged_in(start);
     }
     result.and_then(|response| for_client(decided, response))
+}
+
+/// Returns the error of a request that is refused before its token is used.
+fn early_refusal(active: &Active, identified: &Identified<'_>) -> Option<Error> {
+    dr_secondary::missing_token(active, identified).or_else(|| super::damage::refusal(identified))
 }
 
 /// Returns a response with only the headers that its mount allows, or the error of a handler that

@@ -87,7 +87,9 @@ pub(crate) async fn serve(state: &ReadState, mut request: Request) -> Result<Res
         return Err(Forward::Endpoint);
     }
     let namespace = locate(active, &mut request).await.map_err(|_| Forward::Refused)?;
-    if namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request) {
+    if (namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request))
+        || super::damage::may_concern(&namespace, &request.path)
+    {
         return Err(Forward::RateLimit);
     }
     let received = headers::withhold(namespace, request);

@@ -11,8 +11,9 @@ use mount::{TransactionView, keys::KeyClasses, translate};
 use replication::{
     DR_SECONDARY_FOLDER, Kind, Mode, Receiver, Role, Target, TookOver, Unfinished, link::Links,
 };
+use sys::{PathFilters, SnapshotSchedule};
 
-use super::transfers::DrTarget;
+use super::{readiness::lacking, transfers::DrTarget};
 use crate::{active::Active, performance};
 
 /// What the roles demand of the log of commits.
@@ -162,6 +163,9 @@ pub(crate) async fn complete(active: &Active, links: &Links) -> Result<()> {
         match role.unfinished.take() {
             Some(Unfinished::Promotion { primary_cluster_addr }) => {
                 links.promote(view, kind, primary_cluster_addr.as_deref()).await?;
+                if kind == Kind::Performance {
+                    PathFilters::inherit(view).await?;
+                }
             }
             Some(Unfinished::Departure) => {
                 has_left = true;
@@ -179,7 +183,39 @@ pub(crate) async fn complete(active: &Active, links: &Links) -> Result<()> {
     if roles.owns_shared_data() && (has_left || (roles.is_enabled() && batch_keys.is_empty())) {
         batch_keys.rotate(view).await?;
     }
+    active.commit(transaction).await?;
+    // These steps must not keep a cluster with a damaged record or a full storage from serving.
+    let (limits, filters) = (links.enforce_limits().await, share_filters(active).await);
+    if let Err(error) = limits.and(filters).and(warn_of_duties(active, links).await) {
+        tracing::warn!(error = error.with_cause(), "cannot prepare the role as a primary");
+    }
+    Ok(())
+}
+
+async fn share_filters(active: &Active) -> Result<()> {
+    if !active.roles.is_primary(Kind::Performance) {
+        return Ok(());
+    }
+    let transaction = active.begin();
+    PathFilters::share(&TransactionView(&transaction)).await?;
     active.commit(transaction).await
+}
+
+/// Logs the duties of a former primary that this primary has not taken over.
+async fn warn_of_duties(active: &Active, links: &Links) -> Result<()> {
+    for kind in Kind::ALL.into_iter().filter(|kind| active.roles.is_primary(*kind)) {
+        let Some(mut status) = links.status(kind).await? else { continue };
+        if !status.primary_duties.schedules.is_empty() {
+            // The schedules of this activation do not run yet.
+            let stored = SnapshotSchedule::read_all(&TransactionView(&active.begin())).await?;
+            status.duties.schedules = stored.into_keys().collect();
+        }
+        let warnings = lacking(&status.primary_duties, &status.duties, None);
+        for message in warnings.into_iter().filter_map(|warning| warning.message) {
+            tracing::warn!(%kind, "unlike its former primary, {message}");
+        }
+    }
+    Ok(())
 }
 
 /// Deletes the folder of a former DR secondary, and so its operation tokens.

@@ -1,6 +1,6 @@
 //! The commands of `sys/replication/`: which role permits them, and what they write.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use barrier::Transaction;
@@ -11,13 +11,17 @@ use replication::{
     link::{IssuedToken, Links, TokenRequest, parse_address},
 };
 use sys::{Replication, ReplicationCommand, ReplicationStatus};
+use tokio::time::timeout;
 
-use super::{begin::failed, status};
+use super::{begin::failed, status, transfers::log_of};
 use crate::{
     active::{Active, gate::Invalidation},
     node::control::NodeControl,
     performance,
 };
+
+/// Time for which a planned switch waits until the successor has the commits so far.
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 
 /// One command in the transaction of its request.
 pub(super) struct Command<'a> {
@@ -117,12 +121,7 @@ impl<'a> Command<'a> {
             }
             ReplicationCommand::Revoke(id) => self.revoke(id).await,
             ReplicationCommand::EnableSecondary(token) => self.enable_secondary(token).await,
-            ReplicationCommand::UpdateToken(token) => {
-                self.require(Mode::Secondary)?;
-                self.links.become_secondary(view, self.links.register(kind, token).await?).await?;
-                replication::permit_copy(self.transaction, kind, Consent::IfDiverged);
-                Ok(())
-            }
+            ReplicationCommand::UpdateToken(token) => self.update_token(token).await,
             ReplicationCommand::UpdateAddresses(addresses) => {
                 self.require(Mode::Secondary)?;
                 replication::permit_copy(self.transaction, kind, Consent::IfDiverged);
@@ -148,6 +147,16 @@ impl<'a> Command<'a> {
         }
     }
 
+    async fn update_token(&self, token: &str) -> Result<()> {
+        self.require(Mode::Secondary)?;
+        let filter = replication::stored_filter(&self.active.barrier, self.kind).await;
+        let is_filtered = filter.map_err(failed)? != 0;
+        let registration = self.links.register(self.kind, token, is_filtered).await?;
+        self.links.become_secondary(&TransactionView(self.transaction), registration).await?;
+        replication::permit_copy(self.transaction, self.kind, Consent::IfDiverged);
+        Ok(())
+    }
+
     async fn demote(&self, successor: Option<&str>) -> Result<()> {
         self.require(Mode::Primary)?;
         self.links.demote(&TransactionView(self.transaction), self.kind, successor).await?;
@@ -158,10 +167,12 @@ impl<'a> Command<'a> {
         self.change_to(&Role { took_over: self.role.took_over, ..role })
     }
 
-    /// Checks that a secondary can take over soon, because nobody can write until then.
+    /// Checks that a secondary can take over soon and can serve, because nobody can write until then.
     async fn check_successor(&self, id: &str) -> Result<()> {
-        let refuse = |why| Err(Error::invalid(format!("successor: the secondary {id} {why}")));
-        let status = self.active.replication.progress(self.kind, id).status();
+        let refuse =
+            |why: &str| Err(Error::invalid(format!("successor: the secondary {id} {why}")));
+        let progress = self.active.replication.progress(self.kind, id);
+        let status = progress.status();
         if status.phase == Phase::Idle || status.problem.is_some() {
             return refuse("does not replicate at present; see the status, and try again later");
         }
@@ -173,7 +184,12 @@ impl<'a> Command<'a> {
         {
             return refuse("lacks data because of a path filter; delete the filter first");
         }
-        Ok(())
+        progress.hurry();
+        let number = log_of(&self.active).map_or(0, |log| log.position().number);
+        if timeout(CATCH_UP_MAX, progress.reached(number)).await.is_err() {
+            return refuse("is too far behind; see the status, and try again later");
+        }
+        self.links.demand_proof(self.kind, id).await.or_else(|why| refuse(&why))
     }
 
     async fn revoke(&self, id: &str) -> Result<()> {
@@ -195,7 +211,7 @@ impl<'a> Command<'a> {
             ));
         }
         // This spends the token, so it comes after all checks.
-        let registration = self.links.register(self.kind, token).await?;
+        let registration = self.links.register(self.kind, token, false).await?;
         self.links.become_secondary(&TransactionView(self.transaction), registration).await?;
         replication::reset(self.transaction, self.kind);
         self.change_to(&Role::new(Mode::Secondary, None))

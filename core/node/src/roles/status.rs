@@ -14,6 +14,7 @@ use sys::{
 
 use super::{
     begin::failed,
+    readiness::lacking,
     transfers::{log_of, read_only},
 };
 use crate::{Node, active::Active, errors::no_longer_active};
@@ -54,8 +55,14 @@ pub(super) async fn describe(
         ..ReplicationDetails::default()
     };
     details.problems.extend(problem("higher-epoch", None, linked.warning.as_ref()));
+    details.problems.extend(not_ready(None, linked.obstacle.as_ref()));
+    details.warnings = lacking(&linked.primary_duties, &linked.duties, None);
     if mode == Mode::Primary || linked.is_demoted {
         add_secondaries(&mut details, active, kind, &linked.secondaries);
+        for secondary in &linked.secondaries {
+            let warnings = |own| lacking(&linked.duties, own, Some(&secondary.id));
+            details.warnings.extend(secondary.duties.iter().flat_map(warnings));
+        }
     }
     if mode == Mode::Secondary {
         add_primary(&mut details, active, kind, linked).await?;
@@ -80,6 +87,7 @@ fn add_secondaries(
         let id = Some(&secondary.id);
         details.problems.extend(data_problem(id, &data));
         details.problems.extend(problem("link", id, secondary.problem.as_ref()));
+        details.problems.extend(not_ready(id, secondary.obstacle.as_ref()));
         described.push(SecondaryStatus {
             node_id: secondary.id.clone(),
             pending: secondary.is_pending,
@@ -141,6 +149,11 @@ fn lag(data: &Status, position: Option<Position>) -> ReplicationLag {
         lag_seconds: (data.lag.as_secs_f64() * 1000.0).round() / 1000.0,
         copy: data.copy.map(|copy| CopyStatus { entries: copy.entries, bytes: copy.bytes }),
     }
+}
+
+fn not_ready(secondary_id: Option<&String>, cause: Option<&String>) -> Option<ReplicationProblem> {
+    let message = format!("the secondary cannot serve with its configuration: {}", cause?);
+    problem("not-ready", secondary_id, Some(&message))
 }
 
 fn data_problem(secondary_id: Option<&String>, data: &Status) -> Option<ReplicationProblem> {

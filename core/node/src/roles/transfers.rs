@@ -7,6 +7,8 @@ use std::{
 
 use async_trait::async_trait;
 use barrier::{Barrier, CommitLog, Position, Stream, Transaction};
+use logical::Namespace;
+use mount::keys;
 use parking_lot::Mutex;
 use replication::{Error, Kind, Link, Progress, Receiver, Role, Sender, Source, Target, TookOver};
 
@@ -153,6 +155,17 @@ impl Source for ActiveSource {
 
     fn took_over(&self) -> &[TookOver] {
         &self.took_over
+    }
+
+    async fn locate(&self, key: &str) -> Option<String> {
+        let owner = keys::owner(key, None);
+        let (uuid, namespace) = (owner.mount?, self.active.namespace(owner.namespace).await.ok()??);
+        let routes = namespace.mounts.routes();
+        let mount = routes.all().iter().find(|mount| mount.record.uuid == uuid)?;
+        let inner = Namespace::split_key(key).1;
+        let path = inner.split_once(mount.data_prefix()).map_or(inner, |(_, path)| path);
+        let mount = format!("{}{}", namespace.namespace.path, mount.path());
+        Some(format!("The entry is in the mount {mount}, and its path there begins with {path}"))
     }
 
     async fn confirm(&self) -> Result<(), Error> {

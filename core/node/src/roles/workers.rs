@@ -67,7 +67,7 @@ async fn succeed(
     Ok(StepResult::Done)
 }
 
-/// Tells the log which records all secondaries have applied.
+/// Tells the log which records all secondaries have applied, and what they can store.
 async fn release_log(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     sleep(RELEASE_PERIOD).await;
     let (Some(log), Some(links)) = (log_of(&active), node.upgrade().map(|it| it.links(&active)))
@@ -83,5 +83,7 @@ async fn release_log(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult
         }
     }
     log.keep_after(applied);
+    // This ends the limits of a removed secondary.
+    links.enforce_limits().await?;
     Ok(StepResult::Repeat)
 }

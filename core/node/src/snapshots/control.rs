@@ -31,6 +31,11 @@ impl Snapshots for NodeControl {
         node.check_snapshot(&active, archive, force).await
     }
 
+    async fn prepare(&self, archive: Arc<File>, is_test_copy: bool) -> Result<Arc<File>> {
+        let (node, active) = self.active()?;
+        node.mark_copy(&active, archive, is_test_copy).await
+    }
+
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {
         self.node()?.open_bucket(schedule).await.map(drop)
     }

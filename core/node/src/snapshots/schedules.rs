@@ -58,6 +58,11 @@ struct ScheduleState {
 }
 
 impl Schedules {
+    /// Returns the names of the running schedules.
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.states.lock().keys().cloned().collect()
+    }
+
     /// Sets the gauges of each schedule. Until the first snapshot, the age is that of the schedule.
     pub(crate) fn set_gauges(&self, now: Timestamp) {
         for (name, ScheduleState { schedule, history, .. }) in self.states.lock().iter() {
@@ -165,6 +170,7 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
         state.history.last = found;
         state.store(&active, &name).await;
     }
+    active.hold().work_released().await;
     loop {
         let (_, next) = state.last_and_next(active.clock.now()).await;
         if next.is_none_or(|next| next <= active.clock.now()) {

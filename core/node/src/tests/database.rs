@@ -17,6 +17,7 @@ mod dr_wait;
 mod engine;
 mod handlers;
 mod hanging;
+mod hold;
 mod moves;
 mod namespaces;
 

@@ -4,11 +4,13 @@ use logical::{Code, Result};
 use replication::Kind::Dr;
 use serde_json::{Value, json};
 
-use crate::tests::site::Site;
+use crate::tests::site::{Site, until};
 
 mod crashes;
 mod dr_secondary;
 mod endpoints;
+mod limits;
+mod readiness;
 mod switch;
 
 /// A key that only a full copy deletes, because no commit has written it.
@@ -40,6 +42,11 @@ async fn add_stray(site: &Site) {
 
 async fn has_stray(site: &Site) -> bool {
     site.active().barrier.get(STRAY).await.unwrap().is_some()
+}
+
+/// Waits until a list of the status, `problems` or `warnings`, contains a text.
+async fn until_reported(site: &Site, kind: replication::Kind, list: &str, text: &str) {
+    until(text, async || site.status(kind).await[list].to_string().contains(text)).await;
 }
 
 #[track_caller]

@@ -68,7 +68,16 @@ impl Site {
         auto_seal: bool,
         lock: Option<Lock>,
     ) -> Self {
-        let mut site = Self::sealed(name, auto_seal, Arc::default(), lock).await;
+        Self::sealed(name, auto_seal, Arc::default(), lock).await.initialized().await
+    }
+
+    /// Starts and initializes a single server on this storage.
+    pub(super) async fn start_on(name: &'static str, storage: FlakyStorage) -> Self {
+        Self::sealed(name, false, Arc::new(storage), None).await.initialized().await
+    }
+
+    async fn initialized(self) -> Self {
+        let (auto_seal, mut site) = (self.has_auto_seal, self);
         let one = Some(1);
         let request = match auto_seal {
             true => {

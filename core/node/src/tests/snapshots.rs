@@ -34,7 +34,7 @@ struct SingleNode {
 
 /// A request body that was received completely.
 #[derive(Debug)]
-struct CompleteUpload(Arc<File>);
+pub(super) struct CompleteUpload(pub(super) Arc<File>);
 
 #[async_trait]
 impl Upload for CompleteUpload {

@@ -1,6 +1,6 @@
 //! The reply to the greeting of another cluster.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use barrier::Barrier;
 use cluster::link::LinkRequest;
@@ -200,8 +200,14 @@ impl Links {
 
     /// Returns what this primary tells the secondary `id`.
     pub(super) async fn describe(&self, records: &Records, id: &str, is_demoted: bool) -> Primary {
-        let own = &records.own;
+        let (own, secondary) = (&records.own, self.state.of(records.kind).secondary(id));
         Primary {
+            has_filter: match records.kind {
+                Kind::Dr => None,
+                Kind::Performance => self.host.has_filter(id).await,
+            },
+            duties: self.host.duties().cleaned(),
+            proofs_asked: secondary.proofs_asked.load(Ordering::SeqCst),
             id: own.id.clone(),
             set_id: own.set_id.clone(),
             epoch: own.epoch,

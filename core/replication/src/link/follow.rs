@@ -1,7 +1,8 @@
 //! The worker of a secondary: it finds the primary, receives its data, and connects again.
 
-use std::{sync::Arc, time::Duration};
+use std::{mem, sync::Arc, time::Duration};
 
+use barrier::CommitLog;
 use cluster::link::LinkClient;
 use futures_util::future::join_all;
 use logical::{Error, Result};
@@ -15,6 +16,7 @@ use crate::link::{
     addresses::printable,
     channel,
     messages::{self, Greeting, HEARTBEAT, Heartbeat, Primary},
+    readiness::Report,
     records::{LinkSecret, Own, Records, Side},
     search::{Cause, Demands, Found, Search},
     state::Upstream,
@@ -197,6 +199,7 @@ impl Follower<'_> {
         if !primary.addresses.is_empty() {
             own.learned.clone_from(&primary.addresses);
         }
+        own.primary_duties.clone_from(&primary.duties);
         if own == *known {
             return Ok(own);
         }
@@ -218,8 +221,10 @@ impl Follower<'_> {
         let Found { address, client, .. } = found;
         let (client, state) = (Arc::new(client), self.links.state.of(self.kind));
         let _connected = Connected(&state.upstream);
-        // The primary has the addresses of this cluster before it lists it as connected.
-        if let Err(stopped) = self.heartbeat(&mut own, &address, &client).await {
+        let (asked, report) = (watch::Sender::new(0), watch::Sender::new(Report::default()));
+        let mut reports = report.subscribe();
+        // The primary has the addresses and limits of this cluster before it lists it as connected.
+        if let Err(stopped) = self.heartbeat(&mut own, &address, &client, Report::default()).await {
             return stopped;
         }
         if state.is_news("", &address) {
@@ -236,28 +241,36 @@ impl Follower<'_> {
         };
         let heartbeats = async {
             loop {
-                sleep(HEARTBEAT_PERIOD).await;
-                if let Err(stopped) = self.heartbeat(&mut own, &address, &client).await {
-                    return stopped;
-                }
+                let _ = timeout(HEARTBEAT_PERIOD, reports.changed()).await;
+                let report = reports.borrow_and_update().clone();
+                match self.heartbeat(&mut own, &address, &client, report).await {
+                    Ok(number) => asked.send_if_modified(|it| mem::replace(it, number) != number),
+                    Err(stopped) => return stopped,
+                };
             }
         };
         tokio::select! {
             stopped = data => stopped,
             stopped = heartbeats => stopped,
+            never = self.links.check_readiness(self.kind, &asked, &report) => match never {},
         }
     }
 
     /// Exchanges addresses and roles with the primary, and shows the connection in the status.
+    /// Returns the number of the primary's last request for a proof.
     async fn heartbeat(
         &self,
         own: &mut Own,
         address: &String,
         client: &Arc<LinkClient>,
-    ) -> Result<(), Stopped> {
+        mut report: Report,
+    ) -> Result<u64, Stopped> {
         let host = &self.links.host;
         let addresses = self.links.own_addresses(own).await.unwrap_or_default();
-        let request = Heartbeat { addresses, api_address: host.identity().api_address };
+        report.duties = host.duties();
+        let (limits, report) = (host.log().map(CommitLog::entry_limits), Some(report.cleaned()));
+        let api_address = host.identity().api_address;
+        let request = Heartbeat { addresses, api_address, limits, report };
         let response =
             timeout(SILENCE_MAX, client.call(HEARTBEAT, messages::encode(&request))).await;
         let response = response.map_err(|_| self.lost(address, "it has stopped answering"))?;
@@ -266,6 +279,7 @@ impl Follower<'_> {
         let primary = primary.filter(|primary| primary.epoch >= own.epoch);
         let primary = primary.ok_or_else(|| self.lost(address, "its response is invalid"))?;
         *own = self.store(own, address, &own.secret, &primary).await?;
+        let proofs_asked = primary.proofs_asked;
         let primary = Some(PrimaryStatus {
             id: primary.id,
             cluster_address: address.clone(),
@@ -277,7 +291,7 @@ impl Follower<'_> {
         });
         let (state, client) = (ConnectionState::Ready, Some(Arc::clone(client)));
         self.publish(|upstream| *upstream = Upstream { state, client, primary, problem: None });
-        Ok(())
+        Ok(proofs_asked)
     }
 
     fn lost(&self, address: &str, cause: &str) -> Stopped {

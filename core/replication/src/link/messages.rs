@@ -1,11 +1,13 @@
 //! The messages with which two clusters open and maintain a connection. They are JSON.
 
+use barrier::EntryLimits;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::link::{
     Identity, Kind,
     addresses::{printable, usable},
+    readiness::{Duties, Report},
     records::LinkSecret,
 };
 
@@ -77,6 +79,13 @@ pub(super) struct Primary {
     pub(super) is_demoted: bool,
     /// Whether the client must take over once it has all commits.
     pub(super) is_successor: bool,
+    /// Whether the primary has a path filter for the client. Older releases do not tell.
+    pub(super) has_filter: Option<bool>,
+    #[serde(default)]
+    pub(super) duties: Duties,
+    /// Number of times that the primary has asked the client for a proof that it can serve.
+    #[serde(default)]
+    pub(super) proofs_asked: u64,
 }
 
 /// What a secondary says about itself.
@@ -84,6 +93,9 @@ pub(super) struct Primary {
 pub(super) struct Heartbeat {
     pub(super) addresses: Vec<String>,
     pub(super) api_address: String,
+    /// Older releases send neither the limits nor a report.
+    pub(super) limits: Option<EntryLimits>,
+    pub(super) report: Option<Report>,
 }
 
 /// The secret that replaces that of the activation token.
@@ -109,6 +121,7 @@ impl Primary {
             set_id: printable(&self.set_id),
             addresses: usable(&self.addresses),
             api_address: printable(&self.api_address),
+            duties: self.duties.cleaned(),
             ..self
         }
     }

@@ -7,12 +7,13 @@
 
 use std::collections::BTreeMap;
 
+use barrier::EntryLimits;
 use crypto::Secret;
 use jiff::Timestamp;
 use logical::{Error, Result, View};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 
-use crate::link::Kind;
+use crate::link::{Duties, Kind};
 
 /// Version of all records in this file.
 const VERSION: u32 = 1;
@@ -56,6 +57,9 @@ pub(super) struct Own {
     pub(super) learned: Vec<String>,
     /// ID of the secondary that takes over from this demoted primary.
     pub(super) successor: Option<String>,
+    /// The duties of the primary. After a promotion, these are those of the former primary.
+    #[serde(default)]
+    pub(super) primary_duties: Duties,
 }
 
 /// A cluster that may connect to the primary.
@@ -69,6 +73,8 @@ pub(super) struct Member {
     /// Cluster addresses of the member, at which the primary finds it after a change of roles.
     pub(super) addresses: Vec<String>,
     pub(super) api_address: String,
+    /// The largest entry that the member can store, once it has told.
+    pub(super) limits: Option<EntryLimits>,
 }
 
 /// The records of one kind.
@@ -126,6 +132,7 @@ impl Own {
             given: Vec::new(),
             learned: Vec::new(),
             successor: None,
+            primary_duties: Duties::default(),
         }
     }
 
@@ -139,7 +146,7 @@ impl Own {
 impl Member {
     pub(super) fn new(secret: LinkSecret) -> Self {
         let (addresses, api_address) = (Vec::new(), String::new());
-        Self { secret, token_expires: None, spent: None, addresses, api_address }
+        Self { secret, token_expires: None, spent: None, addresses, api_address, limits: None }
     }
 
     /// Reports whether the activation token has expired unused.

@@ -41,7 +41,14 @@ struct Pending {
 impl Links {
     /// Uses an activation token, and changes nothing else on this cluster. Until the result is stored,
     /// this cluster can use the same token again, but no other cluster can.
-    pub async fn register(&self, kind: Kind, token: &str) -> Result<Registration> {
+    ///
+    /// A secondary that `is_filtered` refuses a primary that would send it everything.
+    pub async fn register(
+        &self,
+        kind: Kind,
+        token: &str,
+        is_filtered: bool,
+    ) -> Result<Registration> {
         let key =
             records::read(&TransactionView(&self.host.begin()), &records::token_key(kind)).await?;
         let token = Token::parse(token, key.as_ref())?;
@@ -59,6 +66,9 @@ impl Links {
                 Ok(found) => found,
                 Err(miss) => return self.resume(&token, &miss, deadline).await,
             };
+            if is_filtered && found.primary.has_filter == Some(false) {
+                return Err(lacks_filter(&token.id));
+            }
             let secret = self.pending(&token).await?;
             let request = NewSecret { secret: secret.clone(), replaces: replaces.clone() };
             let call = found.client.call(REGISTER, messages::encode(&request));
@@ -131,6 +141,14 @@ impl Links {
         self.host.commit(transaction).await?;
         Ok(pending.secret)
     }
+}
+
+fn lacks_filter(id: &str) -> Error {
+    Error::invalid(format!(
+        "token: this secondary has a path filter, but that primary has none for {id} and would send \
+         all data; write sys/replication/performance/primary/paths-filter/{id} there, and use the \
+         same token again. To end the filter, delete it afterwards"
+    ))
 }
 
 fn registration(token: &Token, secret: LinkSecret, primary: Primary) -> Registration {

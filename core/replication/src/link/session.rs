@@ -8,6 +8,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use barrier::CommitLog;
 use bytes::Bytes;
 use cluster::{
     Stream,
@@ -180,9 +181,17 @@ impl Session {
             Some(Standing::Secondary(_)) | None => return Err(demoted()),
         };
         self.heard.notify_one();
-        *links.state.of(self.kind).secondary(id).last_heartbeat.lock() = Some(links.host.now());
+        let secondary = links.state.of(self.kind).secondary(id);
+        *secondary.last_heartbeat.lock() = Some(links.host.now());
+        secondary.report.send_replace(heartbeat.report.as_ref().map(|report| report.cleaned()));
         let change = |records: Option<&mut Records>| {
-            let member = self.member(self.writable(records)?)?;
+            let records = self.writable(records)?;
+            // A promoted secondary then respects the limits of this cluster, even while it is away.
+            if let Some(own) = records.members.get_mut(&records.own.id) {
+                own.limits = links.host.log().map(CommitLog::own_entry_limits);
+            }
+            let member = self.member(records)?;
+            member.limits = heartbeat.limits.or(member.limits);
             member.addresses = usable(&heartbeat.addresses);
             member.api_address = printable(&heartbeat.api_address);
             Ok(())
@@ -190,6 +199,9 @@ impl Session {
         // A primary with a full storage must still send its data.
         if !is_demoted && let Err(error) = links.update(self.kind, change).await {
             tracing::debug!(id, %error, "cannot store the addresses of a secondary, retrying");
+        }
+        if records.members.get(id).is_some_and(|member| member.limits != heartbeat.limits) {
+            links.enforce_limits().await?;
         }
         Ok(messages::encode(&links.describe(&records, id, is_demoted).await))
     }

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
         Arc, Weak,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -18,7 +18,10 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::link::{ConnectionState, Kind, PrimaryStatus, addresses::printable, messages::FORWARD};
+use crate::link::{
+    ConnectionState, Kind, PrimaryStatus, addresses::printable, messages::FORWARD,
+    readiness::Report,
+};
 
 /// Maximum number of greetings that wait for the worker. Further clients try again.
 const REQUESTS_MAX: usize = 256;
@@ -33,6 +36,8 @@ const WARNING_TIME: Duration = Duration::from_secs(30);
 pub struct LinkState {
     requests: mpsc::Sender<LinkRequest>,
     pub(super) accepted: tokio::sync::Mutex<mpsc::Receiver<LinkRequest>>,
+    /// Held while the limits of the secondaries are read and applied.
+    pub(super) enforcing: tokio::sync::Mutex<()>,
     dr: KindState,
     performance: KindState,
 }
@@ -43,6 +48,8 @@ pub(super) struct KindState {
     pub(super) upstream: watch::Sender<Upstream>,
     /// Changes when the secondary must read its record and connect again.
     pub(super) restart: watch::Sender<()>,
+    /// Why this secondary could not serve as a primary, as of its last check.
+    pub(super) obstacle: Mutex<Option<String>>,
     connections: Mutex<Vec<Weak<Connection>>>,
     secondaries: Mutex<BTreeMap<String, Arc<Secondary>>>,
     /// Sentences that are in the log, each with the ID of its secondary, or else an empty one.
@@ -69,6 +76,9 @@ pub(super) struct Secondary {
     pub(super) last_heartbeat: Mutex<Option<Timestamp>>,
     /// Why the primary has refused the last connection.
     pub(super) refusal: Mutex<Option<String>>,
+    /// The report of its last heartbeat.
+    pub(super) report: watch::Sender<Option<Report>>,
+    pub(super) proofs_asked: AtomicU64,
 }
 
 /// One connection of a secondary, on the primary.
@@ -82,8 +92,8 @@ pub(super) struct Connection {
 impl Default for LinkState {
     fn default() -> Self {
         let (requests, accepted) = mpsc::channel(REQUESTS_MAX);
-        let (dr, performance) = Default::default();
-        Self { requests, accepted: accepted.into(), dr, performance }
+        let (enforcing, dr, performance) = Default::default();
+        Self { requests, accepted: accepted.into(), enforcing, dr, performance }
     }
 }
 

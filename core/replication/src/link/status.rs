@@ -2,9 +2,10 @@
 
 use jiff::Timestamp;
 use logical::Result;
+use mount::TransactionView;
 
 use crate::link::{
-    Kind, Links,
+    Duties, Kind, Links,
     records::{Member, Side},
 };
 
@@ -33,6 +34,12 @@ pub struct LinkStatus {
     pub problem: Option<String>,
     /// Says that another cluster is a primary too, with the remedy.
     pub warning: Option<String>,
+    /// Why this secondary could not serve as a primary.
+    pub obstacle: Option<String>,
+    /// The duties of this cluster.
+    pub duties: Duties,
+    /// The duties of the primary, or after a promotion those of the former primary.
+    pub primary_duties: Duties,
 }
 
 /// State of a secondary's connection to its primary.
@@ -83,6 +90,10 @@ pub struct SecondaryStatus {
     pub api_address: String,
     /// Time of its last heartbeat during this activation.
     pub last_heartbeat: Option<Timestamp>,
+    /// Why it could not serve as a primary.
+    pub obstacle: Option<String>,
+    /// Its duties, if it has named them during this activation.
+    pub duties: Option<Duties>,
     /// Why it has no connection, with the remedy.
     pub problem: Option<String>,
 }
@@ -123,14 +134,15 @@ impl Links {
             },
             problem: upstream.problem.clone(),
             warning: state.rival(),
+            obstacle: state.obstacle.lock().clone(),
+            duties: self.host.duties(),
+            primary_duties: own.primary_duties.clone(),
         }))
     }
 
     /// Returns the IDs of the secondaries that have used their token.
     pub async fn secondary_ids(&self, kind: Kind) -> Result<Vec<String>> {
-        let records = self.read(kind).await?.filter(|records| records.own.side != Side::Secondary);
-        let ids = records.iter().flat_map(|records| records.registered());
-        Ok(ids.map(|(id, _)| id.clone()).collect())
+        super::secondary_ids(&TransactionView(&self.host.begin()), kind).await
     }
 
     /// Waits until this secondary is connected to a demoted primary that has chosen it as successor.
@@ -151,7 +163,10 @@ impl Links {
         );
         let problem = secondary.refusal.lock().clone().or((!is_pending).then_some(absent));
         let last_heartbeat = *secondary.last_heartbeat.lock();
+        let report = secondary.report.borrow().clone();
         SecondaryStatus {
+            obstacle: report.as_ref().and_then(|report| report.obstacle.clone()),
+            duties: report.map(|report| report.duties),
             id: id.to_owned(),
             is_pending,
             is_connected,

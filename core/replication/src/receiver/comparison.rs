@@ -10,7 +10,8 @@ use barrier::{Class, Scan};
 use super::replica::Replica;
 use crate::{Change, Error, Kind, Result};
 
-/// The secondary's entries that a full copy has not reached yet.
+/// The secondary's entries that a full copy has not reached yet. A damaged one has no value, so the
+/// copy replaces or deletes it.
 pub(super) struct Comparison {
     /// `None` after the last entry.
     scan: Option<Scan>,
@@ -25,7 +26,7 @@ impl Comparison {
         let is_first_copy = replica.state.position.is_none();
         let keeps_local = replica.kind == Kind::Performance && !is_first_copy;
         let least = if keeps_local { Class::Shared } else { Class::Local };
-        let scan = Some(replica.target.log().scan(least, "").await?);
+        let scan = Some(replica.target.log().scan(least, "").await?.listing_damaged());
         Ok(Self { scan, entries: VecDeque::new(), is_first_copy, last_key: String::new() })
     }
 

@@ -169,7 +169,13 @@ impl Session {
         comparison: &mut Comparison,
         before: Option<&str>,
     ) -> Result<()> {
+        let state = &self.replica.state;
+        let is_new_filter =
+            state.position.is_some() && ![0, state.generation].contains(&self.generation);
         while let Some(deletion) = comparison.next_deletion(&self.replica, before).await? {
+            if is_new_filter && let Some(mark) = self.replica.target.mark_filtered(&deletion.key) {
+                self.add(mark).await?;
+            }
             self.add(deletion).await?;
         }
         Ok(())

@@ -5,7 +5,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use barrier::{CommitLog, Position};
+use barrier::{Class, CommitLog, Position};
 use plugin_api::MessageSender;
 use tokio::time::{sleep, timeout};
 
@@ -146,7 +146,9 @@ impl<'a> Sets<'a> {
             };
             logged.keys.retain(|(_, class)| *class >= least);
             for keys in logged.keys.chunks(READS_MAX) {
-                self.outbox.add(self.log.read(keys).await?).await?;
+                let mut changes = self.log.read(keys).await?;
+                keep_shared(&mut changes, keys);
+                self.outbox.add(changes).await?;
             }
             at = logged.position;
         }
@@ -170,6 +172,16 @@ impl<'a> Sets<'a> {
             }
             let (count, bytes) = self.outbox.add(entries).await?;
             progress.count_copied(count, bytes);
+        }
+    }
+}
+
+/// Lets a secondary get the last shared values of a mount that was removed since. It may need them,
+/// such as a new password, to revoke its own leases.
+fn keep_shared(changes: &mut [barrier::Change], logged: &[(String, Class)]) {
+    for (change, (key, class)) in changes.iter_mut().zip(logged) {
+        if change.value.is_some() && mount::keys::class_of_data(key).is_some() {
+            change.class = change.class.max(*class);
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use config::Location;
 use crypto::{RootKey, Secret};
-use import::{Copied, Scratch};
+use import::Scratch;
 use seal::{ConfiguredSeal, Protection, SealConfig, UnsealOutcome, UnsealedKeys};
 
 use crate::{
@@ -122,8 +122,8 @@ impl OpenSeal {
     }
 
     /// Fails unless the seal vouches for the content of a snapshot.
-    pub(super) async fn check_snapshot(&self, copied: &Copied) -> Result {
-        let Some(summary) = &copied.snapshot else { return Ok(()) };
+    pub(super) async fn check_snapshot(&self, summary: Option<&snapshot::Summary>) -> Result {
+        let Some(summary) = summary else { return Ok(()) };
         let problem =
             match self.protection.unwrap(self.keys.entered.as_ref(), &summary.sealed).await {
                 Ok(checksums) if summary.has_checksums(checksums.expose()) => return Ok(()),

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 
 const KEY: &str = "core/replication/performance/filters";
 
+/// Key of the copy that secondaries without a filter receive, for their promotion.
+pub const SHARED_FILTERS: &str = "core/replication/shared/filters";
+
 /// Version of the stored entry. It is the first byte.
 const VERSION: u8 = 1;
 
@@ -56,11 +59,38 @@ impl PathFilters {
 
     pub(super) fn write(&self, root: &dyn View) -> Result<()> {
         if self.by_id.is_empty() {
+            root.delete(SHARED_FILTERS)?;
             return root.delete(KEY);
         }
+        let value = self.encode()?;
+        root.put(SHARED_FILTERS, value.clone())?;
+        root.put(KEY, value)
+    }
+
+    fn encode(&self) -> Result<Bytes> {
         let mut value = vec![VERSION];
         serde_json::to_writer(&mut value, self).map_err(Error::internal)?;
-        root.put(KEY, value.into())
+        Ok(value.into())
+    }
+
+    /// Takes over the filters of the former primary, at a promotion. Filters from an earlier time as
+    /// primary stay for other IDs, because their secondaries may still have a link to this cluster.
+    pub async fn inherit(root: &dyn View) -> Result<()> {
+        let mut filters = Self::clone(&*Self::read(root).await?);
+        // Mounts may have moved across these filters in the meantime.
+        filters.by_id.values_mut().for_each(|filter| filter.generation = new_generation());
+        let received: Arc<Self> = root.get_parsed(SHARED_FILTERS).await?.unwrap_or_default();
+        filters.by_id.extend(received.by_id.clone());
+        if filters.by_id.is_empty() { Ok(()) } else { filters.write(root) }
+    }
+
+    /// Renews the copy for the secondaries if it differs. Older releases do not write it.
+    pub async fn share(root: &dyn View) -> Result<()> {
+        let filters = Self::read(root).await?;
+        match root.get(KEY).await? == root.get(SHARED_FILTERS).await? {
+            true => Ok(()),
+            false => filters.write(root),
+        }
     }
 
     /// Starts a full copy for each secondary that gains or loses a mount by its move. Both paths

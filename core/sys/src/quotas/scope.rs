@@ -46,7 +46,11 @@ impl Target {
         let path = match mounts.by_accessor(mount) {
             Some(mount) => format!("{namespace_path}{}{suffix}", mount.path()),
             None if mount.is_empty() => namespace_path.clone(),
-            None => return Ok(None),
+            // The mount whose record is damaged may be the one of the quota.
+            None => match mounts.damaged() {
+                Some(mount) => format!("{namespace_path}{}{suffix}", mount.path()),
+                None => return Ok(None),
+            },
         };
         Ok(Some(Self {
             name: quota.name.clone(),

@@ -7,7 +7,7 @@ use replication::link::TokenRequest;
 use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
 
-use super::{ReplicationCommand, control, given, kind, run};
+use super::{ReplicationCommand, control, given, kind, run, shortcomings};
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -83,8 +83,13 @@ async fn enable(sys: &Services, cx: Context<'_>, input: Enable) -> Result<Reply>
 }
 
 async fn demote(sys: &Services, cx: Context<'_>, input: Demote) -> Result<Reply> {
-    let command = ReplicationCommand::Demote(given(&input.successor));
-    run(sys, &cx, command, "this cluster was demoted, and is a secondary now").await
+    let successor = given(&input.successor);
+    let command = ReplicationCommand::Demote(successor);
+    let reply = run(sys, &cx, command, "this cluster was demoted, and is a secondary now").await?;
+    if successor.is_none() {
+        return Ok(reply);
+    }
+    Ok(shortcomings(sys, &cx, successor).await?.into_iter().fold(reply, Reply::with_warning))
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {

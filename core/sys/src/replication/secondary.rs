@@ -7,7 +7,7 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{ReplicationCommand, control, given, kind, run};
+use super::{ReplicationCommand, control, given, kind, run, shortcomings};
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
 /// The node takes this parameter out of the request, and uses it as the request's token.
@@ -143,7 +143,8 @@ async fn update_primary(sys: &Services, cx: Context<'_>, input: Update) -> Resul
 async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Reply> {
     let primary_cluster_addr = given(&input.primary_cluster_addr);
     let command = ReplicationCommand::Promote { primary_cluster_addr, force: input.force };
-    run(sys, &cx, command, "this cluster was promoted, and is a primary now").await
+    let reply = run(sys, &cx, command, "this cluster was promoted, and is a primary now").await?;
+    Ok(shortcomings(sys, &cx, None).await?.into_iter().fold(reply, Reply::with_warning))
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {

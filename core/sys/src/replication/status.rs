@@ -54,6 +54,9 @@ pub struct ReplicationDetails {
     pub following: Option<Following>,
     /// Problems that an operator should know of.
     pub problems: Vec<ReplicationProblem>,
+    /// Duties of a primary that a secondary lacks, or that a promoted cluster has not taken over.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<ReplicationProblem>,
 }
 
 /// How a secondary follows its primary.
@@ -134,7 +137,8 @@ pub struct CopyStatus {
 /// A problem of replication.
 #[derive(Clone, Debug, JsonSchema, Serialize)]
 pub struct ReplicationProblem {
-    /// "link" for the connection, "data" if an operator must act, "higher-epoch" for a second primary.
+    /// "link" for the connection, "data" if an operator must act, "higher-epoch" for a second primary,
+    /// "not-ready" for a secondary that could not serve. A warning has "no-snapshots" or "no-audit".
     pub code: &'static str,
     /// ID of the secondary that the problem is about.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -181,7 +185,8 @@ async fn status(sys: &Services, cx: &Context<'_>, kind: Kind) -> Result<Replicat
     };
     let mut status = replication.status(kind).await?;
     if let Some(details) = status.details.as_mut().filter(|_| cx.caller.is_none()) {
-        details.problems.iter_mut().for_each(|problem| problem.message = None);
+        let all = details.problems.iter_mut().chain(&mut details.warnings);
+        all.for_each(|problem| problem.message = None);
     }
     Ok(status)
 }

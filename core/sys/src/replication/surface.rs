@@ -12,6 +12,7 @@ const FAMILIES: &[&str] = &[
     "config/state",
     "decode-token",
     "ha-status",
+    "hold",
     "host-info",
     "in-flight-req",
     "key-status",
@@ -32,6 +33,7 @@ const FAMILIES: &[&str] = &[
     "seals",
     "step-down",
     "storage",
+    "verify",
     "version-history",
 ];
 

@@ -157,6 +157,8 @@ fn only_the_pipeline_authorizes_requests() {
         "core/sdk/src/testing/",
         // An import has the keys of the whole storage, and serves no clients.
         "core/import/src/target.rs",
+        // Recovery mode has no policies. It checks its own token, and serves only `sys/raw`.
+        "core/node/src/recovery.rs",
     ];
     let mut sources = files(".rs");
     sources.retain(|file| !file.is_test() && !allowed.iter().any(|it| file.path.starts_with(it)));

@@ -37,6 +37,11 @@ const FLAGS: &[Flag] = &[
         FlagType::Bool,
         "Create an operation token for a DR secondary, with the keys of that cluster.",
     ),
+    Flag::new(
+        &["recovery-token"],
+        FlagType::Bool,
+        "Create the recovery token of a server that was started with -recovery.",
+    ),
     Flag::new(&["generate-otp"], FlagType::Bool, "Print a new one-time password for -otp."),
     Flag::new(
         &["otp"],
@@ -77,12 +82,13 @@ pub(super) const COMMAND: Command = Command {
 /// Remedy for key holders without a token that the server accepts.
 const WITHOUT_TOKEN: &str = "This needs a token whose policies allow it. If no such token is left, \
     set disable_unauthed_generate_root_endpoints = false in a listener of the server, restart and \
-    unseal the server, and repeat this command there without a token.";
+    unseal the server, and repeat this command there without a token. A performance secondary also \
+    accepts an orphan batch token of its primary.";
 
 fn generate_root(args: &Args) -> Outcome {
     run(args).map_err(|failure| match failure {
         Failure::Remote(text)
-            if !args.flags.is("dr-token")
+            if kind(args) == "root"
                 && ["Code: 403", "Code: 405"].iter().any(|it| text.contains(it)) =>
         {
             Failure::Remote(format!("{}\n\n{WITHOUT_TOKEN}", text.trim_end()))
@@ -91,8 +97,20 @@ fn generate_root(args: &Args) -> Outcome {
     })
 }
 
+/// Returns the name of the token that the flags ask for.
+fn kind(args: &Args) -> &'static str {
+    match (args.flags.is("recovery-token"), args.flags.is("dr-token")) {
+        (true, _) => "recovery",
+        (false, true) => "operation",
+        (false, false) => "root",
+    }
+}
+
 fn run(args: &Args) -> Outcome {
     let flags = &args.flags;
+    if flags.is("recovery-token") && flags.is("dr-token") {
+        return Err(Failure::local("Give either -recovery-token or -dr-token, not both"));
+    }
     if let Some(token) = flags.non_empty("decode") {
         return decode(args, token);
     }
@@ -102,6 +120,7 @@ fn run(args: &Args) -> Outcome {
     }
     let session = Session::open(args)?.without_wrapping();
     let folder = match session.client().settings().token {
+        _ if flags.is("recovery-token") => "sys/generate-recovery-token",
         _ if flags.is("dr-token") => "sys/replication/dr/secondary/generate-operation-token",
         Some(_) => "sys/generate-root-token",
         None => "sys/generate-root",
@@ -141,7 +160,7 @@ fn begin(args: &Args, session: &Session, attempt: &str) -> Outcome {
     let state = data(&reply);
     print(args, &state);
     if !text::of_member(&state, "otp").is_empty() {
-        let kind = if args.flags.is("dr-token") { "operation" } else { "root" };
+        let kind = kind(args);
         out::note(&format!(
             "Keep the one-time password (OTP): the {kind} token cannot be decrypted without it."
         ));

@@ -68,7 +68,7 @@ pub(super) fn key(path: &str) -> String {
 
 async fn exists(_: &Kv1, target: WriteTarget<'_>, input: AtPath) -> Result<bool> {
     let Some(path) = path::secret(&input.path)? else { return Ok(false) };
-    Ok(target.view.get(&key(path)).await?.is_some())
+    target.view.contains(&key(path)).await
 }
 
 async fn read(_: &Kv1, cx: Context<'_>, input: AtPath) -> Result<Reply<Data>> {

@@ -28,6 +28,7 @@ pub use crate::kv::v2::custom::{
     CUSTOM_METADATA_KEY_BYTES_MAX, CUSTOM_METADATA_KEYS_MAX, CUSTOM_METADATA_VALUE_BYTES_MAX,
 };
 use crate::kv::v2::store::Store;
+pub(super) use crate::kv::v2::store::path_of_entry;
 
 /// Engine of a KV version 2 mount.
 #[derive(Default)]

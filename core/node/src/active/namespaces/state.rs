@@ -35,6 +35,7 @@ pub(crate) struct SharedServices {
     pub(crate) quotas: Arc<quota::Quotas>,
     pub(crate) batch_keys: Arc<BatchKeys>,
     pub(crate) control: Arc<dyn Control>,
+    pub(crate) hold: Arc<crate::active::hold::Hold>,
     pub(crate) settings: NodeSettings,
 }
 
@@ -69,7 +70,8 @@ impl NamespaceState {
         let mounts = MountTable::new(shared.settings.ttls)
             .denying_server_identity(denies_server_identity(&namespace, &shared.settings));
         let mounts = Arc::new(mounts.with_lockout(Arc::clone(&shared.settings.lockout)));
-        let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts) });
+        let hold = Arc::clone(&shared.hold);
+        let lookup = Arc::new(NodeMounts { mounts: Arc::downgrade(&mounts), hold });
         let cipher = NamespaceCipher::new(shared.barrier.clone(), &namespace);
         let cipher = Arc::new(cipher.with_shared(Arc::clone(&shared.batch_keys)));
         let above = parent.as_ref().map(|parent| &parent.access);

@@ -6,7 +6,14 @@ use replication::Kind;
 use serde_json::json;
 
 use super::{Database, create_user};
-use crate::{background::dr_wait::WAIT_MAX, tests::site::Site};
+use crate::{
+    background::dr_wait::WAIT_MAX,
+    tests::{
+        WRITE,
+        server::TestRequest,
+        site::{Site, until},
+    },
+};
 
 #[tokio::test]
 async fn a_shared_task_waits_for_a_connected_secondary() {
@@ -43,4 +50,18 @@ async fn a_secondary_that_hangs_delays_a_task_only_for_a_while() {
     let began = Instant::now();
     west.write("db/admin", json!({})).await;
     assert!(began.elapsed() >= WAIT_MAX && database.users.lock().contains("admin"));
+}
+
+#[tokio::test]
+async fn a_client_is_warned_of_a_shared_task_while_a_secondary_is_away() {
+    let (west, mut east) = (Site::start("west").await, Site::start("east").await);
+    Database::mount(&west).await;
+    east.join(Kind::Dr, &west).await;
+    let shared = || TestRequest::new(WRITE, "db/admin");
+    assert!(west.send(shared()).await.unwrap().warnings.is_empty());
+    east.kill().await;
+    until("the link has ended", async || west.active().links.connected(Kind::Dr).is_empty()).await;
+    let warnings = west.send(shared()).await.unwrap().warnings;
+    assert!(warnings.concat().contains("the DR secondary east is not connected"), "{warnings:?}");
+    assert!(west.send(create_user()).await.unwrap().warnings.is_empty());
 }

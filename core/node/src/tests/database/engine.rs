@@ -120,6 +120,15 @@ impl Database {
         self.events.lock().iter().filter(|it| **it == event).count()
     }
 
+    /// Returns the number of the engine's calls that can change the database.
+    pub(super) fn calls(&self) -> usize {
+        self.events
+            .lock()
+            .iter()
+            .filter(|it| !["open", "close", "create_user"].contains(it))
+            .count()
+    }
+
     pub(super) fn last_event(&self) -> &'static str {
         self.events.lock().last().unwrap()
     }

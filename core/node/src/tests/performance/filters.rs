@@ -19,6 +19,7 @@ use super::{assert_refused, pair, until_empty};
 use crate::{
     performance::target,
     tests::{
+        READ,
         database::Database,
         site::{Site, until},
         topology::assert_same_shared_data,
@@ -292,4 +293,73 @@ async fn a_forced_promotion_deletes_the_filtered_data_on_the_former_primary() {
     west.catch_up(Performance, &south).await;
     assert_eq!(west.read("kv/a").await["k"], "second");
     assert_eq!(mount_paths(&west, "").await, ["kv/"]);
+}
+
+#[tokio::test]
+async fn filters_survive_a_switch_and_a_new_id_needs_a_filter() {
+    let (west, mut heir) = (Site::start("west").await, Site::start("heir").await);
+    let mut south = Site::start("south").await;
+    for path in ["kv", "payroll"] {
+        west.write(&format!("sys/mounts/{path}"), json!({"type": "kv"})).await;
+    }
+    heir.join(Performance, &west).await;
+    west.write(FILTER, json!({"mode": "deny", "paths": "payroll"})).await;
+    south.join(Performance, &west).await;
+    west.write("sys/replication/performance/primary/demote", json!({"successor": "heir"})).await;
+    west.catch_up(Performance, &heir).await;
+    assert_eq!(heir.read(FILTER).await["paths"], json!(["payroll/"]));
+    let update = "sys/replication/performance/secondary/update-primary";
+    let token = heir.activation_token(Performance, "other").await;
+    let refused = south.call(update, "", json!({"token": token})).await;
+    assert_refused(refused, Code::InvalidRequest, "paths-filter/other");
+    let token = heir.activation_token(Performance, "south").await;
+    south.write(update, json!({"token": token})).await;
+    until_filtered(&heir, &south).await;
+    assert_eq!(mount_paths(&south, "").await, ["kv/"]);
+}
+
+#[tokio::test]
+async fn local_data_outlasts_a_filter_and_ends_when_the_primary_has_deleted_its_owner() {
+    let (west, south) = pair().await;
+    west.write("sys/namespaces/eu", json!({})).await;
+    Database::mount(&west).await;
+    Database::mount_in(&west, "eu/", "db").await;
+    south.catch_up(Performance, &west).await;
+    south.write("eu/sys/mounts/own", json!({"type": "kv", "local": true})).await;
+    south.write("eu/own/a", json!({"k": "only here"})).await;
+    let mut counters = Vec::new();
+    for name in ["", "eu/"] {
+        south.ask("", READ, &format!("{name}db/local"), json!({"write": "local"})).await.unwrap();
+        let owner =
+            south.active().locate(&logical::Namespace::named(name), "sys/").await.unwrap().0;
+        let (folder, mount) = (owner.namespace.storage_prefix(), owner.mounts.at("db").unwrap());
+        counters.push(format!("{folder}local/{}", mount.data_prefix()));
+    }
+    let take_away = async || {
+        west.write(FILTER, json!({"mode": "allow", "paths": "kv"})).await;
+        until_filtered(&west, &south).await;
+        for folder in ["core/purge/", "core/namespace-deletions/"] {
+            until_empty(&south, folder).await;
+        }
+    };
+    take_away().await;
+    west.delete(FILTER).await;
+    until_filtered(&west, &south).await;
+    assert_eq!(south.read("eu/own/a").await["k"], "only here");
+    for folder in &counters {
+        assert_eq!(south.names(folder).await, ["counter"]);
+    }
+    assert_same_shared_data(&west, &south).await;
+
+    take_away().await;
+    west.delete("sys/mounts/db").await;
+    west.delete("sys/namespaces/eu").await;
+    until_empty(&west, "namespaces/").await;
+    for folder in ["namespaces/", &counters[0]] {
+        until_empty(&south, folder).await;
+    }
+    west.delete(FILTER).await;
+    until_filtered(&west, &south).await;
+    south.unseal_again().await.unwrap();
+    until_empty(&south, crate::performance::filtered::FILTERED).await;
 }

@@ -105,13 +105,13 @@ async fn deleting_a_namespace_drops_the_users_of_both_clusters() {
             south.kill().await;
         }
         west.delete("sys/namespaces/team").await;
-        until_empty(&west, "namespaces/").await;
         if is_away {
+            database.wait_for_users(3).await;
             // The new activation has an empty buffer, so the secondary gets only the last state.
             west.unseal_again().await.unwrap();
-            assert_eq!(database.users.lock().len(), 3);
             south.restart().await;
         }
+        until_empty(&west, "namespaces/").await;
         south.catch_up(Performance, &west).await;
         assert!(!south.may_read(&tokens[1], OWN_TOKEN).await);
         database.wait_for_users(0).await;
@@ -156,4 +156,27 @@ async fn local_mounts_stay_local_and_hide_shared_ones() {
     south.write("sys/kv/copy", json!({"source": "kv/a", "destination": "own/a"})).await;
     assert_eq!(west.read("own/a").await, json!(null));
     assert_same_shared_data(&west, &south).await;
+}
+
+#[tokio::test]
+async fn a_secondary_that_was_away_revokes_with_the_last_settings_of_a_removed_mount() {
+    let (west, mut south) = pair().await;
+    let database = Database::mount(&west).await;
+    let prefix = west.namespace().mounts.at("db").unwrap().data_prefix().to_owned();
+    south.catch_up(Performance, &west).await;
+    south.read("db/creds/app").await;
+    south.kill().await;
+    west.write("db/slow", json!({})).await;
+    west.delete("sys/mounts/db").await;
+    west.unseal_again().await.unwrap();
+    // The secondary keeps the data as long as the revocation fails.
+    database.is_away.store(true, std::sync::atomic::Ordering::SeqCst);
+    south.restart().await;
+    south.catch_up(Performance, &west).await;
+    assert_eq!(south.names(&prefix).await, ["counter"]);
+    database.is_away.store(false, std::sync::atomic::Ordering::SeqCst);
+    database.wait_for_users(0).await;
+    for site in [&west, &south] {
+        until_empty(site, &prefix).await;
+    }
 }

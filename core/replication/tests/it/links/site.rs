@@ -185,7 +185,7 @@ impl Site {
 
     pub(super) async fn join(&mut self, kind: Kind, token: &str) -> Result<()> {
         self.change(async |links, view| {
-            links.become_secondary(view, links.register(kind, token).await?).await
+            links.become_secondary(view, links.register(kind, token, false).await?).await
         })
         .await?;
         self.take_role(kind, Mode::Secondary).await;

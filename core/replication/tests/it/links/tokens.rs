@@ -76,7 +76,7 @@ async fn the_exchange_of_secrets_survives_a_crash_at_each_step() {
     b.restart().await;
     // The primary stores the secret, but reports an error. Then the secondary crashes.
     a.data.lost_responses.store(1, SeqCst);
-    drop(b.links.register(Dr, &token).await.unwrap());
+    drop(b.links.register(Dr, &token, false).await.unwrap());
     assert_eq!(a.data.lost_responses.load(SeqCst), 0);
     b.restart().await;
     assert_refused(other.join(Dr, &token).await, "was already used");

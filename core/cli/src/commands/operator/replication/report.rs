@@ -27,6 +27,7 @@ pub(super) fn text(kind: Kind, state: &State) -> String {
         parts.push(format!("There is no secondary. Add one with:\n\n    {command}"));
     }
     parts.extend(problems(state));
+    parts.extend(state.warnings.iter().map(|warning| problem("Warning", warning)));
     parts.join("\n\n")
 }
 
@@ -137,21 +138,24 @@ fn ago(time: Option<Timestamp>) -> String {
 
 /// Returns a line for each problem. Without their messages, two problems can look the same.
 fn problems(state: &State) -> Vec<String> {
-    let mut lines: Vec<String> = state.problems.iter().map(problem).collect();
+    let mut lines: Vec<String> = state.problems.iter().map(|it| problem("Problem", it)).collect();
     lines.dedup();
     lines
 }
 
-fn problem(problem: &Problem) -> String {
+fn problem(label: &str, problem: &Problem) -> String {
     let subject = problem.secondary_id.as_ref().map(|id| format!(" with {id:?}"));
     let summary = match problem.code.as_str() {
         "link" => "the link does not work",
         "data" => "replication has stopped",
         "higher-epoch" => "another cluster was promoted after this one",
+        "not-ready" => "the secondary cannot serve with its configuration",
+        "no-snapshots" => "a snapshot schedule is missing",
+        "no-audit" => "an audit device is missing",
         other => other,
     };
     let message = problem.message.clone().unwrap_or_else(|| {
         format!("{summary}. For the cause, read the log, or use a token that this cluster accepts.")
     });
-    printable(&format!("Problem{}: {message}", subject.unwrap_or_default()))
+    printable(&format!("{label}{}: {message}", subject.unwrap_or_default()))
 }

@@ -109,8 +109,9 @@ fn join(args: &Args) -> Outcome {
              with the keys of this cluster when you need one."
         }
         Kind::Performance => {
-            "Tokens of the primary do not work here. Log in with an auth method of the primary, or\n\
-             run \"strongroom operator generate-root\" with the keys of this cluster."
+            "Log in with an auth method of the primary, or use an orphan batch token of the primary.\n\
+             Without both, set disable_unauthed_generate_root_endpoints = false in a listener, restart,\n\
+             and run \"strongroom operator generate-root\" with the keys of this cluster."
         }
     };
     finish(args, &cluster, kind, time, next)

@@ -82,6 +82,8 @@ pub(super) struct State {
     /// Whether this is a former primary that has not found the new one.
     pub(super) demoted: bool,
     pub(super) problems: Vec<Problem>,
+    /// Duties that a cluster lacks. They do not make a link unhealthy.
+    pub(super) warnings: Vec<Problem>,
     /// All fields as the server has sent them.
     #[serde(skip)]
     pub(super) json: Value,

@@ -105,8 +105,10 @@ impl Store {
     /// Removes the record of a secret. Returns the numbers of the versions whose data has a
     /// separate entry, which the caller must remove.
     pub(super) async fn remove(&self, view: &dyn View, path: &str) -> Result<Vec<u64>> {
-        let Some(record) = self.load::<IgnoredAny>(view, path).await? else {
-            return Ok(Vec::new());
+        let record = match Error::unless_damaged(self.load::<IgnoredAny>(view, path).await)? {
+            Some(Some(record)) => record,
+            Some(None) => return Ok(Vec::new()),
+            None => return remove_damaged(view, path).await,
         };
         view.delete(&if record.is_version_1() { v1::key(path) } else { key(path) })?;
         Ok(record.versions.keys().copied().filter(|&number| record.has_entry(number)).collect())
@@ -193,6 +195,15 @@ impl Store {
     }
 }
 
+/// Removes a damaged record in both formats. Returns the numbers of the stored versions.
+async fn remove_damaged(view: &dyn View, path: &str) -> Result<Vec<u64>> {
+    view.delete(&v1::key(path))?;
+    view.delete(&key(path))?;
+    // The versions of the secrets below this path are in subfolders, whose names are no numbers.
+    let names = view.list(&format!("versions/{path}/"), "", 0).await?.keys;
+    Ok(names.iter().filter_map(|name| name.parse().ok()).collect())
+}
+
 /// Reads the data of a secret's version that is not the current one.
 async fn read_older(view: &dyn View, key: &str) -> Result<Object> {
     match view.get(key).await? {
@@ -209,4 +220,13 @@ fn key(path: &str) -> String {
 
 pub(super) fn version_key(path: &str, number: u64) -> String {
     format!("versions/{path}/{number}")
+}
+
+/// Returns the API path of the record or the older version that is stored at a key.
+pub(in crate::kv) fn path_of_entry(key: &str) -> Option<String> {
+    if let Some(path) = key.strip_prefix("keys/") {
+        return Some(format!("metadata/{path}"));
+    }
+    let (path, number) = key.strip_prefix("versions/")?.rsplit_once('/')?;
+    Some(format!("data/{path}?version={number}"))
 }

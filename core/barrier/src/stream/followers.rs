@@ -1,0 +1,68 @@
+//! The limits of the storages of secondaries. A primary refuses an entry that one of them cannot
+//! store, because that entry would stop its link.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use plugin_api::{ErrorKind, Write};
+use serde::{Deserialize, Serialize};
+
+use crate::{Class, CommitLog, Error, Result, entry::OVERHEAD};
+
+/// The largest entry that a cluster can store. All sizes are in bytes, before encryption.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct EntryLimits {
+    /// Maximum length of a key.
+    pub key_bytes: usize,
+    /// Maximum length of a value.
+    pub value_bytes: usize,
+    /// Maximum length of a key and its value together.
+    pub entry_bytes: usize,
+}
+
+/// The limits of each secondary, by the narrowest class that it receives and by its ID.
+pub(super) type Followers = BTreeMap<(Class, String), EntryLimits>;
+
+impl CommitLog {
+    /// Replaces the limits of the secondaries. Each is listed with the narrowest class that it
+    /// receives, and its ID. Deletions and commits from a primary are never refused.
+    pub fn set_followers(&self, followers: BTreeMap<(Class, String), EntryLimits>) {
+        *self.0.followers.lock() = Arc::new(followers);
+    }
+
+    /// Returns the largest entry that this cluster can store.
+    pub fn own_entry_limits(&self) -> EntryLimits {
+        let own = self.limits();
+        EntryLimits {
+            key_bytes: own.key_bytes,
+            value_bytes: own.value_bytes,
+            entry_bytes: own.bytes.saturating_sub(OVERHEAD),
+        }
+    }
+
+    /// Returns the largest entry that this cluster and all its secondaries can store.
+    pub fn entry_limits(&self) -> EntryLimits {
+        self.0.followers.lock().values().fold(self.own_entry_limits(), |least, other| EntryLimits {
+            key_bytes: least.key_bytes.min(other.key_bytes),
+            value_bytes: least.value_bytes.min(other.value_bytes),
+            entry_bytes: least.entry_bytes.min(other.entry_bytes),
+        })
+    }
+}
+
+/// Checks that each secondary that receives an encrypted write can store it.
+pub(super) fn check(followers: &Followers, write: &Write, class: Class) -> Result<()> {
+    let Write::Put(key, value) = write else { return Ok(()) };
+    for ((_, id), limits) in followers.iter().filter(|((least, _), _)| class >= *least) {
+        let room = limits.entry_bytes.saturating_sub(key.len()).min(limits.value_bytes);
+        let value_bytes = value.len().saturating_sub(OVERHEAD);
+        let sizes = [("key", key.len(), limits.key_bytes), ("value", value_bytes, room)];
+        if let Some((part, bytes, limit)) = sizes.into_iter().find(|it| it.1 > it.2) {
+            let message = format!(
+                "the {part} of an entry has {bytes} bytes, but the replication secondary {id} \
+                 stores at most {limit}; use a shorter path or less data, or raise that limit"
+            );
+            return Err(Error::Storage(plugin_api::Error::new(ErrorKind::TooLarge, message)));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,59 @@
+//! `operator hold …`: show and release the hold on work that changes other systems.
+
+use client::ApiRequest;
+use serde_json::json;
+
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    failure::Outcome,
+    globals::Globals,
+    out,
+    session::Session,
+    show::{self, Document},
+};
+
+pub(super) const STATUS: Command = Command {
+    name: "operator hold status",
+    summary: "Print why the cluster holds its work",
+    usage: "[options]",
+    about: "Prints whether the cluster holds its work on other systems or keeps its links closed, and \
+            why. On a DR secondary, the token must be an operation token.",
+    examples: &[("Print the reasons:", "strongroom operator hold status")],
+    flags: &[],
+    globals: Globals::Format,
+    arguments: Arguments::Exactly(0),
+    run: status,
+};
+
+pub(super) const RELEASE: Command = Command {
+    name: "operator hold release",
+    summary: "Let the cluster act as the original",
+    usage: "[options]",
+    about: "Ends the hold. The cluster opens its links, revokes expired leases, rotates passwords and \
+            saves automatic snapshots. If it is a copy, make sure that the original is gone. On a DR \
+            secondary, the token must be an operation token.",
+    examples: &[("End the hold:", "strongroom operator hold release")],
+    flags: &[],
+    globals: Globals::Http,
+    arguments: Arguments::Exactly(0),
+    run: release,
+};
+
+fn status(args: &Args) -> Outcome {
+    let reply =
+        Session::open(args)?.request("Error reading the hold", &ApiRequest::get("sys/hold"));
+    let data = show::data(&reply?);
+    let reasons = data.get("reasons").and_then(|it| it.as_array()).into_iter().flatten();
+    let lines: Vec<_> = reasons.filter_map(|it| Some(format!("Held: {}.", it.as_str()?))).collect();
+    let text = if lines.is_empty() { "Nothing is held.".to_owned() } else { lines.join("\n") };
+    show::output(args, &text, &Document::Leaf(data.into()));
+    Ok(())
+}
+
+fn release(args: &Args) -> Outcome {
+    let request = ApiRequest::post("sys/hold/release", json!({}));
+    Session::open(args)?.change("Error releasing the hold", &request)?;
+    out::line("Success! Nothing is held.");
+    Ok(())
+}

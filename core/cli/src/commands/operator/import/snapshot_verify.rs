@@ -1,0 +1,76 @@
+//! `operator snapshot verify`: decrypts and loads a snapshot without a server.
+
+use std::path::{Path, PathBuf};
+
+use server::{
+    ServerOptions,
+    import::{UnsealKeys, verify_snapshot},
+};
+
+use super::{ask_for_key, keys_file};
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    commands::{operator::verify, server::log_flags},
+    failure::{Failure, Outcome},
+    flags::{Flag, FlagType},
+    globals::Globals,
+    out,
+};
+
+const FLAGS: &[Flag] = &[
+    Flag::new(
+        &["config"],
+        FlagType::List,
+        "The file or folder with the configuration of the server, for its automatic seal. The \
+         storage is not opened. The flag may be repeated.",
+    ),
+    Flag::new(
+        &["keys-file"],
+        FlagType::Text,
+        "The file with the unseal keys: one key a line, or the output of \"strongroom operator \
+         init\". \"-\" is standard input. Without this flag, the command asks for the keys.",
+    ),
+];
+
+pub(in crate::commands::operator) const COMMAND: Command = Command {
+    name: "operator snapshot verify",
+    summary: "Decrypt and load a snapshot without a server",
+    usage: "[options] FILE",
+    about: "Proves that a snapshot can be restored with your keys. The command opens the seal, \
+            decrypts every entry, and loads the namespaces, mounts, policies and leases as a server \
+            would. It contacts no system except the KMS of an automatic seal.\n\nThe exit code is \
+            0 if the snapshot is intact, 3 if an entry is damaged or cannot be loaded, and 1 or 2 \
+            if the file or its seal cannot be opened.",
+    examples: &[
+        ("Check with unseal keys:", "strongroom operator snapshot verify backup.snap"),
+        (
+            "Check with an automatic seal:",
+            "strongroom operator snapshot verify -config=strongroom.hcl backup.snap",
+        ),
+    ],
+    flags: &[FLAGS],
+    globals: Globals::Format,
+    arguments: Arguments::Exactly(1),
+    run,
+};
+
+fn run(args: &Args) -> Outcome {
+    let config = args.flags.list("config").into_iter().map(PathBuf::from).collect();
+    let options = ServerOptions { config, ..log_flags(args)? };
+    let file = args.flags.non_empty("keys-file");
+    file.map(keys_file::check_exists).transpose()?;
+    let read = || keys_file::read(file.unwrap_or_default());
+    let keys = match file {
+        Some(_) => UnsealKeys::Given(&read),
+        None => UnsealKeys::Asked(&ask_for_key),
+    };
+    let snapshot = Path::new(args.arguments.first().map_or("", String::as_str));
+    let verified = verify_snapshot(snapshot, &options, &keys)
+        .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
+    if let Some(why) = verified.load_error {
+        out::error(&format!("A server could not load all data of the snapshot: {why}"));
+        return Err(Failure::Exit(verify::DAMAGED));
+    }
+    verify::conclude(args, &verified.report)
+}

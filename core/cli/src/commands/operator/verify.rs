@@ -1,0 +1,71 @@
+//! `operator verify`: lets the server decrypt all its entries, and prints the damaged ones.
+
+use client::ApiRequest;
+use serde_json::Value;
+use server::VerifyReport;
+
+use crate::{
+    args::Args,
+    command::{Arguments, Command},
+    failure::{Failure, Outcome},
+    globals::Globals,
+    progress::Progress,
+    session::Session,
+    show::{self, Document, table},
+};
+
+/// Exit code for damage. The codes 1 and 2 mean that the check has not finished.
+pub(super) const DAMAGED: u8 = 3;
+
+pub(super) const COMMAND: Command = Command {
+    name: "operator verify",
+    summary: "Find damaged entries in the storage",
+    usage: "[options]",
+    about: "Lets the server decrypt every stored entry, and names each damaged one by namespace, \
+            mount and path. The server continues to work meanwhile. The token needs sudo on \
+            sys/verify. In recovery mode, use the recovery token.\n\nThe exit code is 0 if all \
+            entries are intact, 3 if one is damaged, and 1 or 2 if the check has not finished.",
+    examples: &[("Check all entries:", "strongroom operator verify")],
+    flags: &[],
+    globals: Globals::Format,
+    arguments: Arguments::Exactly(0),
+    run,
+};
+
+fn run(args: &Args) -> Outcome {
+    let session = Session::open(args)?.without_wrapping();
+    let (progress, mut report) = (Progress::spinner("checking"), VerifyReport::default());
+    loop {
+        let request = ApiRequest::get("sys/verify").query("after", &report.next);
+        let part = Value::Object(show::data(&session.request("Error verifying", &request)?));
+        let unknown =
+            |error| Failure::Remote(format!("Error verifying: unknown response: {error}"));
+        report.append(serde_json::from_value(part).map_err(unknown)?);
+        if report.next.is_empty() {
+            drop(progress);
+            return conclude(args, &report);
+        }
+        progress.say(&format!("checked {} entries", report.entries));
+    }
+}
+
+/// Prints a complete report. Fails if it has a damaged entry.
+pub(super) fn conclude(args: &Args, report: &VerifyReport) -> Outcome {
+    let VerifyReport { entries, damaged, .. } = report;
+    let cell = |text: &str| if text.is_empty() { "-".to_owned() } else { text.to_owned() };
+    let rows = damaged.iter().map(|it| {
+        [&it.namespace, &it.mount, &it.path, &it.key, &it.problem].map(|text| cell(text)).to_vec()
+    });
+    let text = match damaged.len() {
+        0 => format!("Success! All {entries} entries are intact."),
+        count => {
+            let header = ["Namespace", "Mount", "Path", "Storage Key", "Problem"];
+            let table = table::with_header(&header, rows);
+            format!("{}\n\nDamaged entries: {count} of {entries}", table.trim_end())
+        }
+    };
+    let mut members = show::members(report);
+    members.remove("next");
+    show::output(args, &text, &Document::ordered(&members, &["entries"]));
+    if damaged.is_empty() { Ok(()) } else { Err(Failure::Exit(DAMAGED)) }
+}

@@ -1,0 +1,112 @@
+//! The hold of an activation: the reasons why it must not act on other systems as the original would.
+//!
+//! The reasons are set before the activation serves requests. Afterwards a hold can only end.
+
+use logical::{Error, Result};
+use mount::Mount;
+use tokio::sync::watch;
+
+const RELEASE: &str = "\"strongroom operator hold release\"";
+
+/// What the restore of a snapshot has made of a cluster. A later variant holds more.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) enum Restored {
+    /// A copy of a secondary, whose links stay closed.
+    Secondary,
+    /// A test copy, which also holds its work.
+    TestCopy,
+}
+
+/// What a primary knows about a promotion of its DR secondaries.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) enum Succession {
+    /// Not all of them have answered yet.
+    Unknown,
+    /// The secondary with this ID is a primary now.
+    Promoted(String),
+}
+
+/// The reasons for a hold.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Reasons {
+    pub(crate) restored: Option<Restored>,
+    /// Whether the server was started with `-hold`.
+    pub(crate) has_flag: bool,
+    /// This holds only background work, because the promotion may be a drill.
+    pub(crate) succession: Option<Succession>,
+}
+
+/// The hold of one activation.
+#[derive(Default)]
+pub(crate) struct Hold(pub(crate) watch::Sender<Reasons>);
+
+impl Reasons {
+    fn holds_requests(&self) -> bool {
+        self.has_flag || self.restored == Some(Restored::TestCopy)
+    }
+
+    fn holds_work(&self) -> bool {
+        self.holds_requests() || self.succession.is_some()
+    }
+
+    /// Returns a sentence for each reason, with the remedy.
+    pub(crate) fn sentences(&self) -> Vec<String> {
+        let restored = self.restored.map(|restored| match restored {
+            Restored::Secondary => format!(
+                "this cluster was restored from the snapshot of another secondary, so its links are \
+                 closed; if that secondary is gone, run {RELEASE}"
+            ),
+            Restored::TestCopy => format!(
+                "this cluster is a test copy, so its links are closed and it changes no other \
+                 systems; if it must replace the original, run {RELEASE}"
+            ),
+        });
+        let flag = self.has_flag.then(|| {
+            format!(
+                "the server was started with -hold, so it changes no other systems; run {RELEASE}"
+            )
+        });
+        let succession = self.succession.as_ref().map(|succession| match succession {
+            Succession::Unknown => "background work on other systems waits until the DR \
+                                    secondaries have said whether they were promoted"
+                .to_owned(),
+            Succession::Promoted(id) => format!(
+                "the DR secondary {id} was promoted, so this cluster holds its background work on \
+                 other systems; demote one of them, or run {RELEASE} if this is a drill"
+            ),
+        });
+        [restored, flag, succession].into_iter().flatten().collect()
+    }
+}
+
+impl Hold {
+    /// Reports whether the background work of a mount must wait.
+    pub(crate) fn holds(&self, mount: &Mount) -> bool {
+        changes_other_systems(mount) && self.0.borrow().holds_work()
+    }
+
+    /// Fails if not even a request may let this mount change another system.
+    pub(crate) fn check(&self, mount: &Mount) -> Result<()> {
+        let reasons = self.0.borrow();
+        if !reasons.holds_requests() || !changes_other_systems(mount) {
+            return Ok(());
+        }
+        let (path, reasons) = (mount.path(), reasons.sentences().join("; "));
+        Err(Error::invalid(format!("the mount {path} would change another system, but {reasons}")))
+    }
+
+    /// Waits until background work may change other systems.
+    pub(crate) async fn work_released(&self) {
+        self.until(|reasons| !reasons.holds_work()).await;
+    }
+
+    /// Waits until a condition holds for the reasons.
+    pub(crate) async fn until(&self, is_reached: fn(&Reasons) -> bool) {
+        // The sender lives as long as `self`, so this cannot fail.
+        let _ = self.0.subscribe().wait_for(is_reached).await.is_ok();
+    }
+}
+
+fn changes_other_systems(mount: &Mount) -> bool {
+    !mount.backend.has_internal_intents()
+}

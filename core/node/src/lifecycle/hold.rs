@@ -1,0 +1,175 @@
+//! Begin and end of the hold, which keeps a copy of a cluster from acting as the original.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+
+use futures_util::future::try_join_all;
+use jiff::Timestamp;
+use logical::{Result, View};
+use mount::TransactionView;
+use replication::{
+    Kind, Role,
+    link::{Answer, Links},
+};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    Node,
+    active::{
+        Active,
+        hold::{Reasons, Restored, Succession},
+    },
+    background::workers::StepResult,
+    snapshots::copy::HOLD_MARKER,
+};
+
+/// Storage key of the time of the last release. It ends the flag on the other nodes too.
+const RELEASED: &str = "core/hold-released";
+/// Time for which a primary waits for silent DR secondaries. Unit tests use a shorter time.
+pub(crate) const ASKING_MAX: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
+/// Pause between two questions to the DR secondaries.
+const ASKING_PAUSE: Duration = Duration::from_millis(250);
+/// Pause between two questions after the first has shown a promotion.
+const WATCHING_PAUSE: Duration = Duration::from_secs(2);
+
+/// The flag `-hold` of this process.
+#[derive(Clone, Copy)]
+pub(crate) struct HoldFlag {
+    since: Timestamp,
+    /// Whether this node has been active while the cluster was no DR secondary.
+    has_served: bool,
+}
+
+impl Node {
+    /// Holds all work on other systems until an operator releases it. Call this before the unseal.
+    pub fn hold_work(&self) {
+        *self.hold_flag.lock() = Some(HoldFlag { since: self.clock.now(), has_served: false });
+    }
+
+    /// Finds the reasons for a hold, before an activation does any work.
+    pub(crate) async fn begin_hold(&self, active: &Active) -> Result<()> {
+        let mut restored = self.restored().await?;
+        // The restore could not read the roles. A primary replaces its original, as it must.
+        let is_secondary = Kind::ALL.into_iter().any(|kind| active.roles.is_secondary(kind));
+        if restored == Some(Restored::Secondary) && !is_secondary {
+            restored = None;
+            if active.claim.is_some() {
+                let transaction = active.begin();
+                transaction.delete(HOLD_MARKER);
+                active.commit(transaction).await?;
+            }
+        }
+        let has_flag = self.has_hold_flag(active).await?;
+        let mut reasons = Reasons { restored, has_flag, succession: None };
+        for reason in reasons.sentences() {
+            tracing::warn!("{reason}");
+        }
+        // A cluster that is promoted at this moment has the latest epoch.
+        let is_new = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
+        if active.roles.is_primary(Kind::Dr) && !is_new && restored.is_none() {
+            reasons.succession = Some(Succession::Unknown);
+        }
+        active.hold().0.send_replace(reasons);
+        Ok(())
+    }
+
+    /// Reports whether the flag still applies. A release on any node ends it, and so does a demotion.
+    async fn has_hold_flag(&self, active: &Active) -> Result<bool> {
+        let Some(flag) = *self.hold_flag.lock() else { return Ok(false) };
+        let is_secondary = active.roles.is_dr_secondary();
+        if flag.has_served && is_secondary {
+            store_release(active, false).await?;
+            *self.hold_flag.lock() = None;
+            return Ok(false);
+        }
+        let stored = TransactionView(&active.begin()).get(RELEASED).await?;
+        let released = stored.and_then(|it| serde_json::from_slice::<Timestamp>(&it).ok());
+        let applies = !released.is_some_and(|it| (flag.since..=self.clock.now()).contains(&it));
+        *self.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });
+        Ok(applies)
+    }
+
+    /// Ends the hold for all its reasons.
+    pub(crate) async fn release_hold(&self, active: &Active) -> Result<()> {
+        store_release(active, true).await?;
+        *self.hold_flag.lock() = None;
+        if !active.hold().0.send_replace(Reasons::default()).sentences().is_empty() {
+            tracing::info!("an operator has released the hold on work and links");
+        }
+        Ok(())
+    }
+}
+
+async fn store_release(active: &Active, ends_copy: bool) -> Result<()> {
+    let transaction = active.begin();
+    if ends_copy {
+        transaction.delete(HOLD_MARKER);
+    }
+    let now = serde_json::Value::from(active.clock.now().to_string());
+    TransactionView(&transaction).put(RELEASED, now.to_string().into())?;
+    active.commit(transaction).await
+}
+
+/// Asks the DR secondaries if that is necessary, and queues the held intents when the hold ends.
+pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+    let Some(links) = node.upgrade().map(|node| node.links(&active)) else {
+        return Ok(StepResult::Done);
+    };
+    tokio::select! {
+        biased;
+        () = active.hold().until(|reasons| reasons.succession.is_none()) => {}
+        asked = ask_secondaries(&active, &links) => asked?,
+    }
+    active.hold().0.send_modify(|reasons| reasons.succession = None);
+    active.hold().work_released().await;
+    active.intents.release();
+    Ok(StepResult::Done)
+}
+
+/// Returns when each DR secondary follows, or has been silent for [`ASKING_MAX`]. One that was seen
+/// as a primary must answer.
+async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
+    let (began, mut promoted) = (Instant::now(), BTreeSet::new());
+    let mut open = links.secondary_ids(Kind::Dr).await?;
+    loop {
+        let questions: Vec<_> = open.iter().map(|id| links.ask_secondary(id)).collect();
+        let answers = try_join_all(questions).await?;
+        for (id, answer) in std::mem::take(&mut open).into_iter().zip(answers) {
+            match answer {
+                Answer::Follows => drop(promoted.remove(&id)),
+                Answer::Silent if !promoted.contains(&id) && began.elapsed() > ASKING_MAX => {
+                    tracing::warn!(
+                        id,
+                        "a DR secondary has not said within {ASKING_MAX:?} whether it was promoted, \
+                         so this primary does not wait for it; check that secondary"
+                    );
+                }
+                Answer::Silent => open.push(id),
+                Answer::Promoted => {
+                    promoted.insert(id.clone());
+                    open.push(id);
+                }
+            }
+        }
+        if open.is_empty() {
+            return Ok(());
+        }
+        show(active, promoted.first().cloned().map_or(Succession::Unknown, Succession::Promoted));
+        sleep(if promoted.is_empty() { ASKING_PAUSE } else { WATCHING_PAUSE }).await;
+    }
+}
+
+/// Replaces what is known about the secondaries, unless an operator has released the hold.
+fn show(active: &Active, known: Succession) {
+    active.hold().0.send_if_modified(|reasons| {
+        let is_news = reasons.succession.as_ref().is_some_and(|shown| *shown != known);
+        if is_news {
+            reasons.succession = Some(known);
+            tracing::warn!("{}", reasons.sentences().join("; "));
+        }
+        is_news
+    });
+}

@@ -1,0 +1,147 @@
+//! Decrypts the entries of a storage, and names the damaged ones by namespace, mount and path.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use barrier::Barrier;
+use futures_util::future::join_all;
+use logical::{Error, LOCAL, Namespace, Result, View};
+use mount::{MountClass, MountRecord, TransactionView, damaged::placeholder_path, keys, translate};
+use plugin_api::Storage;
+use storage::KeyScan;
+use sys::{DamagedEntry, NamespaceRecord, VerifyReport};
+
+use crate::{
+    HEARTBEAT_KEY, Node, RESTORE_MARKER,
+    storage_calls::{op, storage_error},
+};
+
+/// Number of entries that are read at the same time.
+const PARALLEL: usize = 16;
+/// Time after which a request returns what it has checked. Clients and proxies wait much longer.
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
+/// Number of damaged entries after which a report ends.
+const DAMAGED_MAX: usize = 1000;
+
+const KEYRING: &str = "core/keyring";
+/// Starts of the keys whose entries the keyring does not encrypt, or that exist only during a commit.
+const UNCHECKED: &[&str] = &[
+    "core/check-",
+    "core/hsm/",
+    "core/init-unfinished",
+    "core/journal/",
+    "core/keyring-next",
+    "core/lock",
+    "core/plugin-reload-probe-",
+    "core/recovery-config",
+    "core/seal-config",
+    "core/seals",
+    barrier::MIGRATION_MARKER,
+    HEARTBEAT_KEY,
+    RESTORE_MARKER,
+];
+/// The unencrypted entry of the recovery key. The key of its encrypted backup begins alike.
+const RECOVERY_KEY: &str = "core/recovery-key";
+
+/// Decrypts the entries of `storage` after the key `after`, which is empty for all entries.
+///
+/// The report may end early: after `time`, or after many damaged entries. The caller then continues
+/// with its `next`. Fails only if the storage as a whole fails.
+pub async fn verify(
+    barrier: &Barrier,
+    storage: &Arc<dyn Storage>,
+    after: &str,
+    time: Duration,
+) -> Result<VerifyReport> {
+    let (start, mut report) = (Instant::now(), VerifyReport::default());
+    let mut scan = KeyScan::after(Arc::clone(storage), PARALLEL, after);
+    loop {
+        let mut keys = Vec::new();
+        while keys.len() < PARALLEL
+            && let Some(key) = scan.next().await.map_err(storage_error)?
+        {
+            if key != RECOVERY_KEY && !UNCHECKED.iter().any(|it| key.starts_with(it)) {
+                keys.push(key);
+            }
+        }
+        let checks: Vec<_> = keys.iter().map(|key| check(barrier, storage.as_ref(), key)).collect();
+        for (key, checked) in keys.iter().zip(join_all(checks).await) {
+            report.entries += 1;
+            match checked {
+                Ok(()) => {}
+                Err(error) if error.is_damage() || error == barrier::Error::WrongRootKey => {
+                    report.damaged.push(describe(barrier, key, &error).await?);
+                }
+                Err(error) => return Err(translate(error)),
+            }
+        }
+        let Some(last) = keys.pop() else { return Ok(report) };
+        if start.elapsed() >= time || report.damaged.len() >= DAMAGED_MAX {
+            return Ok(VerifyReport { next: last, ..report });
+        }
+        // A storage in memory never waits, and the renewal of the HA lock must not be delayed.
+        tokio::task::yield_now().await;
+    }
+}
+
+impl Node {
+    /// Checks as many entries after a key as one request may.
+    pub(crate) async fn verify(&self, barrier: &Barrier, after: &str) -> Result<VerifyReport> {
+        // The cache would hide damage that is newer than its copy of an entry.
+        if let Some(cache) = self.cache.as_ref().filter(|_| after.is_empty()) {
+            cache.purge();
+        }
+        verify(barrier, &self.storage, after, REQUEST_TIME_MAX).await
+    }
+}
+
+async fn check(barrier: &Barrier, storage: &dyn Storage, key: &str) -> barrier::Result<()> {
+    if key == KEYRING {
+        return barrier.refresh().await.map(drop);
+    }
+    let Some(entry) = storage.get(op(), key).await? else { return Ok(()) };
+    barrier.decrypt_entry(key, &entry.value).map(drop)
+}
+
+async fn describe(barrier: &Barrier, key: &str, error: &barrier::Error) -> Result<DamagedEntry> {
+    let transaction = barrier.begin();
+    let root: &dyn View = &TransactionView(&transaction);
+    let (uuid, inner) = Namespace::split_key(key);
+    let owner = keys::owner(key, None);
+    let mut namespace = owner.namespace.to_owned();
+    if !namespace.is_empty() {
+        let record = Error::unless_damaged(NamespaceRecord::by_uuid(root, &namespace).await)?;
+        namespace = record.flatten().map_or(namespace, |record| record.path.clone());
+    }
+    let (mount, path) = match owner.mount {
+        Some(mount) => locate(root, &Namespace::storage_prefix_of(uuid), mount, inner).await?,
+        None => (String::new(), inner.to_owned()),
+    };
+    let problem = match error {
+        barrier::Error::Corrupt { reason, .. } => reason.to_string(),
+        other => other.to_string(),
+    };
+    Ok(DamagedEntry { key: key.to_owned(), namespace, mount, path, problem })
+}
+
+/// Returns the path of the mount with this UUID, and the path of an entry within that mount.
+/// `prefix` is the folder of the namespace, and `key` the storage key within that folder.
+async fn locate(root: &dyn View, prefix: &str, uuid: &str, key: &str) -> Result<(String, String)> {
+    for class in [MountClass::Secret, MountClass::Auth] {
+        let data = format!("{}{uuid}/", class.data());
+        let path = key.strip_prefix(LOCAL).unwrap_or(key).strip_prefix(&data).unwrap_or(key);
+        let record = format!("{prefix}{}{uuid}", class.records());
+        match Error::unless_damaged(root.get_parsed::<MountRecord>(&record).await)? {
+            None => return Ok((placeholder_path(class, uuid), path.to_owned())),
+            Some(None) => {}
+            Some(Some(record)) => {
+                let secret = engine_kv::kv::path_of_entry(path).filter(|_| record.kind == "kv");
+                let path = secret.unwrap_or_else(|| path.to_owned());
+                return Ok((format!("{}{}", class.prefix(), record.path), path));
+            }
+        }
+    }
+    Ok((String::new(), key.to_owned()))
+}

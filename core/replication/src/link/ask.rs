@@ -1,0 +1,63 @@
+//! The question of a primary to its DR secondaries: whether one of them was promoted.
+
+use std::time::Duration;
+
+use cluster::link::LinkReply;
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use logical::Result;
+
+use crate::link::{
+    Kind, Links,
+    addresses::host_port,
+    messages::{self, Greeting, Reply},
+    records::Own,
+};
+
+/// Time limit for the reply of one node.
+const REPLY_MAX: Duration = Duration::from_secs(3);
+
+/// What a DR secondary says about its role.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Answer {
+    /// It is no primary of a later epoch.
+    Follows,
+    /// It is the primary of a later epoch.
+    Promoted,
+    /// No active node of it has answered.
+    Silent,
+}
+
+impl Links {
+    /// Asks the nodes of the DR secondary `id` once. A removed secondary counts as following.
+    pub async fn ask_secondary(&self, id: &str) -> Result<Answer> {
+        let Some(records) = self.read(Kind::Dr).await? else { return Ok(Answer::Follows) };
+        let member = records.members.get(id).filter(|_| !self.state.of(Kind::Dr).is_connected(id));
+        let Some(member) = member else { return Ok(Answer::Follows) };
+        let own = &records.own;
+        let greeting = Greeting::new(self.host.identity(), Kind::Dr, &own.id, own.epoch);
+        let greeting = messages::encode(&greeting);
+        let mut answers = FuturesUnordered::new();
+        for address in &member.addresses {
+            answers.push(ask_node(address, own, &greeting));
+        }
+        while let Some(answer) = answers.next().await {
+            if answer != Answer::Silent {
+                return Ok(answer);
+            }
+        }
+        Ok(Answer::Silent)
+    }
+}
+
+async fn ask_node(address: &str, own: &Own, greeting: &[u8]) -> Answer {
+    let reply = cluster::link::connect(host_port(address), &own.secret.0, greeting, REPLY_MAX);
+    // Anybody could send a reply without the proof of the secret.
+    let Ok(LinkReply::Proven(reply, _)) = reply.await else { return Answer::Silent };
+    match messages::decode(&reply) {
+        Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch > own.epoch => {
+            Answer::Promoted
+        }
+        Some(Reply::Welcome(_) | Reply::Secondary(_)) => Answer::Follows,
+        _ => Answer::Silent,
+    }
+}

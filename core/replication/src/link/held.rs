@@ -1,0 +1,28 @@
+//! Links that stay closed, because the cluster is a copy of another one.
+
+use crate::link::{ConnectionState, Kind, Links};
+
+impl Links {
+    /// Closes each connection of another cluster, and shows `problem` in the status. Never returns.
+    /// Use it instead of [`Links::run`].
+    pub async fn stay_closed(&self, problem: &str) {
+        let show = async |kind| {
+            let state = self.state.of(kind);
+            // A change of the link clears the status.
+            let mut restart = state.restart.subscribe();
+            while self.host.roles().is_secondary(kind) {
+                state.upstream.send_modify(|upstream| {
+                    upstream.state = ConnectionState::TransientFailure;
+                    upstream.problem = Some(problem.to_owned());
+                });
+                // The sender lives as long as `self`.
+                let _ = restart.changed().await;
+            }
+        };
+        let refuse = async {
+            let mut accepted = self.state.accepted.lock().await;
+            while accepted.recv().await.is_some() {}
+        };
+        tokio::join!(refuse, show(Kind::Dr), show(Kind::Performance));
+    }
+}
