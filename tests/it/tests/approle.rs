@@ -43,11 +43,11 @@ async fn secret_id(root: &Client, parameters: Value) -> String {
 }
 
 /// Returns `auth` of a login, or the status of its error.
-async fn login(server: &TestServer, secret_id: &str) -> Result<Value, u16> {
+async fn login(client: &Client, secret_id: &str) -> Result<Value, u16> {
     let body = json!({"role_id": "id", "secret_id": secret_id});
-    match server.client(None).without_retries().write("auth/approle/login", &body).await {
+    match client.write("auth/approle/login", &body).await {
         Ok(reply) => Ok(reply.member("auth").unwrap().clone()),
-        Err(error) => Err(error.status().unwrap().as_u16()),
+        Err(error) => Err(error.status().unwrap_or_else(|| panic!("{error}")).as_u16()),
     }
 }
 
@@ -57,11 +57,13 @@ async fn concurrent_logins_get_only_the_uses_of_their_secret_id() {
     enable(&root, json!({})).await;
     let unlimited = json!({"user_lockout_config": {"lockout_disable": true}});
     root.write("sys/auth/approle/tune", &unlimited).await.unwrap();
+    // Creating a client blocks the thread, which must not delay the other logins.
+    let client = server.client(None);
     for kind in ["service", "batch"] {
         root.write("auth/approle/role/app", &json!({ "token_type": kind })).await.unwrap();
         for (num_uses, admitted) in [(1, 1), (3, 3), (0, 24)] {
             let secret = secret_id(&root, json!({ "num_uses": num_uses })).await;
-            let results = join_all((0..24).map(|_| login(&server, &secret))).await;
+            let results = join_all((0..24).map(|_| login(&client, &secret))).await;
             let refused: Vec<_> = results.into_iter().filter_map(Result::err).collect();
             assert_eq!(refused, vec![400; 24 - admitted], "{kind} tokens, {num_uses} uses");
         }
@@ -148,16 +150,16 @@ async fn the_configuration_sets_the_lockout_and_a_variable_disables_it() {
     let longer = json!({"user_lockout_config": {"lockout_duration": "1h"}});
     root.write("sys/auth/approle/tune", &longer).await.unwrap();
     for (given, want) in [("x", Some(400)), (&secret, None), ("x", Some(400)), ("x", Some(400))] {
-        assert_eq!(login(&server, given).await.err(), want);
+        assert_eq!(login(&server.client(None), given).await.err(), want);
     }
-    assert_eq!(login(&server, &secret).await, Err(403));
+    assert_eq!(login(&server.client(None), &secret).await, Err(403));
     let locked = root.read("sys/locked-users").await.unwrap().unwrap();
     let mount = &locked.data().unwrap()["by_namespace"][0]["mount_accessors"][0];
     assert_eq!(mount["alias_identifiers"], json!(["id"]));
     server.variables.push(("VAULT_DISABLE_USER_LOCKOUT", "true".to_owned()));
     server.restart().await;
     server.unseal(&keys).await;
-    login(&server, &secret).await.unwrap();
+    login(&server.client(None), &secret).await.unwrap();
 }
 
 #[tokio::test]
