@@ -45,6 +45,11 @@ pub trait MountLookup: Send + Sync {
         None
     }
 
+    /// Fails while the record of an auth method is damaged.
+    fn check_auth_methods(&self) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns the storage folder of the mount `identity/`, or `None` if there is none.
     fn identity_prefix(&self) -> Option<String> {
         None
@@ -90,5 +95,9 @@ impl identity::Mounts for IdentityMounts {
 
     fn auth_method(&self, accessor: &str) -> Option<AuthMount> {
         self.0.auth_method(accessor)
+    }
+
+    fn check_auth_methods(&self) -> Result<()> {
+        self.0.check_auth_methods()
     }
 }

@@ -20,6 +20,11 @@ pub trait Mounts: Send + Sync {
 
     /// Returns the enabled auth method with an accessor.
     fn auth_method(&self, accessor: &str) -> Option<AuthMount>;
+
+    /// Fails while an unknown accessor may be that of an auth method whose record is damaged.
+    fn check_auth_methods(&self) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// An auth method, as aliases show it.

@@ -79,6 +79,8 @@ impl Profile {
         for alias in entity.aliases.iter().filter(|alias| !alias.groups.is_empty()) {
             // No login could ever end a membership that comes from a disabled auth method.
             if mounts.auth_method(&alias.mount_accessor).is_none() {
+                // The groups of a damaged method may have policies that deny.
+                mounts.check_auth_methods()?;
                 continue;
             }
             for (id, matched) in &alias.groups {

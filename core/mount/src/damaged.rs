@@ -44,6 +44,13 @@ impl MountTable {
         self.damaged().map_or(Ok(()), |mount| mount.check_undamaged())
     }
 
+    /// Fails while the record of an auth method is damaged, because its accessor is unknown.
+    pub fn check_auth_methods(&self) -> Result<()> {
+        let routes = self.routes.load();
+        let mut methods = routes.with_hidden().filter(|mount| mount.class == MountClass::Auth);
+        methods.try_for_each(|mount| mount.check_undamaged())
+    }
+
     /// Creates the placeholder of a mount whose record is damaged.
     pub(crate) fn placeholder(&self, class: MountClass, uuid: &str) -> Mount {
         let record = MountRecord {

@@ -107,6 +107,8 @@ impl Node {
                 Error::unavailable("the storage rejects writes; see the log", "no claim")
             })?;
             self.finish_restore(None).await.map_err(unfinished_restore)?;
+            // A restore also replaces the keyring.
+            self.forget_cached(barrier).await?;
             let transaction = barrier.begin().with_claim(Some(claim));
             let response = self.call_raw(&transaction, path, request).await?;
             // The write is in no commit log. Without the claim, the replication history starts

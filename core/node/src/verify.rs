@@ -62,7 +62,9 @@ pub async fn verify(
         while keys.len() < PARALLEL
             && let Some(key) = scan.next().await.map_err(storage_error)?
         {
-            if key != RECOVERY_KEY && !UNCHECKED.iter().any(|it| key.starts_with(it)) {
+            if ![RECOVERY_KEY, crate::HOLD_MARKER].contains(&key.as_str())
+                && !UNCHECKED.iter().any(|it| key.starts_with(it))
+            {
                 keys.push(key);
             }
         }

@@ -154,6 +154,17 @@ impl Roles {
 // === impl Role ===
 
 impl Role {
+    /// Reports whether the cluster is a former primary that has received nothing from a new one.
+    pub async fn is_demoted(
+        &self,
+        barrier: &Barrier,
+        kind: Kind,
+    ) -> std::result::Result<bool, crate::Error> {
+        Ok(self.unfinished == Some(Unfinished::Demotion)
+            || (self.demoted_at.is_some()
+                && self.demoted_at == crate::stored_position(barrier, kind).await?))
+    }
+
     /// Creates a role without a past.
     pub fn new(mode: Mode, unfinished: Option<Unfinished>) -> Self {
         Self { mode, unfinished, ..Self::default() }

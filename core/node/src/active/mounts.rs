@@ -45,6 +45,10 @@ impl MountLookup for NodeMounts {
         (mount.class == MountClass::Auth).then_some(AuthMount { path, kind, is_local })
     }
 
+    fn check_auth_methods(&self) -> Result<()> {
+        self.mounts.upgrade().map_or(Ok(()), |mounts| mounts.check_auth_methods())
+    }
+
     fn identity_prefix(&self) -> Option<String> {
         Some(self.mounts.upgrade()?.at("identity")?.data_prefix().to_owned())
     }

@@ -8,7 +8,7 @@ use std::{
 
 use futures_util::future::try_join_all;
 use jiff::Timestamp;
-use logical::{Result, View};
+use logical::{Error, Result, View};
 use mount::TransactionView;
 use replication::{
     Kind, Role,
@@ -85,7 +85,8 @@ impl Node {
             *self.hold_flag.lock() = None;
             return Ok(false);
         }
-        let stored = TransactionView(&active.begin()).get(RELEASED).await?;
+        let stored = TransactionView(&active.begin()).get(RELEASED).await;
+        let stored = Error::unless_damaged(stored)?.flatten();
         let released = stored.and_then(|it| serde_json::from_slice::<Timestamp>(&it).ok());
         let applies = !released.is_some_and(|it| (flag.since..=self.clock.now()).contains(&it));
         *self.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });

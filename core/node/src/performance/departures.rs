@@ -14,7 +14,7 @@ use logical::{Error, Namespace, Parse, Result, View};
 use mount::{
     MountClass, MountRecord, NamespaceView, PURGE_INTENTS, TransactionView, keys, translate,
 };
-use replication::{Change, Kind, Target};
+use replication::{Change, Kind, Role, Target};
 use serde::{Deserialize, Serialize};
 use sys::{NAMESPACE_DELETIONS, NAMESPACE_RECORDS, NamespaceRecord};
 
@@ -143,7 +143,10 @@ async fn end_marks(active: &Active) -> Result<()> {
         return Ok(());
     }
     let filter = replication::stored_filter(&active.barrier, Kind::Performance).await;
-    if filter.map_err(Error::internal)? != 0 {
+    // A demoted cluster does not know its next filter yet.
+    let role = Role::read(&active.begin(), Kind::Performance).await?;
+    let is_demoted = role.is_demoted(&active.barrier, Kind::Performance).await;
+    if filter.map_err(Error::internal)? != 0 || is_demoted.map_err(Error::internal)? {
         return Ok(());
     }
     for mark in marks.iter().map(|uuid| format!("{FILTERED}{uuid}")) {

@@ -81,21 +81,14 @@ async fn log_needs(barrier: &Barrier) -> Result<Option<LogNeeds>> {
             continue;
         }
         let needs = needs.get_or_insert(LogNeeds { writable: Class::Shared, is_source: false });
-        needs.is_source |= role.mode == Mode::Primary || is_demoted(barrier, &role, kind).await?;
+        needs.is_source |=
+            role.mode == Mode::Primary || role.is_demoted(barrier, kind).await.map_err(failed)?;
         if role.mode == Mode::Secondary {
             needs.writable = of_secondary;
             break;
         }
     }
     Ok(needs)
-}
-
-/// Reports whether a cluster is a former primary that has received nothing from a new one.
-async fn is_demoted(barrier: &Barrier, role: &Role, kind: Kind) -> Result<bool> {
-    Ok(role.unfinished == Some(Unfinished::Demotion)
-        || (role.demoted_at.is_some()
-            && role.demoted_at
-                == replication::stored_position(barrier, kind).await.map_err(failed)?))
 }
 
 /// Applies the rest of a marked stage, and stores the position at which the role has changed. Returns

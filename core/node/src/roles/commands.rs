@@ -10,7 +10,7 @@ use replication::{
     Consent, Kind, Mode, Phase, Role, Unfinished,
     link::{IssuedToken, Links, TokenRequest, parse_address},
 };
-use sys::{Replication, ReplicationCommand, ReplicationStatus};
+use sys::{PathFilters, Replication, ReplicationCommand, ReplicationStatus};
 use tokio::time::timeout;
 
 use super::{begin::failed, status, transfers::log_of};
@@ -222,6 +222,9 @@ impl<'a> Command<'a> {
         let parsed = address.map(|text| parse_address("primary_cluster_addr", text)).transpose()?;
         if !force {
             self.check_nothing_is_missing().await?;
+        }
+        if self.kind == Kind::Performance {
+            PathFilters::check(&TransactionView(&self.active.begin())).await?;
         }
         let promotion = Unfinished::Promotion { primary_cluster_addr: parsed };
         self.change_to(&Role::new(Mode::Primary, Some(promotion)))

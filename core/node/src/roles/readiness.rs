@@ -6,7 +6,7 @@ use access::BatchKeys;
 use logical::{Error, Namespace, Result, View};
 use mount::{NamespaceView, TransactionView, translate};
 use replication::link::Duties;
-use sys::{NAMESPACE_RECORDS, NamespaceRecord, ReplicationProblem};
+use sys::{NAMESPACE_RECORDS, NamespaceRecord, PathFilters, ReplicationProblem};
 
 use crate::{
     Node,
@@ -64,6 +64,7 @@ pub(crate) async fn check(node: &Node, active: &Active, is_thorough: bool) -> Re
         ..active.namespaces.shared.clone()
     };
     shared.batch_keys.load(root).await?;
+    PathFilters::check(root).await?;
     let mut records = Vec::new();
     for uuid in root.list(NAMESPACE_RECORDS, "", 0).await?.keys {
         records

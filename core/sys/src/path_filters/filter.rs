@@ -84,10 +84,17 @@ impl PathFilters {
         if filters.by_id.is_empty() { Ok(()) } else { filters.write(root) }
     }
 
+    /// Fails if [`inherit`](Self::inherit) could not read the filters.
+    pub async fn check(root: &dyn View) -> Result<()> {
+        Self::read(root).await?;
+        root.get_parsed::<Self>(SHARED_FILTERS).await.map(drop)
+    }
+
     /// Renews the copy for the secondaries if it differs. Older releases do not write it.
     pub async fn share(root: &dyn View) -> Result<()> {
         let filters = Self::read(root).await?;
-        match root.get(KEY).await? == root.get(SHARED_FILTERS).await? {
+        let shared = Error::unless_damaged(root.get(SHARED_FILTERS).await)?;
+        match Some(root.get(KEY).await?) == shared {
             true => Ok(()),
             false => filters.write(root),
         }

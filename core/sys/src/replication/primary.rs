@@ -89,7 +89,8 @@ async fn demote(sys: &Services, cx: Context<'_>, input: Demote) -> Result<Reply>
     if successor.is_none() {
         return Ok(reply);
     }
-    Ok(shortcomings(sys, &cx, successor).await?.into_iter().fold(reply, Reply::with_warning))
+    let warnings = shortcomings(sys, &cx, successor).await.unwrap_or_default();
+    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -144,7 +144,9 @@ async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Repl
     let primary_cluster_addr = given(&input.primary_cluster_addr);
     let command = ReplicationCommand::Promote { primary_cluster_addr, force: input.force };
     let reply = run(sys, &cx, command, "this cluster was promoted, and is a primary now").await?;
-    Ok(shortcomings(sys, &cx, None).await?.into_iter().fold(reply, Reply::with_warning))
+    // Warnings that cannot be collected must not prevent a promotion.
+    let warnings = shortcomings(sys, &cx, None).await.unwrap_or_default();
+    Ok(warnings.into_iter().fold(reply, Reply::with_warning))
 }
 
 async fn disable(sys: &Services, cx: Context<'_>, _: Authorization) -> Result<Reply> {

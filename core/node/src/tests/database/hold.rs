@@ -83,6 +83,7 @@ async fn a_test_copy_changes_no_database_until_its_release() {
         Code::PermissionDenied
     );
     assert_eq!(database.calls(), calls);
+    assert_eq!(lab.get("sys/verify", "").await.unwrap()["damaged"], json!([]));
 
     lab.write("sys/hold/release", json!({})).await;
     database.wait_for_users(0).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use logical::Code;
+use plugin_api::Storage;
 use serde_json::json;
 
 use super::World;
@@ -96,6 +97,23 @@ async fn logins_and_renewals_refresh_external_groups_for_all_tokens() {
     world.write("auth/dir/users/ada", json!({"groups": []})).await;
     world.login("ada").await;
     assert_eq!(rights().await, (false, false));
+}
+
+#[tokio::test]
+async fn a_damaged_auth_method_does_not_take_a_token_out_of_its_groups() {
+    let world = World::start().await;
+    world.external("staff", &["a"]).await;
+    world.write("auth/dir/users/ada", json!({"groups": ["staff"]})).await;
+    let (token, _) = world.login("ada").await;
+    let uuid = world.server.namespace().mounts.at("auth/dir").unwrap().record.uuid.clone();
+    let (key, op) =
+        (format!("{}{uuid}", mount::MountClass::Auth.records()), crate::storage_calls::op);
+    let mut value = world.server.storage.get(op(), &key).await.unwrap().unwrap().value.to_vec();
+    *value.last_mut().unwrap() ^= 1;
+    world.server.storage.put(op(), &key, value.into()).await.unwrap();
+    let world = world.restarted().await;
+    let read = world.call(&token, crate::tests::READ, "auth/token/lookup-self", json!({})).await;
+    assert_eq!(read.unwrap_err().code, Code::Unavailable);
 }
 
 #[tokio::test]

@@ -363,3 +363,21 @@ async fn local_data_outlasts_a_filter_and_ends_when_the_primary_has_deleted_its_
     south.unseal_again().await.unwrap();
     until_empty(&south, crate::performance::filtered::FILTERED).await;
 }
+
+#[tokio::test]
+async fn filtered_local_data_outlasts_a_promotion_and_a_demotion() {
+    let (west, south) = pair().await;
+    Database::mount(&west).await;
+    south.catch_up(Performance, &west).await;
+    south.ask("", READ, "db/local", json!({"write": "local"})).await.unwrap();
+    let folder = format!("local/{}", south.namespace().mounts.at("db").unwrap().data_prefix());
+    west.write(FILTER, json!({"mode": "deny", "paths": "db"})).await;
+    until_filtered(&west, &south).await;
+    until_empty(&south, "core/purge/").await;
+    west.kill().await;
+    south.write("sys/replication/performance/secondary/promote", json!({"force": true})).await;
+    south.write("sys/replication/performance/primary/demote", json!({})).await;
+    south.until_active().await;
+    assert_eq!(south.names(crate::performance::filtered::FILTERED).await.len(), 1);
+    assert_eq!(south.names(&folder).await, ["counter"]);
+}
