@@ -142,7 +142,12 @@ impl Subtree {
             }
             (Other(id, name), Other(_, base)) if id == PRINCIPAL_NAME => {
                 // Windows also ignores the case of the user.
-                let address = |value| text(value).map(|it| Email(it.to_lowercase()));
+                // The host stays, because the lower case of the Kelvin sign is the letter k.
+                let lower = |name: String| match name.rsplit_once('@') {
+                    Some((user, host)) => format!("{}@{host}", user.to_lowercase()),
+                    None => name,
+                };
+                let address = |value| text(value).map(lower).map(Email);
                 Self { base: address(base)?, has_distance: false }.contains(&address(name)?)?
             }
             (Directory(name), Directory(base)) => name.starts_with(base),

@@ -217,7 +217,7 @@ async fn principal_names_are_constrained_like_email_addresses() {
     let root = openssl.run(
         &format!(
             "req -config /dev/null -x509 -newkey ed25519 -nodes -keyout - -subj /CN=root \
-             -addext basicConstraints=CA:TRUE -addext nameConstraints=permitted;otherName:{UPN}@a.test,\
+             -addext basicConstraints=CA:TRUE -addext nameConstraints=permitted;otherName:{UPN}@a.test,permitted;otherName:{UPN}@k.test,\
              excluded;otherName:{UPN}admin@a.test"
         ),
         "",
@@ -228,7 +228,7 @@ async fn principal_names_are_constrained_like_email_addresses() {
     kit.write("roles/r", role).await.unwrap();
     let order = |name: &str| json!({"common_name": "ada", "other_sans": format!("{UPN}{name}")});
     assert!(kit.write("issue/r", order("ada@A.test")).await.unwrap()["certificate"].is_string());
-    for name in ["ada@b.test", "ada@sub.a.test", "ada", "Admin@a.test"] {
+    for name in ["ada@b.test", "ada@sub.a.test", "ada", "Admin@a.test", "ada@\u{212a}.test"] {
         assert_refused(&mut kit, "issue/r", order(name), "name constraint").await;
     }
 }
