@@ -134,6 +134,48 @@ groups:
             Run "strongroom operator connectivity", and check the disk of the member. If it is lost,
             remove it with "strongroom operator raft remove-peer".
 
+  # docs/health.md explains the codes. Those that are left out have alerts of their own.
+  - name: strongroom-conditions
+    rules:
+      - alert: StrongroomNodeCannotServe
+        expr: |
+          max by (job, instance, code) (vault_health_conditions{
+            job=~"strongroom.*", severity="outage"
+          }) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} refuses its clients, and reports {{ $labels.code }}.'
+          remedy: >-
+            Run "strongroom status" on the node, which prints the remedy, and read its log.
+
+      - alert: StrongroomProblem
+        expr: |
+          max by (job, instance, code) (vault_health_conditions{
+            job=~"strongroom.*", severity="problem", code!~"split-brain|seal|member|replication"
+          }) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} reports the problem {{ $labels.code }}.'
+          remedy: >-
+            Run "strongroom operator connectivity", which prints the cause and the remedy.
+
+      - alert: StrongroomWarning
+        expr: |
+          max by (job, instance, code) (vault_health_conditions{
+            job=~"strongroom.*", severity="warning", code!~"backup-overdue|replication-link"
+          }) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} reports the warning {{ $labels.code }}.'
+          remedy: >-
+            Run "strongroom operator connectivity", which prints the cause and the remedy.
+
   - name: strongroom-requests-and-storage
     rules:
       # Times are in milliseconds.

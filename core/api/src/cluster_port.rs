@@ -228,7 +228,9 @@ async fn record_heartbeat(node: &Node, request: Request<Incoming>) -> HttpRespon
     match body.ok().and_then(|body| heartbeat::decode(&body.to_bytes())) {
         Some(standby) => {
             node.record_heartbeat(standby);
-            HttpResponse::no_content()
+            let mut response = HttpResponse::no_content();
+            response.headers.extend(heartbeat::outage_headers(&node.outages()));
+            response
         }
         None => HttpResponse::empty_error(StatusCode::BAD_REQUEST),
     }

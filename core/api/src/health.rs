@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use http::StatusCode;
 use logical::Error;
-use node::{Health, HealthState, ReplicationKind, ReplicationMode, Roles, WitnessState};
+use node::{Health, HealthState, ReplicationKind, ReplicationMode, Roles, Severity, WitnessState};
 use serde::Serialize;
 
 use crate::{BuildInfo, decode::Method, json_writer::line, query::Query, response::HttpResponse};
@@ -52,6 +52,12 @@ impl NodeHealth<'_> {
         let disconnected = code(query, "haunhealthycode", default)?;
         let removed = code(query, "removedcode", 530)?;
         let dr_secondary = code(query, "drsecondarycode", 472)?;
+        // A probe that accepts a sealed node must not restart one that cannot serve, and so seal it.
+        let unhealthy = code(query, "unhealthycode", sealed.as_u16())?;
+        let has_outage = self.node.faults.iter().any(|fault| fault.severity == Severity::Outage);
+        // `standbycode=200` must not keep such a standby in a load balancer.
+        let is_hidden = disconnected.is_success() && query.first("haunhealthycode").is_empty();
+        let is_disconnected = self.is_disconnected && !(has_outage && is_hidden);
         let is_dr_secondary = self.node.roles.is_some_and(Roles::is_dr_secondary);
         let standby_is_active = query.flag("standbyok")?.unwrap_or(false);
         let as_standby = if standby_is_active { active } else { standby };
@@ -61,7 +67,8 @@ impl NodeHealth<'_> {
             HealthState::Uninitialized => uninitialized,
             HealthState::Sealed if self.node.witness == Some(WitnessState::Member) => witness,
             HealthState::Sealed => sealed,
-            HealthState::Standby if self.is_disconnected => disconnected,
+            HealthState::Standby if is_disconnected => disconnected,
+            HealthState::Standby | HealthState::Active if has_outage => unhealthy,
             HealthState::Standby | HealthState::Active if is_dr_secondary => dr_secondary,
             HealthState::Standby if self.answers_reads => reading,
             HealthState::Standby => as_standby,
@@ -94,6 +101,7 @@ impl NodeHealth<'_> {
             removed_from_cluster: (*state == HealthState::Removed).then_some(true),
             witness: witness.is_some(),
             voter: self.is_voter,
+            problems: self.node.faults.iter().map(|fault| fault.code).collect(),
         }
     }
 }
@@ -145,4 +153,7 @@ struct HealthBody<'a> {
     witness: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     voter: Option<bool>,
+    /// Codes of the conditions that any client can notice.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    problems: Vec<&'static str>,
 }

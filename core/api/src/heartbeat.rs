@@ -1,17 +1,21 @@
 //! Format of the heartbeats that standbys send to the active node. Each one contains the addresses
-//! of the standby, its time, and some of its settings.
+//! of the standby, its time, its conditions and some of its settings. The response names the outages
+//! of the active node.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use http::{HeaderMap, HeaderName, HeaderValue};
 use jiff::Timestamp;
-use node::HaNode;
+use node::{Condition, Fault, HaNode};
 use serde::{Deserialize, Serialize};
 
 use crate::json_writer::line;
 
 /// Path of heartbeats on the cluster port. The paths of client requests begin with `/v1/`.
 pub(crate) const PATH: &str = "/heartbeat";
+/// Header of the response with the code of an outage. Older versions expect a response without a body.
+const OUTAGE: HeaderName = HeaderName::from_static("x-strongroom-outage");
 
 #[derive(Deserialize, Serialize)]
 struct Heartbeat {
@@ -24,17 +28,43 @@ struct Heartbeat {
     settings: Option<BTreeMap<String, String>>,
     #[serde(default)]
     sent_at: Option<Timestamp>,
+    #[serde(default)]
+    conditions: Vec<Condition>,
 }
 
 pub(crate) fn encode(node: HaNode) -> Bytes {
-    let HaNode { hostname, api_address, cluster_address, version, settings, sent_at, .. } = node;
-    line(&Heartbeat { hostname, api_address, cluster_address, version, settings, sent_at })
+    let HaNode {
+        hostname,
+        api_address,
+        cluster_address,
+        version,
+        settings,
+        sent_at,
+        conditions,
+        ..
+    } = node;
+    line(&Heartbeat {
+        hostname,
+        api_address,
+        cluster_address,
+        version,
+        settings,
+        sent_at,
+        conditions,
+    })
 }
 
 pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
     let heartbeat = serde_json::from_slice(body).ok()?;
-    let Heartbeat { hostname, api_address, cluster_address, version, settings, sent_at } =
-        heartbeat;
+    let Heartbeat {
+        hostname,
+        api_address,
+        cluster_address,
+        version,
+        settings,
+        sent_at,
+        conditions,
+    } = heartbeat;
     let (active, last_echo) = (false, None);
     Some(HaNode {
         hostname,
@@ -45,7 +75,19 @@ pub(crate) fn decode(body: &[u8]) -> Option<HaNode> {
         version,
         settings,
         sent_at,
+        conditions,
     })
+}
+
+/// Returns the headers with which the active node reports its outages.
+pub(crate) fn outage_headers(outages: &[Fault]) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
+    outages.iter().map(|fault| (OUTAGE, HeaderValue::from_static(fault.code)))
+}
+
+/// Returns the outages in the response to a heartbeat.
+pub(crate) fn outages(headers: &HeaderMap) -> Vec<Fault> {
+    let fault = |code: &HeaderValue| code.to_str().ok().and_then(Fault::of);
+    headers.get_all(OUTAGE).iter().map(|code| fault(code).unwrap_or(Fault::ACTIVE_NODE)).collect()
 }
 
 #[cfg(test)]

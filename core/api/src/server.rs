@@ -76,6 +76,11 @@ impl Server {
         self.tls.as_ref().map_or(Ok(()), |tls| tls.reload())
     }
 
+    /// Returns the certificate that new connections get, if the listener has TLS.
+    pub fn certificate(&self) -> Option<::tls::Identity> {
+        Some(self.tls.as_ref()?.config().identity.clone())
+    }
+
     /// Returns the settings with which the listener was started, or `None` for a cluster port.
     pub fn settings(&self) -> Option<&ListenerSettings> {
         self.settings.as_ref()

@@ -66,8 +66,8 @@ struct SealStatusBody<'a> {
     cluster_id: Option<&'a str>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     split_brain: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warnings: Option<[&'static str; 1]>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<&'static str>,
     storage_type: &'a str,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     removed_from_cluster: bool,
@@ -76,6 +76,7 @@ struct SealStatusBody<'a> {
 }
 
 pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
+    let outages = status.outages.iter().map(|fault| fault.public);
     line(&SealStatusBody {
         r#type: &status.kind,
         initialized: status.initialized,
@@ -93,7 +94,12 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         cluster_name: status.cluster.as_ref().map(|cluster| cluster.name.as_str()),
         cluster_id: status.cluster.as_ref().map(|cluster| cluster.id.as_str()),
         split_brain: status.has_split_brain,
-        warnings: status.has_split_brain.then_some([SPLIT_BRAIN]),
+        warnings: status
+            .has_split_brain
+            .then_some(SPLIT_BRAIN)
+            .into_iter()
+            .chain(outages)
+            .collect(),
         storage_type: &status.storage_kind,
         removed_from_cluster: status.is_removed,
         witness: status.is_witness,

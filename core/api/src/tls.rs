@@ -51,6 +51,7 @@ pub(crate) struct Loaded {
     pub(crate) config: Arc<ServerConfig>,
     /// Authorities for client certificates, if the handshake accepts unverified ones.
     optional_clients: Option<Arc<Trust>>,
+    pub(crate) identity: Identity,
     /// End of the validity of the listener's certificate, in seconds since 1970.
     expires_at: f64,
 }
@@ -207,6 +208,7 @@ fn build_with(settings: &TlsSettings, identity: &Identity) -> Result<Loaded> {
     Ok(Loaded {
         config: Arc::new(config),
         optional_clients: clients.filter(|_| !required),
+        identity: identity.clone(),
         expires_at: end.unwrap_or_default().as_secs_f64(),
     })
 }

@@ -14,6 +14,7 @@ pub mod device;
 mod entry;
 pub mod file;
 pub mod headers;
+mod health;
 pub mod import;
 pub mod info;
 mod json;
@@ -27,6 +28,7 @@ mod trial;
 
 pub use crate::{
     device::Device,
+    health::AuditHealth,
     info::{AuditedMount, AuditedRequest, AuditedResult, Permission},
     record::{DeclaredDevice, DeviceOptions, DeviceRecord},
     restrictions::DeviceRestrictions,

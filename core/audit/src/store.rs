@@ -11,6 +11,7 @@ use crate::{
     device::FailedDevice,
     entry::EntryFormat,
     headers,
+    health::Results,
     trail::{OpenDevice, State},
 };
 
@@ -98,7 +99,8 @@ impl Broker {
         view.on_commit(Box::new(move || {
             tracing::info!(device = path, "a client has enabled an audit device");
         }));
-        let opened = Arc::new(OpenDevice { record, declared: false, format, device });
+        let results = Results::default();
+        let opened = Arc::new(OpenDevice { record, declared: false, format, device, results });
         self.change(view, move |old| {
             let devices = old.devices.iter().chain([&opened]).cloned().collect();
             State { devices, headers: old.headers.clone() }
@@ -199,6 +201,7 @@ pub(crate) async fn open(
     record: DeviceRecord,
     limits: Option<&DeviceRestrictions>,
 ) -> Result<Arc<OpenDevice>> {
+    let mut results = Results::default();
     let device = record.open(limits).unwrap_or_else(|error| {
         let (device, why) = (record.path.as_str(), error.to_string());
         let remedy = match limits {
@@ -214,11 +217,12 @@ pub(crate) async fn open(
             "cannot open an audit device; requests are refused unless another audit device \
              records them"
         );
+        results = Results::failing(why.clone());
         let (record, limits) = (record.clone(), limits.cloned());
         Arc::new(FailedDevice { why, record, limits, opened: OnceLock::new() })
     });
     let format = record.format(&salt(view, &record.uuid).await?);
-    Ok(Arc::new(OpenDevice { record, declared: limits.is_none(), format, device }))
+    Ok(Arc::new(OpenDevice { record, declared: limits.is_none(), format, device, results }))
 }
 
 /// Returns the salt of an audit device, and creates a random one if there is none.

@@ -8,6 +8,7 @@ use logical::{Clock, Error, Result};
 use crate::{
     AuditedRequest, AuditedResult, Device, DeviceRecord, DeviceRestrictions,
     entry::{EntryFormat, Headers, SharedFields},
+    health::Results,
 };
 
 #[cfg(test)]
@@ -47,6 +48,7 @@ pub(crate) struct OpenDevice {
     pub declared: bool,
     pub format: EntryFormat,
     pub device: Arc<dyn Device>,
+    pub results: Results,
 }
 
 impl Broker {
@@ -197,7 +199,7 @@ impl Meter {
 impl OpenDevice {
     /// Writes an audit entry. Returns whether the device accepted it.
     async fn write(&self, entry: &[u8], request: &str) -> bool {
-        match self.device.write(entry).await {
+        match self.write_recorded(entry, false).await {
             Ok(()) => true,
             Err(error) => {
                 let device = self.record.path.as_str();

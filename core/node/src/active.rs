@@ -38,6 +38,7 @@ use crate::{
     },
     cluster::autopilot::MemberHealth,
     errors::no_longer_active,
+    health::active::ActiveHealth,
     metrics::Metrics,
     proof::SecretCache,
     replication_metrics::ReplicationMetrics,
@@ -83,6 +84,7 @@ pub(crate) struct Active {
     pub(crate) join_secret: tokio::sync::Mutex<SecretCache>,
     /// Members of a clustered storage with their health, as of the last check.
     pub(crate) member_health: Mutex<MemberHealth>,
+    pub(crate) health: ActiveHealth,
     pub(crate) schedules: Schedules,
     pub(crate) metrics: Metrics,
     pub(crate) replication_metrics: ReplicationMetrics,
@@ -111,11 +113,7 @@ impl Active {
         let versions = versions::open(&view, version, now).await?;
         let view = served_view(&transaction, roles);
         let audit = Arc::new(Broker::new(clock.clone(), settings.audit_restrictions.clone()));
-        audit.load(&view, declared_audit).await?;
-        // Without a claim, the storage accepts no writes.
-        if claim.is_some() {
-            audit.store_declared(&view, declared_audit).await?;
-        }
+        load_audit(&audit, &view, declared_audit, claim.as_ref()).await?;
         let shared = SharedServices {
             barrier: barrier.clone(),
             audit: Arc::clone(&audit),
@@ -146,6 +144,7 @@ impl Active {
             contention: Contention::default(),
             join_secret: tokio::sync::Mutex::default(),
             member_health: Mutex::default(),
+            health: ActiveHealth::default(),
             schedules: Schedules::default(),
             metrics: Metrics::new(),
             replication_metrics: ReplicationMetrics::default(),
@@ -232,6 +231,20 @@ impl Active {
             _ = self.gate.invalidated() => {}
         }
     }
+}
+
+async fn load_audit(
+    audit: &Broker,
+    view: &NamespaceView<'_>,
+    declared: &[DeclaredDevice],
+    claim: Option<&Claim>,
+) -> Result<()> {
+    audit.load(view, declared).await?;
+    // Without a claim, the storage accepts no writes.
+    if claim.is_some() {
+        audit.store_declared(view, declared).await?;
+    }
+    Ok(())
 }
 
 /// Returns the view from which an activation loads its root namespace and its audit devices. A DR

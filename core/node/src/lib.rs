@@ -16,6 +16,7 @@
 //! | `request` | the request pipeline |
 //! | `node` | the [`Node`], its states and its status |
 //! | `cluster` | other nodes: joining, autopilot |
+//! | `health` | the conditions from which all reports of health derive |
 //! | `links` | the connections to other clusters |
 //! | `roles` | the roles in replication: their changes, their transfers, their status |
 //! | `snapshots` | saving and restoring all data, automatic snapshots |
@@ -38,6 +39,7 @@ mod storage_calls;
 mod active;
 mod background;
 mod cluster;
+mod health;
 mod lifecycle;
 mod links;
 mod node;
@@ -61,9 +63,9 @@ pub use plugin_api::Progress;
 pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles};
 pub use snapshot::temporary_file;
 pub use sys::{
-    CloudSettings, DamagedEntry, HaNode, LogControl, LogQuery, LogStream, MetricsFormat,
-    SnapshotSchedule, StorageType, SysSettings, TOKEN_REQUIRED, VerifyReport,
-    check_path_in_namespace, decode_key, is_take_over_path,
+    CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,
+    MetricsFormat, Severity, SnapshotSchedule, StorageType, SysSettings, TOKEN_REQUIRED,
+    VerifyReport, check_path_in_namespace, decode_key, is_take_over_path,
 };
 
 pub use crate::{

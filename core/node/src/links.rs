@@ -179,7 +179,13 @@ impl Host for ActiveHost {
 
     async fn obstacle(&self, is_thorough: bool) -> Option<String> {
         let node = self.node.upgrade()?;
-        readiness::check(&node, &self.active, is_thorough).await.err().map(|it| it.with_cause())
+        let failure = readiness::check(&node, &self.active, is_thorough).await.err();
+        failure.map(|error| error.with_cause()).or_else(|| {
+            // The progress of a copy has its own place in the status.
+            let outage =
+                node.outages().into_iter().find(|it| *it != sys::Fault::SECONDARY_INCOMPLETE);
+            outage.map(|fault| fault.public.to_owned())
+        })
     }
 
     async fn has_filter(&self, id: &str) -> Option<bool> {

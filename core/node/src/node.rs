@@ -34,6 +34,7 @@ use tokio::sync::Mutex;
 use crate::{
     cluster::{connectivity::LocalConnectivity, witness},
     errors::{barrier_error, no_longer_active, removed, seal_error, sealed},
+    health::{Checks, observed::Observed},
     metrics,
     node::{
         cleanup::Cleanup,
@@ -105,8 +106,10 @@ pub struct Node {
     pub(crate) peers: parking_lot::Mutex<BTreeMap<String, HaNode>>,
     /// Members of a clustered storage, as [`Node::monitor_cluster`] has last seen them.
     pub(crate) members: ArcSwap<Vec<Member>>,
-    /// Whether the cluster refuses to renew the certificate of this node.
-    pub(crate) is_renewal_refused: AtomicBool,
+    /// The conditions that the server reports, such as those of its certificates.
+    pub(crate) observed: Observed,
+    /// The last results of the checks of the storage and of the active node.
+    pub(crate) checks: parking_lot::Mutex<Checks>,
     /// The last result of [`Node::local_connectivity`].
     pub(crate) local_connectivity: Mutex<Option<Arc<LocalConnectivity>>>,
     /// Audit devices that the configuration declares at present. A reload replaces them.
@@ -174,7 +177,8 @@ impl Node {
             id: crypto::random::uuid(),
             peers: parking_lot::Mutex::default(),
             members: ArcSwap::default(),
-            is_renewal_refused: AtomicBool::new(false),
+            observed: Observed::default(),
+            checks: parking_lot::Mutex::default(),
             local_connectivity: Mutex::default(),
             declared_audit: ArcSwap::from_pointee(settings.audit_devices.clone()),
             lock: lock.unwrap_or_else(Lock::always_free),
@@ -244,7 +248,7 @@ impl Node {
             match &response.then {
                 None => {}
                 Some(NodeAction::Seal) => self.seal().await?,
-                Some(NodeAction::StepDown) => self.step_down(),
+                Some(NodeAction::StepDown) => self.step_down("a client has requested it"),
                 Some(NodeAction::Restore(archive)) => {
                     Box::pin(self.restore(Arc::clone(archive))).await?
                 }
@@ -331,6 +335,7 @@ impl Node {
             recovery_seal,
             storage_kind: self.settings.storage_kind.clone(),
             has_split_brain: self.has_split_brain(),
+            outages: self.outages(),
         }
     }
 
@@ -364,6 +369,7 @@ impl Node {
             has_split_brain,
             has_healthy_seals,
             witness,
+            faults: self.public_faults(),
         }
     }
 

@@ -37,6 +37,8 @@ pub struct NodeSealStatus {
     pub storage_kind: String,
     /// Whether a former member runs a second cluster.
     pub has_split_brain: bool,
+    /// The reasons why the node refuses nearly all clients, although it is unsealed.
+    pub outages: Vec<sys::Fault>,
 }
 
 /// Health of a seal, as reported by `sys/seal-backend-status`.
@@ -76,6 +78,8 @@ pub struct Health {
     pub has_healthy_seals: bool,
     /// State of a witness; `None` for all other nodes.
     pub witness: Option<WitnessState>,
+    /// The conditions that any client can notice.
+    pub faults: Vec<sys::Fault>,
 }
 
 /// State of a witness.

@@ -14,7 +14,6 @@ mod system;
 
 use std::fmt::Display;
 
-pub(crate) use self::provider::settings as settings_without_creation;
 pub use self::{
     address::{address, host},
     certificate::{CertificateSource, certificate},
@@ -22,6 +21,11 @@ pub use self::{
     disk::disk,
     limit::TIMEOUT,
     provider::provider,
+};
+pub(crate) use self::{
+    certificate::{VALIDITY_MIN, advertised_host, authorities},
+    disk::FREE_BYTES_MIN,
+    provider::{local_folder, settings as settings_without_creation},
 };
 use crate::error::Error;
 

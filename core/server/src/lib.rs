@@ -15,6 +15,7 @@
 mod allocator;
 mod available;
 pub mod checks;
+mod conditions;
 mod dev;
 mod diagnostics;
 mod error;

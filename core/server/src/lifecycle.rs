@@ -8,6 +8,7 @@ use node::Node;
 use plugin_api::Storage;
 
 use crate::{
+    conditions,
     dev::{self, DevConfig, DevServer, cluster::NodeLocks},
     diagnostics,
     error::{Error, Result},
@@ -180,7 +181,8 @@ async fn run_until_stop(
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload) => Ok(()),
-            error = storage_health::wait_for_damage(storage) => Err(error),
+            error = storage_health::wait_for_damage(storage, node) => Err(error),
+            never = conditions::watch(node, reload.started_with, reload.servers) => match never {},
             never = crate::peer::renewal::run(node, reload.started_with, reload.servers),
                 if !node.is_in_recovery_mode() => match never {},
         }

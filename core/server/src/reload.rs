@@ -4,7 +4,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use api::Server;
 use config::{Config, LoadedConfig, SealStanza, Stanza};
-use node::Node;
+use node::{Fault, Node};
 use plugin_host::{ProviderKind, Runtime};
 use tokio::sync::Mutex;
 
@@ -19,6 +19,9 @@ use crate::{
     providers::provider_name,
     seals, setup, web_ui,
 };
+
+const REFUSED: &str = "the node has refused a part of its new configuration, so a restart may fail; \
+                       correct what its log names, and send SIGHUP";
 
 /// Parts of a running server that a reload changes.
 pub(crate) struct Reload<'s> {
@@ -49,17 +52,21 @@ impl Reload<'_> {
             self.renewals.reload(&loaded.config).await;
         }
         listeners::reload(self.servers, config.map(|loaded| &loaded.config));
-        match loaded {
+        let is_applied = match loaded {
             Some(Ok(loaded)) => self.apply(&loaded).await,
             Some(Err(error)) => {
                 tracing::error!(%error, "cannot reload the configuration, keeping the previous one");
+                false
             }
-            None => {}
-        }
+            None => true,
+        };
+        let refused = (!is_applied).then(|| Fault::RELOAD.because(REFUSED));
+        self.node.report("reload", Vec::from_iter(refused));
         tracing::info!("configuration reload finished");
     }
 
-    async fn apply(&self, LoadedConfig { config, warnings }: &LoadedConfig) {
+    /// Returns `false` if a part was refused.
+    async fn apply(&self, LoadedConfig { config, warnings }: &LoadedConfig) -> bool {
         self.log.configure(self.options, &config.log);
         for warning in warnings {
             tracing::warn!("{warning}");
@@ -68,27 +75,30 @@ impl Reload<'_> {
             tracing::warn!("reload cannot change {key}; restart the server to apply the change");
         }
         let devices = config.audit.iter().map(setup::declared_device).collect();
-        if let Err(error) = self.node.configure_audit(devices).await {
+        let audit = self.node.configure_audit(devices).await;
+        if let Err(error) = &audit {
             let error = error.with_cause();
             tracing::error!(error, "cannot reload the audit stanzas, keeping the previous ones");
         }
-        self.replace_providers(config).await;
+        self.replace_providers(config).await && audit.is_ok()
     }
 
-    /// Replaces the plugins and the seals that have changed. If one is refused, all stay.
-    async fn replace_providers(&self, config: &Config) {
+    /// Replaces the plugins and the seals that have changed. If one is refused, all stay, and the
+    /// result is `false`.
+    async fn replace_providers(&self, config: &Config) -> bool {
         let mut used = self.seals.lock().await;
         // A change of the role needs a restart. Until then, each node keeps its seals.
         let keeps_seals = *used == config.seals || config.witness || self.node.is_witness();
         let replaced_seals = (!keeps_seals).then_some(used.as_slice());
         let has_plugins = plugins::reload(self.plugins, config, replaced_seals).await;
         if keeps_seals {
-            return;
+            return has_plugins;
         }
         let opened = match has_plugins {
             true => seals::open_checked(self.plugins, config, &used).await,
             false => Err(Error::new("the new plugins or their settings were refused")),
         };
+        let is_opened = opened.is_ok();
         match opened {
             Ok(seals) => {
                 self.node.configure_seals(seals);
@@ -99,6 +109,7 @@ impl Reload<'_> {
             }
         }
         self.plugins.close_unused_seals();
+        is_opened
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use node::Node;
 use plugin_api::{ErrorKind, Op, Storage};
 
 use crate::error::Error;
@@ -19,14 +20,21 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Waits until the storage reports damage or a conflict, and returns the error to stop the server with.
-pub(crate) async fn wait_for_damage(storage: &dyn Storage) -> Error {
-    poll(storage, INTERVAL).await
+/// The node gets the result of each check.
+pub(crate) async fn wait_for_damage(storage: &dyn Storage, node: &Node) -> Error {
+    poll(storage, INTERVAL, |result| node.note_storage_health(result)).await
 }
 
-async fn poll(storage: &dyn Storage, interval: Duration) -> Error {
+async fn poll(
+    storage: &dyn Storage,
+    interval: Duration,
+    note: impl Fn(&plugin_api::Result<()>),
+) -> Error {
     loop {
         tokio::time::sleep(interval).await;
-        let Err(error) = storage.health(Op::within(TIMEOUT)).await else { continue };
+        let result = storage.health(Op::within(TIMEOUT)).await;
+        note(&result);
+        let Err(error) = result else { continue };
         if error.kind == ErrorKind::Conflict {
             tracing::error!(%error, "another server uses the storage; stopping the server");
             return Error::new(format!("the server stopped because {error}"));

@@ -4,7 +4,7 @@
 use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeStatus, Services, events::log_now};
+use crate::{Condition, NodeStatus, Services, events::log_now};
 
 /// Result of testing all nodes of a cluster.
 #[derive(Clone, Debug, Default, JsonSchema, Serialize)]
@@ -23,6 +23,8 @@ pub struct Connectivity {
     pub problems: Vec<String>,
     /// Findings that are not problems.
     pub notes: Vec<String>,
+    /// The conditions of the cluster as a whole. Those that are not warnings are also in "problems".
+    pub conditions: Vec<Condition>,
 }
 
 /// Result of testing one node of a cluster.
@@ -52,6 +54,8 @@ pub struct NodeConnection {
     pub lag: Option<u64>,
     /// All problems of the node, each with its remedy.
     pub problems: Vec<String>,
+    /// The conditions that the node reports. Those that are not warnings are also in "problems".
+    pub conditions: Vec<Condition>,
     /// Whether one of the problems needs an operator.
     #[serde(skip)]
     pub needs_operator: bool,

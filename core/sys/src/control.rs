@@ -131,6 +131,8 @@ pub struct HaNode {
     pub version: String,
     /// Settings that should be equal on all nodes, by name. `None` if the node does not report them.
     pub settings: Option<BTreeMap<String, String>>,
+    /// The conditions of the node itself. Older versions send none.
+    pub conditions: Vec<crate::Condition>,
 }
 
 /// Output format of the metrics.

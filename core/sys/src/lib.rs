@@ -13,6 +13,7 @@ mod attempts;
 mod audit_devices;
 mod autopilot;
 mod capabilities;
+mod conditions;
 mod connectivity;
 mod control;
 mod cors;
@@ -75,6 +76,7 @@ mod wrapping;
 pub use crate::{
     attempts::TOKEN_REQUIRED,
     autopilot::AutopilotConfig,
+    conditions::{Condition, Fault, Severity},
     connectivity::{Connectivity, NodeConnection, NodeRole},
     control::{Control, HaNode, MetricsFormat, SealAccess},
     cors::Cors,

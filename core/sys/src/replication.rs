@@ -111,12 +111,21 @@ async fn run(
     Ok(Reply::none())
 }
 
-/// Returns what this secondary, or the secondary with this ID, would lack as the primary.
-async fn shortcomings(sys: &Services, call: &Call<'_>, id: Option<&str>) -> Result<Vec<String>> {
-    let details = control(sys)?.status(kind(call)).await?.details.unwrap_or_default();
+/// Returns what this secondary, or the secondary with this ID, would lack as the primary. A failure
+/// of the check is a warning too, because it must not prevent a promotion.
+async fn shortcomings(sys: &Services, call: &Call<'_>, id: Option<&str>) -> Vec<String> {
+    let details = match async { control(sys)?.status(kind(call)).await }.await {
+        Ok(status) => status.details.unwrap_or_default(),
+        Err(error) => {
+            return vec![format!(
+                "cannot check the audit devices and snapshot schedules of the new primary: \
+                 {error}; run \"strongroom operator replication status\" on it"
+            )];
+        }
+    };
     let obstacles = details.problems.into_iter().filter(|problem| problem.code == "not-ready");
     let all = obstacles.chain(details.warnings).filter(|it| it.secondary_id.as_deref() == id);
-    Ok(all.filter_map(|problem| problem.message).collect())
+    all.filter_map(|problem| problem.message).collect()
 }
 
 /// Returns a parameter without the white space that may surround a pasted text, unless it is empty.

@@ -30,7 +30,8 @@ pub trait StorageCluster: Send + Sync {
 pub struct MemberState {
     /// The cluster member, as the storage reports it.
     pub member: Member,
-    /// Whether the leader is in contact with the member, and the member stores the writes.
+    /// Whether the leader is in contact with the member, the member stores the writes, and no
+    /// condition disables it.
     pub healthy: bool,
     /// Time when the cluster member last became healthy or unhealthy.
     pub since: Timestamp,

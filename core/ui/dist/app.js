@@ -4177,30 +4177,48 @@ function linksOf(kind, status) {
 
 // web/cluster/findings.ts
 var OVERDUE_INTERVALS = 1.5;
-var LAG_SECONDS_MAX = 60;
-function ofNodes({ report, leader }) {
-  if (!report.data || !leader.data) return [];
-  const { problems, notes } = report.data;
-  const nodes = leader.data.ha_enabled ? report.data.nodes : [];
+function merged(conditions, problems, tone, node) {
+  const isRepeated = (text) => conditions.some(({ message }) => text.endsWith(message));
   return [
-    ...problems.map((text) => ({ tone: "bad", text })),
-    ...nodes.flatMap(
-      (node) => node.problems.map(
-        (text) => ({ tone: isSilent(node) ? "bad" : "warning", subject: nameOf(node, nodes), text })
-      )
-    ),
+    ...problems.filter((text) => !isRepeated(text)).map((text) => ({ tone, subject: node, text })),
+    ...conditions.map(
+      ({ severity, subject, message }) => ({
+        tone: severity === "warning" ? "warning" : "bad",
+        subject: [node, subject].filter(Boolean).join(", ") || void 0,
+        text: message
+      })
+    )
+  ];
+}
+function ofReport({ report, leader }) {
+  if (!report.data || !leader.data) return [];
+  const { nodes, conditions = [], problems, notes } = report.data;
+  const hasHa = leader.data.ha_enabled;
+  const ofNode = (node) => {
+    const name = hasHa ? nameOf(node, nodes) : void 0;
+    return merged(node.conditions ?? [], hasHa ? node.problems : [], isSilent(node) ? "bad" : "warning", name);
+  };
+  return [
+    ...merged(conditions, problems, "bad"),
+    ...nodes.flatMap(ofNode),
     ...notes.map((text) => ({ tone: "info", text }))
   ];
 }
+function ofStatus({ report, seal, sealHealth, replication }) {
+  if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy);
+  const text = "the seal does not work; the node's log names the cause";
+  return [
+    ...(seal?.warnings ?? []).map((text2) => ({ tone: "bad", text: text2 })),
+    ...failing.map(({ name }) => ({ tone: "bad", subject: `Seal ${name}`, text })),
+    ...(replication.data ? rolesOf(replication.data) : []).flatMap(([kind, status]) => ofReplication(kind, status))
+  ];
+}
 function ofSeals({ sealHealth, seal }) {
-  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => !healthy || !configured);
-  const found = failing.map(({ name, healthy }) => {
-    const text = healthy ? "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node" : "the seal does not work, so it cannot unseal this node after a restart; the node's log names the cause. Repair the access to the key before you restart a node";
-    return { tone: "warning", subject: `Seal ${name}`, text };
-  });
+  const text = "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node";
+  const found = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => healthy && !configured).map(({ name }) => ({ tone: "warning", subject: `Seal ${name}`, text }));
   const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
-  if (seal?.migration) found.push({ tone: "warning", text: migration });
-  return [...(seal?.warnings ?? []).map((text) => ({ tone: "bad", text })), ...found];
+  return seal?.migration ? [...found, { tone: "warning", text: migration }] : found;
 }
 function ofPlugins({ plugins, seal }) {
   const failed = (plugins.data?.plugins ?? []).filter(({ reload_error }) => reload_error);
@@ -4224,44 +4242,18 @@ function problemOf({
   const age = (Date.now() - Date.parse(last_snapshot_start ?? "")) / 1e3;
   return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
 }
-function ofSnapshots({ snapshots }) {
-  return Object.entries(snapshots.isOld ? {} : snapshots.data?.schedules ?? {}).map(([name, schedule]) => ({ tone: "warning", subject: `Schedule ${name}`, text: problemOf(schedule) })).filter(({ text }) => text);
-}
-function linkProblem({ state, lagSeconds }) {
-  if (state === "has not joined") {
-    return 'the activation token is unused; run "strongroom operator replication join" on the secondary';
-  }
-  if (state === "disconnected") {
-    return "the link is down; check that both clusters are unsealed, and that the secondary reaches the primary's cluster port";
-  }
-  if (state === "copying" || lagSeconds <= LAG_SECONDS_MAX) return "";
-  return `the secondary is ${duration(lagSeconds)} behind; check the network between the clusters, and the secondary's storage`;
-}
 function ofReplication(kind, status) {
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
-  const reported = [...problems.values()].map(
+  return [...problems.values()].map(
     ({ code, secondary_id, message }) => ({
       tone: code === "link" ? "warning" : "bad",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
       text: message ?? "there is a problem; log in with a token of the root namespace to see it"
     })
   );
-  const isReported = (link2) => (status.problems ?? []).some(({ secondary_id }) => secondary_id === link2.secondaryId);
-  const others = linksOf(kind, status).filter((link2) => !isReported(link2)).map(
-    (link2) => ({
-      tone: "warning",
-      subject: capitalized(`${link2.role} ${link2.name}`),
-      text: linkProblem(link2)
-    })
-  );
-  return [...reported, ...others.filter(({ text }) => text)];
 }
 function findingsOf(cluster) {
-  const roles = cluster.replication.data ? rolesOf(cluster.replication.data) : [];
-  const all = [
-    ...[ofNodes, ofSeals, ofPlugins, ofSnapshots].flatMap((find) => find(cluster)),
-    ...roles.flatMap(([kind, status]) => ofReplication(kind, status))
-  ];
+  const all = [ofReport, ofStatus, ofSeals, ofPlugins].flatMap((find) => find(cluster));
   return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
 }
 function withoutReport({ isReachable, isFailingOver, leader, report }) {
@@ -4288,7 +4280,7 @@ function withoutReport({ isReachable, isFailingOver, leader, report }) {
   return void 0;
 }
 function verdictOf(cluster, findings) {
-  const { leader, report, sealHealth, plugins, snapshots, replication } = cluster;
+  const { leader, report, sealHealth, plugins } = cluster;
   const outage = withoutReport(cluster);
   if (outage) return outage;
   const problems = findings.filter(({ tone }) => tone !== "info");
@@ -4300,7 +4292,7 @@ function verdictOf(cluster, findings) {
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Testing the nodes…", text };
-  const isComplete = [sealHealth, plugins, snapshots, replication].every(({ data, isOld }) => data && !isOld);
+  const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }
 

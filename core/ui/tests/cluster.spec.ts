@@ -1,7 +1,7 @@
 // The cluster page, with real nodes that fail.
 
 import { execFileSync, spawn } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inspect, open, test } from "./support";
 import { freePort, PROGRAM, Server } from "./support/server";
@@ -111,7 +111,9 @@ test("a peer credential is created and revoked, and a failing schedule has a rem
 }) => {
   const [node] = await servers.cluster(1);
   const schedule = { interval: "1h", path_prefix: join(servers.folder, "missing") };
+  mkdirSync(schedule.path_prefix);
   await node.write("sys/storage/raft/snapshot-auto/config/offsite", schedule);
+  rmSync(schedule.path_prefix, { recursive: true, maxRetries: 3 });
   const path_prefix = join(servers.folder, "backups");
   mkdirSync(path_prefix);
   await node.write("sys/storage/raft/snapshot-auto/config/daily", { interval: "24h", path_prefix });

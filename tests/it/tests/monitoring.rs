@@ -2,6 +2,7 @@
 //! that report the state of a cluster.
 
 mod audit;
+mod conditions;
 mod connectivity;
 mod inspection;
 mod key_holders;

@@ -283,6 +283,11 @@ impl Leases {
         self.records.timers.len()
     }
 
+    /// Returns the number of leases whose revocation has failed too often.
+    pub fn irrevocable_count(&self) -> usize {
+        self.records.timers.irrevocable_count()
+    }
+
     /// Reports whether neither a lease nor the token that it belongs to has ended.
     async fn is_live(&self, view: &dyn View, lease: &Lease, now: Timestamp) -> Result<bool> {
         if lease.expires <= now || self.records.revoked.covers(&lease.path, lease.issued) {

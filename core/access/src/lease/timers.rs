@@ -157,6 +157,10 @@ impl Timers {
         state.due.len() + state.waiting + state.unread.len()
     }
 
+    pub(crate) fn irrevocable_count(&self) -> usize {
+        self.state.lock().irrevocable.len()
+    }
+
     /// Returns the leases whose revocation has failed too often.
     pub(crate) fn irrevocable(&self) -> Vec<LeaseId> {
         self.state.lock().irrevocable.keys().cloned().collect()

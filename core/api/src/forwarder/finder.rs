@@ -21,6 +21,7 @@ struct Finder {
     link: Option<Arc<Link>>,
     /// Time of the first failed heartbeat since the last one that was answered.
     failing_since: Option<Instant>,
+    has_begun: bool,
 }
 
 /// Searches for the active node again and again, until this node is dropped.
@@ -43,17 +44,28 @@ pub(super) async fn run(forwarder: Arc<Forwarder>, node: Weak<Node>) {
 
 impl Finder {
     async fn search(&mut self, node: &Node, takeover_max: Duration) -> Target {
+        // Requests wait for `takeover_max`, so a failover is not an outage.
+        let can_serve = |outages| node.note_active_node(takeover_max + HEARTBEAT_INTERVAL, outages);
+        if node.health_state() != HealthState::Standby || !self.has_begun {
+            can_serve(Vec::new());
+            self.has_begun = true;
+        }
         let Some(active) = self.active_node(node).await else {
-            *self = Self::default();
+            (self.link, self.failing_since) = (None, None);
             return Target::Unknown;
         };
         if active.cluster_addr.is_empty() {
+            can_serve(Vec::new());
             return Target::ForwardingDisabled(active);
         }
         let Some(link) = self.link_to(node, active).await else { return Target::Unknown };
-        let Err(error) = link.send_heartbeat(node).await else {
-            self.failing_since = None;
-            return Target::Node(link);
+        let error = match link.send_heartbeat(node).await {
+            Ok(outages) => {
+                can_serve(outages);
+                self.failing_since = None;
+                return Target::Node(link);
+            }
+            Err(error) => error,
         };
         // If the active node had crashed, another one would be active by now. So the node still
         // runs, and only the connection to it does not work.
@@ -65,7 +77,15 @@ impl Finder {
     }
 
     async fn active_node(&self, node: &Node) -> Option<ActiveNode> {
-        match node.active_node().await {
+        let found = match self.link.as_ref().filter(|_| self.failing_since.is_none()) {
+            // A storage that hangs must not end the heartbeats on a link that works.
+            Some(link) => match timeout(HEARTBEAT_INTERVAL, node.active_node()).await {
+                Ok(found) => found,
+                Err(_) => return Some(link.active.clone()),
+            },
+            None => node.active_node().await,
+        };
+        match found {
             Ok(active) => active,
             Err(error) => {
                 tracing::debug!(%error, "cannot read which node is active");

@@ -11,7 +11,7 @@ use http::{
 use http_body_util::{BodyExt, Full, combinators::UnsyncBoxBody};
 use hyper::body::Incoming;
 use logical::{Code, Error, Result};
-use node::{ActiveNode, Node};
+use node::{ActiveNode, Fault, Node};
 use tokio::time::timeout;
 
 use crate::{archive, decode, error_log::logged, heartbeat, response::HttpResponse};
@@ -79,8 +79,9 @@ impl Link {
         }
     }
 
-    /// Tells the active node that this node is a standby. The error names the setting to check.
-    pub(crate) async fn send_heartbeat(&self, node: &Node) -> Result<(), String> {
+    /// Tells the active node that this node is a standby, and returns its outages. The error names
+    /// the setting to check.
+    pub(crate) async fn send_heartbeat(&self, node: &Node) -> Result<Vec<Fault>, String> {
         let mut request = Request::new(full_body(heartbeat::encode(node.as_ha_node(false))));
         *request.method_mut() = Method::POST;
         *request.uri_mut() = Uri::from_static(heartbeat::PATH);
@@ -98,7 +99,7 @@ impl Link {
             }
         };
         match response.status() {
-            StatusCode::NO_CONTENT => Ok(()),
+            StatusCode::NO_CONTENT => Ok(heartbeat::outages(response.headers())),
             StatusCode::MISDIRECTED_REQUEST => Err(format!(
                 "{address} leads to a node that is not the active one; check that the cluster_addr \
                  of each node is an address of this node alone"

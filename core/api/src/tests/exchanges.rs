@@ -224,6 +224,7 @@ fn node_in(state: HealthState) -> Health {
         has_split_brain: false,
         has_healthy_seals: true,
         witness: None,
+        faults: Vec::new(),
     }
 }
 
@@ -251,6 +252,33 @@ fn standby_that_answers_reads() {
             assert!(String::from_utf8_lossy(&got.body).contains(&field));
         }
     }
+}
+
+#[test]
+fn no_usual_parameter_gives_200_to_a_node_that_cannot_serve() {
+    let build = BuildInfo::default();
+    let check = |state, fault, is_disconnected, query| {
+        let node = Health { faults: vec![fault], ..node_in(state) };
+        let health = NodeHealth { is_disconnected, ..health_of(&node, &build) };
+        let got = health.response(&Query::parse(Some(query)).unwrap(), Method::Get).unwrap();
+        let problems = format!("\"problems\":[\"{}\"]", fault.code);
+        assert!(String::from_utf8_lossy(&got.body).contains(&problems));
+        got.status.as_u16()
+    };
+    for (query, status, disconnected) in [
+        ("", 503, 474),
+        ("standbyok=true&perfstandbyok=true", 503, 474),
+        ("standbycode=200&activecode=204", 503, 503),
+        ("standbyok=true&sealedcode=299&haunhealthycode=200", 299, 200),
+        ("sealedcode=204&unhealthycode=500", 500, 474),
+    ] {
+        for state in [HealthState::Active, HealthState::Standby] {
+            assert_eq!(check(state, node::Fault::AUDIT, false, query), status, "{query}");
+        }
+        let got = check(HealthState::Standby, node::Fault::NO_ACTIVE_NODE, true, query);
+        assert_eq!(got, disconnected, "{query}");
+    }
+    assert_eq!(check(HealthState::Active, node::Fault::STORAGE, false, ""), 200);
 }
 
 #[test]

@@ -195,6 +195,8 @@ async fn without_an_active_node_requests_wait_and_fail() {
     assert_eq!(got.status, 503, "{}", got.body);
     assert!(got.head.contains("retry-after: 1"), "{}", got.head);
     standby.check("GET /v1/sys/leader", 200, "{\"ha_enabled\":true}\n").await;
+    repeat_until(&standby, "GET /v1/sys/health?standbyok=true", 503).await;
+    standby.check_body("GET /v1/sys/seal-status", "", 200, "reaches no active node").await;
 }
 
 #[tokio::test]

@@ -30,7 +30,13 @@ fn broker(limits: &[usize]) -> Broker {
         let record = DeviceRecord::new(n.to_string(), &n.to_string(), DeviceOptions::default());
         let format = record.format("salt");
         let device = Arc::new(LimitedDevice { left: AtomicUsize::new(*limit) });
-        Arc::new(OpenDevice { record, declared: false, format, device })
+        Arc::new(OpenDevice {
+            record,
+            declared: false,
+            format,
+            device,
+            results: Results::default(),
+        })
     };
     let devices = limits.iter().enumerate().map(opened).collect();
     broker.state.store(Arc::new(State { devices, headers: Arc::default() }));
@@ -94,7 +100,13 @@ async fn response_entry_has_the_latest_decision() {
     requested.options.insert("file_path".to_owned(), path.to_str().unwrap().to_owned());
     let record = DeviceRecord::new("file".to_owned(), "file", requested);
     let (format, device) = (record.format("salt"), record.open(None).unwrap());
-    let devices = vec![Arc::new(OpenDevice { record, declared: false, format, device })];
+    let devices = vec![Arc::new(OpenDevice {
+        record,
+        declared: false,
+        format,
+        device,
+        results: Results::default(),
+    })];
     let broker = Broker::new(Clock::System, DeviceRestrictions::default());
     broker.state.store(Arc::new(State { devices, headers: Arc::default() }));
     let request = request();
@@ -119,4 +131,70 @@ async fn response_entry_has_the_latest_decision() {
         response_line.contains("\"operation\":\"create\"")
             && !response_line.contains("\"allowed\":true")
     );
+}
+
+/// Audit device that never answers.
+struct HangingDevice;
+
+#[async_trait]
+impl Device for HangingDevice {
+    async fn write(&self, _entry: &[u8]) -> std::io::Result<()> {
+        std::future::pending().await
+    }
+}
+
+/// Audit device that accepts entries up to a size.
+struct SmallDevice(AtomicUsize);
+
+#[async_trait]
+impl Device for SmallDevice {
+    async fn write(&self, entry: &[u8]) -> std::io::Result<()> {
+        let fits = entry.len() <= self.0.load(Ordering::SeqCst);
+        if fits { Ok(()) } else { Err(std::io::ErrorKind::FileTooLarge.into()) }
+    }
+}
+
+fn with_device(broker: &Broker, device: Arc<dyn Device>) -> Arc<OpenDevice> {
+    let record = DeviceRecord::new("new".to_owned(), "new", DeviceOptions::default());
+    let (format, results) = (record.format("salt"), Results::default());
+    let opened = Arc::new(OpenDevice { record, declared: false, format, device, results });
+    let mut state = State::clone(&broker.state.load());
+    state.devices.push(Arc::clone(&opened));
+    broker.state.store(Arc::new(state));
+    opened
+}
+
+#[tokio::test]
+async fn a_device_fails_only_while_it_refuses_the_test_entry() {
+    for (others, refuses_requests) in [(&[][..], true), (&[usize::MAX][..], false)] {
+        let (broker, device) = (broker(others), Arc::new(SmallDevice(1000.into())));
+        assert!(!broker.health().refuses_requests);
+        let opened = with_device(&broker, device.clone());
+        for (limit, failures) in [(1000, 0), (0, 1)] {
+            device.0.store(limit, Ordering::SeqCst);
+            assert!(!opened.write(&[0; 2000], "large").await);
+            broker.test_failed_devices().await;
+            assert!(broker.health().failures.is_empty());
+            broker.test_failed_devices().await;
+            assert_eq!(broker.health().failures.len(), failures);
+        }
+        assert_eq!(broker.health().refuses_requests, refuses_requests);
+        device.0.store(1000, Ordering::SeqCst);
+        broker.test_failed_devices().await;
+        assert!(broker.health().failures.is_empty() && !broker.health().refuses_requests);
+    }
+}
+
+#[tokio::test]
+async fn one_hanging_device_stops_all_requests() {
+    let broker = broker(&[usize::MAX]);
+    let opened = with_device(&broker, Arc::new(HangingDevice));
+    let mut write = Box::pin(opened.write(b"entry", "id"));
+    for hangs in [false, true] {
+        tokio::time::timeout(std::time::Duration::ZERO, &mut write).await.unwrap_err();
+        opened.results.grow_older(std::time::Duration::from_secs(if hangs { 30 } else { 1 }));
+        assert_eq!(broker.health().refuses_requests, hangs);
+    }
+    drop(write);
+    assert!(broker.health().failures.is_empty());
 }

@@ -6,9 +6,12 @@
 //! activation first, so that no late commit changes the storage after the new activation has read
 //! it.
 
-use std::sync::{
-    OnceLock,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
 };
 
 use barrier::Stream;
@@ -18,7 +21,7 @@ use tokio::sync::{Notify, RwLock};
 
 pub(crate) struct Gate {
     state: RwLock<GateState>,
-    invalidation: OnceLock<Invalidation>,
+    invalidation: OnceLock<(Invalidation, Instant)>,
     changed: Notify,
     refuses_reads: AtomicBool,
     /// The stream of this activation, which ends when the gate is invalidated or retired.
@@ -101,7 +104,7 @@ impl Gate {
 
     /// Marks the node's state in memory as unreliable. Only the first reason is kept.
     pub(crate) fn invalidate(&self, reason: Invalidation) {
-        self.invalidation.get_or_init(|| reason);
+        self.invalidation.get_or_init(|| (reason, Instant::now()));
         self.stop_stream();
         self.changed.notify_waiters();
     }
@@ -131,7 +134,12 @@ impl Gate {
 
     /// Returns the reason why the node's state in memory is unreliable, if there is one.
     pub(crate) fn invalidation(&self) -> Option<Invalidation> {
-        self.invalidation.get().copied()
+        self.invalidation.get().map(|(reason, _)| *reason)
+    }
+
+    /// Returns for how long the node's state in memory has been unreliable.
+    pub(crate) fn invalid_for(&self) -> Duration {
+        self.invalidation.get().map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 
     /// Waits until [`invalidate`](Self::invalidate) is called, and returns the reason.

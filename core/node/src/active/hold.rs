@@ -45,7 +45,7 @@ impl Reasons {
         self.has_flag || self.restored == Some(Restored::TestCopy)
     }
 
-    fn holds_work(&self) -> bool {
+    pub(crate) fn holds_work(&self) -> bool {
         self.holds_requests() || self.succession.is_some()
     }
 

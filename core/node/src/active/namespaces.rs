@@ -93,6 +93,11 @@ impl Namespaces {
         self.loaded().iter().map(|namespace| namespace.access.leases.count()).sum()
     }
 
+    /// Returns the number of irrevocable leases in all loaded namespaces.
+    pub(crate) fn irrevocable_count(&self) -> usize {
+        self.loaded().iter().map(|namespace| namespace.access.leases.irrevocable_count()).sum()
+    }
+
     /// Starts to close the backends of all mounts. Never blocks.
     pub(crate) fn close(&self) {
         self.loaded().iter().for_each(|namespace| namespace.mounts.close());

@@ -23,15 +23,20 @@ pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(10);
 const DELETION_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Writes one heartbeat, and waits until the next one is due.
-pub(crate) async fn run(_: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let Some(node) = node.upgrade().filter(|node| node.needs_heartbeat()) else {
         return Ok(StepResult::Done);
     };
     let value = crypto::random::uuid().into();
+    let failure = node.storage.put(op(), HEARTBEAT_KEY, value).await.err();
     // Other log lines report a storage that fails.
-    if let Err(error) = node.storage.put(op(), HEARTBEAT_KEY, value).await {
+    if let Some(error) = &failure {
         tracing::debug!(%error, "cannot write the heartbeat to the storage, retrying");
     }
+    // The health checks of the storage find an outage, and notice its end sooner.
+    *active.health.write_failure.lock() = failure.filter(|error| !error.retryable).map(|error| {
+        format!("the storage accepts no writes: {error}; check its space and its permissions")
+    });
     drop(node);
     sleep(HEARTBEAT_PERIOD).await;
     Ok(StepResult::Repeat)

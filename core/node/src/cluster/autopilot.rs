@@ -24,7 +24,7 @@ use jiff::Timestamp;
 use logical::Result;
 use mount::TransactionView;
 use plugin_api::{Candidate, Member};
-use sys::{AutopilotConfig, MemberChange, MemberState};
+use sys::{AutopilotConfig, Condition, MemberChange, MemberState};
 use tokio::time::sleep;
 
 use crate::{
@@ -75,20 +75,24 @@ impl Node {
         let find = |address: &str| {
             nodes.iter().find(|node| node.cluster_address.strip_prefix("https://") == Some(address))
         };
+        let has_outage = !self.outages().is_empty();
         let mut health = active.member_health.lock();
         let MemberHealth { states: known, stalls } = &mut *health;
         stalls.update(&members, committed, Instant::now());
         let state = |member: Member| {
-            let healthy = is_healthy(&member, committed, config)
+            let node = find(&member.node.address);
+            let current = node.filter(|node| member.leader || self.has_fresh_heartbeat(node));
+            let is_disabled = (member.leader && has_outage)
+                || current.is_some_and(|it| it.conditions.iter().any(Condition::disables_node));
+            let healthy = !is_disabled
+                && is_healthy(&member, committed, config)
                 && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;
             let since = match known.iter().find(|it| it.member.node.id == member.node.id) {
                 Some(before) if before.healthy == healthy => before.since,
                 _ => now,
             };
-            let node = find(&member.node.address);
             let version = node.map(|node| node.version.clone()).unwrap_or_default();
-            let is_unsealed =
-                member.leader || node.is_some_and(|node| self.has_fresh_heartbeat(node));
+            let is_unsealed = member.leader || current.is_some();
             let is_witness = !member.leader && witnesses.contains(&member.node.id);
             MemberState { member, healthy, since, version, is_witness, is_unsealed }
         };

@@ -49,7 +49,7 @@ impl Node {
             let present = self.cluster_nodes().iter().map(KnownNode::from).collect();
             let known = known_nodes::remember(&active, present).await?;
             let nodes = self.test_shared(&known).await?;
-            return Ok(verdict::of_active_node(nodes, Vec::new()));
+            return Ok(verdict::of_active_node(nodes, self.cluster_conditions(), Vec::new()));
         };
         let mut nodes = self.test_members(clustered, true).await?;
         let described = nodes.iter().filter(|it| !it.node.api_address.is_empty());
@@ -69,7 +69,7 @@ impl Node {
         }
         let (outside, notes) = self.test_join_targets(&nodes, &known).await;
         nodes.extend(outside);
-        Ok(verdict::of_active_node(nodes, notes))
+        Ok(verdict::of_active_node(nodes, self.cluster_conditions(), notes))
     }
 
     /// Tests the nodes that this node can reach without an active node, and without its keys.
@@ -104,7 +104,7 @@ impl Node {
     /// Returns the state of this node, which knows no other nodes.
     fn test_alone(&self) -> NodeConnection {
         let mut tested = NodeConnection::default();
-        self.description().check(&mut tested);
+        self.description().check(&mut tested, false);
         tested
     }
 }

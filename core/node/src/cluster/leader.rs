@@ -180,6 +180,7 @@ impl Node {
             sent_at: Some(self.clock.now()),
             version,
             settings: Some(self.comparable_settings()),
+            conditions: self.own_conditions(),
         }
     }
 

@@ -10,8 +10,11 @@ impl Node {
     /// Sets the gauges that describe the cluster at present. Some of them exist only on the leader,
     /// or only for present members. A recorder never forgets a gauge, so each scrape needs a new one.
     pub fn set_cluster_gauges(&self) {
+        self.set_condition_gauges();
         let state = self.state.load();
         if let Some(active) = state.active() {
+            let irrevocable = active.namespaces.irrevocable_count();
+            gauge!("vault.expire.num_irrevocable_leases").set(count(irrevocable));
             gauge!("vault.audit.devices").set(count(active.audit.list().len()));
             autopilot_gauges(&active.member_health.lock().states);
             active.schedules.set_gauges(self.clock.now());

@@ -41,6 +41,7 @@ impl Node {
                     }
                     metrics::record_check(&before, &members, &this);
                     failed_checks = log_majority(self.missing_majority(), failed_checks);
+                    self.checks.lock().lacks_majority = failed_checks > CHECKS_WITHOUT_MAJORITY;
                 }
                 sleep(PERIOD).await;
             }

@@ -18,12 +18,13 @@ use crate::{
     },
     cluster::{autopilot, known_nodes, leader},
     errors::{seal_error, unfinished_restore},
+    health,
     lifecycle::{hold, reopen, seals},
     node::{
         control::NodeControl,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
     },
-    roles,
+    replication_metrics, roles,
     snapshots::{schedules, stage},
 };
 
@@ -114,13 +115,10 @@ impl Node {
                 crate::background::stream::trim,
             ),
             start(active, "the hold on work", with_node(node, hold::run)),
+            start(active, "testing what has failed", with_node(node, health::active::run)),
             start(active, "keyring maintenance", keyring::run),
             start(active, "updating the seals", with_node(node, seals::run)),
-            start(
-                active,
-                "metrics of replication",
-                with_node(node, crate::replication_metrics::run),
-            ),
+            start(active, "metrics of replication", with_node(node, replication_metrics::run)),
             start(active, "autopilot", with_node(node, autopilot::run)),
             start(active, "storing the known nodes", with_node(node, known_nodes::run)),
             start(active, "automatic snapshots", with_node(node, schedules::run)),

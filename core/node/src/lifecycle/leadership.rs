@@ -84,11 +84,11 @@ impl Node {
 
     /// Makes this node a standby, so that another node can become active. Returns before that has
     /// happened. A single server stays active.
-    pub(crate) fn step_down(&self) {
+    pub(crate) fn step_down(&self, reason: &str) {
         if let State::Active(activation) = &**self.state.load()
             && self.has_ha()
         {
-            tracing::info!("this node steps down, because a client has requested it");
+            tracing::info!("this node steps down, because {reason}");
             activation.unsealed.send(LeadershipCommand::StepDown);
         }
     }

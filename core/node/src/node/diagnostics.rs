@@ -39,7 +39,9 @@ impl Node {
             lines
                 .push(format!("member {id:?}: {role} at {address}{}", contact.unwrap_or_default()));
         }
-        lines.extend(self.outage_cause());
+        lines.extend(self.missing_majority());
+        let conditions = self.conditions().into_iter();
+        lines.extend(conditions.map(|it| format!("condition {}: {}", it.code, it.sentence())));
         lines
     }
 }

@@ -41,7 +41,9 @@ pub(super) fn lacking(
     for (code, expected, present, text) in kinds {
         if !expected.is_empty() && present.is_empty() {
             let names = expected.join(", ");
-            let message = format!("{who} has no {text}. Replication does not copy {names}");
+            let message = format!(
+                "{who} has no {text}. Replication does not copy those of the primary ({names})"
+            );
             let (secondary_id, message) = (id.cloned(), Some(message));
             warnings.push(ReplicationProblem { code, secondary_id, message });
         }

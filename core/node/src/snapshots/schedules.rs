@@ -10,11 +10,11 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::Result;
+use logical::{Result, duration};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
-use sys::{SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotSchedule};
+use sys::{Condition, Fault, SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotSchedule};
 use tokio::{
     sync::Notify,
     task::{AbortHandle, JoinSet},
@@ -65,14 +65,30 @@ impl Schedules {
 
     /// Sets the gauges of each schedule. Until the first snapshot, the age is that of the schedule.
     pub(crate) fn set_gauges(&self, now: Timestamp) {
-        for (name, ScheduleState { schedule, history, .. }) in self.states.lock().iter() {
+        for (name, state) in self.states.lock().iter() {
             let labels = [("config", name.clone())];
-            let last = history.last.as_ref().map_or(history.since, |last| last.time);
-            let age = now.duration_since(last).as_secs_f64().max(0.0).floor();
-            gauge!("vault.autosnapshots.age_seconds", &labels).set(age);
-            let interval = Duration::from_secs(schedule.interval);
+            gauge!("vault.autosnapshots.age_seconds", &labels).set(state.age(now));
+            let interval = Duration::from_secs(state.schedule.interval);
             gauge!("vault.autosnapshots.interval_seconds", &labels).set(interval);
         }
+    }
+
+    /// Returns a condition for each schedule that fails or is overdue.
+    pub(crate) fn conditions(&self, now: Timestamp) -> Vec<Condition> {
+        const REMEDY: &str = "Check the destination, its free space and its credentials";
+        let condition = |(name, state): (&String, &ScheduleState)| {
+            let (subject, age) = (format!("Schedule {name}"), state.age(now));
+            if state.errors > 0 {
+                let message =
+                    format!("the last attempt has failed; {}. {REMEDY}", state.last_error);
+                return Some(Fault::BACKUP.about(subject, message));
+            }
+            let interval = state.schedule.interval;
+            let limit = interval.saturating_add((interval / 2).max(RETRY.as_secs()));
+            let message = format!("the last snapshot is {} old; {REMEDY}", duration::text(age));
+            (age.as_secs() > limit).then(|| Fault::BACKUP_OVERDUE.about(subject, message))
+        };
+        self.states.lock().iter().filter_map(condition).collect()
     }
 
     /// Returns the state of a schedule, unless its task has other settings.
@@ -199,6 +215,12 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
 }
 
 impl ScheduleState {
+    /// Returns the age of the last good snapshot in whole seconds, or else that of the schedule.
+    fn age(&self, now: Timestamp) -> Duration {
+        let last = self.history.last.as_ref().map_or(self.history.since, |last| last.time);
+        Duration::from_secs(now.duration_since(last).as_secs().try_into().unwrap_or_default())
+    }
+
     /// Returns the newest snapshot at the destination, and the time of the next one. Each node has
     /// its own folder, so there only the files count.
     async fn last_and_next(&self, now: Timestamp) -> (Option<SavedSnapshot>, Option<Timestamp>) {

@@ -19,7 +19,7 @@ use crate::key_vault;
 
 const SUBJECT: &str = "the source of the certificate";
 /// Remaining validity below which a certificate should be renewed.
-const VALIDITY_MIN: Duration = Duration::from_secs(14 * 24 * 3600);
+pub(crate) const VALIDITY_MIN: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// The place of a certificate and its private key.
 #[derive(Clone)]
@@ -116,7 +116,7 @@ pub(super) fn listener(
 
 /// Returns the host of `api_addr` if this URL leads to the listener: by its port, or because there
 /// is no other listener.
-fn advertised_host(config: &Config, stanza: &ListenerStanza) -> Option<String> {
+pub(crate) fn advertised_host(config: &Config, stanza: &ListenerStanza) -> Option<String> {
     let authority = config.api_addr.as_deref()?.strip_prefix("https://")?;
     let url = Address::parse(authority).or_else(|_| Address::parse(&format!("{authority}:443")));
     let (Ok(url), Bind::Tcp(own)) = (url, &stanza.bind) else { return None };
@@ -210,7 +210,7 @@ fn is_trusted(identity: &Identity, ca_file: Option<&Path>) -> Checked<bool> {
 }
 
 /// Reads a file with trusted certificates.
-pub(super) fn authorities(path: &Path) -> Checked<Trust> {
+pub(crate) fn authorities(path: &Path) -> Checked<Trust> {
     tls::read(path).and_then(|pem| Trust::from_pem(&pem)).map_err(|error| {
         Outcome::failure(format!("cannot use the CA file {}: {error}", path.display()))
     })

@@ -11,7 +11,7 @@ use super::{Checked, Outcome, TIMEOUT, limit};
 /// Median time of a sync above which a disk counts as slow. Each write waits for one sync.
 const SYNC_MAX: Duration = Duration::from_millis(50);
 /// Free space below which a disk counts as nearly full.
-const FREE_BYTES_MIN: u64 = 1 << 30;
+pub(crate) const FREE_BYTES_MIN: u64 = 1 << 30;
 /// Number of syncs that are measured, and the time after which no further one begins.
 const SAMPLES: usize = 15;
 const SAMPLING_MAX: Duration = Duration::from_secs(1);

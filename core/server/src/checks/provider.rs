@@ -71,7 +71,7 @@ pub(super) fn load(mut catalog: Catalog, config: &Config) -> Checked<Catalog> {
 }
 
 /// Returns the folder of a storage that keeps its data on this machine.
-pub(super) fn local_folder(stanza: &Stanza) -> Option<&Path> {
+pub(crate) fn local_folder(stanza: &Stanza) -> Option<&Path> {
     let is_local = matches!(stanza.label.as_str(), "raft" | "file");
     stanza.settings.get("path").filter(|_| is_local).map(Path::new)
 }

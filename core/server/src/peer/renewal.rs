@@ -7,7 +7,7 @@ use std::{convert::Infallible, future::pending, time::Duration};
 use api::Server;
 use config::Config;
 use enrollment::{Failure, PeerFolder, Renewal};
-use node::Node;
+use node::{Fault, Node};
 use peering::OWN_AUTHORITY;
 use tokio::{
     signal::unix::{SignalKind, signal},
@@ -22,6 +22,9 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 const IDLE: Duration = Duration::from_secs(3600);
 /// Time between two looks at the ID of the node's cluster.
 const CLUSTER_POLL_PERIOD: Duration = Duration::from_secs(1);
+/// Name of this task among the checks of the node.
+const SOURCE: &str = "renewal";
+const LATE: &str = "the node cannot ask its cluster for a new certificate; its log names the cause";
 /// Remedy for an enrollment that the cluster does not accept.
 const ENROLL_AGAIN: &str = "if a snapshot was restored, create a credential with \"strongroom \
                             operator peer create -node-id=ID\", and run \"strongroom operator setup \
@@ -39,6 +42,7 @@ pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Inf
         let pause = match attempt(&folder, servers, &mut served).await {
             Ok(interval) => {
                 node.set_renewal_refused(false);
+                node.report(SOURCE, Vec::new());
                 (logged, retry) = (String::new(), RETRY_MIN);
                 interval
             }
@@ -47,6 +51,11 @@ pub(crate) async fn run(node: &Node, config: &Config, servers: &[Server]) -> Inf
                 if is_refused {
                     node.set_renewal_refused(true);
                 }
+                let is_late = !is_refused && pause >= RETRY_MAX;
+                node.report(
+                    SOURCE,
+                    Vec::from_iter(is_late.then(|| Fault::RENEWAL_LATE.because(LATE))),
+                );
                 retry = (retry * 2).min(RETRY_MAX);
                 // One line is enough as long as the reason is the same.
                 if (is_refused || pause >= RETRY_MAX) && failure.to_string() != logged {

@@ -52,7 +52,7 @@ async fn only_a_damaged_storage_stops_the_server() {
     results.push_front(Ok(()));
     results.push_back(Err(Error::new(ErrorKind::Corrupt, "could not sync x: i/o error")));
     let storage = ScriptedStorage(Mutex::new(results));
-    let error = poll(&storage, Duration::from_millis(1)).await;
+    let error = poll(&storage, Duration::from_millis(1), |_| ()).await;
     assert!(storage.0.lock().is_empty(), "the server stopped too early");
     let text = error.to_string();
     assert!(text.contains("could not sync x") && text.contains("start the server"), "{text}");

@@ -89,7 +89,7 @@ async fn demote(sys: &Services, cx: Context<'_>, input: Demote) -> Result<Reply>
     if successor.is_none() {
         return Ok(reply);
     }
-    let warnings = shortcomings(sys, &cx, successor).await.unwrap_or_default();
+    let warnings = shortcomings(sys, &cx, successor).await;
     Ok(warnings.into_iter().fold(reply, Reply::with_warning))
 }
 

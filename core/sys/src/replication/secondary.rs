@@ -144,8 +144,7 @@ async fn promote(sys: &Services, cx: Context<'_>, input: Promote) -> Result<Repl
     let primary_cluster_addr = given(&input.primary_cluster_addr);
     let command = ReplicationCommand::Promote { primary_cluster_addr, force: input.force };
     let reply = run(sys, &cx, command, "this cluster was promoted, and is a primary now").await?;
-    // Warnings that cannot be collected must not prevent a promotion.
-    let warnings = shortcomings(sys, &cx, None).await.unwrap_or_default();
+    let warnings = shortcomings(sys, &cx, None).await;
     Ok(warnings.into_iter().fold(reply, Reply::with_warning))
 }
 

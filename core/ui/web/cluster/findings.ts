@@ -3,8 +3,16 @@
 import { count, duration } from "../lib/format";
 import { hasStatus, messageOf } from "../lib/http";
 import type { Tone } from "../parts/notice";
-import { linksOf, type ReplicationLink, rolesOf } from "./links";
-import { capitalized, isSilent, nameOf, type ReplicationRole, type Schedule } from "./model";
+import { rolesOf } from "./links";
+import {
+  type ClusterNode,
+  type Condition,
+  capitalized,
+  isSilent,
+  nameOf,
+  type ReplicationRole,
+  type Schedule,
+} from "./model";
 import type { Cluster } from "./readings";
 
 export interface Finding {
@@ -21,38 +29,60 @@ export interface Verdict {
   text: string;
 }
 
-/** The thresholds of the alerts `StrongroomSnapshotOverdue` and `StrongroomReplicationLag`. */
+/** The threshold of the alert `StrongroomSnapshotOverdue`. */
 const OVERDUE_INTERVALS = 1.5;
-const LAG_SECONDS_MAX = 60;
 
-function ofNodes({ report, leader }: Cluster): Finding[] {
-  if (!report.data || !leader.data) return [];
-  const { problems, notes } = report.data;
-  // The report calls it a problem of the node that it has no HA lock. For a single server that is intended.
-  const nodes = leader.data.ha_enabled ? report.data.nodes : [];
+/** Returns the conditions, and those problems that do not repeat one of them. */
+function merged(conditions: Condition[], problems: string[], tone: Tone, node?: string): Finding[] {
+  const isRepeated = (text: string): boolean => conditions.some(({ message }) => text.endsWith(message));
   return [
-    ...problems.map((text): Finding => ({ tone: "bad", text })),
-    ...nodes.flatMap((node) =>
-      node.problems.map(
-        (text): Finding => ({ tone: isSilent(node) ? "bad" : "warning", subject: nameOf(node, nodes), text }),
-      ),
+    ...problems.filter((text) => !isRepeated(text)).map((text): Finding => ({ tone, subject: node, text })),
+    ...conditions.map(
+      ({ severity, subject, message }): Finding => ({
+        tone: severity === "warning" ? "warning" : "bad",
+        subject: [node, subject].filter(Boolean).join(", ") || undefined,
+        text: message,
+      }),
     ),
+  ];
+}
+
+function ofReport({ report, leader }: Cluster): Finding[] {
+  if (!report.data || !leader.data) return [];
+  const { nodes, conditions = [], problems, notes } = report.data;
+  // The report calls it a problem of the node that it has no HA lock. For a single server that is intended.
+  const hasHa = leader.data.ha_enabled;
+  const ofNode = (node: ClusterNode): Finding[] => {
+    const name = hasHa ? nameOf(node, nodes) : undefined;
+    return merged(node.conditions ?? [], hasHa ? node.problems : [], isSilent(node) ? "bad" : "warning", name);
+  };
+  return [
+    ...merged(conditions, problems, "bad"),
+    ...nodes.flatMap(ofNode),
     ...notes.map((text): Finding => ({ tone: "info", text })),
   ];
 }
 
+/** Returns what the endpoints without a token say, unless the report of the active node has it. */
+function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[] {
+  if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy);
+  const text = "the seal does not work; the node's log names the cause";
+  return [
+    ...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })),
+    ...failing.map(({ name }): Finding => ({ tone: "bad", subject: `Seal ${name}`, text })),
+    ...(replication.data ? rolesOf(replication.data) : []).flatMap(([kind, status]) => ofReplication(kind, status)),
+  ];
+}
+
 function ofSeals({ sealHealth, seal }: Cluster): Finding[] {
-  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy, configured }) => !healthy || !configured);
-  const found = failing.map(({ name, healthy }): Finding => {
-    const text = healthy
-      ? "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node"
-      : "the seal does not work, so it cannot unseal this node after a restart; the node's log names the cause. " +
-        "Repair the access to the key before you restart a node";
-    return { tone: "warning", subject: `Seal ${name}`, text };
-  });
+  const text =
+    "the seal has no copy of the root key yet; give all nodes this seal, and check the log of the active node";
+  const found = (sealHealth.data?.backends ?? [])
+    .filter(({ healthy, configured }) => healthy && !configured)
+    .map(({ name }): Finding => ({ tone: "warning", subject: `Seal ${name}`, text }));
   const migration = 'a seal migration is not complete; run "strongroom operator unseal -migrate" on each node';
-  if (seal?.migration) found.push({ tone: "warning", text: migration });
-  return [...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })), ...found];
+  return seal?.migration ? [...found, { tone: "warning", text: migration }] : found;
 }
 
 function ofPlugins({ plugins, seal }: Cluster): Finding[] {
@@ -80,55 +110,21 @@ export function problemOf({
   return age > interval * OVERDUE_INTERVALS ? `the last snapshot is ${duration(age)} old; ${remedy}` : "";
 }
 
-function ofSnapshots({ snapshots }: Cluster): Finding[] {
-  // An old reading would make every schedule look overdue.
-  return Object.entries(snapshots.isOld ? {} : (snapshots.data?.schedules ?? {}))
-    .map(([name, schedule]): Finding => ({ tone: "warning", subject: `Schedule ${name}`, text: problemOf(schedule) }))
-    .filter(({ text }) => text);
-}
-
-function linkProblem({ state, lagSeconds }: ReplicationLink): string {
-  if (state === "has not joined") {
-    return 'the activation token is unused; run "strongroom operator replication join" on the secondary';
-  }
-  if (state === "disconnected") {
-    return "the link is down; check that both clusters are unsealed, and that the secondary reaches the primary's cluster port";
-  }
-  if (state === "copying" || lagSeconds <= LAG_SECONDS_MAX) return "";
-  return `the secondary is ${duration(lagSeconds)} behind; check the network between the clusters, and the secondary's storage`;
-}
-
 function ofReplication(kind: string, status: ReplicationRole): Finding[] {
   // A broken link is reported twice: for the transfer, and then for the connection.
   const problems = new Map((status.problems ?? []).map((it) => [`${it.code} ${it.secondary_id}`, it]));
-  const reported = [...problems.values()].map(
+  return [...problems.values()].map(
     ({ code, secondary_id, message }): Finding => ({
       tone: code === "link" ? "warning" : "bad",
       subject: capitalized(secondary_id ? `${kind} secondary ${secondary_id}` : `${kind} replication`),
       text: message ?? "there is a problem; log in with a token of the root namespace to see it",
     }),
   );
-  const isReported = (link: ReplicationLink): boolean =>
-    (status.problems ?? []).some(({ secondary_id }) => secondary_id === link.secondaryId);
-  const others = linksOf(kind, status)
-    .filter((link) => !isReported(link))
-    .map(
-      (link): Finding => ({
-        tone: "warning",
-        subject: capitalized(`${link.role} ${link.name}`),
-        text: linkProblem(link),
-      }),
-    );
-  return [...reported, ...others.filter(({ text }) => text)];
 }
 
 /** Returns the problems, the worst first, and then the notes. */
 export function findingsOf(cluster: Cluster): Finding[] {
-  const roles = cluster.replication.data ? rolesOf(cluster.replication.data) : [];
-  const all = [
-    ...[ofNodes, ofSeals, ofPlugins, ofSnapshots].flatMap((find) => find(cluster)),
-    ...roles.flatMap(([kind, status]) => ofReplication(kind, status)),
-  ];
+  const all = [ofReport, ofStatus, ofSeals, ofPlugins].flatMap((find) => find(cluster));
   return ["bad", "warning", "info"].flatMap((tone) => all.filter((finding) => finding.tone === tone));
 }
 
@@ -159,7 +155,7 @@ function withoutReport({ isReachable, isFailingOver, leader, report }: Cluster):
 
 /** Says only what the readings show: a part that the token may not read is not called healthy. */
 export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
-  const { leader, report, sealHealth, plugins, snapshots, replication } = cluster;
+  const { leader, report, sealHealth, plugins } = cluster;
   const outage = withoutReport(cluster);
   if (outage) return outage;
   const problems = findings.filter(({ tone }) => tone !== "info");
@@ -173,6 +169,6 @@ export function verdictOf(cluster: Cluster, findings: Finding[]): Verdict {
   if (report.isDenied) return { tone: "info", title: "Unsealed", text };
   if (!report.data || !leader.data || report.isOld || leader.isOld)
     return { tone: "info", title: "Testing the nodes…", text };
-  const isComplete = [sealHealth, plugins, snapshots, replication].every(({ data, isOld }) => data && !isOld);
+  const isComplete = report.data.conditions && [sealHealth, plugins].every(({ data, isOld }) => data && !isOld);
   return { tone: "good", title: isComplete ? "Healthy" : "The nodes are healthy", text };
 }

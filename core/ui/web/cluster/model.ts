@@ -13,6 +13,14 @@ export interface Leader {
   leader_cluster_address?: string;
 }
 
+/** Something that is wrong at present, as the server lists it. */
+export interface Condition {
+  code: string;
+  severity: string;
+  subject: string;
+  message: string;
+}
+
 export interface ClusterNode {
   node_id: string | null;
   hostname: string;
@@ -25,7 +33,10 @@ export interface ClusterNode {
   clock_difference_ms: number | null;
   lag: number | null;
   connection_error: string | null;
+  /** Sentences for the connections of the node, and for its conditions that are not warnings. */
   problems: string[];
+  /** Missing in the report of an older version. */
+  conditions?: Condition[];
 }
 
 /** `sys/ha-status/connectivity`. */
@@ -35,6 +46,7 @@ export interface Report {
   survives: string;
   problems: string[];
   notes: string[];
+  conditions?: Condition[];
   /** Whether the node that serves the page has made the report, because it reaches no active node. */
   isLocal?: boolean;
 }

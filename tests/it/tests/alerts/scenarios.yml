@@ -475,3 +475,22 @@ tests:
         exp_samples:
           - {labels: '{alertname="StrongroomTwoPrimaries", severity="critical", job="strongroom", kind="dr"}', value: 1}
           - {labels: '{alertname="StrongroomTwoPrimaries", severity="critical", job="strongroom-east", kind="performance"}', value: 1}
+
+  - name: lasting conditions, a short outage, and a condition with an alert of its own
+    interval: 1m
+    input_series:
+      - {series: 'up{job="strongroom", instance="a"}', values: 1x20}
+      - {series: 'vault_core_active{job="strongroom", instance="a"}', values: 1x20}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="audit", severity="outage"}', values: 1x20}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="no-majority", severity="outage"}', values: 0x18 1 1}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="backup", severity="problem"}', values: 1x20}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="seal", severity="problem"}', values: 1x20}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="disk-space", severity="warning"}', values: 1x20}
+      - {series: 'vault_health_conditions{job="strongroom", instance="a", code="hold", severity="warning"}', values: 0x20}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="StrongroomNodeCannotServe", alertstate="firing", code="audit", instance="a", job="strongroom", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="StrongroomProblem", alertstate="firing", code="backup", instance="a", job="strongroom", severity="critical"}', value: 1}
+          - {labels: 'ALERTS{alertname="StrongroomWarning", alertstate="firing", code="disk-space", instance="a", job="strongroom", severity="warning"}', value: 1}

@@ -39,7 +39,8 @@ pub(super) const COMMAND: Command = Command {
             retry_join names but that have never joined.\n\nYou can send the command to any node. If \
             no node is active, that node reports what it can reach.\n\nThe last line is \
             \"Connected\" and the exit code is 0 if all is well. Otherwise the exit code is 2. A \
-            sealed node is a problem, unless it is a witness.",
+            sealed node is a problem, unless it is a witness. A warning, such as little free \
+            space, does not change the exit code.",
     examples: &[
         ("Test the cluster:", "strongroom operator connectivity"),
         ("Test it once, for a monitor:", "strongroom operator connectivity -wait=0 -format=json"),

@@ -41,9 +41,9 @@ pub(super) const RELEASE: Command = Command {
 };
 
 fn status(args: &Args) -> Outcome {
-    let reply =
-        Session::open(args)?.request("Error reading the hold", &ApiRequest::get("sys/hold"));
-    let data = show::data(&reply?);
+    let session = Session::open(args)?.without_wrapping();
+    let data =
+        show::data(&session.request("Error reading the hold", &ApiRequest::get("sys/hold"))?);
     let reasons = data.get("reasons").and_then(|it| it.as_array()).into_iter().flatten();
     let lines: Vec<_> = reasons.filter_map(|it| Some(format!("Held: {}.", it.as_str()?))).collect();
     let text = if lines.is_empty() { "Nothing is held.".to_owned() } else { lines.join("\n") };

@@ -2,15 +2,16 @@
 //!
 //! A witness receives this too, so it contains no settings.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use sys::{NodeConnection, NodeRole};
+use sys::{Condition, Fault, NodeConnection, NodeRole};
 
-use super::findings::{Findings, NO_RENEWAL, SEALED};
+use super::findings::{Findings, SEALED};
 use crate::{
     Node,
+    health::{NO_RENEWAL, SPLIT_BRAIN},
     node::state::{SealedBy, State},
 };
 
@@ -26,6 +27,8 @@ pub(super) struct Description {
     is_renewal_refused: bool,
     /// Why the storage of the node cannot store writes or lead.
     storage_problem: Option<String>,
+    /// All conditions of the node. Older versions send and read only the three fields above.
+    conditions: Option<Vec<Condition>>,
     pub(super) time: Option<Timestamp>,
     /// Index of the last write that the node has applied.
     pub(super) applied: u64,
@@ -35,24 +38,25 @@ pub(super) struct Description {
 }
 
 impl Description {
-    /// Records the role of the node, and the problem if it cannot do its work in this state.
-    pub(super) fn check(&self, tested: &mut NodeConnection) {
+    /// Returns the conditions whose messages contain no paths, addresses or settings.
+    fn general_conditions(&self) -> Vec<Condition> {
+        let all = [
+            self.has_split_brain.then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)),
+            self.storage_problem.as_ref().map(|why| Fault::STORAGE.because(why)),
+            self.is_renewal_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL)),
+        ];
+        all.into_iter().flatten().collect()
+    }
+
+    /// Records the role and the conditions of the node, and the problem if it cannot do its work in
+    /// this state. A report that needs no token is not `detailed`.
+    pub(super) fn check(&self, tested: &mut NodeConnection, detailed: bool) {
         tested.role = self.role;
         tested.sealed = !matches!(self.role, NodeRole::Active | NodeRole::Standby);
-        if self.has_split_brain {
-            tested.fail(
-                "the node knows a second cluster with a copy of the data, which its log names; \
-                 choose one cluster, repeat the writes of the other there, then stop the other and \
-                 delete its data",
-            );
-        }
-        if let Some(problem) = &self.storage_problem {
-            tested.fail(problem);
-            tested.mark_disconnected();
-        }
-        if self.is_renewal_refused && !self.is_removed {
-            tested.fail(NO_RENEWAL);
-        }
+        let all = self.conditions.clone().filter(|_| detailed);
+        let mut all = all.unwrap_or_else(|| self.general_conditions());
+        all.retain(|condition| !(self.is_removed && condition.is(Fault::RENEWAL_REFUSED)));
+        tested.add_conditions(all);
         match self.role {
             NodeRole::Active | NodeRole::Standby | NodeRole::Witness | NodeRole::Unknown => {}
             NodeRole::Sealed if self.is_unsealing => tested.wait(
@@ -76,11 +80,6 @@ impl Description {
 }
 
 impl Node {
-    /// Records whether the cluster refuses to renew this node's certificate, for the reports.
-    pub fn set_renewal_refused(&self, is_refused: bool) {
-        self.is_renewal_refused.store(is_refused, Ordering::Relaxed);
-    }
-
     /// Tells a clustered storage the role of this node, and how to describe it to other members.
     pub(crate) fn describe_to_storage(&self) {
         let Some(clustered) = self.storage.clustered() else { return };
@@ -105,14 +104,15 @@ impl Node {
         };
         let has_key =
             self.joining.combined_key().is_some() || !self.protection.providers().is_empty();
-        let identity = &self.settings.identity;
+        let (identity, conditions) = (&self.settings.identity, self.own_conditions());
         Description {
             role,
             is_unsealing: has_key && matches!(&**state, State::Sealed(SealedBy::Start)),
             is_removed,
             has_split_brain: self.has_split_brain(),
-            is_renewal_refused: self.is_renewal_refused.load(Ordering::Relaxed),
+            is_renewal_refused: conditions.iter().any(|it| it.is(Fault::RENEWAL_REFUSED)),
             storage_problem: self.storage_problem(),
+            conditions: Some(conditions),
             time: Some(self.clock.now()),
             applied: self.storage_progress().unwrap_or_default().applied,
             hostname: identity.hostname.clone(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use logical::duration;
-use sys::{HaNode, NodeConnection};
+use sys::{Condition, HaNode, NodeConnection, Severity};
 
 use crate::Node;
 
@@ -16,11 +16,6 @@ pub(super) const SEALED: &str = "the node cannot become active until it is unsea
                                  \"strongroom operator unseal\" on it, or restart it if it has \
                                  auto-unseal";
 
-/// Problem of an enrolled node whose cluster does not accept the enrollment.
-pub(super) const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
-     example after a restore; create a credential with \"strongroom operator peer create \
-     -node-id=ID\", and run \"strongroom operator setup -join=CREDENTIAL\" on the node";
-
 /// Methods that add findings to the result of a node.
 pub(super) trait Findings {
     /// Adds a problem that needs an operator.
@@ -28,6 +23,9 @@ pub(super) trait Findings {
 
     /// Adds a problem that usually ends within seconds.
     fn wait(&mut self, problem: &str);
+
+    /// Adds the conditions that the node reports. Those that are not warnings are problems.
+    fn add_conditions(&mut self, conditions: Vec<Condition>);
 
     /// Marks the last problem as a failed connection. A failover cannot rely on such a node.
     fn mark_disconnected(&mut self);
@@ -44,6 +42,16 @@ impl Findings for NodeConnection {
 
     fn wait(&mut self, problem: &str) {
         self.problems.push(problem.to_owned());
+    }
+
+    fn add_conditions(&mut self, conditions: Vec<Condition>) {
+        for condition in conditions.iter().filter(|it| it.severity > Severity::Warning) {
+            self.fail(&condition.sentence());
+            if condition.disables_node() {
+                self.mark_disconnected();
+            }
+        }
+        self.conditions.extend(conditions);
     }
 
     fn mark_disconnected(&mut self) {

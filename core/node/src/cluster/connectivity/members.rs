@@ -58,7 +58,7 @@ impl Node {
             }
             check_connections(&mut tested, probed, &all, is_active);
             match &probed.description {
-                Some(description) => description.check(&mut tested),
+                Some(description) => description.check(&mut tested, is_active),
                 None if probed.probe.is_ok() => self.find_role(&mut tested, &probed.member).await,
                 None => {}
             }

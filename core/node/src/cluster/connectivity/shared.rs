@@ -1,9 +1,6 @@
 //! Tests the nodes of a shared storage: those that send heartbeats, and those that once did.
 
-use std::{
-    sync::atomic::Ordering,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use ::cluster::{ClusterSecret, ConnectError, connect};
 use futures_util::future::join_all;
@@ -15,7 +12,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::findings::{Findings, NO_RENEWAL, SEALED};
+use super::findings::{Findings, SEALED};
 use crate::{Node, cluster::known_nodes::KnownNode};
 
 /// Time limit for testing the connection to a node.
@@ -45,8 +42,8 @@ impl Node {
         let role = if node.active { NodeRole::Active } else { NodeRole::Unknown };
         let mut tested =
             NodeConnection { node: node.clone().into(), role, ..NodeConnection::default() };
-        if node.active && self.is_renewal_refused.load(Ordering::Relaxed) {
-            tested.fail(NO_RENEWAL);
+        if node.active || self.has_fresh_heartbeat(&node) {
+            tested.add_conditions(node.conditions.clone());
         }
         let (Some(secret), Some(address)) = (secret, node.cluster_address.strip_prefix("https://"))
         else {

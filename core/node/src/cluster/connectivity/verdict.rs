@@ -2,12 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use sys::{Connectivity, NodeConnection, NodeRole};
+use sys::{Condition, Connectivity, Fault, NodeConnection, NodeRole, Severity};
 
 use crate::cluster::witness;
 
 /// Returns the report of the active node.
-pub(super) fn of_active_node(nodes: Vec<NodeConnection>, mut notes: Vec<String>) -> Connectivity {
+pub(super) fn of_active_node(
+    nodes: Vec<NodeConnection>,
+    mut conditions: Vec<Condition>,
+    mut notes: Vec<String>,
+) -> Connectivity {
     let versions = nodes.iter().map(|it| it.node.version.as_str()).filter(|it| !it.is_empty());
     let versions = Vec::from_iter(versions.collect::<BTreeSet<_>>());
     if versions.len() > 1 {
@@ -16,11 +20,25 @@ pub(super) fn of_active_node(nodes: Vec<NodeConnection>, mut notes: Vec<String>)
     for tested in nodes.iter().filter(|it| !responds(it) && it.connection_error.is_some()) {
         notes.extend(removal(tested));
     }
-    let connected = nodes.iter().all(|it| it.problems.is_empty());
-    let pending = !connected && !nodes.iter().any(|it| it.needs_operator);
-    let problems = Vec::new();
+    // The test of each member is newer than autopilot's last check, and names the cause.
+    conditions.retain(|condition| !condition.is(Fault::MEMBER));
+    let serious = || conditions.iter().filter(|it| it.severity > Severity::Warning);
+    let problems: Vec<String> = serious().map(Condition::sentence).collect();
+    let connected = problems.is_empty() && nodes.iter().all(|it| it.problems.is_empty());
+    let pending = !connected
+        && !nodes.iter().any(|it| it.needs_operator)
+        && serious().all(|condition| condition.is(Fault::SECONDARY_INCOMPLETE));
     let (failure_tolerance, survives) = survival(&nodes);
-    Connectivity { nodes, connected, pending, failure_tolerance, survives, problems, notes }
+    Connectivity {
+        nodes,
+        connected,
+        pending,
+        failure_tolerance,
+        survives,
+        problems,
+        notes,
+        conditions,
+    }
 }
 
 /// Returns the report of a node that cannot pass requests to an active node.

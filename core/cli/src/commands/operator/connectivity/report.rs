@@ -47,6 +47,7 @@ impl Report {
             ("FailureTolerance", field("failure_tolerance")),
             ("Survives", field("survives")),
             ("Problems", Document::Leaf(texts(self.data.get("problems")).into())),
+            ("Conditions", field("conditions")),
             ("Notes", Document::Leaf(self.notes().into())),
         ];
         Document::Members(members.map(|(name, value)| (name.to_owned(), value)).into())
@@ -61,6 +62,7 @@ impl Report {
             count += problems.len();
             parts.extend(section(&heading, &problems));
         }
+        parts.extend(section("Warnings", &self.warnings()));
         parts.extend(section("Notes", &self.notes()));
         let survives = printable(&text::of_member(&self.data, "survives"));
         parts.extend((!survives.is_empty()).then(|| wrap(&survives, 0)));
@@ -70,6 +72,13 @@ impl Report {
             _ => format!("Not connected: {count} problems"),
         });
         parts.join("\n\n")
+    }
+
+    /// Returns the warnings of the nodes, each with the name of its node, and those of the cluster.
+    fn warnings(&self) -> Vec<String> {
+        let named =
+            |node| warnings(node).into_iter().map(move |it| format!("{}: {it}", name(node)));
+        self.nodes.iter().flat_map(named).chain(warnings(&self.data)).collect()
     }
 
     fn notes(&self) -> Vec<String> {
@@ -104,13 +113,18 @@ fn row(node: &Object) -> Vec<String> {
     };
     let round_trip = node.get("round_trip_ms").and_then(Value::as_f64);
     let clock = node.get("clock_difference_ms").and_then(Value::as_i64);
+    let result = match (problems(node).is_empty(), warnings(node).is_empty()) {
+        (false, _) => "problem",
+        (true, false) => "warning",
+        (true, true) => "ok",
+    };
     vec![
         name(node),
         role,
         round_trip.map(|time| format!("{time:.1}ms")).unwrap_or_default(),
         clock.map(clock_difference).unwrap_or_default(),
         of("lag"),
-        if problems(node).is_empty() { "ok" } else { "problem" }.to_owned(),
+        result.to_owned(),
     ]
 }
 
@@ -144,6 +158,19 @@ fn problems(node: &Object) -> Vec<String> {
         problems.push("the node cannot become active until it is unsealed".to_owned());
     }
     problems
+}
+
+/// Returns the conditions of a node or of the cluster that are not among its problems.
+fn warnings(of: &Object) -> Vec<String> {
+    let all = of.get("conditions").and_then(Value::as_array).into_iter().flatten();
+    let all =
+        all.filter(|condition| condition["severity"] == "warning").filter_map(Value::as_object);
+    let sentence = |condition| match ["subject", "message"].map(|it| text::of_member(condition, it))
+    {
+        [subject, message] if subject.is_empty() => printable(&message),
+        parts => printable(&parts.join(": ")),
+    };
+    all.map(sentence).collect()
 }
 
 /// Returns a heading with a list below it, or `None` if the list is empty.

@@ -1,0 +1,144 @@
+//! Finds the audit devices that fail or hang.
+//!
+//! A client can make a single entry fail, for example by its size. So a failed entry only causes a
+//! test, and a device counts as failing when it refuses two test entries too.
+
+use std::{
+    io,
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+
+use crate::{Broker, entry::EntryFormat, trail::OpenDevice};
+
+/// Time without a result after which a device with waiting entries counts as hanging.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
+/// Number of failed tests in a row that count as a failure. A remote device pauses after an error, so
+/// the first test may not be sent.
+const FAILED_TESTS_MIN: u32 = 2;
+
+/// The audit devices that do not work.
+#[derive(Debug, Default)]
+pub struct AuditHealth {
+    /// The name of each such device, and its error.
+    pub failures: Vec<(String, String)>,
+    /// Whether no request can be logged: all devices fail, or one hangs.
+    pub refuses_requests: bool,
+}
+
+/// The latest results of one device.
+#[derive(Default)]
+pub(crate) struct Results(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// Number of entries that are being written.
+    waiting: usize,
+    /// Time of the last result, or else the time since which entries wait.
+    since: Option<Instant>,
+    has_failed: bool,
+    /// Number of failed tests since the last accepted entry.
+    failed_tests: u32,
+    /// Error of the tests, or of the opening.
+    failure: Option<String>,
+}
+
+/// An entry that is being written. Its request may be cancelled.
+struct Waiting<'a>(&'a Results);
+
+impl Results {
+    /// Returns the results of a device that could not be opened.
+    pub(crate) fn failing(why: String) -> Self {
+        Self(Mutex::new(State { has_failed: true, failure: Some(why), ..State::default() }))
+    }
+
+    /// Pretends that the last result is older by this time.
+    #[cfg(test)]
+    pub(crate) fn grow_older(&self, time: Duration) {
+        let mut state = self.0.lock();
+        state.since = state.since.and_then(|since| since.checked_sub(time));
+    }
+
+    fn begin(&self) -> Waiting<'_> {
+        let mut state = self.0.lock();
+        if state.waiting == 0 {
+            state.since = Some(Instant::now());
+        }
+        state.waiting += 1;
+        Waiting(self)
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.0.0.lock().waiting -= 1;
+    }
+}
+
+impl State {
+    fn hangs(&self) -> bool {
+        self.waiting > 0 && self.since.is_some_and(|since| since.elapsed() >= SILENCE_MAX)
+    }
+}
+
+impl OpenDevice {
+    /// Writes an entry, and records the result.
+    pub(crate) async fn write_recorded(&self, entry: &[u8], is_test: bool) -> io::Result<()> {
+        let _waiting = self.results.begin();
+        let result = self.device.write(entry).await;
+        let mut state = self.results.0.lock();
+        (state.since, state.has_failed) = (Some(Instant::now()), result.is_err());
+        match &result {
+            Ok(()) => (state.failed_tests, state.failure) = (0, None),
+            Err(error) if is_test => {
+                state.failed_tests = state.failed_tests.saturating_add(1);
+                if state.failed_tests >= FAILED_TESTS_MIN {
+                    state.failure = Some(error.to_string());
+                }
+            }
+            Err(_) => {}
+        }
+        result
+    }
+}
+
+impl Broker {
+    /// Counts the last entry of each device as failed, so that all of them are tested.
+    pub fn suspect_devices(&self) {
+        for opened in &self.state.load().devices {
+            opened.results.0.lock().has_failed = true;
+        }
+    }
+
+    /// Writes a test entry to each device whose last entry has failed. So a repair is noticed even
+    /// if a load balancer sends no more requests.
+    pub async fn test_failed_devices(&self) {
+        for opened in &self.state.load_full().devices {
+            let needs_test = {
+                let state = opened.results.0.lock();
+                state.has_failed && !state.hangs()
+            };
+            if needs_test {
+                // The result is recorded.
+                drop(opened.write_recorded(&EntryFormat::test_entry(self.clock.now()), true).await);
+            }
+        }
+    }
+
+    /// Returns the devices that do not work.
+    pub fn health(&self) -> AuditHealth {
+        let (mut health, all) = (AuditHealth::default(), self.state.load());
+        for opened in &all.devices {
+            let state = opened.results.0.lock();
+            let hangs = state.hangs();
+            let silent = || format!("it has not answered for {} s", SILENCE_MAX.as_secs());
+            let error = hangs.then(silent).or_else(|| state.failure.clone());
+            health.failures.extend(error.map(|error| (opened.record.path.clone(), error)));
+            health.refuses_requests |= hangs;
+        }
+        health.refuses_requests |= health.failures.len() == all.devices.len().max(1);
+        health
+    }
+}

@@ -1,0 +1,168 @@
+//! The list of the conditions of a node, from which all reports of its health derive.
+//!
+//! The list comes from memory, so it is available while the storage hangs. What needs a call is
+//! `observed` by a task. `active` has the conditions that only the active node knows, and
+//! `successor` reacts to an outage of the audit log.
+
+pub(crate) mod active;
+pub(crate) mod observed;
+mod successor;
+
+use std::time::Duration;
+
+use metrics::gauge;
+use plugin_api::ErrorKind;
+use sys::{Condition, Fault};
+use tokio::time::Instant;
+
+use crate::{Node, cluster::metrics::number, node::state::State};
+
+/// Number of failed checks of the storage in a row that count as a condition.
+const STORAGE_FAILURES_MIN: u32 = 3;
+
+pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a copy of the data, \
+     which its log names; choose one cluster, repeat the writes of the other there, then stop the \
+     other and delete its data";
+pub(crate) const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
+     example after a restore; create a credential with \"strongroom operator peer create \
+     -node-id=ID\", and run \"strongroom operator setup -join=CREDENTIAL\" on the node";
+const SEAL: &str = "the seal does not work, so it cannot unseal this node after a restart; the \
+                    node's log names the cause. Repair the access to the key before you restart a \
+                    node";
+
+/// What the tasks of a server have last found out about the storage and the other nodes.
+#[derive(Default)]
+pub(crate) struct Checks {
+    /// The number of failed checks of the storage in a row, and the last error.
+    storage: Option<(u32, plugin_api::Error)>,
+    /// The time until which a standby expects an active node, and the outages of that node.
+    active_node: Option<(Instant, Vec<Fault>)>,
+    /// Whether a majority has been missing for longer than an election takes.
+    pub(crate) lacks_majority: bool,
+    succession: successor::Succession,
+}
+
+impl Node {
+    /// Replaces the conditions of this node that the check `source` has found.
+    pub fn report(&self, source: &'static str, found: Vec<Condition>) {
+        self.observed.replace(source, found);
+    }
+
+    /// Records whether the cluster refuses to renew this node's certificate.
+    pub fn set_renewal_refused(&self, is_refused: bool) {
+        let found = is_refused.then(|| Fault::RENEWAL_REFUSED.because(NO_RENEWAL));
+        self.report("enrollment", Vec::from_iter(found));
+    }
+
+    /// Records the result of a health check of the storage.
+    pub fn note_storage_health(&self, result: &plugin_api::Result<()>) {
+        let mut checks = self.checks.lock();
+        let failures = checks.storage.as_ref().map_or(0, |(failures, _)| *failures);
+        let error = result.as_ref().err().filter(|error| error.kind != ErrorKind::Unsupported);
+        checks.storage = error.map(|error| (failures.saturating_add(1), error.clone()));
+    }
+
+    /// Records that this node needs no active node, or has reached one with these outages. Without
+    /// another call within `patience`, a standby counts as having no active node.
+    pub fn note_active_node(&self, patience: Duration, outages: Vec<Fault>) {
+        self.follow_audit_outage(outages.contains(&Fault::AUDIT));
+        self.checks.lock().active_node = Some((Instant::now() + patience, outages));
+    }
+
+    /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
+    pub fn outages(&self) -> Vec<Fault> {
+        match &**self.state.load() {
+            State::Active(activation) => {
+                let mut outages = active::outages(&activation.active);
+                let is_unreachable = self.storage_error().is_some_and(|it| !is_full(&it));
+                outages.extend(is_unreachable.then_some(Fault::STORAGE_UNREACHABLE));
+                outages
+            }
+            State::Standby(_) => {
+                let checks = self.checks.lock();
+                match &checks.active_node {
+                    _ if checks.lacks_majority => vec![Fault::NO_MAJORITY],
+                    Some((end, _)) if *end < Instant::now() => vec![Fault::NO_ACTIVE_NODE],
+                    Some((_, outages)) => outages.clone(),
+                    None => Vec::new(),
+                }
+            }
+            State::Uninitialized | State::Joining | State::Sealed(_) => Vec::new(),
+        }
+    }
+
+    /// Returns the outages, and on the active node the fault of a storage that accepts no writes.
+    /// Any client can notice them, so they need no token.
+    pub(crate) fn public_faults(&self) -> Vec<Fault> {
+        let mut faults = self.outages();
+        let is_active = self.state.load().active().is_some();
+        if is_active && faults.is_empty() && self.storage_condition().is_some() {
+            faults.push(Fault::STORAGE);
+        }
+        faults
+    }
+
+    /// Returns the conditions of this node that do not depend on other nodes. The node sends them
+    /// to the active node.
+    pub(crate) fn own_conditions(&self) -> Vec<Condition> {
+        let mut all = Vec::from_iter(self.storage_condition());
+        all.extend(self.has_split_brain().then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)));
+        let seals = self.protection.providers();
+        let failing = seals.iter().filter(|(_, seal)| seal.unhealthy_since().is_some());
+        all.extend(failing.map(|(name, _)| Fault::SEAL.about(format!("Seal {name}"), SEAL)));
+        all.extend(self.standby_read_problem().map(|why| Fault::STANDBY_READS.because(why)));
+        all.extend(self.standby_audit_condition());
+        all.extend(self.observed.all());
+        all
+    }
+
+    /// Returns the outages, and on the active node the conditions of the whole cluster.
+    pub(crate) fn cluster_conditions(&self) -> Vec<Condition> {
+        let outages = self.outages().into_iter().map(|fault| fault.because(fault.public));
+        let mut all: Vec<Condition> = outages.collect();
+        all.extend(self.state.load().active().into_iter().flat_map(|it| active::conditions(it)));
+        all
+    }
+
+    /// Returns all conditions that this node knows without asking another one.
+    pub(crate) fn conditions(&self) -> Vec<Condition> {
+        [self.cluster_conditions(), self.own_conditions()].concat()
+    }
+
+    /// Sets a gauge for each kind of condition, also if there is none of this kind.
+    pub(crate) fn set_condition_gauges(&self) {
+        let all = self.conditions();
+        for fault in Fault::ALL {
+            let count = all.iter().filter(|condition| condition.is(*fault)).count();
+            let labels = [("code", fault.code), ("severity", fault.severity.as_str())];
+            gauge!("vault.health.conditions", &labels).set(number(count as u64));
+        }
+    }
+
+    /// Returns the lasting error of the health checks. A clustered storage reports its own problem.
+    fn storage_error(&self) -> Option<plugin_api::Error> {
+        let checks = self.checks.lock();
+        let (failures, error) = checks.storage.as_ref()?;
+        let counts = *failures >= STORAGE_FAILURES_MIN && self.storage.clustered().is_none();
+        counts.then(|| error.clone())
+    }
+
+    /// Returns why the storage of this node cannot store writes.
+    fn storage_condition(&self) -> Option<Condition> {
+        let checked = || {
+            let error = self.storage_error()?;
+            let remedy = match is_full(&error) {
+                true => "free or add space",
+                false => "check the service of the storage, and the connection to it",
+            };
+            Some(format!("the storage fails: {error}; {remedy}"))
+        };
+        let written = || self.state.load().active()?.health.write_failure.lock().clone();
+        let found = self.storage_problem().or_else(checked).or_else(written);
+        found.map(|why| Fault::STORAGE.because(why))
+    }
+}
+
+fn is_full(error: &plugin_api::Error) -> bool {
+    error.kind == ErrorKind::Full
+}

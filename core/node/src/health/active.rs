@@ -1,0 +1,113 @@
+//! The conditions that only the active node knows, and the worker that keeps them current.
+
+use std::{
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
+
+use logical::Result;
+use parking_lot::Mutex;
+use quota::Kind;
+use sys::{Condition, Fault};
+use tokio::time::{Instant, sleep};
+
+use crate::{Node, active::Active, background::workers::StepResult};
+
+/// Time between two tests of what has failed.
+const PERIOD: Duration = Duration::from_secs(2);
+/// Time for which the audit log must fail before the node steps down.
+const AUDIT_OUTAGE_MAX: Duration = Duration::from_secs(10);
+/// Time after which requests that wait for a reload of the state count as refused.
+const RELOAD_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of namespaces with damage that a report names.
+const DAMAGED_MAX: usize = 16;
+
+/// What has failed in one activation.
+#[derive(Default)]
+pub(crate) struct ActiveHealth {
+    /// Whether requests to a performance secondary time out, because it applies a change set.
+    is_applying: AtomicBool,
+    /// Why a shared storage has refused the last heartbeat.
+    pub(crate) write_failure: Mutex<Option<String>>,
+}
+
+/// Returns the reasons why an activation refuses nearly all clients. Load balancers ask often, so
+/// this must be quick.
+pub(super) fn outages(active: &Active) -> Vec<Fault> {
+    let (health, quotas) = (&active.health, &active.namespaces.shared.quotas);
+    let is_incomplete = !active.performance.has_data() || health.is_applying.load(Relaxed);
+    let all = [
+        (Fault::STATE_NOT_LOADED, active.gate.invalid_for() > RELOAD_MAX),
+        (Fault::AUDIT, active.audit.health().refuses_requests),
+        (Fault::DAMAGED_RATE_LIMIT, quotas.check_undamaged(Kind::RateLimit).is_err()),
+        (Fault::SECONDARY_INCOMPLETE, is_incomplete),
+    ];
+    all.into_iter().filter_map(|(fault, applies)| applies.then_some(fault)).collect()
+}
+
+/// Returns the conditions of the cluster that are not outages.
+pub(super) fn conditions(active: &Active) -> Vec<Condition> {
+    let mut all = Vec::new();
+    for (device, error) in active.audit.health().failures {
+        let message = format!("it accepts no entries: {error}; repair it, and send SIGHUP");
+        all.push(Fault::AUDIT_DEVICE.about(format!("Audit device {device}"), message));
+    }
+    all.extend(damage(active));
+    for state in active.member_health.lock().states.iter().filter(|state| !state.healthy) {
+        let message = "the member does not respond, store writes or serve; run \"strongroom \
+                       operator connectivity\"";
+        all.push(Fault::MEMBER.about(format!("Member {}", state.member.node.id), message));
+    }
+    let held = active.hold().0.borrow().clone();
+    if !held.holds_work() {
+        all.extend(active.schedules.conditions(active.clock.now()));
+    }
+    all.extend(held.sentences().iter().map(|sentence| Fault::HOLD.because(sentence)));
+    let irrevocable = active.namespaces.irrevocable_count();
+    all.extend((irrevocable > 0).then(|| {
+        Fault::IRREVOCABLE_LEASES.because(format!(
+            "the revocation of {irrevocable} lease(s) keeps failing, so their credentials may still \
+             work; \"strongroom read sys/leases type=irrevocable\" shows the errors in a namespace"
+        ))
+    }));
+    all.extend(active.replication_metrics.conditions());
+    all
+}
+
+fn damage(active: &Active) -> Vec<Condition> {
+    let quota = active.namespaces.shared.quotas.check_undamaged(Kind::LeaseCount).err();
+    let mut all = Vec::from_iter(quota.map(|error| Fault::DAMAGE.because(&error.public)));
+    let mounts = active.namespaces.loaded().into_iter().filter_map(|state| {
+        let error = state.mounts.check_undamaged().err()?;
+        let path = &state.namespace.path;
+        let subject = if path.is_empty() { String::new() } else { format!("Namespace {path}") };
+        Some(Fault::DAMAGE.about(subject, &error.public))
+    });
+    all.extend(mounts.take(DAMAGED_MAX));
+    all
+}
+
+/// Tests what has failed, because no request may come that would notice a repair. Lets a standby
+/// take over while the audit log of this node fails.
+pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
+    // What has stopped the previous active node may stop this one too.
+    if node.upgrade().is_some_and(|node| node.take_audit_doubt()) {
+        active.audit.suspect_devices();
+    }
+    let mut audit_worked = Instant::now();
+    loop {
+        active.audit.test_failed_devices().await;
+        active.health.is_applying.store(active.performance.enter().await.is_err(), Relaxed);
+        if !active.audit.health().refuses_requests {
+            audit_worked = Instant::now();
+        } else if audit_worked.elapsed() > AUDIT_OUTAGE_MAX
+            && let Some(node) = node.upgrade()
+        {
+            node.make_way();
+        }
+        sleep(PERIOD).await;
+    }
+}

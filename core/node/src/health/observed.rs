@@ -1,0 +1,35 @@
+//! Conditions that tasks find by a call, such as those of the disk and the certificates.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use sys::Condition;
+
+/// Maximum number of conditions of one check. Heartbeats carry them, and have a limit.
+const CONDITIONS_MAX: usize = 8;
+
+/// The last result of each check, by its name.
+#[derive(Default)]
+pub(crate) struct Observed(Mutex<BTreeMap<&'static str, Vec<Condition>>>);
+
+impl Observed {
+    /// Replaces the result of a check, and logs the conditions that begin or end.
+    pub(crate) fn replace(&self, source: &'static str, mut found: Vec<Condition>) {
+        found.truncate(CONDITIONS_MAX);
+        let before = self.0.lock().insert(source, found.clone()).unwrap_or_default();
+        // A message may contain a figure that changes.
+        let lacks = |list: &[Condition], it: &Condition| {
+            !list.iter().any(|other| other.code == it.code && other.subject == it.subject)
+        };
+        for new in found.iter().filter(|it| lacks(&before, it)) {
+            tracing::warn!(condition = new.code, "{}", new.sentence());
+        }
+        for old in before.iter().filter(|it| lacks(&found, it)) {
+            tracing::info!(condition = old.code, "the condition has ended");
+        }
+    }
+
+    pub(crate) fn all(&self) -> Vec<Condition> {
+        self.0.lock().values().flatten().cloned().collect()
+    }
+}

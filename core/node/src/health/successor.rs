@@ -1,0 +1,83 @@
+//! Lets a standby take over from an active node that cannot write its audit log.
+//!
+//! The log may fail on all nodes, and failovers would then only interrupt the background work. So
+//! during such an outage the standbys test their own devices, and report the result.
+
+use std::time::Duration;
+
+use audit::Broker;
+use sys::{Condition, Fault, HaNode};
+use tokio::time::Instant;
+
+use crate::{Node, active::served_view, node::state::State};
+
+/// Minimum time between two step-downs of a node. Older versions report no tests.
+const PAUSE: Duration = Duration::from_mins(1);
+
+/// What a node knows about its audit devices during an outage of the audit log.
+#[derive(Default)]
+pub(super) struct Succession {
+    /// Whether the devices of this standby work. `None` unless the active node has the outage.
+    would_log: Option<bool>,
+    is_testing: bool,
+    /// Time when this node last made way.
+    stepped_down: Option<Instant>,
+}
+
+impl Node {
+    /// Starts a test of this standby's audit devices, if those of the active node fail.
+    pub(super) fn follow_audit_outage(&self, has_outage: bool) {
+        let succession = &mut self.checks.lock().succession;
+        succession.would_log = has_outage.then(|| succession.would_log.unwrap_or(false));
+        let needs_test = has_outage && !succession.is_testing;
+        let Some(node) = needs_test.then(|| self.weak_self.upgrade()).flatten() else { return };
+        succession.is_testing = true;
+        tokio::spawn(async move {
+            let would_log = node.would_log().await;
+            let succession = &mut node.checks.lock().succession;
+            succession.is_testing = false;
+            succession.would_log = succession.would_log.map(|_| would_log);
+        });
+    }
+
+    async fn would_log(&self) -> bool {
+        let state = self.state.load_full();
+        let State::Standby(unsealed) = &*state else { return false };
+        let (transaction, roles) = (unsealed.barrier.begin(), *unsealed.roles.lock());
+        let broker = Broker::new(self.clock.clone(), self.settings.audit_restrictions.clone());
+        let (view, declared) = (served_view(&transaction, roles), self.declared_audit.load_full());
+        broker.would_log(&view, &declared).await.unwrap_or(false)
+    }
+
+    /// Returns the condition of a standby that has not passed the test.
+    pub(super) fn standby_audit_condition(&self) -> Option<Condition> {
+        let has_failed = self.checks.lock().succession.would_log == Some(false);
+        let message = "no audit device of this standby has accepted a test entry; repair one";
+        has_failed.then(|| Fault::AUDIT_DEVICE.because(message))
+    }
+
+    /// Reports whether the last active node had an outage of the audit log, and forgets that.
+    pub(super) fn take_audit_doubt(&self) -> bool {
+        self.checks.lock().succession.would_log.take().is_some()
+    }
+
+    /// Steps down if a standby could serve, unless this node has done so recently.
+    pub(super) fn make_way(&self) {
+        let members = self.members.load();
+        let is_voter = |standby: &HaNode| {
+            let address = standby.cluster_address.trim_start_matches("https://");
+            members.is_empty() || members.iter().any(|it| it.voter && it.node.address == address)
+        };
+        let is_unfit = |it: &Condition| it.disables_node() || it.is(Fault::AUDIT_DEVICE);
+        let has_successor = self.cluster_nodes().iter().any(|standby| {
+            self.has_fresh_heartbeat(standby)
+                && is_voter(standby)
+                && !standby.conditions.iter().any(is_unfit)
+        });
+        let last = self.checks.lock().succession.stepped_down;
+        if has_successor && last.is_none_or(|time| time.elapsed() > PAUSE) {
+            self.checks.lock().succession.stepped_down = Some(Instant::now());
+            self.step_down("it cannot write the audit log");
+        }
+    }
+}

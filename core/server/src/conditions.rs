@@ -1,0 +1,128 @@
+//! Watches what only the server knows, and reports it to the node: free space and certificates.
+
+use std::{
+    convert::Infallible,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use api::Server;
+use config::{Config, ListenerStanza};
+use enrollment::PeerFolder;
+use jiff::Timestamp;
+use node::{Condition, Fault, Node};
+use tls::Identity;
+use tokio::{task::spawn_blocking, time::sleep};
+
+use crate::checks::{FREE_BYTES_MIN, VALIDITY_MIN, advertised_host, authorities, local_folder};
+
+#[cfg(test)]
+mod tests;
+
+/// Time between two checks.
+const PERIOD: Duration = Duration::from_secs(2);
+/// Free space below which writes to the storage `file` begin to fail.
+const FULL_BYTES: u64 = 1 << 20;
+/// A certificate with a short life expires soon when it has only this part of it left.
+const LAST_PART: u32 = 5;
+
+/// The certificate of a listener, and what clients expect of it.
+struct Served {
+    subject: String,
+    identity: Identity,
+    /// Host of `api_addr`, if this address leads to the listener.
+    host: Option<String>,
+    /// File with the authority that the set-up has given to clients.
+    ca_file: Option<PathBuf>,
+    /// Whether the cluster's own authority issues and renews the certificate.
+    is_own: bool,
+}
+
+/// Checks the disk and the certificates again and again. `servers` begins with the listeners, in
+/// the order of the configuration.
+pub(crate) async fn watch(node: &Node, config: &Config, servers: &[Server]) -> Infallible {
+    loop {
+        let listeners = config.listeners.iter().zip(servers);
+        let served: Vec<Served> =
+            listeners.filter_map(|(stanza, server)| Served::new(config, stanza, server)).collect();
+        let folder = local_folder(&config.storage).map(Path::to_owned);
+        let is_clustered = config.raft.is_some();
+        let check = move || {
+            let disk = folder.and_then(|folder| {
+                let space = rustix::fs::statvfs(&folder).ok()?;
+                of_space(&folder, space.f_bavail.saturating_mul(space.f_frsize), is_clustered)
+            });
+            let now = SystemTime::now();
+            disk.into_iter().chain(served.iter().flat_map(|it| it.conditions(now))).collect()
+        };
+        // A disk may hang.
+        if let Ok(found) = spawn_blocking(check).await {
+            node.report("machine", found);
+        }
+        sleep(PERIOD).await;
+    }
+}
+
+/// Judges the free space of a storage. A clustered storage reports itself when it is full.
+fn of_space(folder: &Path, free_bytes: u64, is_clustered: bool) -> Option<Condition> {
+    let is_full = free_bytes < FULL_BYTES && !is_clustered;
+    let fault = if is_full { Fault::STORAGE } else { Fault::DISK_SPACE };
+    let (folder, free) = (folder.display(), free_bytes >> 20);
+    let message = format!("the disk of {folder} has only {free} MiB free; free or add space");
+    (free_bytes < FREE_BYTES_MIN).then(|| fault.because(message))
+}
+
+impl Served {
+    fn new(config: &Config, stanza: &ListenerStanza, server: &Server) -> Option<Self> {
+        let (identity, host) = (server.certificate()?, advertised_host(config, stanza));
+        let folder = config.peer_directory.as_ref().map(PeerFolder::new);
+        let files = stanza.tls.as_ref()?.certificate.paths();
+        let is_own = folder.as_ref().is_some_and(|it| files.contains(&&it.cert_file()));
+        let ca_file = folder.filter(|_| is_own || host.is_some()).map(|it| it.ca_file());
+        let subject = format!("Listener {}", server.address());
+        Some(Self { subject, identity, host, ca_file, is_own })
+    }
+
+    fn conditions(&self, now: SystemTime) -> Vec<Condition> {
+        if let Err(rejection) = self.identity.verify_as_server(None, None) {
+            return vec![Fault::CERTIFICATE.about(&self.subject, rejection.message)];
+        }
+        // With a certificate from elsewhere, clients may use other names and authorities.
+        let mismatch = if self.is_own { Fault::CERTIFICATE } else { Fault::CERTIFICATE_MISMATCH };
+        let mismatches = self.wrong_name().into_iter().chain(self.wrong_authority());
+        let mut all: Vec<_> = mismatches.map(|why| mismatch.about(&self.subject, why)).collect();
+        // The renewal of an own certificate reports its delay.
+        let expiry = self.expiry(now).filter(|_| !self.is_own);
+        all.extend(expiry.map(|why| Fault::CERTIFICATE_EXPIRY.about(&self.subject, why)));
+        all
+    }
+
+    fn wrong_name(&self) -> Option<String> {
+        let host = self.host.as_ref()?.trim_matches(['[', ']']);
+        self.identity.verify_as_server(None, Some(host)).err().map(|rejection| rejection.message)
+    }
+
+    fn wrong_authority(&self) -> Option<String> {
+        let file = self.ca_file.as_ref()?;
+        let trust = authorities(file).ok()?;
+        let rejection = self.identity.verify_as_server(Some(&trust), None).err()?;
+        Some(format!(
+            "clients with {} refuse the certificate: {}",
+            file.display(),
+            rejection.message
+        ))
+    }
+
+    /// Returns a warning if a certificate of the chain expires soon.
+    fn expiry(&self, now: SystemTime) -> Option<String> {
+        let key = self.identity.certified_key();
+        let soon = key.cert.iter().filter_map(|der| tls::validity(der)).filter(|period| {
+            let life = period.end.duration_since(period.start).unwrap_or_default();
+            period.end < now + VALIDITY_MIN.min(life / LAST_PART)
+        });
+        let end = Timestamp::try_from(soon.map(|period| period.end).min()?).ok()?;
+        Some(format!(
+            "the certificate or its chain is valid only until {end}; renew it, and send SIGHUP"
+        ))
+    }
+}
