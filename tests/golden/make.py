@@ -57,7 +57,8 @@ def static_seal(name, digit):
 
 
 class Server:
-    def __init__(self, storage, seals=(), cluster=None):
+    def __init__(self, storage, seals=(), cluster=None, program=None):
+        self.program = program or PROGRAM
         port, cluster = free_port(), cluster or f"127.0.0.1:{free_port()}"
         self.url, self.facts = f"http://127.0.0.1:{port}", {"seals": list(seals), "tokens": {}}
         self.config = Path(f"server-{port}.hcl")
@@ -73,7 +74,7 @@ class Server:
         self.unseal()
 
     def start(self):
-        command = [PROGRAM, "server", f"-config={self.config}"]
+        command = [self.program, "server", f"-config={self.config}"]
         with open("log", "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env={"HOME": os.getcwd()})
         CLEANUP.callback(self.process.kill)
@@ -110,6 +111,8 @@ class Server:
         self.write("sys/mounts/kv2/tune", {"max_lease_ttl": "48h", "audit_non_hmac_request_keys": ["a"]})
         for name in SECRETS:
             self.write(f"kv1/{name}", {"name": name, "n": 12345678901234567890, "o": [1.5, None, True]})
+        # Vault prepares a new mount in the background.
+        wait(lambda: self.send("GET", "kv2/config")[0] == 200)
         self.write("kv2/config", {"max_versions": 7})
         for n in range(1, 5):
             self.write("kv2/data/app", {"data": {"n": n}})
@@ -384,6 +387,22 @@ def engines() -> None:
     server.fill(), server.record(*paths), server.stop()
 
 
+def imported() -> None:
+    """Saves the result of importing a snapshot of the program `vault`. Vault has issued all its tokens."""
+    os.mkdir("raft")
+    storage, target = 'storage "raft" { path = "raft" }', 'storage "file" { path = "out/data" }'
+    server = Server(storage, program=shutil.which("vault"))
+    paths = fill_logins(server, "")
+    server.fill()
+    Path("vault.snap").write_bytes(server.send("GET", "sys/storage/raft/snapshot")[1])
+    server.stop()
+    server.config.write_text(server.config.read_text().replace(storage, target))
+    command = [PROGRAM, "operator", "import", "-from=vault.snap", f"-config={server.config}", "-keys-file=-"]
+    subprocess.run(command, input="\n".join(server.facts["keys"]), text=True, check=True)
+    server.program = PROGRAM
+    server.start(), server.unseal(), server.record(*paths), server.stop()
+
+
 def vault():
     """Saves a file storage and a Raft snapshot of Vault."""
     os.mkdir("raft")
@@ -399,7 +418,8 @@ def vault():
 
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
-STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, secondaries, engines, vault]}
+STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, logins, secondaries, engines,
+                                           imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

@@ -73,6 +73,21 @@ pub(super) async fn assert_usable(fixture: &Fixture, server: &TestServer) {
     server.logged("\"path\":\"kv2/undelete/app\"").await;
 }
 
+/// Checks that the server can decrypt each of its entries.
+pub(super) async fn assert_intact(client: &Client) {
+    let mut after = String::new();
+    loop {
+        let reply = client.send(&ApiRequest::get("sys/verify").query("after", &after)).await;
+        let reply = reply.unwrap().check().unwrap();
+        let report = reply.data().unwrap();
+        assert_eq!(report["damaged"], json!([]));
+        after = report["next"].as_str().unwrap().to_owned();
+        if after.is_empty() {
+            return;
+        }
+    }
+}
+
 async fn status(client: &Client, path: &str) -> u16 {
     client.send(&ApiRequest::get(path)).await.unwrap().status.as_u16()
 }

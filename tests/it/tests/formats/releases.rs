@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{
-    content::{assert_same_responses, assert_usable},
+    content::{assert_intact, assert_same_responses, assert_usable},
     databases::{etcd_put, mysql_load, postgresql_load},
     fixture::{FORCE, Fixture, restore},
 };
@@ -141,6 +141,38 @@ async fn mysql_tables_of_cf7404ca_open() {
     check(&fixture, &database.stanza("storage")).await;
 }
 
+/// Checks the stored token and new logins in the namespace with the path prefix `at`.
+async fn check_logins(fixture: &Fixture, server: &TestServer, at: &str) {
+    let anonymous = server.client(None);
+    let mut tokens = vec![fixture.token(&format!("{at}ada")).to_owned()];
+    for (path, credentials) in [
+        ("userpass/login/ada", json!({"password": "golden"})),
+        ("approle/login", json!({"role_id": "app", "secret_id": "golden"})),
+    ] {
+        let reply = anonymous.write(&format!("{at}auth/{path}"), &credentials).await.unwrap();
+        tokens.push(reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned());
+    }
+    for token in tokens {
+        let secret = server.client(Some(&token)).read(&format!("{at}shop/app")).await.unwrap();
+        assert_eq!(secret.unwrap().data().unwrap()["n"], 1);
+    }
+}
+
+#[tokio::test]
+async fn a_store_that_0404d27e_has_imported_opens_with_the_tokens_of_vault() {
+    let fixture = Fixture::new("0404d27e/imported.tar.gz");
+    assert!(
+        fixture.token("child").starts_with("hvs.") && fixture.token("batch").starts_with("hvb.")
+    );
+    let config = format!("{SETTINGS}{}", fixture.file_stanza());
+    let server = TestServer::with_listener(&config, &cluster_listener()).await;
+    fixture.unseal(&server).await;
+    assert_same_responses(&fixture, &server).await;
+    assert_intact(&server.client(Some(fixture.token("root")))).await;
+    check_logins(&fixture, &server, "").await;
+    assert_usable(&fixture, &server).await;
+}
+
 #[tokio::test]
 async fn the_logins_and_the_primary_of_8fbbb5bf_open() {
     let fixture = Fixture::new("8fbbb5bf/logins.tar.gz");
@@ -148,22 +180,10 @@ async fn the_logins_and_the_primary_of_8fbbb5bf_open() {
     let server = TestServer::with_listener(&config, &cluster_listener()).await;
     fixture.unseal(&server).await;
     assert_same_responses(&fixture, &server).await;
-    let anonymous = server.client(None);
     for at in ["", "team/"] {
-        let mut tokens = vec![fixture.token(&format!("{at}ada")).to_owned()];
-        for (path, credentials) in [
-            ("userpass/login/ada", json!({"password": "golden"})),
-            ("approle/login", json!({"role_id": "app", "secret_id": "golden"})),
-        ] {
-            let reply = anonymous.write(&format!("{at}auth/{path}"), &credentials).await.unwrap();
-            tokens.push(reply.member("auth").unwrap()["client_token"].as_str().unwrap().to_owned());
-        }
-        for token in tokens {
-            let secret = server.client(Some(&token)).read(&format!("{at}shop/app")).await.unwrap();
-            assert_eq!(secret.unwrap().data().unwrap()["n"], 1);
-        }
+        check_logins(&fixture, &server, at).await;
     }
-    let status = anonymous.read("sys/replication/status").await.unwrap().unwrap();
+    let status = server.client(None).read("sys/replication/status").await.unwrap().unwrap();
     for kind in ["dr", "performance"] {
         assert_eq!(status.data().unwrap()[kind]["mode"], "primary");
     }

@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use super::{
-    content::{assert_same_responses, assert_usable},
+    content::{assert_intact, assert_same_responses, assert_usable},
     fixture::Fixture,
     releases::SETTINGS,
 };
@@ -62,7 +62,16 @@ async fn catch_up(secondary: &TestServer, kind: &str, primary: &TestServer) {
 
 #[tokio::test]
 async fn the_secondaries_of_e8342cf2_open_and_follow_their_primary() {
-    let (fixture, address) = (Fixture::new("e8342cf2/secondaries.tar.gz"), free_address());
+    check("e8342cf2/secondaries.tar.gz").await;
+}
+
+#[tokio::test]
+async fn the_secondaries_of_0404d27e_open_and_follow_their_primary() {
+    check("0404d27e/secondaries.tar.gz").await;
+}
+
+async fn check(name: &str) {
+    let (fixture, address) = (Fixture::new(name), free_address());
     relay_to(address.clone()).await;
     let east = start(&fixture, "east", &fixture.facts["east"], &free_address()).await;
     let south = start(&fixture, "south", &fixture.facts["south"], &free_address()).await;
@@ -84,11 +93,13 @@ async fn the_secondaries_of_e8342cf2_open_and_follow_their_primary() {
     local.write("kv1/late", &json!({"n": 1})).await.unwrap();
 
     catch_up(&east, "dr", &west).await;
+    assert_intact(&local).await;
     drop((south, west));
     let operator = east.client(Some(fixture.token("operation")));
     operator.write("sys/replication/dr/secondary/promote", &json!({})).await.unwrap();
     east.active().await;
     let root = east.client(Some(fixture.token("root")));
     assert_eq!(root.read("kv1/late").await.unwrap().unwrap().data().unwrap()["n"], 1);
+    assert_intact(&root).await;
     assert_usable(&fixture, &east).await;
 }
