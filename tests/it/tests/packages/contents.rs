@@ -11,7 +11,7 @@ use crate::support::repository;
 /// Files that the Debian package and the RPM both contain.
 const FILES: [&str; 7] = [
     "/usr/bin/strongroom",
-    "/etc/strongroom/strongroom.hcl",
+    "/strongroom/strongroom.hcl",
     "/usr/lib/systemd/system/strongroom.service",
     "/usr/share/man/man1/strongroom.1.gz",
     "/usr/share/bash-completion/completions/strongroom",
@@ -36,7 +36,7 @@ fn one_command_builds_all_packages() {
         assert!(!files.contains("/var/"), "{files}");
     }
     let configuration = "/etc/strongroom/strongroom.hcl\n";
-    let conffiles = format!("/etc/needrestart/conf.d/strongroom.conf\n{configuration}");
+    let conffiles = "/etc/needrestart/conf.d/strongroom.conf\n";
     assert_eq!(bash(folder, "dpkg-deb --info *.deb conffiles"), conffiles);
     assert_eq!(bash(folder, "rpm --dbpath $PWD/rpmdb -qcp *.rpm"), configuration);
     assert!(bash(folder, "dpkg-deb --field *.deb Depends").contains("libc6 (>= 2."));
