@@ -73,6 +73,8 @@ pub struct Imported {
     pub unseal: Unseal,
     /// Whether the destination is the first node of a Raft cluster.
     pub is_raft: bool,
+    /// Whether the configuration is one of `operator setup`, whose files do not exist yet.
+    pub needs_setup: bool,
 }
 
 /// How far an import has come.
@@ -165,7 +167,9 @@ impl Import {
         };
         let is_raft = config.storage.label == "raft";
         let weakening_skips = report.weakening_skips();
-        Ok(Imported { report: report.to_string(), weakening_skips, state, unseal, is_raft })
+        let needs_setup = config.peer_directory.as_ref().is_some_and(|folder| !folder.exists());
+        let report = report.to_string();
+        Ok(Imported { report, weakening_skips, state, unseal, is_raft, needs_setup })
     }
 
     /// Copies the encrypted entries of the source. A dry run also reads a source that is in use.

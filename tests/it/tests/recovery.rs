@@ -89,6 +89,9 @@ async fn damage_is_found_on_a_running_server_and_in_its_snapshot() {
     check(&server, root, "operator verify", 0, "intact");
     check(&server, root, "operator snapshot save good.snap", 0, "");
     check(&server, "", &verify("good.snap"), 0, "intact");
+    let pipe = format!("cat good.snap | '{}' {}", binary().display(), verify("/dev/stdin"));
+    let piped = Command::new("sh").args(["-c", &pipe]).current_dir(server.folder()).output();
+    assert!(piped.as_ref().unwrap().status.success(), "{piped:?}");
     let archive = fs::read(server.folder().join("good.snap")).unwrap();
     fs::write(server.folder().join("short.snap"), &archive[..archive.len() / 2]).unwrap();
     check(&server, "", &verify("short.snap"), 2, "cannot read short.snap");

@@ -1,6 +1,7 @@
 //! Tests of `operator setup`, with real servers on loopback ports.
 
 mod answers;
+mod edited;
 mod existing_data;
 mod faults;
 mod machine;

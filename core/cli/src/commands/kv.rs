@@ -1,7 +1,7 @@
 //! `kv …`: commands for secrets of the key-value secrets engine, versions 1 and 2.
 
 mod carry;
-mod dotenv;
+pub(super) mod dotenv;
 mod export;
 mod files;
 mod import;

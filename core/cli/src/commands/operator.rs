@@ -16,6 +16,7 @@ mod rekey;
 pub(super) mod replication;
 mod seals;
 mod setup;
+mod unit_user;
 mod unseal;
 mod unseal_keys;
 mod verify;

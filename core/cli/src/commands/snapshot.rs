@@ -193,7 +193,7 @@ fn verify(file: &File) -> snapshot::Result<snapshot::Summary> {
 }
 
 /// Opens a snapshot. The content of a pipe goes to a temporary file, because it is read twice.
-fn open(args: &Args) -> Outcome<File> {
+pub(super) fn open(args: &Args) -> Outcome<File> {
     let path = args.argument(0).trim();
     let seekable = |mut file: File| {
         if file.metadata()?.is_file() {

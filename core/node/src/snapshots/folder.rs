@@ -32,11 +32,36 @@ pub(super) async fn newest(schedule: &SnapshotSchedule, now: Timestamp) -> Optio
 
 /// Writes and deletes a test file in the folder of a schedule.
 pub(super) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
+    refuse_temporary(schedule).await?;
     let name = format!("{}.{}.test", schedule.file_prefix, crypto::random::uuid());
     let path = Path::new(&schedule.path_prefix).join(name);
     let written = fs::write(&path, b"test").await;
     let removed = fs::remove_file(&path).await;
     written.and(removed).map_err(|error| failure(schedule, &error))
+}
+
+/// Fails for a folder that systemd deletes when the server stops.
+async fn refuse_temporary(schedule: &SnapshotSchedule) -> Result<()> {
+    let mounts = fs::read_to_string("/proc/self/mountinfo").await.unwrap_or_default();
+    let runtime = std::env::var("RUNTIME_DIRECTORY").unwrap_or_default();
+    if !is_temporary(Path::new(&schedule.path_prefix), &mounts, &runtime) {
+        return Ok(());
+    }
+    let folder = &schedule.path_prefix;
+    let text = format!("systemd deletes {folder} when the server stops; choose another folder");
+    Err(Error::new(Code::Internal, text))
+}
+
+/// Reports whether a folder lies in a `PrivateTmp` among the `mounts`, or in a `RuntimeDirectory`.
+fn is_temporary(folder: &Path, mounts: &str, runtime_folders: &str) -> bool {
+    let sources_and_targets = mounts.lines().filter_map(|line| {
+        let mut fields = line.split(' ').skip(3);
+        fields.next().zip(fields.next())
+    });
+    let above = sources_and_targets.filter(|(_, target)| folder.starts_with(target));
+    let innermost = above.max_by_key(|(_, target)| target.len());
+    innermost.is_some_and(|(source, _)| source.contains("/systemd-private-"))
+        || runtime_folders.split(':').any(|it| !it.is_empty() && folder.starts_with(it))
 }
 
 fn failure(schedule: &SnapshotSchedule, error: &io::Error) -> Error {
@@ -72,6 +97,7 @@ impl Node {
         active: &Active,
         schedule: &SnapshotSchedule,
     ) -> Result<SavedSnapshot> {
+        refuse_temporary(schedule).await?;
         let folder = Path::new(&schedule.path_prefix);
         let unfinished = folder.join(format!("{}.part", schedule.file_prefix));
         let failed = |error: io::Error| failure(schedule, &error);
@@ -111,7 +137,21 @@ impl Node {
 
 #[cfg(test)]
 mod tests {
-    use super::{SnapshotSchedule, saved_files};
+    use super::{SnapshotSchedule, is_temporary, saved_files};
+
+    #[test]
+    fn only_the_folders_that_systemd_deletes_are_temporary() {
+        let mounts = "1 0 0:1 / / ro - ext4 /dev/vda rw\n\
+                      2 1 0:2 / /tmp rw - tmpfs tmpfs rw\n\
+                      3 2 0:2 /systemd-private-e4-a.service-nw/tmp /tmp rw - tmpfs tmpfs rw\n\
+                      4 3 0:3 /backup /tmp/bound rw - ext4 /dev/vdb rw\n";
+        for folder in ["/tmp", "/tmp/a", "/run/b/c"] {
+            assert!(is_temporary(folder.as_ref(), mounts, "/run/a:/run/b"), "{folder}");
+        }
+        for folder in ["/tmpx", "/tmp/bound/a", "/run/a"] {
+            assert!(!is_temporary(folder.as_ref(), mounts, ""), "{folder}");
+        }
+    }
 
     #[tokio::test]
     async fn the_files_of_similar_prefixes_are_ignored() {

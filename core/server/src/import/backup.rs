@@ -34,11 +34,12 @@ pub struct VerifiedSnapshot {
 }
 
 /// Checks a snapshot with the seals of the configuration in `options`. Without a configuration, the
-/// snapshot must have a Shamir seal.
+/// snapshot must have a Shamir seal. `path` names the file in errors.
 ///
 /// Blocks the calling thread, and must not be called from an async runtime.
 pub fn verify_snapshot(
-    file: &Path,
+    file: &File,
+    path: &Path,
     options: &ServerOptions,
     keys: &UnsealKeys<'_>,
 ) -> Result<VerifiedSnapshot> {
@@ -59,7 +60,7 @@ pub fn verify_snapshot(
     let mut catalog = bundled_providers().tolerating_unknown_settings();
     catalog.load(&specs).map_err(|error| Error::new(error.to_string()))?;
     let scratch = Scratch::new(&default_work_folder())?;
-    let summary = copy(file, &scratch)?;
+    let summary = copy(file, path, &scratch)?;
     let mut verified = Err(Error::new("the check has not run"));
     block_on(async {
         let plugins = Arc::new(Runtime::new(catalog));
@@ -71,11 +72,10 @@ pub fn verify_snapshot(
 }
 
 /// Copies the entries of a snapshot, and checks the checksums of the archive.
-fn copy(path: &Path, scratch: &Scratch) -> Result<Summary> {
+fn copy(file: &File, path: &Path, scratch: &Scratch) -> Result<Summary> {
     let unreadable = |why: String| Error::new(format!("cannot read {}: {why}", path.display()));
-    let file = File::open(path).map_err(|error| unreadable(error.to_string()))?;
     let mut origin = Origin::default();
-    let read = snapshot::read(&file, |key, value| {
+    let read = snapshot::read(file, |key, value| {
         origin.add(&key);
         scratch.insert(key, value).map_err(|error| snapshot::Error::Io(io::Error::other(error)))
     });

@@ -55,6 +55,69 @@ fn a_first_node_takes_a_snapshot_and_keeps_its_authority() {
 }
 
 #[test]
+fn the_first_daily_snapshot_has_the_authority() {
+    let old = Cluster::found(&["-daily-snapshots"]);
+    let snapshot = eventually("the snapshot", || {
+        let mut files = fs::read_dir(old.first.dir.join("snapshots")).unwrap().flatten();
+        files.find(|file| file.path().extension().is_some_and(|end| end == "snap"))
+    });
+    old.first.kill_server();
+    let (new, keys) = (Machine::new(), old.unseal_flag());
+    let restore = format!("-restore={}", snapshot.path().display());
+    new.json(&["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")]);
+    let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
+    assert_eq!(authority(&new), authority(&old.first));
+}
+
+#[test]
+fn data_that_needs_an_old_setting_names_it() {
+    let old = Cluster::found(&[]);
+    let setting = format!(
+        "unsafe_allow_api_audit_creation = true\naudit_directory = {:?}\n",
+        old.first.home()
+    );
+    let add_setting = |node: &Machine| {
+        node.kill_server();
+        let file = node.dir.join("strongroom.hcl");
+        fs::write(&file, fs::read_to_string(&file).unwrap() + &setting).unwrap();
+    };
+    let (new, keys) = (Machine::new(), old.unseal_flag());
+    add_setting(&old.first);
+    old.first.json(&[&keys]);
+    let path = format!("file_path={}", old.first.home().join("audit.log").display());
+    old.run(&old.first, &["audit", "enable", "file", &path]);
+    let restore = format!("-restore={}", lose(&old));
+    let flags = ["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")];
+    new.refuses(&flags, "add the settings of the old servers");
+    add_setting(&new);
+    assert_eq!(new.json(&flags)["state"], "active");
+}
+
+#[test]
+fn a_first_node_takes_the_snapshot_of_a_dr_secondary() {
+    let (west, mut east, new) = (Cluster::found(&[]), Cluster::found(&[]), Machine::new());
+    let on_west = |line: &str| west.run(&west.first, &line.split(' ').collect::<Vec<_>>());
+    let activation = on_west("operator replication add -field=token east");
+    let policy = "path \"*\" { capabilities = [\"create\", \"read\", \"update\", \"sudo\"] }";
+    fs::write(west.first.home().join("policy"), policy).unwrap();
+    on_west("policy write operator policy");
+    let token = on_west("token create -type=batch -orphan -policy=operator -field=token");
+    east.run(&east.first, &["operator", "replication", "join", "-yes", &activation]);
+    east.keys["root_token"] = token.into();
+    east.run(&east.first, &["operator", "snapshot", "save", "east.snap"]);
+    east.first.kill_server();
+
+    let restore = format!("-restore={}", east.first.home().join("east.snap").display());
+    let keys = east.unseal_flag();
+    let flags = ["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")];
+    let output = new.wizard(&flags).output().unwrap();
+    let messages = text(&output.stderr);
+    assert!(output.status.success() && messages.contains("operator hold release"), "{messages}");
+    east.run(&new, &["operator", "hold", "release"]);
+    east.run(&new, &["operator", "replication", "status", "-wait=2m"]);
+}
+
+#[test]
 fn a_first_node_takes_an_import_and_plain_commands_find_it() {
     let mut node = Machine::new();
     fs::write(node.home().join("keys"), SNAPSHOT_KEYS.join("\n")).unwrap();
@@ -68,6 +131,7 @@ fn a_first_node_takes_an_import_and_plain_commands_find_it() {
     import.args(["operator", "import", "-config=new.hcl", "-keys-file=keys", "-from"]);
     let output = import.arg(snapshot).output().unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
+    assert!(text(&output.stdout).contains("setup -first -imported"));
     node.refuses(&["-first"], "has data of another server");
     assert_eq!(node.json(&flags)["state"], "active");
 

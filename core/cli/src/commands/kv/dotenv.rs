@@ -15,14 +15,14 @@ const QUOTES: [char; 2] = ['\'', '"'];
 
 /// The content of a file.
 #[derive(Debug, Default)]
-pub(super) struct Variables {
-    pub(super) data: Data,
+pub(crate) struct Variables {
+    pub(crate) data: Data,
     /// Notes on lines that may not mean what their author expects.
     pub(super) warnings: Vec<String>,
 }
 
 /// Parses the text of a `.env` file.
-pub(super) fn parse(text: &str) -> Result<Variables, String> {
+pub(crate) fn parse(text: &str) -> Result<Variables, String> {
     if text.contains('\0') {
         return Err("the file contains NUL bytes; save it as UTF-8".to_owned());
     }

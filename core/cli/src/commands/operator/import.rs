@@ -170,8 +170,12 @@ fn next_steps(imported: &Imported, config: &[&str]) -> Vec<String> {
     let mut steps = vec![
         "Keep the old servers stopped. Both would accept the same tokens and revoke the same leases."
             .to_owned(),
-        format!("Start the server: strongroom server {}", flags.join(" ")),
     ];
+    if imported.needs_setup {
+        steps.push("Set up the node: strongroom operator setup -first -imported".to_owned());
+        return steps;
+    }
+    steps.push(format!("Start the server: strongroom server {}", flags.join(" ")));
     let unseal = match imported.unseal {
         Unseal::WithKeys => "Unseal it with the same keys: strongroom operator unseal",
         Unseal::Automatic => "It unseals itself. The recovery keys stay the same.",

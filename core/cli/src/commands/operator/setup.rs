@@ -10,6 +10,7 @@ mod answer_file;
 mod answers;
 mod configuration;
 mod dialog;
+mod edited;
 mod existing;
 mod files;
 mod first;
@@ -144,10 +145,15 @@ fn run(wizard: &Wizard) -> Outcome {
 }
 
 /// Continues with a node that an earlier run has set up, completely or in part.
-fn resume(wizard: &Wizard, record: Record) -> Outcome {
+fn resume(wizard: &Wizard, mut record: Record) -> Outcome {
     let credential = interview::given_credential(&wizard.answers)?;
+    let former_url = record.plan.url();
+    if record.is_finished {
+        edited::follow(wizard, &mut record.plan, credential.is_some());
+    }
+    let has_moved = record.plan.url() != former_url;
     let rejoin = match credential.as_ref().filter(|_| record.is_finished) {
-        Some(credential) => Rejoin::needed(wizard, &record, credential)?,
+        Some(credential) => Rejoin::needed(wizard, &record, credential, has_moved)?,
         None => None,
     };
     existing::refuse_other_answers(wizard, &record, credential.as_ref(), rejoin.is_some())?;

@@ -11,7 +11,7 @@ use super::{ask_for_key, keys_file};
 use crate::{
     args::Args,
     command::{Arguments, Command},
-    commands::{operator::verify, server::log_flags},
+    commands::{operator::verify, server::log_flags, snapshot},
     failure::{Failure, Outcome},
     flags::{Flag, FlagType},
     globals::Globals,
@@ -65,9 +65,9 @@ fn run(args: &Args) -> Outcome {
         Some(_) => UnsealKeys::Given(&read),
         None => UnsealKeys::Asked(&ask_for_key),
     };
-    let snapshot = Path::new(args.arguments.first().map_or("", String::as_str));
-    let verified = verify_snapshot(snapshot, &options, &keys)
-        .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
+    let verified =
+        verify_snapshot(&snapshot::open(args)?, Path::new(args.argument(0)), &options, &keys)
+            .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
     if let Some(why) = verified.load_error {
         out::error(&format!("A server could not load all data of the snapshot: {why}"));
         return Err(Failure::Exit(verify::DAMAGED));

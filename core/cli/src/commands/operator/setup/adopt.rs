@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use client::{ApiRequest, Method, NodeSealStatus, Reply, Token, Transfer};
+use client::{ApiRequest, Client, Method, NodeSealStatus, Reply, Token, Transfer};
 use serde_json::Value;
 
 use super::{
@@ -134,6 +134,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     node.wait_until_active()?;
     let root = node.client.with_token(Some(accepted_token(wizard, node)?));
     first::store_settings(wizard, plan, &root)?;
+    warn_of_hold(wizard, &root);
     // The node may now have a certificate of the authority in the data.
     configuration::install(layout, plan)?;
     node.service.reload()?;
@@ -149,16 +150,39 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     report::node(wizard, plan, &node, false)
 }
 
+/// Prints why the cluster holds its work, as after the restore of a secondary or of a test copy.
+fn warn_of_hold(wizard: &Wizard, root: &Client) {
+    // The token needs no access to this path, and the log has the reasons too.
+    let Ok(Some(reply)) = wizard.runtime.block_on(root.read("sys/hold")) else { return };
+    let reasons = reply.data().and_then(|data| data.get("reasons")?.as_array());
+    for reason in reasons.into_iter().flatten().filter_map(Value::as_str) {
+        wizard.dialog.warn(&super::interview::sentence(reason));
+    }
+}
+
+/// Returns the error for a node that answers no request, as when it cannot open an audit device.
+fn unusable(wizard: &Wizard, node: &LocalNode<'_>, error: &client::Error) -> Failure {
+    let warning = node.service.last_warning().map(|it| format!(" Its last warning is: {it}"));
+    Failure::Remote(format!(
+        "The node refuses requests: {}; add the settings of the old servers, such as those of audit \
+         devices, to {}, restart the server, and run the same command again.{}",
+        local_node::reason(error),
+        wizard.layout.config_file().display(),
+        warning.unwrap_or_default()
+    ))
+}
+
 /// Returns the given or typed token, if the node lets it read the settings of the cluster.
 fn accepted_token(wizard: &Wizard, node: &LocalNode<'_>) -> Outcome<Token> {
     let problem = "the existing data has no such token with sudo for sys/peers; give a root \
-                   token, which \"strongroom operator generate-root\" can create";
+                   token, which \"strongroom operator generate-root\" can create, with \
+                   -dr-token for a DR secondary";
     let is_accepted = |token: &Token| {
         let client = node.client.with_token(Some(token.clone()));
         match wizard.runtime.block_on(client.read("sys/peers/config")) {
             Ok(_) => Ok(true),
             Err(error) if error.status().is_some_and(|status| status.as_u16() == 403) => Ok(false),
-            Err(error) => Err(again(local_node::reason(&error))),
+            Err(error) => Err(unusable(wizard, node, &error)),
         }
     };
     match given_token(&wizard.answers)? {

@@ -98,17 +98,15 @@ fn refuse_other_service(layout: &Layout) -> Outcome {
 /// Fails if a finished node has lost its configuration or its data. Its server would start empty.
 /// A Raft node that `rejoins` gets the data from its cluster.
 pub(super) fn refuse_missing_files(layout: &Layout, plan: &Plan, rejoins: bool) -> Outcome {
-    let lacks_data = plan.storage.is_local() && !files::has_content(&layout.data_folder());
+    let data = layout.storage_folder(&plan.storage);
+    let lacks_data = plan.storage.is_local() && !files::has_content(&data);
     let is_raft = plan.storage.kind == RAFT;
     let (lost, remedy) = if configuration::is_replaceable(layout)? {
         (layout.config_file(), "restore it")
     } else if lacks_data && !is_raft {
-        (layout.data_folder(), "restore it")
+        (data, "restore it")
     } else if lacks_data && !rejoins {
-        (
-            layout.data_folder(),
-            "remove the node from its cluster and give -join with a new credential",
-        )
+        (data, "remove the node from its cluster and give -join with a new credential")
     } else {
         return Ok(());
     };
@@ -134,11 +132,15 @@ pub(super) fn refuse_other_answers(
         .or_else(|| other_value(wizard, plan))
         .or_else(|| other_setting(wizard, plan));
     let Some((question, fact)) = changed else { return Ok(()) };
+    let then = match question.flag == ADDRESS.flag {
+        true => " and add -join with a credential of \"operator peer create -node-id=ID\"",
+        false => "",
+    };
     Err(answers.refuse(
         question,
         format!(
-            "this node is already set up {fact}, and the command does not change it; edit {}, or, \
-             {}",
+            "this node is already set up {fact}, and the command does not change it; edit \
+             {}{then}, or, {}",
             layout.config_file().display(),
             layout.how_to_start_anew()
         ),

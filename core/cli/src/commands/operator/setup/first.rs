@@ -229,18 +229,20 @@ fn found(
     wizard.runtime.block_on(peer::create_credential(&root)).map(Some).map_err(again)
 }
 
-/// Stores the schedule of the snapshots and the shared settings, and enrolls the active node.
+/// Stores the shared settings, enrolls the active node, and stores the schedule of the snapshots.
 pub(super) fn store_settings(wizard: &Wizard, plan: &Plan, root: &Client) -> Outcome {
     let layout = &wizard.layout;
     if layout.enrollment()?.is_none() {
-        if plan.duties.daily_snapshots {
-            schedule_snapshots(wizard, root).map_err(|it| again(local_node::reason(&it)))?;
-        }
         let (folder, shared) = (layout.peer_folder(), plan.shared_settings(layout));
         let new_node = plan.new_node();
         wizard.runtime.block_on(peer::found(&folder, root, &new_node, &shared)).map_err(again)?;
     }
-    layout.hand_over()
+    layout.hand_over()?;
+    // The first snapshot is saved at once, and must contain the authority.
+    if plan.duties.daily_snapshots {
+        schedule_snapshots(wizard, root).map_err(|it| again(local_node::reason(&it)))?;
+    }
+    Ok(())
 }
 
 /// Writes the schedule of the daily snapshots. Restored data keeps a schedule that saves to a bucket.

@@ -125,7 +125,7 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
         return Err(Failure::Local(format!(
             "The node was removed from its cluster; stop its server, move {} away, and run the \
              command again.",
-            layout.data_folder().display()
+            layout.storage_folder(&plan.storage).display()
         )));
     }
     let advice = match plan.storage.kind.as_str() {

@@ -12,6 +12,7 @@ use super::{
     answers::Answers,
     dialog::Dialog,
     files::{self, Owner},
+    plan::Selection,
     questions::DIR,
 };
 use crate::{
@@ -133,6 +134,12 @@ impl Layout {
 
     pub(super) fn data_folder(&self) -> PathBuf {
         self.state_folder.join("data")
+    }
+
+    /// Returns the folder of a local storage. It is another one than the wizard's after a migration.
+    pub(super) fn storage_folder(&self, storage: &Selection) -> PathBuf {
+        let edited = storage.settings.get("path");
+        edited.map_or_else(|| self.data_folder(), |path| self.state_folder.join(path))
     }
 
     /// Returns the folder with the node's certificate, which the server renews.

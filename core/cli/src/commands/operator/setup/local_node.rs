@@ -132,8 +132,12 @@ impl<'w> LocalNode<'w> {
         self.wait_with_advice(goal, "read its log", STEP_TIMEOUT, is_reached)
     }
 
+    /// Waits until the node is active. The status code does not show that: a DR secondary never has 200.
     pub(super) fn wait_until_active(&self) -> Outcome {
-        self.wait_to("become active", |node| node.health().is_some_and(|it| it.status.is_success()))
+        let is_active = |health: Reply| {
+            ["sealed", "standby"].iter().all(|it| health.member(it) == Some(&Value::Bool(false)))
+        };
+        self.wait_to("become active", |node| node.health().is_some_and(is_active))
     }
 
     /// Waits like `wait_to`, and gives the advice if that takes long.

@@ -1,4 +1,4 @@
-//! Gives a finished node a new enrollment: after the loss of its disk, or after a restore.
+//! Gives a finished node a new enrollment: after the loss of its disk, a restore or a move.
 
 use client::NodeSealStatus;
 use server::peer::{self, Credential, Standing};
@@ -27,6 +27,7 @@ impl Rejoin {
         wizard: &Wizard,
         record: &Record,
         credential: &Credential,
+        has_moved: bool,
     ) -> Outcome<Option<Self>> {
         let (layout, plan) = (&wizard.layout, &record.plan);
         let (enrollment, folder) = (layout.enrollment()?, layout.peer_folder());
@@ -36,7 +37,8 @@ impl Rejoin {
         let found = Self { standing, status: node.status() };
         let known = enrollment.as_ref().map(|it| &it.cluster_id).or(record.cluster_id.as_ref());
         let is_needed = if known.is_some_and(|id| id == credential.cluster_id()) {
-            standing == Standing::Refused
+            has_moved
+                || standing == Standing::Refused
                 || found.has_empty_storage(wizard, plan)
                 || found.waits_for_data(plan)
                 || node.is_removed()
@@ -54,7 +56,7 @@ impl Rejoin {
 
     fn has_empty_storage(&self, wizard: &Wizard, plan: &Plan) -> bool {
         plan.storage.kind == RAFT
-            && (!files::has_content(&wizard.layout.data_folder())
+            && (!files::has_content(&wizard.layout.storage_folder(&plan.storage))
                 || self.status.as_ref().is_some_and(|status| !status.initialized))
     }
 

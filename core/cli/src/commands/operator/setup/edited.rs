@@ -1,0 +1,49 @@
+//! Adapts the plan of a finished node to what its operator has changed in the configuration.
+
+use config::Config;
+
+use super::{
+    Wizard, configuration,
+    interview::addresses,
+    plan::{NodeAddresses, Plan, SHAMIR, Selection},
+    questions::ADDRESS,
+};
+
+/// Takes over the storage and the seal after a migration. Also takes over a new `-address` if the
+/// configuration has it and the node `can_enroll`, because only an enrollment changes its certificate.
+pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
+    let path = configuration::node_file(&wizard.layout, plan).config;
+    // The start of the server reports a configuration that does not load.
+    let Ok(loaded) = Config::load_with(&[path], &|_| None, address_template::expand) else {
+        return;
+    };
+    let config = loaded.config;
+    replace_kind(&mut plan.storage, &config.storage.label);
+    if let Some(path) = config.storage.settings.get("path").filter(|_| plan.storage.is_local()) {
+        plan.storage.settings.insert("path".to_owned(), path.clone());
+    }
+    if let Some(seal) = &mut plan.seal {
+        let enabled = config.seals.iter().filter(|it| !it.disabled);
+        let mut kinds = enabled.map(|it| it.stanza.label.as_str());
+        replace_kind(seal, kinds.find(|kind| *kind != SHAMIR).unwrap_or(SHAMIR));
+    }
+    let given = wizard.answers.text(ADDRESS).filter(|_| can_enroll);
+    if let Some(node) = given.and_then(|text| moved(&plan.node, text, &config)) {
+        plan.node = node;
+    }
+}
+
+fn replace_kind(selection: &mut Selection, kind: &str) {
+    if selection.kind != kind {
+        *selection = Selection { kind: kind.to_owned(), ..Selection::default() };
+    }
+}
+
+/// Returns the addresses in the configuration, if its `api_addr` is the `given` one and is new.
+fn moved(node: &NodeAddresses, given: &str, config: &Config) -> Option<NodeAddresses> {
+    let api = addresses::parse(given, node.api.port).ok()?;
+    let configured = addresses::parse(config.api_addr.as_deref()?, node.api.port).ok()?;
+    let cluster = addresses::parse(config.cluster_addr.as_deref()?, node.cluster.port).ok()?;
+    let is_new = api.advertised == configured.advertised && api.advertised != node.api.advertised;
+    is_new.then(|| NodeAddresses { id: node.id.clone(), api, cluster })
+}

@@ -1,0 +1,31 @@
+//! Repeats a command with the user and the variables of the package's systemd unit.
+
+use std::{env, os::unix::process::CommandExt, path::Path, process::Command};
+
+use crate::{commands::kv::dotenv, node_file::NodeFile, out, pairs};
+
+const CONFIGURATION: &str = "/etc/strongroom";
+const VARIABLES: &str = "/etc/strongroom/strongroom.env";
+const USER: &str = "strongroom";
+
+/// Replaces the process if root runs it for the node of the package. Root can open files that the
+/// server cannot, so its checks would prove nothing.
+pub(super) fn switch(node: &NodeFile) {
+    if node.config != Path::new(CONFIGURATION) || !rustix::process::geteuid().is_root() {
+        return;
+    }
+    let Ok(program) = env::current_exe() else { return };
+    let mut command = Command::new("/usr/bin/setpriv");
+    command.args(["--reuid", USER, "--regid", USER, "--init-groups", "--"]);
+    command.arg(program).args(env::args_os().skip(1)).env("HOME", "/var/lib/strongroom");
+    if Path::new(VARIABLES).exists() {
+        match pairs::read_file(VARIABLES).and_then(|text| dotenv::parse(&text)) {
+            Ok(file) => {
+                command.envs(file.data.iter().filter_map(|(name, it)| Some((name, it.as_str()?))));
+            }
+            Err(problem) => out::warning(&format!("The checks run without {VARIABLES}: {problem}")),
+        }
+    }
+    let error = command.exec();
+    out::warning(&format!("The checks run as root, because setpriv does not start: {error}"));
+}
