@@ -14,7 +14,7 @@ mod start;
 mod store;
 #[cfg(target_os = "linux")]
 mod sync;
-mod tree;
+pub(crate) mod tree;
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};

@@ -31,6 +31,8 @@ mod database_engine;
 #[cfg(test)]
 mod databases;
 #[cfg(test)]
+mod day_two;
+#[cfg(test)]
 mod diagnose;
 #[cfg(test)]
 mod directory;

@@ -4,7 +4,7 @@ mod answers;
 mod edited;
 mod existing_data;
 mod faults;
-mod machine;
+pub(crate) mod machine;
 mod providers;
 mod terminal;
 

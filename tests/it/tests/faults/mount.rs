@@ -1,4 +1,4 @@
-//! Temporary file systems that are small or read-only.
+//! Temporary file systems that are small or read-only, or that lose their power.
 
 use std::{
     fs,
@@ -11,10 +11,18 @@ use tempfile::TempDir;
 
 /// Bytes per write when a file system is filled.
 const CHUNK_BYTES: usize = 64 << 10;
+/// Name of the file with the image of an ext4 file system.
+const IMAGE: &str = "image";
+/// Calls the ioctl `EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_NOLOGFLUSH`, as the kernel's own tests
+/// of power failures do. The file system then writes neither its cache nor its journal.
+const SHUTDOWN: &str = "import fcntl, os, struct, sys
+fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587d, struct.pack('I', 2))";
 
 /// An in-memory file system in a temporary folder. It is unmounted on drop.
 pub(crate) struct Disk {
     folder: TempDir,
+    /// The file system that holds the image of an ext4 file system.
+    backing: Option<Box<Self>>,
 }
 
 impl Disk {
@@ -25,12 +33,39 @@ impl Disk {
         let mut command = Command::new("mount");
         command.args(["-t", "tmpfs", "-o", options, "strongroom-test"]).arg(folder.path());
         match command.stderr(Stdio::null()).status() {
-            Ok(status) if status.success() => Some(Self { folder }),
+            Ok(status) if status.success() => Some(Self { folder, backing: None }),
             _ => {
                 eprintln!("skipped: this user may not mount a file system; run the test as root");
                 None
             }
         }
+    }
+
+    /// Mounts an ext4 file system of this size, such as `400M`, whose power can fail. Returns `None`
+    /// and prints a note if the user has no permission, or the machine has no loop devices.
+    pub(crate) fn ext4(size: &str) -> Option<Self> {
+        let backing = Self::mount(&format!("size={size}"))?;
+        let mut format = Command::new("mkfs.ext4");
+        format.args(["-q", "-m0", "-b4096"]).arg(backing.path().join(IMAGE)).arg(size);
+        let disk = Self { folder: TempDir::new().unwrap(), backing: Some(Box::new(backing)) };
+        if succeeds(&mut format) && disk.mount_image() {
+            return Some(disk);
+        }
+        eprintln!("skipped: this machine cannot mount an image of ext4");
+        None
+    }
+
+    fn mount_image(&self) -> bool {
+        let image = self.backing.as_ref().expect("the disk has no image").path().join(IMAGE);
+        succeeds(Command::new("mount").args(["-o", "loop"]).arg(image).arg(self.path()))
+    }
+
+    /// Drops all changes of an ext4 file system that were not synced, and mounts it again. No
+    /// process may have one of its files open.
+    pub(crate) fn cut_power(&self) {
+        assert!(succeeds(Command::new("python3").args(["-c", SHUTDOWN]).arg(self.path())));
+        assert!(succeeds(Command::new("umount").arg(self.path())));
+        assert!(self.mount_image());
     }
 
     pub(crate) fn path(&self) -> &Path {
@@ -71,6 +106,10 @@ impl Disk {
         }
         Filler { path }
     }
+}
+
+fn succeeds(command: &mut Command) -> bool {
+    command.stdout(Stdio::null()).status().is_ok_and(|status| status.success())
 }
 
 impl Drop for Disk {

@@ -7,7 +7,7 @@ use std::{
 
 /// A way in which a test corrupts a storage file.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Damage {
+pub(crate) enum Damage {
     /// The damaged storage file is empty.
     Emptied,
     /// The second half of the damaged storage file is missing.
@@ -24,7 +24,7 @@ pub(super) const ALL_DAMAGE: [Damage; 4] =
 
 impl Damage {
     /// Damages a file and returns its previous content.
-    pub(super) fn apply(self, path: &Path) -> Vec<u8> {
+    pub(crate) fn apply(self, path: &Path) -> Vec<u8> {
         let before = fs::read(path).unwrap();
         fs::write(path, self.damaged(&before)).unwrap();
         before
@@ -57,7 +57,7 @@ pub(super) fn entries(store: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the file of the only storage entry whose key ends with `name`.
-pub(super) fn entry(store: &Path, name: &str) -> PathBuf {
+pub(crate) fn entry(store: &Path, name: &str) -> PathBuf {
     let file = format!("_{name}");
     let mut all = entries(store);
     all.retain(|path| path.file_name().is_some_and(|name| name == file.as_str()));

@@ -16,12 +16,14 @@ use crate::support::{Variables, binary, free_address};
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The place of a node. Its server is killed on drop.
-pub(super) struct Machine {
+pub(crate) struct Machine {
     home: TempDir,
     /// The folder for `-dir`, which does not exist at first.
-    pub(super) dir: PathBuf,
-    pub(super) address: String,
-    pub(super) variables: Variables,
+    pub(crate) dir: PathBuf,
+    pub(crate) address: String,
+    pub(crate) variables: Variables,
+    /// The program that runs the wizard.
+    pub(crate) program: PathBuf,
 }
 
 /// Repeats an attempt until it returns a value.
@@ -36,23 +38,24 @@ pub(super) fn eventually<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) 
     }
 }
 
-pub(super) fn text(bytes: &[u8]) -> String {
+pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
 impl Machine {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let home = TempDir::new().unwrap();
-        Self { dir: home.path().join("node"), home, address: free_address(), variables: Vec::new() }
+        let (dir, address) = (home.path().join("node"), free_address());
+        Self { home, dir, address, variables: Vec::new(), program: binary() }
     }
 
     /// Returns the working directory of all commands.
-    pub(super) fn home(&self) -> &Path {
+    pub(crate) fn home(&self) -> &Path {
         self.home.path()
     }
 
     /// Returns a command without the variables of the user.
-    pub(super) fn command(&self, program: &Path) -> Command {
+    pub(crate) fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.env_clear().env("HOME", self.home()).env("PATH", std::env::var_os("PATH").unwrap());
         command.envs(self.variables.iter().cloned()).current_dir(self.home()).stdin(Stdio::null());
@@ -60,8 +63,8 @@ impl Machine {
     }
 
     /// Returns the wizard with the folder and the address, without questions.
-    pub(super) fn wizard(&self, flags: &[&str]) -> Command {
-        let mut command = self.command(&binary());
+    pub(crate) fn wizard(&self, flags: &[&str]) -> Command {
+        let mut command = self.command(&self.program);
         command.args(["operator", "setup", "-yes", "-format=json"]);
         command.arg(format!("-address={}", self.address));
         command.arg(format!("-dir={}", self.dir.display())).args(flags);
@@ -70,7 +73,7 @@ impl Machine {
 
     /// Runs the wizard, which must succeed and print nothing but JSON. It returns only when the
     /// server has closed the wizard's output, too.
-    pub(super) fn json(&self, flags: &[&str]) -> Value {
+    pub(crate) fn json(&self, flags: &[&str]) -> Value {
         let output = self.wizard(flags).output().unwrap();
         assert!(output.status.success(), "{}\n{}", text(&output.stderr), self.log());
         serde_json::from_slice(&output.stdout).unwrap()
@@ -91,7 +94,7 @@ impl Machine {
         fs::read_to_string(self.dir.join("strongroom.pid")).unwrap()
     }
 
-    pub(super) fn log(&self) -> String {
+    pub(crate) fn log(&self) -> String {
         text(&fs::read(self.dir.join("strongroom.log")).unwrap_or_default())
     }
 
@@ -110,7 +113,7 @@ impl Machine {
     }
 
     /// Kills the server, if it runs, and waits for its end.
-    pub(super) fn kill_server(&self) {
+    pub(crate) fn kill_server(&self) {
         let Ok(lock) = File::open(self.dir.join("setup/server.lock")) else { return };
         eventually("the end of the server", || {
             if lock.try_lock().is_ok() {

@@ -1,0 +1,226 @@
+//! The drill: a random sequence of the manual's procedures and of faults, on two clusters that
+//! `operator setup` has made, while clients use them.
+//!
+//! `node.rs` and `site.rs` run the servers, `clients.rs` the load, and `checks.rs` compares the health
+//! reports with what clients see. The other files contain the steps. `docs/testing.md` lists the
+//! environment variables.
+
+mod backups;
+mod checks;
+mod clients;
+mod faults;
+mod keys;
+mod members;
+mod node;
+mod roles;
+mod site;
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant},
+};
+
+use conformance::Random;
+use testkit::postgresql;
+
+use self::{
+    backups::Backup,
+    clients::Clients,
+    site::{EAST, Site, WEST},
+};
+use crate::support::binary;
+
+/// Time for each awaited event. It is also the longest time for which a report may be wrong.
+const TIMEOUT: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_millis(150);
+
+/// A procedure or a fault, with its name.
+type Step = (&'static str, fn(&mut Drill));
+
+const STEPS: [Step; 17] = [
+    ("backup", Drill::back_up),
+    ("restore", Drill::restore),
+    ("replace", Drill::replace_node),
+    ("address", Drill::change_address),
+    ("rekey", Drill::rekey),
+    ("rotate", Drill::rotate),
+    ("seal", Drill::change_seal),
+    ("migrate", Drill::migrate),
+    ("reload", Drill::reload),
+    ("switch", Drill::switch),
+    ("promote", Drill::promote),
+    ("kill", Drill::kill),
+    ("full-disk", Drill::fill_disk),
+    ("older-disk", Drill::return_older_disk),
+    ("damage", Drill::damage_file),
+    ("power", Drill::cut_power),
+    ("clock", Drill::jump_clock),
+];
+/// The steps that need a file system of their own.
+const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
+/// The steps that run before the upgrade. The earlier release fails in most of the others.
+const STEPS_BEFORE_UPGRADE: [&str; 4] = ["rekey", "rotate", "switch", "kill"];
+
+#[test]
+fn a_short_drill() {
+    run(variable("DRILL_SEED").unwrap_or(1), variable("DRILL_STEPS").unwrap_or(4), None);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn a_long_drill() {
+    let seed = variable("DRILL_SEED").unwrap_or_else(conformance::seed);
+    let earlier = env::var_os("STRONGROOM_OLD_BIN").map(PathBuf::from);
+    run(seed, variable("DRILL_STEPS").unwrap_or(40), earlier);
+}
+
+fn variable(name: &str) -> Option<u64> {
+    env::var(name).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{name} is no number")))
+}
+
+/// Runs a drill. With an `earlier` program, the clusters begin with that one and are upgraded.
+fn run(seed: u64, steps: u64, earlier: Option<PathBuf>) {
+    let mut record = Record::new(seed);
+    let mut drill = Drill::start(seed, &earlier.unwrap_or_else(binary), &record.folder);
+    let (mut order, mut deck) = (Random::new(seed), Vec::new());
+    for number in 1..=steps {
+        let (name, step) = drill.draw(&mut order, &mut deck);
+        // Each step has its own numbers, so that its retries do not change the later steps.
+        drill.random = Random::new(order.next_u64());
+        println!("step {number}: {name}");
+        record.steps.push(name);
+        let start = Instant::now();
+        step(&mut drill);
+        drill.check();
+        println!("step {number}: {name} passed in {:.1?}", start.elapsed());
+    }
+    drill.clients.verify_all(&drill.sites[drill.primary].clients(&[]), &drill.database);
+}
+
+/// Two clusters with DR replication, their clients, and the database of the credentials.
+struct Drill {
+    clients: Clients,
+    sites: [Site; 2],
+    /// Index of the primary in `sites`.
+    primary: usize,
+    /// The last backup that each site has saved as the primary.
+    backups: [Option<Backup>; 2],
+    database: postgresql::Server,
+    random: Random,
+}
+
+impl Drill {
+    fn start(seed: u64, program: &Path, logs: &Path) -> Self {
+        let mut random = Random::new(!seed);
+        let database = postgresql::Server::start().unwrap();
+        let west = Site::west(program, logs, &mut random);
+        let mut east = Site::east(program, logs, &mut random, &database);
+        clients::prepare(&west, &database);
+        roles::link(&west, &mut east);
+        let clients = Clients::start(west.clients(&[]), seed);
+        let (sites, backups) = ([west, east], [None, None]);
+        let drill = Self { clients, sites, primary: WEST, backups, database, random };
+        drill.check();
+        drill
+    }
+
+    /// Returns the next step. All steps of the deck run before one of them is repeated.
+    fn draw(&self, random: &mut Random, deck: &mut Vec<Step>) -> Step {
+        if self.sites.iter().any(Site::needs_upgrade) {
+            let name = random.choose(&STEPS_BEFORE_UPGRADE).unwrap();
+            let step = *STEPS.iter().find(|step| step.0 == *name).unwrap();
+            return if random.percent(50) { step } else { ("upgrade", Self::upgrade) };
+        }
+        if deck.is_empty() {
+            let wanted = env::var("DRILL_ONLY").ok();
+            let has_mounts = self.sites[WEST].nodes[0].disk.is_some();
+            deck.extend(STEPS.iter().filter(|(name, _)| {
+                wanted.as_ref().is_none_or(|wanted| wanted.split(',').any(|it| it == *name))
+                    && (has_mounts || !STEPS_WITH_MOUNTS.contains(name))
+            }));
+            assert!(!deck.is_empty(), "DRILL_ONLY names no step that can run here");
+        }
+        deck.swap_remove(random.below(deck.len()))
+    }
+
+    const fn secondary(&self) -> usize {
+        1 - self.primary
+    }
+
+    /// Returns the index of a random site. The site with three nodes is the more likely one.
+    fn any_site(&mut self) -> usize {
+        let site = if self.random.percent(70) { WEST } else { EAST };
+        let role = if site == self.primary { "primary" } else { "secondary" };
+        println!("  on {}, the {role}", self.sites[site].name);
+        site
+    }
+
+    /// Returns the index of the active node or, as often, of a standby.
+    fn any_node(&mut self, site: usize) -> usize {
+        let site = &self.sites[site];
+        let (active, distance) = (site.active(), *self.random.choose(&[0, 0, 1, 2]).unwrap());
+        let node = (active + distance) % site.nodes.len();
+        println!(
+            "  node {}, {}",
+            site.nodes[node].id,
+            if node == active { "active" } else { "standby" }
+        );
+        node
+    }
+
+    /// Sends the clients to the present nodes of the primary.
+    fn direct_clients(&self) {
+        self.clients.direct(self.sites[self.primary].clients(&[]));
+    }
+}
+
+/// The seed and the steps so far. After a failure, it prints them and keeps the logs.
+struct Record {
+    seed: u64,
+    steps: Vec<&'static str>,
+    /// The folder into which each node copies its log when it is dropped.
+    folder: PathBuf,
+}
+
+impl Record {
+    fn new(seed: u64) -> Self {
+        println!("seed {seed}");
+        let name = format!("drill-{seed}-{}", std::process::id());
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        fs::create_dir_all(&folder).unwrap();
+        Self { seed, steps: Vec::new(), folder }
+    }
+}
+
+impl Drop for Record {
+    fn drop(&mut self) {
+        if thread::panicking() {
+            let (seed, count, steps) = (self.seed, self.steps.len(), self.steps.join(", "));
+            eprintln!("the drill has failed after these steps: {steps}");
+            eprintln!("repeat it with DRILL_SEED={seed} DRILL_STEPS={count}");
+            eprintln!("the logs of the nodes are in {}", self.folder.display());
+        } else {
+            fs::remove_dir_all(&self.folder).unwrap();
+        }
+    }
+}
+
+/// Repeats an attempt until it succeeds. After [`TIMEOUT`], the test fails with the last error.
+#[track_caller]
+fn until<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
+    let start = Instant::now();
+    loop {
+        match attempt() {
+            Ok(value) => return value,
+            Err(error) => assert!(start.elapsed() < TIMEOUT, "after {TIMEOUT:?}: {error}"),
+        }
+        thread::sleep(PAUSE);
+    }
+}
+
+/// Returns an error with this text unless the condition holds.
+fn require(condition: bool, error: impl FnOnce() -> String) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(error()) }
+}

@@ -1,0 +1,148 @@
+//! The steps of `docs/backup.md` and `docs/migrate.md`, which copy all data.
+
+use std::{fs::File, os::unix::fs::symlink, time::Instant};
+
+use client::ApiRequest;
+use tempfile::TempDir;
+
+use super::{
+    Drill,
+    checks::probe,
+    keys::StaticSeal,
+    node::{outcome, send},
+    site::{EAST, Site, WEST, new_database},
+    until,
+};
+
+/// A snapshot, and the keys that an operator keeps with it.
+pub(super) struct Backup {
+    folder: TempDir,
+    /// The snapshot has all commits that were acknowledged before this time.
+    begun: Instant,
+    key: String,
+    seal: Option<StaticSeal>,
+}
+
+impl Backup {
+    /// Saves a snapshot to a file or to standard output, and verifies it.
+    fn save(site: &Site, to_output: bool) -> Self {
+        let (folder, key, seal) = (TempDir::new().unwrap(), site.key.clone(), site.seal.clone());
+        let backup = Self { folder, begun: Instant::now(), key, seal };
+        let (node, file) = (&site.nodes[site.active()], backup.file());
+        if to_output {
+            // This link stands for /dev/stdout, which a faulty program would replace.
+            let link = backup.folder.path().join("stdout");
+            symlink("/proc/self/fd/1", &link).unwrap();
+            let mut save = node.command(&site.token, &["operator", "snapshot", "save"]);
+            save.arg(link).stdout(File::create(&file).unwrap());
+            outcome(save).unwrap();
+        } else {
+            site.run(&["operator", "snapshot", "save", &file]);
+        }
+        site.run(&["operator", "snapshot", "inspect", &file]);
+        if node.is_recent {
+            let keys = match site.seal {
+                Some(_) => format!("-config={}", node.config().display()),
+                None => format!("-keys-file={}", node.file("key", &site.key)),
+            };
+            site.run(&["operator", "snapshot", "verify", &keys, &file]);
+        }
+        backup
+    }
+
+    fn file(&self) -> String {
+        self.folder.path().join("backup.snap").display().to_string()
+    }
+}
+
+impl Drill {
+    pub(super) fn back_up(&mut self) {
+        let (site, to_output) = (self.any_site(), self.random.percent(50));
+        println!("  to standard output: {to_output}");
+        let backup = Backup::save(&self.sites[site], to_output);
+        if site == self.primary {
+            self.backups[site] = Some(backup);
+        }
+    }
+
+    /// Restores the last backup of the primary, or a new one if the seal has changed since.
+    pub(super) fn restore(&mut self) {
+        let site = &self.sites[self.primary];
+        let kept = self.backups[self.primary].take().filter(|backup| backup.seal == site.seal);
+        let backup = kept.unwrap_or_else(|| Backup::save(site, false));
+        let is_total_loss =
+            self.random.percent(35) && self.primary == WEST && site.nodes[0].is_recent;
+        let (name, age) = (site.name, backup.begun.elapsed());
+        println!("  on {name}, from {age:.0?} ago, onto new machines: {is_total_loss}");
+        site.run(&["write", "probe/after-backup", "is=lost"]);
+        self.clients.progress();
+        if is_total_loss {
+            self.rebuild(&backup);
+        } else {
+            self.restore_in_place(&backup);
+        }
+        self.clients.may_have_lost(backup.begun);
+        let site = &self.sites[self.primary];
+        for client in site.clients(&[]) {
+            until(|| probe(&client));
+            assert_eq!(send(&client, &ApiRequest::get("probe/after-backup")).0, 404);
+        }
+        self.direct_clients();
+        self.update_primary(is_total_loss);
+        self.backups[self.primary] = Some(backup);
+    }
+
+    fn restore_in_place(&mut self, backup: &Backup) {
+        let (site, file) = (&mut self.sites[self.primary], backup.file());
+        let mut restore = vec!["operator", "snapshot", "restore"];
+        let has_other_keys = site.seal.is_none() && site.key != backup.key;
+        restore.extend(has_other_keys.then_some("-force"));
+        site.run(&[&restore[..], &[&file]].concat());
+        site.key.clone_from(&backup.key);
+        if has_other_keys {
+            // Each node seals itself when the snapshot reaches it.
+            until(|| {
+                let unsealed = site.nodes.iter().map(|node| node.try_unseal(&site.key));
+                unsealed.collect::<Vec<_>>().into_iter().collect::<Result<(), _>>()?;
+                site.clients(&[]).iter().try_for_each(probe)
+            });
+        }
+        for node in site.all() {
+            if site.nodes[node].enrolled > backup.begun {
+                site.enroll_again(node, &[&format!("-node-id={}", site.nodes[node].id)]);
+            }
+        }
+    }
+
+    /// Loses all Raft nodes, and sets up new ones from the backup.
+    fn rebuild(&mut self, backup: &Backup) {
+        let site = &mut self.sites[WEST];
+        site.end("KILL", &site.all());
+        self.clients.direct(Vec::new());
+        site.nodes.clear();
+        site.key.clone_from(&backup.key);
+        site.found_raft(&[&format!("-restore={}", backup.file())]);
+    }
+
+    /// Moves the single node from the storage `file` to `postgresql`, or back.
+    pub(super) fn migrate(&mut self) {
+        let site = &mut self.sites[EAST];
+        let node = &site.nodes[0];
+        node.end("TERM");
+        site.is_on_postgresql = !site.is_on_postgresql;
+        println!("  to PostgreSQL: {}", site.is_on_postgresql);
+        let stanza = if site.is_on_postgresql {
+            let url = new_database(&self.database, &mut self.random);
+            format!("storage \"postgresql\" {{\n connection_url = {url:?}\n ha_enabled = true\n}}")
+        } else {
+            node.erase();
+            format!("storage \"file\" {{\n path = {:?}\n}}", node.data())
+        };
+        let source =
+            node.replace_stanzas("storage", &stanza).replacen("storage", "storage_source", 1);
+        let destination = stanza.replacen("storage", "storage_destination", 1);
+        let config = node.file("migrate.hcl", &format!("{source}\n{destination}\n"));
+        outcome(node.command("", &["operator", "migrate", &format!("-config={config}")])).unwrap();
+        site.start(&[0], &[]);
+    }
+}

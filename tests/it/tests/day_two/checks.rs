@@ -1,0 +1,169 @@
+//! Compares the health reports with what clients see, during a fault and after each step.
+//!
+//! A report may lag behind an event. So each check is repeated until all its parts hold at once.
+
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+
+use client::{ApiRequest, Client};
+use serde_json::{Value, json};
+
+use super::{
+    Drill,
+    clients::can_log_in,
+    node::{Node, call, string},
+    require,
+    site::{Site, WEST},
+    until,
+};
+
+/// Status of `sys/health` on a DR secondary.
+const DR_SECONDARY: u16 = 472;
+
+impl Drill {
+    /// Checks that both sites are whole and say so, and that the clients have lost nothing.
+    pub(super) fn check(&self) {
+        let (primary, west) = (&self.sites[self.primary], &self.sites[WEST]);
+        self.direct_clients();
+        self.clients.progress();
+        until(|| {
+            self.compare_reports(WEST, &[])?;
+            for node in &self.sites[self.secondary()].nodes {
+                let (status, body) = node.health();
+                require(status == DR_SECONDARY, || format!("{} reports {status} {body}", node.id))?;
+            }
+            west.attempt(&["operator", "connectivity", "-wait=0"])?;
+            primary.attempt(&["operator", "replication", "status"])
+        });
+        self.clients.verify(&primary.clients(&[]), &self.database);
+        until(|| self.static_password());
+    }
+
+    /// Checks the reports and the data while some nodes of a site can store nothing.
+    pub(super) fn check_during_fault(&self, site: usize, stalled: &[usize]) {
+        until(|| self.compare_reports(site, stalled));
+        let excepted = if site == self.primary { stalled } else { &[] };
+        let primary = &self.sites[self.primary];
+        if primary.survives(excepted) {
+            self.clients.progress();
+            self.clients.verify(&primary.clients(excepted), &self.database);
+        }
+    }
+
+    fn compare_reports(&self, site: usize, stalled: &[usize]) -> Result<(), String> {
+        let stalled_at = |other| if other == site { stalled } else { &[] };
+        let [primary, secondary] = [self.primary, self.secondary()].map(|it| &self.sites[it]);
+        let serves = primary.survives(stalled_at(self.primary));
+        for (index, node) in primary.nodes.iter().enumerate() {
+            let is_stalled = stalled_at(self.primary).contains(&index);
+            assert!(
+                is_stalled || node.is_running(),
+                "{} has ended: {}",
+                node.id,
+                node.last_message()
+            );
+            let served = compare_health(node, &primary.token)?;
+            if serves && !is_stalled {
+                served.map_err(|error| format!("{} does not serve: {error}", node.id))?;
+            }
+        }
+        for node in &secondary.nodes {
+            require(node.health().0 != 200, || format!("the secondary {} reports 200", node.id))?;
+        }
+        if serves {
+            compare_link(primary, secondary, secondary.survives(stalled_at(self.secondary())))?;
+        }
+        let west = &self.sites[WEST];
+        if serves && west.survives(stalled_at(WEST)) {
+            compare_members(west, stalled_at(WEST))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the password of the static role if the database accepts it.
+    pub(super) fn static_password(&self) -> Result<String, String> {
+        let primary = &self.sites[self.primary];
+        let client = primary.nodes[primary.find_active()?].client(&primary.token);
+        let data = &call(&client, &ApiRequest::get("database/static-creds/billing"))?["data"];
+        require(can_log_in(&self.database, data), || format!("the database refuses {data}"))?;
+        Ok(string(&data["password"]))
+    }
+}
+
+impl Site {
+    /// Reports whether the site must work without these nodes.
+    fn survives(&self, stalled: &[usize]) -> bool {
+        stalled.len() * 2 < self.nodes.len()
+    }
+
+    /// Returns the status of DR replication.
+    pub(super) fn replication(&self) -> Result<Value, String> {
+        let client = self.nodes[self.find_active()?].client(&self.token);
+        Ok(call(&client, &ApiRequest::get("sys/replication/dr/status"))?["data"].take())
+    }
+
+    /// Returns the state of autopilot.
+    pub(super) fn autopilot(&self) -> Result<Value, String> {
+        let client = self.nodes[self.find_active()?].client(&self.token);
+        Ok(call(&client, &ApiRequest::get("sys/storage/raft/autopilot/state"))?["data"].take())
+    }
+}
+
+/// Writes a secret through a node, and reads it again.
+pub(super) fn probe(client: &Client) -> Result<(), String> {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let number = LAST.fetch_add(1, SeqCst);
+    // A write that has timed out can still take effect, so the next probes use other paths.
+    let (path, secret) = (format!("probe/{}", number % 64), json!({ "number": number }));
+    call(client, &ApiRequest::put(&path, secret.clone()))?;
+    let read = call(client, &ApiRequest::get(&path))?;
+    assert_eq!(read["data"], secret, "{} returns an old secret", client.settings().address);
+    Ok(())
+}
+
+/// Requires that a load balancer gets 200 exactly if the node serves. Returns the result of the probe.
+fn compare_health(node: &Node, token: &str) -> Result<Result<(), String>, String> {
+    let served = probe(&node.client(token));
+    let (status, body) = node.health();
+    // An active node that names its storage as a problem promises only reads.
+    let problems = body["problems"].as_array();
+    let is_read_only = status == 200 && problems.is_some_and(|it| it.contains(&json!("storage")));
+    let lookup = || call(&node.client(token), &ApiRequest::get("auth/token/lookup-self"));
+    require((status == 200) == served.is_ok() || (is_read_only && lookup().is_ok()), || {
+        format!("{} reports {status} {body}, but a client gets {served:?}", node.id)
+    })?;
+    Ok(served)
+}
+
+/// Requires that the link counts as healthy only if the secondary gets new commits.
+fn compare_link(primary: &Site, secondary: &Site, must_progress: bool) -> Result<(), String> {
+    let head = primary.replication()?["last_wal"].as_u64();
+    let report = primary.attempt(&["operator", "replication", "status"]);
+    let status = secondary.replication();
+    let reached = status.as_ref().ok().and_then(|status| status["last_remote_wal"].as_u64());
+    require(reached >= head || (report.is_err() && !must_progress), || {
+        format!(
+            "{} lacks commit {head:?}: {status:?}\nthe primary reports {report:?}",
+            secondary.name
+        )
+    })
+}
+
+/// Requires that exactly the members that apply new entries count as healthy.
+fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
+    let index = |node: &Node, name: &str| node.get("sys/leader").1[name].as_u64();
+    let head = index(&site.nodes[site.find_active()?], "raft_committed_index");
+    let state = site.autopilot()?;
+    if !stalled.is_empty() {
+        let report = site.attempt(&["operator", "connectivity", "-wait=0"]);
+        require(report.is_err(), || format!("a member stores nothing, but: {report:?}"))?;
+    }
+    for (number, node) in site.nodes.iter().enumerate() {
+        let (applied, works) = (index(node, "raft_applied_index"), !stalled.contains(&number));
+        let is_healthy = state["servers"][&node.id]["healthy"] == true;
+        require(is_healthy == works && (!works || applied >= head), || {
+            format!("{} has applied {applied:?} of {head:?}; autopilot reports {state}", node.id)
+        })?;
+    }
+    let tolerance = u64::from(stalled.is_empty());
+    require(state["failure_tolerance"] == tolerance, || format!("autopilot reports {state}"))
+}

@@ -1,0 +1,248 @@
+//! The faults: kills, full, older and damaged disks, power failures, and wrong clocks.
+
+use std::{
+    fs::{self, File},
+    os::unix::fs::FileExt,
+    path::Path,
+    process::Command,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use client::{ApiRequest, Client, ClientSettings};
+use serde_json::json;
+
+use super::{
+    Drill,
+    node::{Node, call, outcome, send},
+    require,
+    site::{EAST, WEST},
+    until,
+};
+use crate::{
+    cluster::clock::FAKETIME,
+    faults::tree::{Damage, entry},
+};
+
+/// The folder in a machine's home that holds an earlier image of its disk.
+pub(super) const IMAGE: &str = "image";
+const HOUR: i64 = 3600;
+/// An error of a clock that makes the nodes' certificates due for renewal, in seconds.
+const FAR_AHEAD: i64 = 1000 * HOUR;
+const JUMPS: [i64; 5] = [-240 * HOUR, -2 * HOUR, 2 * HOUR, 240 * HOUR, FAR_AHEAD];
+
+impl Drill {
+    /// Returns one node, or less often a majority or all nodes of a site.
+    fn victims(&mut self, site: usize) -> Vec<usize> {
+        let (first, nodes) = (self.any_node(site), self.sites[site].nodes.len());
+        let count = nodes.min(*self.random.choose(&[1, 1, 2, 3]).unwrap());
+        println!("  {count} of {nodes} nodes");
+        (first..first + count).map(|node| node % nodes).collect()
+    }
+
+    /// Returns a site whose data lies on the disks of its nodes.
+    fn site_with_disks(&mut self) -> usize {
+        let site = self.any_site();
+        if self.sites[site].is_on_postgresql {
+            println!("  on west instead, because east has no disk");
+            return WEST;
+        }
+        site
+    }
+
+    pub(super) fn kill(&mut self) {
+        let site = self.any_site();
+        let victims = self.victims(site);
+        self.sites[site].end("KILL", &victims);
+        self.check_during_fault(site, &victims);
+        self.sites[site].start(&victims, &[]);
+    }
+
+    /// Kills nodes, and drops all their writes that were not synced.
+    pub(super) fn cut_power(&mut self) {
+        let index = self.site_with_disks();
+        let victims = self.victims(index);
+        let site = &self.sites[index];
+        site.end("KILL", &victims);
+        victims.iter().for_each(|node| site.nodes[*node].disk.as_ref().unwrap().cut_power());
+        site.start(&victims, &[]);
+    }
+
+    pub(super) fn fill_disk(&mut self) {
+        let site = self.site_with_disks();
+        let node = self.any_node(site);
+        let filler = self.sites[site].nodes[node].disk.as_ref().unwrap().fill();
+        if site == EAST {
+            self.exhaust_journal();
+        }
+        self.check_during_fault(site, &[node]);
+        filler.remove();
+    }
+
+    /// Writes large secrets until the storage `file` refuses one, on the primary or the secondary.
+    fn exhaust_journal(&self) {
+        let primary = &self.sites[self.primary];
+        let write = ApiRequest::put("probe/large", json!({"filling": "x".repeat(500 << 10)}));
+        let log =
+            || self.sites[EAST].nodes[0].machine.log().to_lowercase().matches("no space").count();
+        let (before, client) = (log(), primary.nodes[primary.active()].client(&primary.token));
+        until(|| {
+            let result = call(&client, &write);
+            require(log() > before, || format!("east does not notice its full disk: {result:?}"))
+        });
+    }
+
+    /// Returns a Raft node to an image of its disk, from an earlier step if there is one.
+    pub(super) fn return_older_disk(&mut self) {
+        let number = self.any_node(WEST);
+        let site = &self.sites[WEST];
+        let node = &site.nodes[number];
+        let image = node.machine.home().join(IMAGE);
+        println!("  the image is from an earlier step: {}", image.exists());
+        if !image.exists() {
+            take_image(node);
+            self.check_during_fault(WEST, &[]);
+        }
+        node.end("KILL");
+        // The manual permits the start only while the other voters follow one leader.
+        self.check_during_fault(WEST, &[number]);
+        node.erase();
+        copy(&image, &node.data());
+        site.start(&[number], &[]);
+        site.nodes
+            .iter()
+            .filter(|node| !node.machine.home().join(IMAGE).exists())
+            .for_each(take_image);
+    }
+
+    /// Damages a file of a Raft node, or an entry of a secondary with the storage `file`.
+    pub(super) fn damage_file(&mut self) {
+        if self.site_with_disks() == EAST && self.sites[EAST].nodes[0].is_recent {
+            return self.damage_entry();
+        }
+        let number = self.any_node(WEST);
+        let site = &self.sites[WEST];
+        let node = &site.nodes[number];
+        node.end("KILL");
+        let way = *self.random.choose(&["bit in the log", "cut log", "cut database"]).unwrap();
+        println!("  {way}");
+        if way == "cut database" {
+            Damage::Truncated.apply(&node.data().join("raft/state.redb"));
+            node.launch(&[]);
+            node.ended();
+            assert!(
+                node.last_message().contains("state.redb is damaged"),
+                "{}",
+                node.last_message()
+            );
+            return self.replace(number, true);
+        }
+        let files = fs::read_dir(node.data().join("raft/log")).unwrap();
+        let path = files.map(|file| file.unwrap().path()).min().unwrap();
+        let content = fs::read(&path).unwrap();
+        let used = content.iter().rposition(|byte| *byte != 0).unwrap();
+        let position = used * (1 + self.random.below(98)) / 100;
+        let file = File::options().write(true).open(path).unwrap();
+        match way {
+            "cut log" => file.set_len(position as u64).unwrap(),
+            _ => file.write_all_at(&[content[position] ^ 1], position as u64).unwrap(),
+        }
+        drop(file);
+        site.start(&[number], &[]);
+    }
+
+    /// Damages an entry of the single node. `operator verify` must name it, until it is repaired.
+    fn damage_entry(&self) {
+        let (primary, site) = (&self.sites[self.primary], &self.sites[EAST]);
+        let write = ["write", "probe/damaged", "is=intact"];
+        primary.run(&write);
+        self.catch_up();
+        site.end("TERM", &[0]);
+        Damage::BitFlip.apply(&entry(&site.nodes[0].data(), "damaged"));
+        site.start(&[0], &[]);
+        site.active();
+        let report = site.attempt(&["operator", "verify"]).unwrap_err();
+        assert!(report.contains("probe/") && report.contains("Damaged entries: 1 "), "{report}");
+        let reindex = ["write", "-force", "sys/replication/dr/secondary/reindex"];
+        site.run(if self.primary == EAST { &write } else { &reindex });
+        site.insist(&["operator", "verify"]);
+    }
+
+    /// Sets the clocks of running nodes wrong, and right again. No duty may wait for the wrong date.
+    pub(super) fn jump_clock(&mut self) {
+        let index = self.any_site();
+        let jump = *self.random.choose(&JUMPS).unwrap();
+        let all = self.sites[index].all();
+        self.sites[index].nodes.iter_mut().for_each(use_fake_clock);
+        self.sites[index].restart(&all);
+        let victims = if jump == FAR_AHEAD { all.clone() } else { self.victims(index) };
+        println!("  by {} hours", jump / HOUR);
+        let site = &self.sites[index];
+        victims.iter().for_each(|node| set_clock(&site.nodes[*node], jump));
+        self.check_during_fault(index, &[]);
+        self.sites[self.primary].insist(&["write", "-force", "database/rotate-role/billing"]);
+        if jump == FAR_AHEAD {
+            site.nodes.iter().for_each(renew_certificate);
+        }
+        victims.iter().for_each(|node| set_clock(&site.nodes[*node], 0));
+        if jump == FAR_AHEAD {
+            site.nodes.iter().for_each(renew_certificate);
+        }
+
+        self.check();
+        let password = until(|| self.static_password());
+        until(|| require(self.static_password()? != password, || "no rotation is made".to_owned()));
+        site.renew_certificates(&format!("n{:x}.test", self.random.next_u64()));
+        // SIGKILL would leave the shared memory of libfaketime behind.
+        site.end("TERM", &all);
+        self.sites[index].nodes.iter_mut().for_each(|node| node.machine.variables.clear());
+        self.sites[index].start(&all, &[]);
+    }
+}
+
+/// Copies the disk of a running node at one instant, as the snapshot of a virtual machine does.
+fn take_image(node: &Node) {
+    node.signal("STOP");
+    copy(&node.data(), &node.machine.home().join(IMAGE));
+    node.signal("CONT");
+}
+
+fn copy(from: &Path, to: &Path) {
+    let mut command = Command::new("cp");
+    command.args(["-a", "--sparse=never"]).arg(from.join(".")).arg(to.join(""));
+    outcome(command).unwrap();
+}
+
+/// Lets the next server of a machine take the error of its clock from a file.
+fn use_fake_clock(node: &mut Node) {
+    node.machine.variables = vec![
+        ("LD_PRELOAD", FAKETIME.to_owned()),
+        ("FAKETIME_TIMESTAMP_FILE", node.file("clock", "+0")),
+        ("FAKETIME_CACHE_DURATION", "1".to_owned()),
+        // Timeouts use another clock, which has no date.
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+        ("NO_FAKE_STAT", "1".to_owned()),
+    ];
+}
+
+/// Sets the error of a node's clock in seconds, and waits until the node shows it.
+fn set_clock(node: &Node, error: i64) {
+    let new = node.file("clock.new", &format!("{error:+}"));
+    fs::rename(new, node.machine.home().join("clock")).unwrap();
+    // The certificate may be from the future.
+    let client =
+        Client::from_settings(ClientSettings { tls_skip_verify: true, ..node.settings() }).unwrap();
+    until(|| {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() as i64;
+        let (_, health) = send(&client, &ApiRequest::get("sys/health"));
+        let shown = health["server_time_utc"].as_i64().unwrap_or_default();
+        require((shown - now - error).abs() < HOUR, || format!("{} reports {health}", node.id))
+    });
+}
+
+/// Waits for a new certificate. SIGHUP lets the node ask for it now, instead of within an hour.
+fn renew_certificate(node: &Node) {
+    let certificate = || fs::read(node.machine.dir.join("peer/node.pem")).unwrap();
+    let before = certificate();
+    node.reload();
+    until(|| require(certificate() != before, || format!("{} keeps its certificate", node.id)));
+}

@@ -1,0 +1,113 @@
+//! The steps of `docs/replication.md`: a planned switch, and a promotion after a disaster.
+
+use std::{mem, time::Instant};
+
+use super::{
+    Drill,
+    clients::{OFTEN, STATIC_ROLE, TTL},
+    node::string,
+    require,
+    site::Site,
+    until,
+};
+
+const POLICY: &str =
+    r#"path "*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }"#;
+const WAIT: &str = "-wait=60s";
+
+/// Makes `secondary` a DR secondary of `primary`, and gives its operator an operation token.
+pub(super) fn link(primary: &Site, secondary: &mut Site) {
+    let token = primary.run(&["operator", "replication", "add", "-field=token", secondary.name]);
+    primary.run(&["policy", "write", "operator", &primary.nodes[0].file("policy", POLICY)]);
+    let create = ["token", "create", "-type=batch", "-orphan", "-policy=operator", "-field=token"];
+    let operation = primary.run(&[&create[..], &[&format!("-ttl={TTL}")]].concat());
+    secondary.run(&["operator", "replication", "join", "-yes", WAIT, &token]);
+    secondary.token = operation;
+}
+
+impl Drill {
+    /// Hands the role of the primary over. The clients try both sites, and must lose nothing.
+    pub(super) fn switch(&mut self) {
+        let (old, new) = (&self.sites[self.primary], &self.sites[self.secondary()]);
+        println!("  from {} to {}", old.name, new.name);
+        let nodes = old.nodes.iter().chain(&new.nodes);
+        self.clients.direct(nodes.map(|node| node.client(&old.token)).collect());
+        let successor = string(&until(|| old.replication())["secondaries"][0]["node_id"]);
+        let demote = ["operator", "replication", "demote", "-yes", &format!("-to={successor}")];
+        // The primary refuses a successor that is connecting again.
+        until(|| match old.attempt(&demote) {
+            Err(error) if !error.contains("try again") => panic!("{error}"),
+            other => other,
+        });
+        self.swap_roles();
+    }
+
+    /// Kills the primary, promotes the secondary, and brings the former primary back.
+    pub(super) fn promote(&mut self) {
+        let is_behind = self.random.percent(50);
+        let (old, new) = (&self.sites[self.primary], &self.sites[self.secondary()]);
+        println!("  {} replaces {}; it is behind: {is_behind}", new.name, old.name);
+        let replicated = Instant::now();
+        self.catch_up();
+        if is_behind {
+            new.end("TERM", &new.all());
+        }
+        self.clients.progress();
+        old.end("KILL", &old.all());
+        if is_behind {
+            new.start(&new.all(), &[]);
+        }
+        self.clients.direct(Vec::new());
+        self.clients.may_have_lost(replicated);
+        new.run(&["operator", "replication", "promote", "-yes"]);
+        let root = old.token.clone();
+        self.swap_roles();
+        self.direct_clients();
+        self.check_during_fault(self.secondary(), &self.sites[self.secondary()].all());
+        self.bring_back(root);
+    }
+
+    /// Starts and demotes the former primary, whose static role is due for a rotation.
+    fn bring_back(&mut self, root: String) {
+        let (primary, former) = (self.primary, self.secondary());
+        self.sites[primary].insist(&["write", STATIC_ROLE, "rotation_period=24h"]);
+        self.sites[primary].insist(&["write", "-force", "database/rotate-role/billing"]);
+        let password = until(|| self.static_password());
+
+        let site = &mut self.sites[former];
+        let operation = mem::replace(&mut site.token, root);
+        site.start(&site.all(), if site.nodes[0].is_recent { &["-hold"] } else { &[] });
+        site.run(&["operator", "replication", "demote", "-yes", "-kind=dr"]);
+        site.token = operation;
+        self.update_primary(false);
+
+        assert_eq!(until(|| self.static_password()), password);
+        self.sites[primary].insist(&["write", STATIC_ROLE, OFTEN]);
+    }
+
+    /// Waits until the secondary has all commits that were acknowledged before the call.
+    pub(super) fn catch_up(&self) {
+        self.sites[self.primary].insist(&["operator", "replication", "status", WAIT]);
+    }
+
+    /// Permits the secondary to discard commits that the primary lacks. If the primary `has_moved`,
+    /// the secondary also gets its addresses.
+    pub(super) fn update_primary(&self, has_moved: bool) {
+        let (primary, secondary) = (&self.sites[self.primary], &self.sites[self.secondary()]);
+        let addresses: Vec<String> = primary.nodes.iter().map(|node| node.cluster_addr()).collect();
+        let flag = format!("-primary={}", addresses.join(","));
+        let mut command = vec!["operator", "replication", "update-primary", "-yes", WAIT];
+        command.extend(has_moved.then_some(flag.as_str()));
+        until(|| {
+            let status = secondary.replication()?;
+            require(status["mode"] == "secondary", || format!("it is no secondary: {status}"))
+        });
+        secondary.run(&command);
+    }
+
+    fn swap_roles(&mut self) {
+        let [west, east] = &mut self.sites;
+        mem::swap(&mut west.token, &mut east.token);
+        self.primary = self.secondary();
+    }
+}
