@@ -84,6 +84,27 @@ fn join_is_finished(cluster: &Cluster, step: &str, victim: Victim) -> Machine {
 }
 
 #[test]
+fn a_node_that_replays_a_rekey_takes_the_new_key() {
+    let cluster = Cluster::found(&["-key-shares=1"]);
+    let first = &cluster.first;
+    // These entries keep the rekey from arriving together with the initialization.
+    fs::write(first.home().join("filling"), "x".repeat(700 << 10)).unwrap();
+    for _ in 0..40 {
+        cluster.run(first, &["write", "cubbyhole/large", "value=@filling"]);
+    }
+    let rekey = |flags: &[&str]| -> Value {
+        let arguments = [&["operator", "rekey", "-format=json"], flags].concat();
+        serde_json::from_str(&cluster.run(first, &arguments)).unwrap()
+    };
+    let begun = rekey(&["-init", "-key-shares=1", "-key-threshold=1"]);
+    let nonce = format!("-nonce={}", begun["nonce"].as_str().unwrap());
+    let done = rekey(&[&nonce, cluster.keys["keys"][0].as_str().unwrap()]);
+    let second = Machine::new();
+    fs::write(second.home().join("keys"), done.to_string()).unwrap();
+    assert_eq!(second.json(&[&cluster.join_flag(), "-unseal-keys-file=keys"])["state"], "standby");
+}
+
+#[test]
 fn killed_runs_are_finished_by_the_same_command() {
     first_node_is_finished("The server", Victim::Wizard);
     first_node_is_finished("is initialized", Victim::Machine);

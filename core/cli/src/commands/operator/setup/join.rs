@@ -140,13 +140,14 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
         Role::First | Role::Member => node.status().is_some_and(|status| status.t > 0),
     })?;
     wizard.dialog.step("The node has the data of the cluster.");
-    unseal::if_possible(wizard, plan, &node)?;
+    // A node without its vote may still replay the log, and so have the keys from before a rekey.
     if plan.storage.kind == RAFT {
         node.wait_to("get its vote from autopilot", |node| {
             node.health().is_some_and(|reply| reply.member("voter") == Some(&Value::Bool(true)))
         })?;
         wizard.dialog.step("The node votes.");
     }
+    unseal::if_possible(wizard, plan, &node)?;
     record.finish(layout)?;
     let is_other = |address: &&String| **address != plan.url();
     let others = layout.enrollment()?.map(|it| it.addresses.iter().filter(is_other).count());
