@@ -125,7 +125,9 @@ impl Links {
             }
             _ => {
                 let from = request.peer_address().ip();
-                if self.state.of(*kind).is_news("/unknown", &format!("{id} {from}")) {
+                // A promoted cluster reaches itself when its former primary refers it to the new one.
+                let is_self = records.as_ref().is_some_and(|records| records.own.id == *id);
+                if !is_self && self.state.of(*kind).is_news("/unknown", &format!("{id} {from}")) {
                     tracing::warn!(
                         %kind, id, %from,
                         "refused a cluster that is no secondary of this one; if it was revoked, \

@@ -64,6 +64,13 @@ async fn tokens_and_leases_survive_a_failback_with_rotations_and_a_rekey() {
     ledger.assert_complete(&west).await;
     let bytes = sent(&west, &east) - copied;
     assert!(bytes < LARGE_BYTES * LARGE_SECRETS as usize, "a full copy has sent {bytes} bytes");
+
+    // At its start, the primary greets the former one, which refers it to itself.
+    west.kill_all();
+    west.restart_all().await;
+    ledger.write(&west, 10).await;
+    east.catch_up(DR, &west).await;
+    assert!(!west.log().contains("no secondary of this one"), "{}", west.log());
 }
 
 #[tokio::test]
