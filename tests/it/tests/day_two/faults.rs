@@ -9,11 +9,10 @@ use std::{
 };
 
 use client::{ApiRequest, Client, ClientSettings};
-use serde_json::json;
 
 use super::{
     Drill,
-    node::{Node, call, outcome, send},
+    node::{Node, outcome, send},
     require,
     site::{EAST, WEST},
     until,
@@ -70,25 +69,21 @@ impl Drill {
     pub(super) fn fill_disk(&mut self) {
         let site = self.site_with_disks();
         let node = self.any_node(site);
-        let filler = self.sites[site].nodes[node].disk.as_ref().unwrap().fill();
+        let disk = self.sites[site].nodes[node].disk.as_ref().unwrap();
+        let filler = disk.fill();
         if site == EAST {
-            self.exhaust_journal();
+            // The storage `file` keeps no reserve, and goes on in the space that its deletions free.
+            let primary = &self.sites[self.primary];
+            until(|| {
+                disk.fill();
+                let write = primary.attempt(&["write", "probe/full", "is=full"]);
+                let report =
+                    write.and_then(|_| primary.attempt(&["operator", "replication", "status"]));
+                require(report.is_err(), || format!("east has no space, but: {report:?}"))
+            });
         }
         self.check_during_fault(site, &[node]);
         filler.remove();
-    }
-
-    /// Writes large secrets until the storage `file` refuses one, on the primary or the secondary.
-    fn exhaust_journal(&self) {
-        let primary = &self.sites[self.primary];
-        let write = ApiRequest::put("probe/large", json!({"filling": "x".repeat(500 << 10)}));
-        let log =
-            || self.sites[EAST].nodes[0].machine.log().to_lowercase().matches("no space").count();
-        let (before, client) = (log(), primary.nodes[primary.active()].client(&primary.token));
-        until(|| {
-            let result = call(&client, &write);
-            require(log() > before, || format!("east does not notice its full disk: {result:?}"))
-        });
     }
 
     /// Returns a Raft node to an image of its disk, from an earlier step if there is one.

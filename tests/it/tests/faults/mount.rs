@@ -90,10 +90,10 @@ impl Disk {
         }
     }
 
-    /// Fills the file system completely.
+    /// Fills the file system completely. A further call also fills the space that has become free.
     pub(crate) fn fill(&self) -> Filler {
         let path = self.path().join("filler");
-        let mut file = fs::File::create(&path).unwrap();
+        let mut file = fs::File::options().create(true).append(true).open(&path).unwrap();
         let mut chunk = vec![0; CHUNK_BYTES];
         while !chunk.is_empty() {
             match file.write_all(&chunk) {
