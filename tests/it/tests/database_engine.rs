@@ -1,10 +1,15 @@
-//! Runs the commands of `docs/database.md` with a real PostgreSQL server.
+//! Runs the commands of `docs/database.md` with a real PostgreSQL server, and lets the clock jump.
 
-use client::Client;
+use client::{ApiRequest, Client};
 use serde_json::json;
+use tempfile::TempDir;
 use testkit::postgresql;
 
-use crate::{page::Page, support::TestServer};
+use crate::{
+    cluster::clock::{adjustable_clock, jump},
+    page::Page,
+    support::TestServer,
+};
 
 async fn password(client: &Client) -> String {
     let reply = client.read("database/static-creds/billing").await.unwrap().unwrap();
@@ -27,4 +32,35 @@ async fn the_first_steps_work_and_the_server_rotates_by_time() {
     root.write("database/static-roles/billing", &json!({"rotation_period": 5})).await.unwrap();
     server.until("the password is rotated", async |_| password(&root).await != first).await;
     assert!(!database.accepts("billing", &first));
+}
+
+#[tokio::test]
+async fn no_user_is_handed_out_after_the_clock_has_jumped_past_its_creation() {
+    let (folder, database) = (TempDir::new().unwrap(), postgresql::Server::start().unwrap());
+    let (mut server, root) = TestServer::dev_with(adjustable_clock(folder.path())).await;
+    database.sql("CREATE TABLE go ()").unwrap();
+    let url = database.url();
+    let connection = json!({
+        "plugin_name": "postgresql-database-plugin", "connection_url": url, "allowed_roles": "*",
+    });
+    let wait = "DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM go) LOOP PERFORM pg_sleep(0.05); END LOOP; END $$";
+    let role = json!({"db_name": "db", "creation_statements": [wait, r#"CREATE ROLE "{{name}}""#]});
+    root.write("sys/mounts/database", &json!({"type": "database"})).await.unwrap();
+    root.write("database/config/db", &connection).await.unwrap();
+    root.write("database/roles/app", &role).await.unwrap();
+    let has_rows = |query| !database.sql(query).unwrap().is_empty();
+
+    let interfere = async {
+        let sleepers = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+        server.until("create the user", async |_| has_rows(sleepers)).await;
+        jump(&server, folder.path(), 600).await;
+        database.sql("INSERT INTO go DEFAULT VALUES").unwrap();
+    };
+    let request = ApiRequest::get("database/creds/app");
+    let (reply, ()) = tokio::join!(root.send(&request), interfere);
+    let reply = reply.unwrap();
+    assert!(reply.status.as_u16() == 409 && reply.text.contains("has jumped"), "{}", reply.text);
+    let users = "SELECT rolname FROM pg_roles WHERE rolname ~ '^v-'";
+    server.until("drop the user", async |_| !has_rows(users)).await;
+    server.stop();
 }

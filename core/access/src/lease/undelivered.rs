@@ -19,6 +19,15 @@ pub struct UndeliveredLease {
     held_until: Timestamp,
     /// Expiry time that the response states.
     expires: Timestamp,
+    /// End of the time for the task. It is after `held_until` only for a lease with a short lifetime.
+    deadline: Timestamp,
+}
+
+impl UndeliveredLease {
+    /// Reports whether the time that [`Leases::hold`] has given to the task is over.
+    pub fn is_overdue(&self, now: Timestamp) -> bool {
+        now >= self.deadline
+    }
 }
 
 impl Leases {
@@ -35,9 +44,10 @@ impl Leases {
         let Some(lease) = lease.filter(|lease| !mount.is_empty() && lease.mount == mount) else {
             return Ok(None);
         };
-        let held_until = after(lease.issued, time).min(lease.expires);
+        let deadline = after(lease.issued, time);
+        let held_until = deadline.min(lease.expires);
         self.records.update(view, id, &lease, &lease.ended(held_until))?;
-        Ok(Some(UndeliveredLease { id: id.into(), held_until, expires: lease.expires }))
+        Ok(Some(UndeliveredLease { id: id.into(), held_until, expires: lease.expires, deadline }))
     }
 
     /// Gives a lease its full lifetime, unless it was revoked or renewed in the meantime.

@@ -62,9 +62,8 @@ impl Awaited {
     /// Carries out the intent after the commit of the request.
     pub(crate) async fn run(&self, active: &Active, namespace: &NamespaceState) -> Result<()> {
         let key = &self.open.key;
-        let Err(error) = intents::run(active, namespace, key, Work::Awaited(self)).await else {
-            return Ok(());
-        };
+        let done = intents::run(active, namespace, key, Work::Awaited(self)).await;
+        let Err(error) = done.and_then(|()| self.check_clock(active)) else { return Ok(()) };
         let Some(lease) = &self.lease else {
             let text = "the request is accepted, but a part of it is not done yet; the server \
                         completes it later, so do not send the request again";
@@ -79,6 +78,18 @@ impl Awaited {
         let text = "the secret could not be created, so the server revokes its lease; request a \
                     new secret";
         Err(unfinished(text, &error))
+    }
+
+    /// Fails if the clock has jumped past the short lifetime of the lease. The backend may then have
+    /// skipped the intent as outdated, or the lease may have expired.
+    fn check_clock(&self, active: &Active) -> Result<()> {
+        match &self.lease {
+            Some(lease) if lease.is_overdue(active.clock.now()) => Err(Error::new(
+                Code::Upstream,
+                "the clock of the server has jumped during the request",
+            )),
+            Some(_) | None => Ok(()),
+        }
     }
 }
 

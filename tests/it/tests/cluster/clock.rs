@@ -1,20 +1,80 @@
-//! Test of a Raft cluster that was off for a year. Nothing that its nodes need may have expired.
+//! Tests of servers whose clock is wrong, and of a Raft cluster that was off for a year.
 
-use std::time::SystemTime;
+use std::{fs, path::Path, time::SystemTime};
 
 use client::ApiRequest;
-use serde_json::json;
+use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use super::{
     nodes::{Cluster, NODES},
     raft::preloaded_library,
 };
+use crate::support::{TestServer, Variables, create_token};
 
 /// The library of Debian's package `faketime`. The dynamic linker replaces `$LIB`.
 pub(crate) const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 const DAYS: u64 = 365;
 const ALL: [usize; NODES] = [0, 1, 2];
 
+/// Returns the variables with which a server takes the error of its clock from a file in `folder`.
+/// End such a server with SIGTERM, because SIGKILL leaves the shared memory of libfaketime behind.
+pub(crate) fn adjustable_clock(folder: &Path) -> Variables {
+    set_clock_error(folder, 0);
+    vec![
+        ("LD_PRELOAD", FAKETIME.to_owned()),
+        ("FAKETIME_TIMESTAMP_FILE", folder.join("clock").display().to_string()),
+        ("FAKETIME_CACHE_DURATION", "1".to_owned()),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+        ("NO_FAKE_STAT", "1".to_owned()),
+    ]
+}
+
+/// Sets the error of an [`adjustable_clock`], in seconds. The server notices it within two seconds.
+pub(crate) fn set_clock_error(folder: &Path, seconds: i64) {
+    fs::write(folder.join("clock.new"), format!("{seconds:+}")).unwrap();
+    fs::rename(folder.join("clock.new"), folder.join("clock")).unwrap();
+}
+
+/// Sets the error of a server's [`adjustable_clock`], and waits until the server shows it.
+pub(crate) async fn jump(server: &TestServer, folder: &Path, seconds: i64) {
+    set_clock_error(folder, seconds);
+    server
+        .until("notice the jump", async |client| {
+            shows_error(client.health().await.unwrap().json.as_ref().unwrap(), seconds)
+        })
+        .await;
+}
+
+/// Reports whether the time in a response of `sys/health` has about this error.
+pub(crate) fn shows_error(health: &Value, seconds: i64) -> bool {
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_secs() as i64;
+    health["server_time_utc"].as_i64().is_some_and(|shown| (shown - now - seconds).abs() < 60)
+}
+
+#[tokio::test]
+async fn the_revocation_of_a_prefix_ends_tokens_from_a_clock_that_was_ahead() {
+    let folder = TempDir::new().unwrap();
+    let (mut server, root) = TestServer::dev_with(adjustable_clock(folder.path())).await;
+    jump(&server, folder.path(), 3600).await;
+    // One transaction revokes fewer leases.
+    let mut tokens = Vec::new();
+    for _ in 0..200 {
+        tokens.push(create_token(&root, json!({"policies": ["default"], "ttl": "24h"})).await);
+    }
+    jump(&server, folder.path(), 0).await;
+    root.write("sys/leases/revoke-prefix/auth/token/create", &json!({})).await.unwrap();
+    for token in &tokens {
+        let reply =
+            server.client(Some(token)).send(&ApiRequest::get("auth/token/lookup-self")).await;
+        assert_eq!(reply.unwrap().status.as_u16(), 403);
+    }
+    let leases = async || root.list("sys/leases/lookup/auth/token/create").await.unwrap();
+    server.until("remove the leases", async |_| leases().await.is_empty()).await;
+    server.stop();
+}
+
+/// Nothing that the nodes need may have expired.
 #[tokio::test]
 async fn a_cluster_starts_after_a_year() {
     let mut cluster = Cluster::start_raft(NODES).await;
