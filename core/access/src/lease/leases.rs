@@ -290,7 +290,7 @@ impl Leases {
 
     /// Reports whether neither a lease nor the token that it belongs to has ended.
     async fn is_live(&self, view: &dyn View, lease: &Lease, now: Timestamp) -> Result<bool> {
-        if lease.expires <= now || self.records.revoked.covers(&lease.path, lease.issued) {
+        if lease.expires <= now || self.records.revoked.covers(&lease.path, lease.issued, now) {
             return Ok(false);
         }
         Ok(lease.owner.is_empty() || self.tokens.entry(view, &lease.owner, now).await?.is_some())

@@ -9,6 +9,7 @@ use crate::{
     lease::{
         leases::RevokeMode,
         records::{LEASES, is_id},
+        revoked::predates,
     },
 };
 
@@ -33,7 +34,8 @@ impl Leases {
         let forced = mode == RevokeMode::Forced;
         let (prefix, after) = (format!("{id}/"), String::new());
         let intent = PrefixIntent { prefix, after, forced, before: Some(now) };
-        self.end_below(view, intent, mode, now, budget).await
+        // All leases that this transaction sees are older, whatever the clock of another node has said.
+        self.end_below(view, intent, None, mode, now, budget).await
     }
 
     /// Revokes as many of all leases after the ID `after` as fit into the transaction. Returns the
@@ -72,16 +74,19 @@ impl Leases {
             }
             Some(Intent::Prefix(intent)) => {
                 let mode = if intent.forced { RevokeMode::Forced } else { RevokeMode::Queued };
-                self.end_below(view, intent, mode, now, Budget::full(view)).await
+                let before = intent.before;
+                self.end_below(view, intent, before, mode, now, Budget::full(view)).await
             }
         }
     }
 
-    /// Revokes leases below the prefix of `intent`. Stores the intent if the budget runs out first.
+    /// Revokes leases below the prefix of `intent`, except those that are later than `before`. Stores
+    /// the intent if the budget runs out first.
     async fn end_below(
         &self,
         view: &dyn View,
         mut intent: PrefixIntent,
+        before: Option<Timestamp>,
         mode: RevokeMode,
         now: Timestamp,
         mut budget: Budget,
@@ -100,7 +105,7 @@ impl Leases {
             };
             let id = format!("{}{name}", intent.prefix);
             match self.records.get_to_revoke(view, &id).await? {
-                Some(lease) if intent.before.is_none_or(|at| lease.issued <= at) => {
+                Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
                     self.end(view, &id, &lease, mode, now, &mut budget).await?;
                 }
                 _ => budget.spend(1),

@@ -4,10 +4,21 @@
 //! commit on, because every lookup checks this list. The list is a cached copy of the stored
 //! intents.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use parking_lot::RwLock;
 
-use crate::intent::PrefixIntent;
+use crate::{intent::PrefixIntent, time::after};
+
+/// Time by which a new lease can be later than the time that a slow request or task has read.
+const LATENESS_MAX: Duration = Duration::from_secs(120);
+
+/// Reports whether a lease existed at the time `before`. A lease from the future counts as old,
+/// because a clock that was ahead has given it its time.
+pub(crate) fn predates(issued: Timestamp, before: Timestamp, now: Timestamp) -> bool {
+    issued <= before || issued > after(now, LATENESS_MAX)
+}
 
 /// All unfinished revocations of lease prefixes.
 #[derive(Debug, Default)]
@@ -50,12 +61,12 @@ impl RevokedPrefixes {
     }
 
     /// Reports whether a lease with this path and creation time was revoked.
-    pub(crate) fn covers(&self, path: &str, issued: Timestamp) -> bool {
+    pub(crate) fn covers(&self, path: &str, issued: Timestamp, now: Timestamp) -> bool {
         self.0.read().iter().any(|known| {
             // A lease ID is the path, a slash and a random name.
             let prefix = known.prefix.strip_suffix('/').unwrap_or(&known.prefix);
             let rest = path.strip_prefix(prefix);
-            issued <= known.before
+            predates(issued, known.before, now)
                 && rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         })
     }

@@ -99,8 +99,9 @@ impl Tokens {
     }
 
     fn has_ended(&self, link: &Link, now: Timestamp) -> bool {
-        link.expires
-            .is_some_and(|end| end <= now || self.leases.revoked.covers(&link.path, link.created))
+        link.expires.is_some_and(|end| {
+            end <= now || self.leases.revoked.covers(&link.path, link.created, now)
+        })
     }
 }
 
