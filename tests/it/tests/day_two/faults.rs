@@ -5,25 +5,27 @@ use std::{
     os::unix::fs::FileExt,
     path::Path,
     process::Command,
-    time::{SystemTime, UNIX_EPOCH},
 };
 
 use client::{ApiRequest, Client, ClientSettings};
 
 use super::{
     Drill,
+    clients::TTL,
     node::{Node, outcome, send},
     require,
     site::{EAST, WEST},
     until,
 };
 use crate::{
-    cluster::clock::FAKETIME,
+    cluster::clock::{adjustable_clock, set_clock_error, shows_error},
     faults::tree::{Damage, entry},
 };
 
 /// The folder in a machine's home that holds an earlier image of its disk.
 pub(super) const IMAGE: &str = "image";
+/// A path that creates tokens, and that the clients do not use.
+const ORPHANS: &str = "auth/token/create-orphan";
 const HOUR: i64 = 3600;
 /// An error of a clock that makes the nodes' certificates due for renewal, in seconds.
 const FAR_AHEAD: i64 = 1000 * HOUR;
@@ -167,14 +169,19 @@ impl Drill {
         let index = self.any_site();
         let jump = *self.random.choose(&JUMPS).unwrap();
         let all = self.sites[index].all();
-        self.sites[index].nodes.iter_mut().for_each(use_fake_clock);
+        for node in &mut self.sites[index].nodes {
+            node.machine.variables = adjustable_clock(node.machine.home());
+        }
         self.sites[index].restart(&all);
         let victims = if jump == FAR_AHEAD { all.clone() } else { self.victims(index) };
         println!("  by {} hours", jump / HOUR);
         let site = &self.sites[index];
         victims.iter().for_each(|node| set_clock(&site.nodes[*node], jump));
         self.check_during_fault(index, &[]);
-        self.sites[self.primary].insist(&["write", "-force", "database/rotate-role/billing"]);
+        let primary = &self.sites[self.primary];
+        primary.insist(&["write", "-force", "database/rotate-role/billing"]);
+        let ttl = format!("ttl={TTL}");
+        let token = primary.insist(&["write", "-field=token", ORPHANS, "policies=default", &ttl]);
         if jump == FAR_AHEAD {
             site.nodes.iter().for_each(renew_certificate);
         }
@@ -184,10 +191,13 @@ impl Drill {
         }
 
         self.check();
+        primary.insist(&["lease", "revoke", "-prefix", "-sync", ORPHANS]);
+        let holder = primary.nodes[primary.active()].client(&token);
+        assert_eq!(send(&holder, &ApiRequest::get("auth/token/lookup-self")).0, 403);
         let password = until(|| self.static_password());
         until(|| require(self.static_password()? != password, || "no rotation is made".to_owned()));
         site.renew_certificates(&format!("n{:x}.test", self.random.next_u64()));
-        // SIGKILL would leave the shared memory of libfaketime behind.
+
         site.end("TERM", &all);
         self.sites[index].nodes.iter_mut().for_each(|node| node.machine.variables.clear());
         self.sites[index].start(&all, &[]);
@@ -205,32 +215,19 @@ fn copy(from: &Path, to: &Path) {
     let mut command = Command::new("cp");
     command.args(["-a", "--sparse=never"]).arg(from.join(".")).arg(to.join(""));
     outcome(command).unwrap();
-}
-
-/// Lets the next server of a machine take the error of its clock from a file.
-fn use_fake_clock(node: &mut Node) {
-    node.machine.variables = vec![
-        ("LD_PRELOAD", FAKETIME.to_owned()),
-        ("FAKETIME_TIMESTAMP_FILE", node.file("clock", "+0")),
-        ("FAKETIME_CACHE_DURATION", "1".to_owned()),
-        // Timeouts use another clock, which has no date.
-        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
-        ("NO_FAKE_STAT", "1".to_owned()),
-    ];
+    // A later power failure must not take the copy back.
+    assert!(Command::new("sync").arg("-f").arg(to).status().unwrap().success());
 }
 
 /// Sets the error of a node's clock in seconds, and waits until the node shows it.
 fn set_clock(node: &Node, error: i64) {
-    let new = node.file("clock.new", &format!("{error:+}"));
-    fs::rename(new, node.machine.home().join("clock")).unwrap();
+    set_clock_error(node.machine.home(), error);
     // The certificate may be from the future.
     let client =
         Client::from_settings(ClientSettings { tls_skip_verify: true, ..node.settings() }).unwrap();
     until(|| {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() as i64;
         let (_, health) = send(&client, &ApiRequest::get("sys/health"));
-        let shown = health["server_time_utc"].as_i64().unwrap_or_default();
-        require((shown - now - error).abs() < HOUR, || format!("{} reports {health}", node.id))
+        require(shows_error(&health, error), || format!("{} reports {health}", node.id))
     });
 }
 
