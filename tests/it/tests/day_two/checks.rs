@@ -12,7 +12,7 @@ use super::{
     clients::can_log_in,
     node::{Node, call, string},
     require,
-    site::{Site, WEST},
+    site::{SCHEDULE, Site, WEST},
     until,
 };
 
@@ -32,6 +32,7 @@ impl Drill {
                 require(status == DR_SECONDARY, || format!("{} reports {status} {body}", node.id))?;
             }
             west.attempt(&["operator", "connectivity", "-wait=0"])?;
+            self.sites.iter().try_for_each(Site::require_duties)?;
             primary.attempt(&["operator", "replication", "status"])
         });
         self.clients.verify(&primary.clients(&[]), &self.database);
@@ -81,9 +82,7 @@ impl Drill {
 
     /// Returns the password of the static role if the database accepts it.
     pub(super) fn static_password(&self) -> Result<String, String> {
-        let primary = &self.sites[self.primary];
-        let client = primary.nodes[primary.find_active()?].client(&primary.token);
-        let data = &call(&client, &ApiRequest::get("database/static-creds/billing"))?["data"];
+        let data = &self.sites[self.primary].get("database/static-creds/billing")?;
         require(can_log_in(&self.database, data), || format!("the database refuses {data}"))?;
         Ok(string(&data["password"]))
     }
@@ -95,16 +94,32 @@ impl Site {
         stalled.len() * 2 < self.nodes.len()
     }
 
-    /// Returns the status of DR replication.
-    pub(super) fn replication(&self) -> Result<Value, String> {
-        let client = self.nodes[self.find_active()?].client(&self.token);
-        Ok(call(&client, &ApiRequest::get("sys/replication/dr/status"))?["data"].take())
+    /// Requires a snapshot schedule, and that no node has a problem or holds its work.
+    fn require_duties(&self) -> Result<(), String> {
+        self.get(SCHEDULE)?;
+        let conditions = self.conditions()?;
+        let is_harmless = |it: &Value| it["severity"] == "warning" && it["code"] != "hold";
+        require(conditions.iter().all(is_harmless), || {
+            format!("{} reports {conditions:?}", self.name)
+        })
     }
 
-    /// Returns the state of autopilot.
-    pub(super) fn autopilot(&self) -> Result<Value, String> {
+    /// Returns the conditions of the cluster and of its nodes. The earlier release has none.
+    pub(super) fn conditions(&self) -> Result<Vec<Value>, String> {
+        let report = self.get("sys/ha-status/connectivity")?;
+        let owners = report["nodes"].as_array().into_iter().flatten().chain([&report]);
+        Ok(owners.filter_map(|it| it["conditions"].as_array()).flatten().cloned().collect())
+    }
+
+    /// Returns the status of DR replication.
+    pub(super) fn replication(&self) -> Result<Value, String> {
+        self.get("sys/replication/dr/status")
+    }
+
+    /// Reads a path from the active node, and returns the `data` of the response.
+    fn get(&self, path: &str) -> Result<Value, String> {
         let client = self.nodes[self.find_active()?].client(&self.token);
-        Ok(call(&client, &ApiRequest::get("sys/storage/raft/autopilot/state"))?["data"].take())
+        Ok(call(&client, &ApiRequest::get(path))?["data"].take())
     }
 }
 
@@ -131,6 +146,8 @@ fn compare_health(node: &Node, token: &str) -> Result<Result<(), String>, String
     require((status == 200) == served.is_ok() || (is_read_only && lookup().is_ok()), || {
         format!("{} reports {status} {body}, but a client gets {served:?}", node.id)
     })?;
+    let is_explained = body["sealed"] == true || problems.is_some_and(|it| !it.is_empty());
+    require(status != 503 || is_explained, || format!("{} names no problem: {body}", node.id))?;
     Ok(served)
 }
 
@@ -152,7 +169,7 @@ fn compare_link(primary: &Site, secondary: &Site, must_progress: bool) -> Result
 fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
     let index = |node: &Node, name: &str| node.get("sys/leader").1[name].as_u64();
     let head = index(&site.nodes[site.find_active()?], "raft_committed_index");
-    let state = site.autopilot()?;
+    let state = site.get("sys/storage/raft/autopilot/state")?;
     if !stalled.is_empty() {
         let report = site.attempt(&["operator", "connectivity", "-wait=0"]);
         require(report.is_err(), || format!("a member stores nothing, but: {report:?}"))?;

@@ -85,6 +85,11 @@ impl Drill {
             });
         }
         self.check_during_fault(site, &[node]);
+        until(|| {
+            let conditions = self.sites[site].conditions()?;
+            let is_named = conditions.iter().any(|it| it["code"] == "storage");
+            require(is_named, || format!("no condition names the full disk: {conditions:?}"))
+        });
         filler.remove();
     }
 

@@ -8,6 +8,7 @@ use std::{
 use client::Client;
 use conformance::Random;
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use testkit::postgresql;
 
 use super::{
@@ -21,6 +22,7 @@ use crate::support::binary;
 pub(super) const WEST: usize = 0;
 /// Index of the site with one node, on the storage `file` or `postgresql`.
 pub(super) const EAST: usize = 1;
+pub(super) const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/often";
 /// Keeps the leader on a busy machine.
 const STEADY: &str = "-storage-setting=performance_multiplier=3";
 
@@ -35,6 +37,8 @@ pub(super) struct Site {
     pub(super) seal: Option<StaticSeal>,
     /// Whether the data is in PostgreSQL, and so not on the disks of the nodes.
     pub(super) is_on_postgresql: bool,
+    /// The folder of the automatic snapshots, which all machines of the site have.
+    snapshots: TempDir,
     program: PathBuf,
     logs: PathBuf,
     /// Number of machines so far.
@@ -73,6 +77,7 @@ impl Site {
             key: String::new(),
             seal: random.percent(50).then(|| StaticSeal::new(random)),
             is_on_postgresql: false,
+            snapshots: TempDir::new().unwrap(),
             program: program.to_owned(),
             logs: logs.to_owned(),
             machines: 0,
@@ -91,7 +96,7 @@ impl Site {
         let seal = self.seal.iter().flat_map(StaticSeal::flags).collect::<Vec<_>>();
         let mut flags = [&["-first", &id], flags].concat();
         flags.extend(seal.iter().map(String::as_str));
-        flags.extend(node.is_recent.then_some(["-audit-log", "-daily-snapshots"]).iter().flatten());
+        flags.extend(node.is_recent.then_some("-audit-log"));
         if self.key.is_empty() {
             let printed = node.machine.json(&[&flags[..], &["-key-shares=1"]].concat());
             (self.key, self.token) = (string(&printed["keys"][0]), string(&printed["root_token"]));
@@ -103,6 +108,8 @@ impl Site {
         }
         node.enrolled = Instant::now();
         self.nodes.push(node);
+        let folder = format!("path_prefix={}", self.snapshots.path().display());
+        self.insist(&["write", SCHEDULE, "interval=1m", &folder]);
     }
 
     /// Sets up three Raft nodes. The first one gets further flags.
