@@ -39,14 +39,9 @@ async fn no_user_is_handed_out_after_the_clock_has_jumped_past_its_creation() {
     let (folder, database) = (TempDir::new().unwrap(), postgresql::Server::start().unwrap());
     let (mut server, root) = TestServer::dev_with(adjustable_clock(folder.path())).await;
     database.sql("CREATE TABLE go ()").unwrap();
-    let url = database.url();
-    let connection = json!({
-        "plugin_name": "postgresql-database-plugin", "connection_url": url, "allowed_roles": "*",
-    });
+    connect(&root, &database).await;
     let wait = "DO $$ BEGIN WHILE NOT EXISTS (SELECT FROM go) LOOP PERFORM pg_sleep(0.05); END LOOP; END $$";
     let role = json!({"db_name": "db", "creation_statements": [wait, r#"CREATE ROLE "{{name}}""#]});
-    root.write("sys/mounts/database", &json!({"type": "database"})).await.unwrap();
-    root.write("database/config/db", &connection).await.unwrap();
     root.write("database/roles/app", &role).await.unwrap();
     let has_rows = |query| !database.sql(query).unwrap().is_empty();
 
@@ -63,4 +58,29 @@ async fn no_user_is_handed_out_after_the_clock_has_jumped_past_its_creation() {
     let users = "SELECT rolname FROM pg_roles WHERE rolname ~ '^v-'";
     server.until("drop the user", async |_| !has_rows(users)).await;
     server.stop();
+}
+
+#[tokio::test]
+async fn rotations_go_on_after_a_clock_that_was_ahead() {
+    let (folder, database) = (TempDir::new().unwrap(), postgresql::Server::start().unwrap());
+    let (mut server, root) = TestServer::dev_with(adjustable_clock(folder.path())).await;
+    database.sql("CREATE ROLE billing LOGIN").unwrap();
+    connect(&root, &database).await;
+    jump(&server, folder.path(), 7200).await;
+    let role = json!({"db_name": "db", "username": "billing", "rotation_period": 5});
+    root.write("database/static-roles/billing", &role).await.unwrap();
+    jump(&server, folder.path(), 0).await;
+    let first = password(&root).await;
+    server.until("rotate the password", async |_| password(&root).await != first).await;
+    server.stop();
+}
+
+/// Mounts the engine with the connection `db`.
+async fn connect(root: &Client, database: &postgresql::Server) {
+    let url = database.url();
+    let connection = json!({
+        "plugin_name": "postgresql-database-plugin", "connection_url": url, "allowed_roles": "*",
+    });
+    root.write("sys/mounts/database", &json!({"type": "database"})).await.unwrap();
+    root.write("database/config/db", &connection).await.unwrap();
 }

@@ -42,6 +42,8 @@ pub fn open() -> Arc<dyn Backend> {
 #[derive(Default)]
 struct DatabaseEngine {
     pools: pool::Pools,
+    /// The last entry that the search for rotations from a wrong clock has read.
+    searched: parking_lot::Mutex<String>,
 }
 
 /// A stored change of a database.
@@ -78,7 +80,7 @@ impl Engine for DatabaseEngine {
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
-        if call.is_primary { rotation::start_due(call).await } else { Ok(()) }
+        if call.is_primary { rotation::start_due(self, call).await } else { Ok(()) }
     }
 
     async fn close(&self) {

@@ -30,6 +30,9 @@ const DUE: &str = "due/";
 /// Pause before a rotation that could not start is tried again.
 const RETRY_TIME: Duration = Duration::from_secs(60);
 
+/// Time by which the clock of an earlier active node may be ahead without being wrong.
+const SKEW_MAX: Duration = Duration::from_secs(120);
+
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct StaticRole {
@@ -94,12 +97,22 @@ impl Settings {
 impl StaticRole {
     /// Plans the first rotation after `start`. The caller stores the role.
     pub(crate) fn plan(&mut self, view: &dyn View, name: &str, start: Timestamp) -> Result<()> {
+        self.next_rotation = self.first_after(start)?;
+        self.set_due(view, name, self.next_rotation)
+    }
+
+    fn first_after(&self, start: Timestamp) -> Result<Option<Timestamp>> {
         let timing = &self.settings.timing;
-        self.next_rotation = match timing.rotation_schedule.as_str() {
+        Ok(match timing.rotation_schedule.as_str() {
             "" => Some(after(start, timing.rotation_period.into())),
             schedule => Schedule::parse(schedule)?.next(start),
-        };
-        self.set_due(view, name, self.next_rotation)
+        })
+    }
+
+    /// Reports whether the next rotation is later than the settings allow.
+    fn is_planned_too_late(&self, now: Timestamp) -> bool {
+        let latest = self.first_after(after(now, SKEW_MAX)).ok().flatten();
+        self.due.zip(latest).is_some_and(|(due, latest)| due > latest)
     }
 
     /// Moves or removes the role's entry in the folder of planned rotations.
@@ -207,14 +220,16 @@ async fn try_password(
 }
 
 /// Starts as many of the due rotations as fit into one commit.
-pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
+pub(crate) async fn start_due(engine: &DatabaseEngine, call: BackgroundCall<'_>) -> Result<()> {
     let BackgroundCall { view, now, .. } = call;
     // Each role changes three keys.
-    for key in view.list(DUE, "", view.writes_max() / 3).await?.keys {
+    let mut room = view.writes_max() / 3;
+    for key in view.list(DUE, "", room).await?.keys {
         let Some((seconds, name)) = key.split_once('-') else { continue };
         if seconds.parse().is_ok_and(|seconds: i64| seconds > now.as_second()) {
             break;
         }
+        room = room.saturating_sub(1);
         let Some(mut role) = STATIC_ROLES.get(view, name).await? else { continue };
         // The list is not checked by the commit, so only the record of the role counts.
         if role.due.is_none_or(|due| due > now) {
@@ -226,6 +241,31 @@ pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
             continue;
         }
         start_or_postpone(call, name, role).await?;
+    }
+    if room > 0 { correct_plans(engine, call, room).await } else { Ok(()) }
+}
+
+/// Plans rotations again that a clock has put too far ahead. Each call looks at the next `count` roles.
+async fn correct_plans(
+    engine: &DatabaseEngine,
+    call: BackgroundCall<'_>,
+    count: usize,
+) -> Result<()> {
+    let BackgroundCall { view, now, .. } = call;
+    let searched = engine.searched.lock().clone();
+    let keys = view.list(DUE, &searched, count).await?.keys;
+    *engine.searched.lock() = keys.get(count - 1).cloned().unwrap_or_default();
+    for (_, name) in keys.iter().filter_map(|key| key.split_once('-')) {
+        // A damaged role must not stop the rotations of the others.
+        let seen = STATIC_ROLES.get(&PeekView(view), name).await.ok().flatten();
+        if seen.is_some_and(|role| role.is_planned_too_late(now))
+            && let Some(mut role) = STATIC_ROLES.get(view, name).await?
+            && role.is_planned_too_late(now)
+        {
+            role.last_rotation = role.last_rotation.map(|last| last.min(now));
+            role.plan(view, name, now)?;
+            STATIC_ROLES.put(view, name, &role)?;
+        }
     }
     Ok(())
 }
