@@ -106,7 +106,9 @@ impl Site {
 
     /// Returns the conditions of the cluster and of its nodes. The earlier release has none.
     pub(super) fn conditions(&self) -> Result<Vec<Value>, String> {
-        let report = self.get("sys/ha-status/connectivity")?;
+        // The report waits for members that are behind, longer than a client of the drill does.
+        let printed = self.attempt(&["read", "-format=json", "sys/ha-status/connectivity"])?;
+        let report = serde_json::from_str::<Value>(&printed).unwrap()["data"].take();
         let owners = report["nodes"].as_array().into_iter().flatten().chain([&report]);
         Ok(owners.filter_map(|it| it["conditions"].as_array()).flatten().cloned().collect())
     }

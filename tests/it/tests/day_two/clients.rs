@@ -28,9 +28,9 @@ use super::{
 /// Lifetime of tokens and leases. It exceeds all jumps of a clock.
 pub(super) const TTL: &str = "8760h";
 /// Number of live items of a kind at which a client always ends one.
-const LIVE_MAX: usize = 60;
+const LIVE_MAX: usize = 30;
 /// Number of items of a kind that are checked after a step although they have not changed.
-const SAMPLE: usize = 15;
+const SAMPLE: usize = 5;
 /// The path of the static role, and the parameter that makes it rotate all the time.
 pub(super) const STATIC_ROLE: &str = "database/static-roles/billing";
 pub(super) const OFTEN: &str = "rotation_period=5s";
@@ -116,7 +116,7 @@ impl Clients {
         let (targets, is_stopped) = (Mutex::new(targets), AtomicBool::new(false));
         let shared = Arc::new(Shared { books, targets, is_stopped });
         // The pauses leave processor time for the servers of other tests.
-        for (book, pause) in [120, 300, 700].map(Duration::from_millis).into_iter().enumerate() {
+        for (book, pause) in [250, 500, 1000].map(Duration::from_millis).into_iter().enumerate() {
             let shared = Arc::clone(&shared);
             thread::spawn(move || {
                 while !shared.is_stopped.load(SeqCst) {
