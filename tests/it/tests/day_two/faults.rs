@@ -181,6 +181,8 @@ impl Drill {
         let victims = if jump == FAR_AHEAD { all.clone() } else { self.victims(index) };
         println!("  by {} hours", jump / HOUR);
         let site = &self.sites[index];
+        // A node that still asks for its certificate would get one that the clients refuse.
+        site.renew_certificates("before.test");
         victims.iter().for_each(|node| set_clock(&site.nodes[*node], jump));
         self.check_during_fault(index, &[]);
         let primary = &self.sites[self.primary];
