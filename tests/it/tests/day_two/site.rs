@@ -140,9 +140,8 @@ impl Site {
     pub(super) fn enroll_again(&mut self, node: usize, flags: &[&str]) {
         let (join, key) = (self.join_flag(flags), self.key_flag(&self.nodes[node]));
         let node = &mut self.nodes[node];
-        let mut setup = node.machine.command(&node.machine.program);
-        setup.args(["operator", "setup", "-yes", "-join-timeout=60s", &join]).args(key);
-        setup.arg(format!("-dir={}", node.machine.dir.display()));
+        let mut setup = node.machine.wizard(&["-join-timeout=60s", &join]);
+        setup.args(key);
         outcome(setup).unwrap_or_else(|error| panic!("{} does not enroll again: {error}", node.id));
         node.enrolled = Instant::now();
     }
