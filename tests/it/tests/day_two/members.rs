@@ -30,7 +30,7 @@ impl Drill {
         }
     }
 
-    /// Restarts a node with other ports for clients and for the cluster.
+    /// Restarts a node with other ports for clients and for the cluster, and enrolls it again.
     pub(super) fn change_address(&mut self) {
         let index = self.any_site();
         let number = self.any_node(index);
@@ -38,6 +38,12 @@ impl Drill {
         site.nodes[number].end("TERM");
         site.nodes[number].change_ports();
         site.start(&[number], &[]);
+        let node = &site.nodes[number];
+        let mut flags = vec![format!("-node-id={}", node.id)];
+        flags.extend(
+            (site.nodes.len() == 1).then(|| format!("-join-address={}", node.machine.address)),
+        );
+        site.enroll_again(number, &flags.iter().map(String::as_str).collect::<Vec<_>>());
         // A secondary learns new addresses only from a node that it still reaches.
         if index == self.primary && site.nodes.len() == 1 {
             self.update_primary(true);
