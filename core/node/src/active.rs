@@ -260,6 +260,21 @@ pub(crate) async fn back_off(tried: u32) {
     tokio::time::sleep(Duration::from_micros(most * u64::from(jitter) / 255)).await;
 }
 
+/// Stores a claim again if the stored keyring cannot decrypt it, because a restore has undone a key
+/// rotation. Otherwise the next active node would not continue the history of replication.
+pub(crate) async fn keep_claim_readable(
+    barrier: &Barrier,
+    lease: &LeaderLease,
+    own: Option<Claim>,
+) -> Result<Option<Claim>> {
+    match own {
+        Some(own) if barrier.get(ACTIVATION).await.is_err() => {
+            claim(barrier, lease, Some(&own)).await
+        }
+        own => Ok(own),
+    }
+}
+
 /// Stores a new claim (fencing token), so that earlier active nodes can no longer write. `previous`
 /// is the claim of this node that it replaces.
 ///

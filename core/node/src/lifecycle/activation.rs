@@ -47,6 +47,7 @@ impl Node {
         }
         barrier.reset_parsed_values(self.cache.is_some());
         self.refresh_keys(unsealed).await?;
+        let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
         let claim = roles::begin::start_stream(&barrier, claim, self.has_ha()).await?;
         let control = Arc::new(NodeControl::new(self.weak_self.clone()));
         let (lease, clock) = (Arc::clone(lease), self.clock.clone());

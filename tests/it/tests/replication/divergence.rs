@@ -24,7 +24,7 @@ const DIVERGED: &[&str] = &["not in the history of the primary", "promote the se
 #[tokio::test]
 async fn a_restored_snapshot_stops_the_secondaries() {
     let start = |name| Site::start(name, Storage::File);
-    let (west, mut east, mut north) =
+    let (mut west, mut east, mut north) =
         tokio::join!(Site::start("west", Storage::Raft), start("east"), start("north"));
     east.join(DR, &west).await;
     north.join(DR, &west).await;
@@ -33,6 +33,7 @@ async fn a_restored_snapshot_stops_the_secondaries() {
     let file = fs::File::create(&path).unwrap();
     let saved = client.transfer(&ApiRequest::get(SNAPSHOT), Transfer::Download(&file)).await;
     saved.unwrap().check().unwrap();
+    west.write("sys/rotate", json!({})).await;
     ledger.write(&west, 10).await;
     east.catch_up(DR, &west).await;
     north.catch_up(DR, &west).await;
@@ -45,6 +46,11 @@ async fn a_restored_snapshot_stops_the_secondaries() {
 
     north.reports(DR, DIVERGED).await;
     north.write("sys/replication/dr/secondary/update-primary", json!({})).await;
+    north.catch_up(DR, &west).await;
+    // The next activation continues the history, although the restore has undone a rotation.
+    west.kill_all();
+    west.restart_all().await;
+    restored.write(&west, 5).await;
     north.catch_up(DR, &west).await;
     north.has_no_problem(DR).await;
     north.promote(DR).await;
