@@ -22,6 +22,8 @@ pub(super) struct Succession {
     is_testing: bool,
     /// Time when this node last made way.
     stepped_down: Option<Instant>,
+    /// Time when this node last logged that it has no successor.
+    warned: Option<Instant>,
 }
 
 impl Node {
@@ -74,10 +76,21 @@ impl Node {
                 && is_voter(standby)
                 && !standby.conditions.iter().any(is_unfit)
         });
-        let last = self.checks.lock().succession.stepped_down;
-        if has_successor && last.is_none_or(|time| time.elapsed() > PAUSE) {
-            self.checks.lock().succession.stepped_down = Some(Instant::now());
-            self.step_down("it cannot write the audit log");
+        if has_successor {
+            if is_due(&mut self.checks.lock().succession.stepped_down) {
+                self.step_down("it cannot write the audit log");
+            }
+        } else if self.has_ha() && is_due(&mut self.checks.lock().succession.warned) {
+            tracing::warn!("this node cannot write the audit log, and no standby can take over");
         }
     }
+}
+
+/// Reports whether [`PAUSE`] has passed since the `last` time, and then starts it again.
+fn is_due(last: &mut Option<Instant>) -> bool {
+    let is_due = last.is_none_or(|time| time.elapsed() > PAUSE);
+    if is_due {
+        *last = Some(Instant::now());
+    }
+    is_due
 }

@@ -79,8 +79,7 @@ async fn an_audit_log_that_fails_everywhere_causes_no_failover() {
     set_audit_broken(&first.server, true);
     first.root.read("sys/mounts").await.unwrap_err();
     reports(&second.server, 503, &["audit"]).await;
-    // Only time can show that something does not happen: the step-down is due after 12 s.
-    tokio::time::sleep(std::time::Duration::from_secs(14)).await;
+    first.server.logged("no standby can take over").await;
     assert!(!has_line(&first.server, &["steps down"]));
 
     set_audit_broken(&second.server, false);
