@@ -296,7 +296,26 @@ fn after(time: Timestamp, pause: Duration) -> Timestamp {
 
 #[cfg(test)]
 mod tests {
-    use super::{SavedSnapshot, ScheduleHistory, Timestamp, last_in_bucket, with_snapshot};
+    use super::{
+        SavedSnapshot, ScheduleHistory, ScheduleState, Schedules, SnapshotSchedule, Timestamp,
+        last_in_bucket, with_snapshot,
+    };
+
+    #[test]
+    fn a_schedule_is_overdue_after_half_an_interval_more() {
+        let schedules = Schedules::default();
+        let state = ScheduleState {
+            schedule: SnapshotSchedule { interval: 3600, ..SnapshotSchedule::default() },
+            history: ScheduleHistory::new(Timestamp::UNIX_EPOCH),
+            errors: 0,
+            last_error: String::new(),
+            retry: None,
+        };
+        schedules.states.lock().insert("hourly".to_owned(), state);
+        let at = |second| schedules.conditions(Timestamp::from_second(second).unwrap());
+        assert_eq!(at(5400), []);
+        assert_eq!(at(5401)[0].code, "backup-overdue");
+    }
 
     #[test]
     fn a_wrong_clock_neither_stops_a_schedule_nor_lets_it_delete_older_objects() {

@@ -13,6 +13,7 @@ pub(crate) use self::engine::kind;
 use crate::tests::server::{Server, TestRequest};
 
 mod closing;
+mod conditions;
 mod dr_wait;
 mod engine;
 mod handlers;

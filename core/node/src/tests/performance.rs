@@ -59,8 +59,10 @@ async fn a_cluster_that_joins_loses_its_data_and_tokens() {
     south.write("sys/replication/performance/secondary/enable", json!({"token": token})).await;
     south.storage.call_blocked().await;
     assert_refused(south.get("kv/b", "").await, Code::Unavailable, "first copy");
+    assert_eq!(south.node.outages(), [sys::Fault::SECONDARY_INCOMPLETE]);
     south.restart().await;
     south.catch_up(Performance, &west).await;
+    assert_eq!(south.node.outages(), []);
     south.server.root = south.generate("sys/generate-root").await;
     assert!(!south.may_read(&old_root, OWN_TOKEN).await);
     assert!(!south.may_read(&west.root, OWN_TOKEN).await);

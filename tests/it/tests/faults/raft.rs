@@ -35,6 +35,8 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
             })
             .await;
         is_refused(&root).await;
+        let health = root.health().await.unwrap();
+        assert!(health.status == 200 && health.text.contains(r#""problems":["storage"]"#));
         assert_value(&root, "kv/before", "1").await;
         assert_eq!(read(&root, "kv/during").await.0, 404);
         let snapshot = root.send(&ApiRequest::get("sys/storage/raft/snapshot")).await.unwrap();

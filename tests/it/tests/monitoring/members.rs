@@ -115,6 +115,9 @@ async fn check_missing_majority(distance: usize) {
     node.server.logged(CAUSE).await;
     let reply = node.root.send(&ApiRequest::get("sys/mounts")).await.unwrap();
     assert!(reply.status == 503 && reply.text.contains(CAUSE), "{} {}", reply.status, reply.text);
+    let health = ApiRequest::get("sys/health").query("standbycode", "200");
+    let health = node.root.send(&health).await.unwrap();
+    assert!(health.status == 503 && health.text.contains("no-majority"), "{}", health.text);
     assert!(distance != 0 || has_line(&node.server, &["WARN", "steps down, because"]));
 }
 

@@ -78,6 +78,7 @@ async fn a_test_copy_changes_no_database_until_its_release() {
     periodic::run_all(&lab.active()).await;
     until("the task is held", async || lab.active().intents.has_held()).await;
     assert_eq!(lab.get("sys/hold", "").await.unwrap()["held"], true);
+    assert!(lab.node.conditions().iter().any(|it| it.is(sys::Fault::HOLD)));
     assert_eq!(
         lab.get("auth/token/lookup-self", &token).await.unwrap_err().code,
         Code::PermissionDenied
