@@ -56,6 +56,9 @@ pub struct Lease {
     /// State of the revocation of the lease.
     #[serde(default)]
     pub state: LeaseState,
+    /// Whether the lease was revoked. It then stays ended, even if the clock is set back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revoked: bool,
 }
 
 /// Token or secret that ends with a lease.
@@ -93,9 +96,14 @@ pub enum LeaseState {
 }
 
 impl Lease {
-    /// Returns this lease with `now` as its expiry time.
+    /// Returns this lease after its revocation at `now`.
     pub(crate) fn ended(&self, now: Timestamp) -> Self {
-        Self { expires: now, ..self.clone() }
+        Self { expires: now, revoked: true, ..self.clone() }
+    }
+
+    /// Reports whether the record says that the lease has ended.
+    pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
+        self.expires <= now || self.revoked || matches!(self.state, LeaseState::Irrevocable { .. })
     }
 
     /// Returns this lease after a renewal at `now` by `ttl`.

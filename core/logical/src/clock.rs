@@ -8,7 +8,15 @@ use std::{
     time::Duration,
 };
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+
+/// Time by which the clock of another node may be ahead without being wrong.
+pub const AHEAD_MAX: SignedDuration = SignedDuration::from_mins(5);
+
+/// Reports whether a stored time stems from a wrong clock, so that nothing may wait for it.
+pub fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
+    time.duration_since(now) > AHEAD_MAX
+}
 
 /// A system clock, or a manual clock for tests.
 #[derive(Clone, Debug, Default)]

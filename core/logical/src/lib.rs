@@ -42,7 +42,7 @@ pub use crate::{
     auth::{Alias, Auth, LockoutRules, Login, LoginTerms, TokenType},
     backend::{Backend, BackgroundCall, LeaseCall, LoginAttempt, LoginRenewal},
     call::{Call, Caller, MountInfo, TemplateValues, WriteTarget},
-    clock::Clock,
+    clock::{AHEAD_MAX, Clock, is_ahead},
     data::Data,
     description::{BackendDescription, EndpointDescription, OperationDescription},
     endpoint::{BinaryBody, EndpointInfo, TextParser, Writes},

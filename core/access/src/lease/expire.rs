@@ -22,9 +22,12 @@ const TRIES_MAX: u32 = 6;
 /// Pause before the first retry of a failed lease revocation. Each further pause is twice as long.
 const PAUSE: Duration = Duration::from_secs(10);
 
+/// Longest pause before a retry.
+pub(super) const PAUSE_MAX: Duration = Duration::from_hours(1);
+
 /// Shortest and longest pause before a retry of an irrevocable lease. Between them, the pause is the
 /// time since the end of the lease, so it doubles with each attempt.
-const IRREVOCABLE_PAUSES: [Duration; 2] = [Duration::from_mins(5), Duration::from_hours(1)];
+const IRREVOCABLE_PAUSES: [Duration; 2] = [Duration::from_mins(5), PAUSE_MAX];
 
 /// Maximum length of the error in the record of a lease, in bytes.
 const ERROR_BYTES_MAX: usize = 1024;
@@ -79,8 +82,7 @@ impl Leases {
     /// Ends an expired lease. If it was renewed in the meantime, this only sets its timer again.
     pub async fn expire(&self, view: &dyn View, id: &LeaseId, now: Timestamp) -> Result<()> {
         let Some(lease) = self.records.get(view, id).await? else { return Ok(()) };
-        // An irrevocable lease has ended, even if the clock was set back since.
-        if lease.expires > now && !matches!(lease.state, LeaseState::Irrevocable { .. }) {
+        if !lease.has_ended(now) {
             self.records.set_timer(view, id, TimerState::Unset, timer_state(&lease));
             return Ok(());
         }

@@ -113,7 +113,12 @@ impl Leases {
         for _ in 0..max {
             let Some(id) = self.records.timers.next_unread() else { return Ok(false) };
             let lease = self.records.get(view, &id).await?;
-            let state = lease.as_ref().map_or(TimerState::Unset, timer_state);
+            let state = match lease.as_ref().map(|lease| (timer_state(lease), lease.revoked)) {
+                // A clock that was ahead may have written the time of the revocation.
+                Some((TimerState::At(_), true)) => TimerState::At(Timestamp::UNIX_EPOCH),
+                Some((state, _)) => state,
+                None => TimerState::Unset,
+            };
             self.records.timers.mark_read(&id, state);
         }
         Ok(true)
@@ -168,6 +173,7 @@ impl Leases {
             ends_by,
             renewable: terms.renewable,
             state: LeaseState::Live,
+            revoked: false,
         };
         self.records.insert(view, &lease_id, &lease)?;
         let terms = LeaseTerms { ttl: lifetime.ttl, internal: Some(internal), ..terms };
@@ -290,7 +296,7 @@ impl Leases {
 
     /// Reports whether neither a lease nor the token that it belongs to has ended.
     async fn is_live(&self, view: &dyn View, lease: &Lease, now: Timestamp) -> Result<bool> {
-        if lease.expires <= now || self.records.revoked.covers(&lease.path, lease.issued, now) {
+        if lease.has_ended(now) || self.records.revoked.covers(&lease.path, lease.issued, now) {
             return Ok(false);
         }
         Ok(lease.owner.is_empty() || self.tokens.entry(view, &lease.owner, now).await?.is_some())

@@ -9,8 +9,12 @@ use std::{
 };
 
 use jiff::Timestamp;
+use logical::is_ahead;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use super::expire::PAUSE_MAX;
+use crate::time::after;
 
 #[cfg(test)]
 mod tests;
@@ -36,9 +40,25 @@ struct Queues {
     irrevocable: BTreeMap<LeaseId, Timestamp>,
     /// Timers of the irrevocable leases, which do not count as leases.
     retries: BTreeSet<(Timestamp, LeaseId)>,
+    /// The time of the last look for due timers.
+    checked: Timestamp,
 }
 
 impl Queues {
+    /// After the clock was set back, makes the timers due that may belong to revocations.
+    fn follow_clock(&mut self, now: Timestamp) {
+        let before = std::mem::replace(&mut self.checked, now);
+        if !is_ahead(before, now) {
+            return;
+        }
+        let later = self.due.split_off(&(after(before, PAUSE_MAX), LeaseId::from("")));
+        let near = std::mem::replace(&mut self.due, later);
+        self.due.extend(near.into_iter().map(|(_, id)| (now, id)));
+        for (_, id) in std::mem::take(&mut self.retries) {
+            self.add_irrevocable(&id, now);
+        }
+    }
+
     /// Removes the retry of an irrevocable lease. Returns `false` for any other lease.
     fn remove_irrevocable(&mut self, id: &LeaseId) -> bool {
         let Some(time) = self.irrevocable.remove(id) else { return false };
@@ -99,6 +119,7 @@ impl Timers {
     /// Removes and returns up to `max` leases that have expired.
     pub(crate) fn due(&self, now: Timestamp, max: usize) -> Vec<LeaseId> {
         let mut state = self.state.lock();
+        state.follow_clock(now);
         let mut ended = Vec::new();
         let Queues { due, retries, .. } = &mut *state;
         for timers in [due, retries] {

@@ -46,7 +46,7 @@ impl Leases {
         };
         let deadline = after(lease.issued, time);
         let held_until = deadline.min(lease.expires);
-        self.records.update(view, id, &lease, &lease.ended(held_until))?;
+        self.records.update(view, id, &lease, &Lease { expires: held_until, ..lease.clone() })?;
         Ok(Some(UndeliveredLease { id: id.into(), held_until, expires: lease.expires, deadline }))
     }
 

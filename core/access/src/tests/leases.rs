@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use logical::{Data, LeaseTerms, Result};
+use logical::{Clock, Data, LeaseTerms, Result};
 use serde_json::json;
 
 use crate::{
@@ -259,6 +259,35 @@ async fn an_irrevocable_lease_is_revoked_when_its_backend_works_again() -> Resul
         assert_eq!(revoked_count(&server), 1);
         assert!(server.store.keys("sys/expire/id/db/").is_empty());
         assert!(server.access.leases.irrevocable(&server.store.begin()).await?.is_empty());
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_revocation_does_not_wait_for_the_time_of_a_clock_that_was_ahead() -> Result<()> {
+    for (failures, restarts) in [(0, true), (1, false), (1, true), (6, false)] {
+        let mut server = TestServer::new().await?;
+        let right = server.now();
+        server.clock.advance(240 * HOUR);
+        let id = register(&server, &server.root, "db/creds/a", HOUR).await?;
+        let kept = register(&server, &server.root, "db/creds/b", 7 * HOUR).await?;
+        revoke_prefix(&server, &id, RevokeMode::Queued).await?;
+        *server.mounts.refuses.lock() = true;
+        for _ in 0..failures {
+            server.clock.advance(HOUR);
+            server.work().await?;
+        }
+        *server.mounts.refuses.lock() = false;
+        server.clock = Clock::manual(right);
+        if restarts {
+            server = server.restarted().await?;
+        }
+        let (leases, view) = (&server.access.leases, server.store.begin());
+        assert_eq!(leases.lookup(&view, &id, right).await?.expires, right);
+        assert!(leases.renew(&view, &id, HOUR, right).await.is_err());
+        server.work().await?;
+        assert_eq!(server.store.keys("sys/expire/id/db/"), [format!("sys/expire/id/{kept}")]);
+        assert_eq!((revoked_count(&server), leases.count()), (1, 1));
     }
     Ok(())
 }

@@ -200,6 +200,7 @@ impl TokenEntry {
             ends_by: None,
             renewable: self.renewable,
             state: LeaseState::Live,
+            revoked: false,
         };
         Some((format!("{}/{id}", self.path), lease))
     }

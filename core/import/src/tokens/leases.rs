@@ -92,6 +92,7 @@ fn put(
         ends_by: None,
         renewable: secret.take("renewable")?,
         state: if error.is_empty() { LeaseState::Live } else { LeaseState::Irrevocable { error } },
+        revoked: false,
     };
     let mut token = import::stored_text(Secret::new(rest.take::<String>("client_token")?).expose());
     if rest.take::<u8>("token_type")? == BATCH {
