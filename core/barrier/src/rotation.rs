@@ -99,7 +99,8 @@ impl RotationConfig {
         let interval = SignedDuration::try_from(self.interval).unwrap_or(SignedDuration::MAX);
         if key.encryptions >= self.max_operations {
             Some(RotationReason::Operations)
-        } else if !self.interval.is_zero() && age >= interval {
+        } else if !self.interval.is_zero() && age.abs() >= interval {
+            // The age is negative if the key stems from a clock that was ahead.
             Some(RotationReason::Interval)
         } else if key.encryptions == 0 && age > UNCOUNTED_AGE_MAX {
             Some(RotationReason::Uncounted)

@@ -9,9 +9,12 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::{Page, PrefixView, Result, View};
+use crate::{Error, Page, PrefixView, Result, View};
 
 type Effect = Box<dyn FnOnce() + Send>;
+
+/// The value of an entry that cannot be read.
+const DAMAGED: &[u8] = b"\0damaged";
 
 /// In-memory storage with a single transaction.
 #[derive(Default)]
@@ -32,6 +35,13 @@ impl Memory {
         Self { entries: Mutex::new(self.entries()), effects: Mutex::default() }
     }
 
+    /// Makes an existing entry unreadable, as a flipped bit does.
+    #[track_caller]
+    pub fn damage(&self, key: &str) {
+        let old = lock(&self.entries).insert(key.to_owned(), Bytes::from_static(DAMAGED));
+        assert!(old.is_some(), "there is no entry {key}");
+    }
+
     /// Returns all entries.
     pub fn entries(&self) -> BTreeMap<String, Bytes> {
         lock(&self.entries).clone()
@@ -46,7 +56,10 @@ impl Memory {
 #[async_trait]
 impl View for Memory {
     async fn get(&self, key: &str) -> Result<Option<Bytes>> {
-        Ok(lock(&self.entries).get(key).cloned())
+        match lock(&self.entries).get(key).cloned() {
+            Some(value) if value == DAMAGED => Err(Error::damaged(key, "a test has damaged it")),
+            value => Ok(value),
+        }
     }
 
     async fn peek(&self, key: &str) -> Result<Option<Bytes>> {

@@ -100,6 +100,18 @@ async fn an_unknown_user_gets_the_answers_for_a_wrong_password() {
 }
 
 #[tokio::test]
+async fn a_lockout_does_not_last_until_the_time_of_a_clock_that_was_ahead() {
+    let mut kit = Kit::new(crate::open());
+    kit.mount.lockout.threshold = 1;
+    kit.write("users/ada", json!({"password": "right"})).await.unwrap();
+    login(&mut kit, "ada", "wrong").await.unwrap_err();
+    kit.now -= logical::AHEAD_MAX;
+    assert_eq!(login(&mut kit, "ada", "right").await.unwrap_err().public, "permission denied");
+    kit.now -= logical::AHEAD_MAX;
+    login(&mut kit, "ada", "right").await.unwrap();
+}
+
+#[tokio::test]
 async fn an_imported_hash_may_have_a_higher_cost() {
     // Hash of `hashed`, made by libxcrypt.
     let hash = "$2a$13$abcdefghijklmnopqrstuuj0gsCly/WYspabTSWY1aI92YbPLBaCW";

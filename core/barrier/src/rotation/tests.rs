@@ -45,6 +45,8 @@ fn due() {
     check(config(1_000_000, 0), 1_000_000, 0, Some(RotationReason::Operations));
     check(config(1_000_000, 24), 5, 23, None);
     check(config(1_000_000, 24), 5, 24, Some(RotationReason::Interval));
+    check(config(1_000_000, 24), 5, -23, None);
+    check(config(1_000_000, 24), 5, -24, Some(RotationReason::Interval));
     check(config(1_000_000, 0), 0, 365 * 24, None);
     check(config(1_000_000, 0), 0, 365 * 24 + 1, Some(RotationReason::Uncounted));
     check(config(1_000_000, 0), 1, -5, None);

@@ -43,7 +43,7 @@ pub fn open() -> Arc<dyn Backend> {
 struct DatabaseEngine {
     pools: pool::Pools,
     /// The last entry that the search for rotations from a wrong clock has read.
-    searched: parking_lot::Mutex<String>,
+    searched: Arc<parking_lot::Mutex<String>>,
 }
 
 /// A stored change of a database.

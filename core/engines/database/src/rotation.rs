@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::PeekView;
+use logical::{AHEAD_MAX, PeekView};
 use sdk::{
     BackgroundCall, Code, Collection, Error, JsonSchema, Result, Seconds, Sensitive, View, add_task,
 };
@@ -29,9 +29,6 @@ const DUE: &str = "due/";
 
 /// Pause before a rotation that could not start is tried again.
 const RETRY_TIME: Duration = Duration::from_secs(60);
-
-/// Time by which the clock of an earlier active node may be ahead without being wrong.
-const SKEW_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
@@ -111,7 +108,7 @@ impl StaticRole {
 
     /// Reports whether the next rotation is later than the settings allow.
     fn is_planned_too_late(&self, now: Timestamp) -> bool {
-        let latest = self.first_after(after(now, SKEW_MAX)).ok().flatten();
+        let latest = self.first_after(after(now, AHEAD_MAX.unsigned_abs())).ok().flatten();
         self.due.zip(latest).is_some_and(|(due, latest)| due > latest)
     }
 
@@ -129,9 +126,16 @@ impl StaticRole {
         due.map_or(Ok(()), |due| view.put(&key(due), "{}".into()))
     }
 
-    fn has_missed_window(&self, now: Timestamp) -> bool {
+    /// Returns the time from which to plan again, if a rotation that is due must not start: a clock
+    /// that was behind has planned it too early, or its window is over.
+    fn later_start(&self, now: Timestamp) -> Option<Timestamp> {
+        let is_recent = |last: &Timestamp| {
+            *last <= now && self.first_after(*last).is_ok_and(|next| next > Some(now))
+        };
         let window = self.settings.timing.rotation_window;
-        window.0 > 0 && self.next_rotation.is_some_and(|next| after(next, window.into()) < now)
+        let is_missed =
+            window.0 > 0 && self.next_rotation.is_some_and(|next| after(next, window.into()) < now);
+        self.last_rotation.filter(is_recent).or_else(|| is_missed.then_some(now))
     }
 }
 
@@ -226,17 +230,26 @@ pub(crate) async fn start_due(engine: &DatabaseEngine, call: BackgroundCall<'_>)
     let mut room = view.writes_max() / 3;
     for key in view.list(DUE, "", room).await?.keys {
         let Some((seconds, name)) = key.split_once('-') else { continue };
-        if seconds.parse().is_ok_and(|seconds: i64| seconds > now.as_second()) {
+        let Ok(seconds) = seconds.parse::<i64>() else { continue };
+        if seconds > now.as_second() {
             break;
         }
         room = room.saturating_sub(1);
-        let Some(mut role) = STATIC_ROLES.get(view, name).await? else { continue };
+        // A damaged role must not stop the rotations of the others.
+        let Some(role) = Error::unless_damaged(STATIC_ROLES.get(view, name).await)? else {
+            continue;
+        };
         // The list is not checked by the commit, so only the record of the role counts.
-        if role.due.is_none_or(|due| due > now) {
+        let Some(mut role) = role.filter(|it| it.due.is_some_and(|due| due.as_second() == seconds))
+        else {
+            view.delete(&format!("{DUE}{key}"))?;
+            continue;
+        };
+        if role.due > Some(now) {
             continue;
         }
-        if role.has_missed_window(now) {
-            role.plan(view, name, now)?;
+        if let Some(start) = role.later_start(now) {
+            role.plan(view, name, start)?;
             STATIC_ROLES.put(view, name, &role)?;
             continue;
         }
@@ -254,15 +267,14 @@ async fn correct_plans(
     let BackgroundCall { view, now, .. } = call;
     let searched = engine.searched.lock().clone();
     let keys = view.list(DUE, &searched, count).await?.keys;
-    *engine.searched.lock() = keys.get(count - 1).cloned().unwrap_or_default();
+    let (cursor, last) = (engine.searched.clone(), keys.get(count - 1).cloned());
+    view.on_commit(Box::new(move || *cursor.lock() = last.unwrap_or_default()));
     for (_, name) in keys.iter().filter_map(|key| key.split_once('-')) {
-        // A damaged role must not stop the rotations of the others.
         let seen = STATIC_ROLES.get(&PeekView(view), name).await.ok().flatten();
         if seen.is_some_and(|role| role.is_planned_too_late(now))
             && let Some(mut role) = STATIC_ROLES.get(view, name).await?
             && role.is_planned_too_late(now)
         {
-            role.last_rotation = role.last_rotation.map(|last| last.min(now));
             role.plan(view, name, now)?;
             STATIC_ROLES.put(view, name, &role)?;
         }
@@ -278,7 +290,9 @@ async fn start_or_postpone(call: BackgroundCall<'_>, name: &str, role: StaticRol
         Err(error) => Err(error),
     };
     let error = match started {
-        Err(error) if error.code == Code::InvalidRequest => error.to_string(),
+        Err(error) if error.code == Code::InvalidRequest || error.damaged_key().is_some() => {
+            error.with_cause()
+        }
         other => return other.map(drop),
     };
     tracing::error!(

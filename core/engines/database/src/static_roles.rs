@@ -162,10 +162,13 @@ fn check_timing(timing: &Timing) -> Result<()> {
 }
 
 async fn delete(_: &DatabaseEngine, cx: Context<'_>, input: Named) -> Result<Reply> {
-    if let Some(mut role) = STATIC_ROLES.get(cx.view, &input.name).await? {
-        role.set_due(cx.view, &input.name, None)?;
-        STATIC_ROLES.delete(cx.view, &input.name)?;
+    match Error::unless_damaged(STATIC_ROLES.get(cx.view, &input.name).await)? {
+        Some(None) => return Ok(Reply::none()),
+        Some(Some(mut role)) => role.set_due(cx.view, &input.name, None)?,
+        // The planned rotation of a damaged role is deleted when it is due.
+        None => {}
     }
+    STATIC_ROLES.delete(cx.view, &input.name)?;
     Ok(Reply::none())
 }
 

@@ -28,11 +28,15 @@ use sdk::{Backend, BackgroundCall, Engine, Result, Routes, Twins};
 
 /// Returns the backend for one mount.
 pub fn open() -> Arc<dyn Backend> {
-    sdk::backend(Transit)
+    sdk::backend(Transit::default())
 }
 
 /// The engine `transit`. All its data is shared between clusters.
-pub(crate) struct Transit;
+#[derive(Default)]
+pub(crate) struct Transit {
+    /// The last entry of the schedule that the search for keys from a wrong clock has read.
+    searched: Arc<parking_lot::Mutex<String>>,
+}
 
 impl Engine for Transit {
     const HELP: &'static str = "Encrypts, decrypts, signs and verifies data with named keys. The \
@@ -59,9 +63,10 @@ impl Engine for Transit {
     }
 
     async fn periodic(&self, call: BackgroundCall<'_>) -> Result<()> {
-        match call.is_primary {
-            true => rotation::start_due(call).await,
-            false => Ok(()),
+        if call.is_primary {
+            rotation::start_due(call).await?;
+            rotation::start_ahead(self, call).await?;
         }
+        Ok(())
     }
 }

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use keypair::KeyKind;
+use logical::{PeekView, is_ahead};
 use sdk::{BackgroundCall, Code, Context, Error, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
@@ -64,23 +65,49 @@ pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
     };
     let page = SCHEDULE.page(call.view, "", STARTS_MAX).await?;
     let due: Vec<&String> = page.keys.iter().take_while(is_due).collect();
+    let mut has_started = false;
     for entry in &due {
-        if let Some(name) = SCHEDULE.get(call.view, entry).await? {
+        // A damaged entry stays until the next change of its key writes it again.
+        if let Some(name) = Error::unless_damaged(SCHEDULE.get(call.view, entry).await)?.flatten() {
             SCHEDULE.delete(call.view, entry)?;
             sdk::add_task(call.view, entry, &Task::Rotate(name))?;
+            has_started = true;
         }
     }
-    match due.len() == STARTS_MAX {
+    match has_started && due.len() == STARTS_MAX {
         true => sdk::add_task(call.view, "start-more", &Task::StartMore),
         false => Ok(()),
     }
+}
+
+/// Starts the rotation of keys from a clock that was ahead. Each call looks at the next few keys.
+pub(crate) async fn start_ahead(engine: &Transit, call: BackgroundCall<'_>) -> Result<()> {
+    let (view, searched) = (PeekView(call.view), engine.searched.lock().clone());
+    let entries = SCHEDULE.page(&view, &searched, STARTS_MAX).await?.keys;
+    let (cursor, last) = (engine.searched.clone(), entries.get(STARTS_MAX - 1).cloned());
+    call.view.on_commit(Box::new(move || *cursor.lock() = last.unwrap_or_default()));
+    for entry in &entries {
+        // A damaged key must not stop the rotations of the others.
+        if let Ok(Some(name)) = SCHEDULE.get(&view, entry).await
+            && let Ok(Some(key)) = record::load_any(&view, &name).await
+            && is_from_ahead(&key, call.now)
+        {
+            sdk::add_task(call.view, entry, &Task::Rotate(name))?;
+        }
+    }
+    Ok(())
+}
+
+fn is_from_ahead(key: &Record, now: Timestamp) -> bool {
+    let latest = key.versions.values().next_back().filter(|_| key.next_rotation().is_some());
+    latest.is_some_and(|version| is_ahead(version.created, now))
 }
 
 async fn run_task(_: &Transit, call: BackgroundCall<'_>, task: Task) -> Result<()> {
     let Task::Rotate(name) = task else { return start_due(call).await };
     let is_due = |key: &Record| key.next_rotation().is_some_and(|time| time <= unix(call.now));
     let Some(mut key) = record::load_any(call.view, &name).await? else { return Ok(()) };
-    if !is_due(&key) {
+    if !is_due(&key) && !is_from_ahead(&key, call.now) {
         // The key has changed, or the clock went back. Storing the key schedules it again.
         return key.store(call.view, &name);
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use crypto::Secret;
 use jiff::Timestamp;
 use jose::{Algorithm, Jwk, PrivateKey};
+use logical::AHEAD_MAX;
 use sdk::{Base64, Collection, Context, Error, JsonSchema, Result, Seconds};
 use serde::{Deserialize, Serialize};
 
@@ -135,6 +136,12 @@ impl KeyRing {
         self.retire(ttl, now);
         self.current = std::mem::replace(&mut self.next, fresh);
         self.next_rotation = after(now, self.settings.rotation_period);
+    }
+
+    /// Reports whether a clock that was ahead has planned the next rotation.
+    pub(super) fn is_planned_too_late(&self, now: Timestamp) -> bool {
+        let latest = after(now, self.settings.rotation_period).saturating_add(AHEAD_MAX.as_secs());
+        self.next_rotation > latest
     }
 
     /// Checks that a client may replace another pair.

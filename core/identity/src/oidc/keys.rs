@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
-    key_ring::{DEFAULT_KEY, KEYS, KeyRing, Pair, Settings, is_rsa},
+    key_ring::{DEFAULT_KEY, KEYS, KeyRing, Pair, Settings, after, is_rsa},
     plain_json,
 };
 use crate::IdentityBackend;
@@ -131,7 +131,7 @@ pub(super) async fn delete(_: &IdentityBackend, cx: Context<'_>, key: Named) -> 
     if name == DEFAULT_KEY {
         return Err(Error::invalid(format!("deletion of key {name:?} not allowed")));
     }
-    let ring = KEYS.get(cx.view, &name).await?;
+    let ring = Error::unless_damaged(KEYS.get(cx.view, &name).await)?.flatten();
     let roles: Vec<String> = ring.into_iter().flat_map(|ring| ring.roles.into_keys()).collect();
     if !roles.is_empty() {
         return Err(Error::invalid(format!(
@@ -161,17 +161,26 @@ pub(super) async fn rotate(_: &IdentityBackend, cx: Context<'_>, input: Rotate) 
     Ok(Reply::none())
 }
 
-/// Rotates the keys that have been due for the longest time.
+/// Rotates the keys that have been due for the longest time, and corrects the plans of a wrong clock.
 pub(super) async fn rotate_due(call: BackgroundCall<'_>) -> Result<()> {
-    let is_due = |ring: &KeyRing| ring.next_rotation <= call.now.as_second();
+    let now = call.now.as_second();
+    let is_due = |ring: &KeyRing| ring.next_rotation <= now || ring.is_planned_too_late(call.now);
     let mut due = Vec::new();
     for name in KEYS.page(call.view, "", 0).await?.keys {
-        let ring = KEYS.get(&PeekView(call.view), &name).await?.filter(is_due);
+        // A damaged key must not stop the rotations of the others.
+        let ring = Error::unless_damaged(KEYS.get(&PeekView(call.view), &name).await)?;
+        let ring = ring.flatten().filter(is_due);
         due.extend(ring.map(|ring| (ring.next_rotation, name)));
     }
     due.sort();
     for (_, name) in due.into_iter().take(ROTATIONS_MAX) {
         let Some(mut ring) = KEYS.get(call.view, &name).await?.filter(is_due) else { continue };
+        if ring.next_rotation > now {
+            // A rotation would withdraw the present key too early if it is this clock that is wrong.
+            ring.next_rotation = after(call.now, ring.settings.rotation_period);
+            KEYS.put(call.view, &name, &ring)?;
+            continue;
+        }
         let algorithm = ring.settings.algorithm()?;
         let fresh = match is_rsa(algorithm) {
             true => sdk::generate_rsa(move || Pair::generate(&algorithm)).await?,

@@ -116,15 +116,20 @@ fn validate(role: &mut Role) -> Result<()> {
 }
 
 pub(super) async fn delete(_: &IdentityBackend, cx: Context<'_>, role: Named) -> Result<Reply> {
-    if let Some(stored) = ROLES.get(cx.view, &role.name).await? {
-        release_key(cx.view, &stored.key, &role.name).await?;
-        ROLES.delete(cx.view, &role.name)?;
+    let keys = match Error::unless_damaged(ROLES.get(cx.view, &role.name).await)? {
+        Some(None) => return Ok(Reply::none()),
+        Some(Some(stored)) => vec![stored.key],
+        None => KEYS.page(cx.view, "", 0).await?.keys,
+    };
+    for key in keys {
+        release_key(cx.view, &key, &role.name).await?;
     }
+    ROLES.delete(cx.view, &role.name)?;
     Ok(Reply::none())
 }
 
 async fn release_key(view: &dyn View, key: &str, role: &str) -> Result<()> {
-    let Some(mut ring) = KEYS.get(view, key).await? else { return Ok(()) };
-    ring.roles.remove(role);
-    KEYS.put(view, key, &ring)
+    let ring = Error::unless_damaged(KEYS.get(view, key).await)?.flatten();
+    let Some(mut ring) = ring else { return Ok(()) };
+    ring.roles.remove(role).map_or(Ok(()), |_| KEYS.put(view, key, &ring))
 }

@@ -56,6 +56,35 @@ async fn a_key_rotates_by_time_and_verifies_for_its_ttl() {
 }
 
 #[tokio::test]
+async fn a_key_from_a_clock_that_was_ahead_rotates_one_period_after_the_correction() {
+    let mut kit = kit().await;
+    kit.now -= Duration::from_hours(1000);
+    for (seconds, keys) in [(0, 2), (3599, 2), (1, 3)] {
+        kit.now += Duration::from_secs(seconds);
+        kit.work().await.unwrap();
+        assert_eq!(published(&mut kit).await.len(), keys);
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_key_or_role_stops_no_rotation_and_can_be_deleted() {
+    let mut kit = kit().await;
+    kit.write("oidc/key/bad", json!({"algorithm": "ES256"})).await.unwrap();
+    kit.write("oidc/role/bad", json!({"key": "k", "ttl": "10m"})).await.unwrap();
+    let damaged = kit.storage.keys().into_iter().filter(|key| key.ends_with("/bad"));
+    assert_eq!(damaged.inspect(|key| kit.storage.damage(key)).count(), 2);
+    kit.now += Duration::from_hours(1);
+    kit.work().await.unwrap();
+    for path in ["oidc/role/bad", "oidc/key/bad"] {
+        kit.send(Operation::Delete, path, Value::Null).await.unwrap();
+    }
+    assert_eq!(published(&mut kit).await.len(), 3);
+    for path in ["oidc/role/r", "oidc/key/k"] {
+        kit.send(Operation::Delete, path, Value::Null).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn replaced_keys_are_limited_but_a_leaked_key_can_always_be_withdrawn() {
     let mut kit = kit().await;
     let first = published(&mut kit).await;

@@ -39,7 +39,7 @@ pub(crate) async fn update(active: &Active, now: Timestamp) -> Result<()> {
     let key_age = now.duration_since(active.barrier.key_info().map_err(translate)?.install_time);
     if due.is_some() {
         transaction.rotate(now);
-    } else if Duration::try_from(key_age).is_ok_and(|age| age > UPGRADE_MAX) {
+    } else if key_age.unsigned_abs() > UPGRADE_MAX {
         transaction.remove_upgrades().await.map_err(translate)?;
     }
     active.commit(transaction).await?;

@@ -88,7 +88,7 @@ impl Node {
                 && is_healthy(&member, committed, config)
                 && stalls.duration(&member, Instant::now()) < config.last_contact_threshold;
             let since = match known.iter().find(|it| it.member.node.id == member.node.id) {
-                Some(before) if before.healthy == healthy => before.since,
+                Some(before) if before.healthy == healthy => before.since.min(now),
                 _ => now,
             };
             let version = node.map(|node| node.version.clone()).unwrap_or_default();

@@ -10,11 +10,10 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::{Code, Error, Result};
+use logical::{Code, Error, Result, is_ahead};
 use sys::{SavedSnapshot, SnapshotSchedule};
 use tokio::fs::{self, File, OpenOptions};
 
-use super::schedules::is_ahead;
 use crate::{Node, active::Active};
 
 struct SavedFile {
@@ -44,10 +43,11 @@ pub(super) async fn check(schedule: &SnapshotSchedule) -> Result<()> {
 async fn refuse_temporary(schedule: &SnapshotSchedule) -> Result<()> {
     let mounts = fs::read_to_string("/proc/self/mountinfo").await.unwrap_or_default();
     let runtime = std::env::var("RUNTIME_DIRECTORY").unwrap_or_default();
-    if !is_temporary(Path::new(&schedule.path_prefix), &mounts, &runtime) {
+    let folder = &schedule.path_prefix;
+    let real = fs::canonicalize(folder).await.unwrap_or_else(|_| folder.into());
+    if !is_temporary(&real, &mounts, &runtime) {
         return Ok(());
     }
-    let folder = &schedule.path_prefix;
     let text = format!("systemd deletes {folder} when the server stops; choose another folder");
     Err(Error::new(Code::Internal, text))
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::{Result, duration};
+use logical::{Result, duration, is_ahead};
 use metrics::gauge;
 use mount::TransactionView;
 use parking_lot::Mutex;
@@ -32,8 +32,6 @@ use crate::{
 const PERIOD: Duration = Duration::from_secs(10);
 /// Pause after a failed attempt to save a scheduled snapshot.
 const RETRY: Duration = Duration::from_secs(60);
-/// Time by which the clock of another node may be ahead.
-const AHEAD_MAX: Duration = Duration::from_mins(5);
 
 /// What an activation knows about the schedules.
 #[derive(Default)]
@@ -283,11 +281,6 @@ fn with_snapshot(history: &ScheduleHistory, saved: SavedSnapshot) -> ScheduleHis
     let since = history.since;
     let since = if is_ahead(since, saved.time) { since } else { since.min(saved.time) };
     ScheduleHistory { since, last: Some(saved) }
-}
-
-/// Reports whether a time stems from a wrong clock, so that nothing may wait for it.
-pub(super) fn is_ahead(time: Timestamp, now: Timestamp) -> bool {
-    time > after(now, AHEAD_MAX)
 }
 
 fn after(time: Timestamp, pause: Duration) -> Timestamp {

@@ -10,7 +10,9 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::{BackgroundCall, Call, LockoutRules, Login, MountInfo, PeekView, Result, View};
+use logical::{
+    BackgroundCall, Call, LockoutRules, Login, MountInfo, PeekView, Result, View, is_ahead,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::Collection;
@@ -44,7 +46,8 @@ struct Failures {
 
 impl Failures {
     fn is_within(&self, time: Duration, now: Timestamp) -> bool {
-        Duration::try_from(now.duration_since(self.last)).unwrap_or_default() < time
+        let age = Duration::try_from(now.duration_since(self.last)).unwrap_or_default();
+        age < time && !is_ahead(self.last, now)
     }
 
     fn locks(&self, rules: LockoutRules, now: Timestamp) -> bool {

@@ -1,5 +1,7 @@
 //! Tests of static roles and of the rotation of a connection's password, with PostgreSQL.
 
+use std::time::Duration;
+
 use logical::{INTENTS, Operation};
 use sdk::View;
 use serde_json::{Value, json};
@@ -16,6 +18,8 @@ async fn rotations_of_postgresql() {
     a_period_rotates_the_password(&server).await;
     schedules_give_the_times(&server).await;
     a_wrong_role_blocks_no_other(&server).await;
+    a_damaged_role_blocks_no_other(&server).await;
+    a_clock_that_was_behind_causes_no_early_rotation(&server).await;
     a_role_never_rotates_the_user_of_its_connection(&server).await;
     a_password_that_does_not_work_replaces_none(&server).await;
     the_root_password_is_replaced(&server).await;
@@ -58,6 +62,33 @@ async fn a_period_rotates_the_password(server: &Server) {
     assert!(failure(mount.read("static-creds/app").await).contains("not an allowed role"));
     mount.send(Operation::Delete, "static-roles/app", Value::Null).await.unwrap();
     assert_eq!(mount.storage.keys(), ["config/db"]);
+}
+
+async fn a_damaged_role_blocks_no_other(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.set("static-roles/app", role("app")).await;
+    mount.set("static-roles/other", role("other")).await;
+    mount.storage.damage("static-role/app");
+    let first = mount.password("other").await;
+    mount.wait(100).await;
+    assert_ne!(mount.password("other").await, first);
+    for path in ["static-roles/app", "static-roles/other"] {
+        mount.send(Operation::Delete, path, Value::Null).await.unwrap();
+    }
+    mount.wait(1).await;
+    assert_eq!(mount.storage.keys(), ["config/db"]);
+}
+
+async fn a_clock_that_was_behind_causes_no_early_rotation(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    mount.set("static-roles/app", role("app")).await;
+    let first = mount.read("static-creds/app").await.unwrap();
+    mount.now -= Duration::from_secs(9000);
+    mount.wait(0).await;
+    mount.wait(9000).await;
+    assert_eq!(mount.read("static-creds/app").await.unwrap(), first);
+    mount.wait(100).await;
+    assert_ne!(first["password"], mount.password("app").await);
 }
 
 async fn schedules_give_the_times(server: &Server) {

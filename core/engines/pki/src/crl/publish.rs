@@ -9,7 +9,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use logical::PeekView;
+use logical::{AHEAD_MAX, PeekView, is_ahead};
 use sdk::{BackgroundCall, Context, Error, Result, View};
 use tokio::sync::Mutex;
 use x509_cert::{
@@ -32,9 +32,6 @@ use crate::{
 };
 
 const FRESHEST_CRL: Oid = Oid::new_unwrap("2.5.29.46");
-
-/// Seconds by which the clock of another node may be ahead. A later time stems from a wrong clock.
-const AHEAD_MAX: i64 = 300;
 
 #[derive(Clone, Copy, Eq, Hash, PartialEq)]
 pub(super) enum Scope {
@@ -79,8 +76,7 @@ impl Edition {
     async fn load(view: &dyn View, config: &Config, now: Timestamp) -> Result<Self> {
         let (local, shared) = (Journal::load(&view.local()).await?, Journal::load(view).await?);
         let due = now.as_second() - now.as_second().rem_euclid(config.renewal_interval()?);
-        let changed =
-            Some(shared.changed.as_second()).filter(|it| *it <= now.as_second() + AHEAD_MAX);
+        let changed = (!is_ahead(shared.changed, now)).then(|| shared.changed.as_second());
         Ok(Self { local, shared, renewed: due.max(changed.unwrap_or_default()) })
     }
 
@@ -144,7 +140,8 @@ impl Crl {
         // Anybody can read a CRL. With the lock, a mount builds only one at a time.
         let mut cache = cache.0.lock().await;
         let cached = cache.get(&key).filter(|signed| signed.inputs == inputs);
-        let cached = cached.filter(|signed| signed.this_update <= cx.now.as_second() + AHEAD_MAX);
+        let latest = cx.now.as_second() + AHEAD_MAX.as_secs();
+        let cached = cached.filter(|signed| signed.this_update <= latest);
         if let Some(signed) = cached.filter(|signed| signed.local == self.edition.local) {
             return Ok(Arc::clone(&signed.der));
         }
@@ -239,7 +236,7 @@ pub(super) async fn advance_delta_base(call: BackgroundCall<'_>) -> Result<()> {
     }
     let edition = Edition::load(call.view, &config, call.now).await?;
     let age = call.now.as_second() - edition.local.delta_base.time;
-    match age >= config.renewal_interval()? || age < -AHEAD_MAX {
+    match age >= config.renewal_interval()? || age < -AHEAD_MAX.as_secs() {
         true => edition.rotate(call.view, call.now),
         false => Ok(()),
     }

@@ -9,6 +9,7 @@ mod settings;
 use std::{collections::BTreeMap, sync::OnceLock};
 
 use jiff::Timestamp;
+use logical::is_ahead;
 use metrics::Gauge;
 use sdk::{
     BackgroundCall, Changes, Collection, Context, Error, Item, JsonSchema, Nothing, Outcome,
@@ -239,7 +240,8 @@ pub(super) async fn periodic(gauges: &CountGauges, call: BackgroundCall<'_>) -> 
     }
     let last = Run::load(call.view).await?;
     let is_old = |ended: Timestamp| {
-        call.now.duration_since(ended).as_secs().max(0).unsigned_abs() >= config.interval_duration.0
+        let age = call.now.duration_since(ended).as_secs().max(0).unsigned_abs();
+        age >= config.interval_duration.0 || is_ahead(ended, call.now)
     };
     if last.as_ref().is_none_or(|run| run.state != State::Running && run.ended.is_none_or(is_old)) {
         Run::new(config.settings, last, call.now).save(call.view)?;

@@ -40,6 +40,39 @@ async fn a_key_rotates_one_period_after_its_latest_version() {
 }
 
 #[tokio::test]
+async fn keys_from_a_clock_that_was_ahead_rotate_once_and_then_by_their_period() {
+    let mut kit = kit();
+    for number in 0..10 {
+        kit.write(&format!("keys/k{number}"), json!({"auto_rotate_period": "1h"})).await.unwrap();
+    }
+    kit.write("keys/fixed", json!({})).await.unwrap();
+    kit.now -= Duration::from_secs(60);
+    assert_eq!(after(&mut kit, 0, "k0").await, 1);
+    kit.now -= Duration::from_hours(1000);
+    for (minutes, version) in [(0, 2), (59, 2), (1, 3)] {
+        for minutes in [minutes, 0, 0, 0] {
+            assert_eq!(after(&mut kit, minutes, "fixed").await, 1);
+        }
+        for number in 0..10 {
+            let key = kit.read(&format!("keys/k{number}")).await.unwrap();
+            assert_eq!(key["latest_version"], version);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_plan_stops_no_other_rotation() {
+    let mut kit = kit();
+    kit.write("keys/a", json!({"auto_rotate_period": "1h"})).await.unwrap();
+    let plan = kit.storage.keys().into_iter().find(|key| key.starts_with("rotations/"));
+    kit.storage.damage(&plan.unwrap());
+    kit.write("keys/b", json!({"auto_rotate_period": "1h"})).await.unwrap();
+    assert_eq!(after(&mut kit, 60, "b").await, 2);
+    kit.write("keys/a/config", json!({"deletion_allowed": true})).await.unwrap();
+    assert_eq!(after(&mut kit, 0, "a").await, 2);
+}
+
+#[tokio::test]
 async fn more_keys_rotate_than_one_commit_can_change() {
     let mut kit = kit();
     for number in 0..100 {

@@ -128,6 +128,20 @@ async fn auto_tidy_runs_in_its_interval() {
 }
 
 #[tokio::test]
+async fn auto_tidy_does_not_wait_for_the_time_of_a_clock_that_was_ahead() {
+    let (mut kit, _) = prepared().await;
+    let settings = json!({"enabled": true, "tidy_cert_store": true, "interval_duration": "10h"});
+    kit.write("config/auto-tidy", settings).await.unwrap();
+    let right = kit.now;
+    pass(&mut kit, 1000);
+    kit.work().await.unwrap();
+    let wrong = kit.read("tidy-status").await.unwrap()["time_started"].clone();
+    kit.now = right;
+    kit.work().await.unwrap();
+    assert_ne!(kit.read("tidy-status").await.unwrap()["time_started"], wrong);
+}
+
+#[tokio::test]
 async fn bad_settings_of_tidy_are_refused() {
     let (mut kit, _) = prepared().await;
     let before = kit.storage.entries();
