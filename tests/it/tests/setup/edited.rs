@@ -30,6 +30,8 @@ fn a_node_gets_a_certificate_for_its_new_address() {
 
     edit(&node, &format!("{old_host}:"), "127.36.0.2:");
     node.refuses(&[], "add -join with a credential");
+    let warning = text(&node.wizard(&[]).output().unwrap().stderr);
+    assert!(warning.contains("If the node has moved, give -address"), "{warning}");
     assert_eq!(node.json(&[&join, &keys])["state"], "standby");
     cluster.expect_secret(&node);
     let nodes = cluster.run(&cluster.first, &["operator", "peer", "list", "-nodes"]);

@@ -7,6 +7,18 @@ use crate::{commands::kv::dotenv, node_file::NodeFile, out, pairs};
 const CONFIGURATION: &str = "/etc/strongroom";
 const VARIABLES: &str = "/etc/strongroom/strongroom.env";
 const USER: &str = "strongroom";
+const HOME: &str = "/var/lib/strongroom";
+/// The variables that choose the node and the form of the output.
+const KEPT: [&str; 8] = [
+    "PATH",
+    "TERM",
+    "NO_COLOR",
+    "STRONGROOM_CLI_NO_COLOR",
+    "STRONGROOM_FORMAT",
+    "STRONGROOM_NODE_FILE",
+    "VAULT_CLI_NO_COLOR",
+    "VAULT_FORMAT",
+];
 
 /// Replaces the process if root runs it for the node of the package. Root can open files that the
 /// server cannot, so its checks would prove nothing.
@@ -17,7 +29,10 @@ pub(super) fn switch(node: &NodeFile) {
     let Ok(program) = env::current_exe() else { return };
     let mut command = Command::new("/usr/bin/setpriv");
     command.args(["--reuid", USER, "--regid", USER, "--init-groups", "--"]);
-    command.arg(program).args(env::args_os().skip(1)).env("HOME", "/var/lib/strongroom");
+    command.arg(program).args(env::args_os().skip(1)).current_dir(HOME);
+    // With the credentials in root's shell, a check could pass that fails under the unit.
+    let kept = KEPT.iter().filter_map(|name| Some((name, env::var_os(name)?)));
+    command.env_clear().envs(kept).env("HOME", HOME);
     if Path::new(VARIABLES).exists() {
         match pairs::read_file(VARIABLES).and_then(|text| dotenv::parse(&text)) {
             Ok(file) => {

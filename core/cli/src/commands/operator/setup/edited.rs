@@ -31,6 +31,15 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
     if let Some(node) = given.and_then(|text| moved(&plan.node, text, &config)) {
         plan.node = node;
     }
+    let known = plan.url();
+    if let Some(url) = config.api_addr.filter(|url| url.trim_end_matches('/') != known) {
+        wizard.dialog.warn(&format!(
+            "The configuration has the api_addr {url}, but this command looks for the node at \
+             {known}. If the node has moved, give -address, and -join with a credential of \
+             \"operator peer create -node-id={}\".",
+            plan.node.id
+        ));
+    }
 }
 
 fn replace_kind(selection: &mut Selection, kind: &str) {
