@@ -199,7 +199,10 @@ impl Drop for Record {
         if thread::panicking() {
             let (seed, count, steps) = (self.seed, self.steps.len(), self.steps.join(", "));
             eprintln!("the drill has failed after these steps: {steps}");
-            eprintln!("repeat it with DRILL_SEED={seed} DRILL_STEPS={count}");
+            let given = |name| Some(format!(" {name}={}", env::var(name).ok()?));
+            let others = ["DRILL_ONLY", "STRONGROOM_OLD_BIN"].map(given);
+            let others: String = others.into_iter().flatten().collect();
+            eprintln!("repeat it with DRILL_SEED={seed} DRILL_STEPS={count}{others}");
             eprintln!("the logs of the nodes are in {}", self.folder.display());
         } else {
             fs::remove_dir_all(&self.folder).unwrap();

@@ -2,7 +2,12 @@
 //!
 //! A report may lag behind an event. So each check is repeated until all its parts hold at once.
 
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::{
+    fs,
+    path::Path,
+    sync::atomic::{AtomicU64, Ordering::SeqCst},
+    time::{Duration, SystemTime},
+};
 
 use client::{ApiRequest, Client};
 use serde_json::{Value, json};
@@ -18,6 +23,11 @@ use super::{
 
 /// Status of `sys/health` on a DR secondary.
 const DR_SECONDARY: u16 = 472;
+/// The interval of the snapshots, and half of it for their delay.
+const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(90);
+/// The warnings that the drill causes: its disks are small, a reload gets a broken seal, and a
+/// site of the earlier release has no audit log.
+const EXPECTED: [&str; 3] = ["disk-space", "reload", "secondary-duties"];
 
 impl Drill {
     /// Checks that both sites are whole and say so, and that the clients have lost nothing.
@@ -33,6 +43,7 @@ impl Drill {
             }
             west.attempt(&["operator", "connectivity", "-wait=0"])?;
             self.sites.iter().try_for_each(Site::require_duties)?;
+            primary.require_audit()?;
             primary.attempt(&["operator", "replication", "status"])
         });
         self.clients.verify(&primary.clients(&[]), &self.database);
@@ -94,13 +105,31 @@ impl Site {
         stalled.len() * 2 < self.nodes.len()
     }
 
-    /// Requires a snapshot schedule, and that no node has a problem or holds its work.
+    /// Requires a recent scheduled snapshot, and that no node has an unexpected condition.
     fn require_duties(&self) -> Result<(), String> {
         self.get(SCHEDULE)?;
+        let mut files = fs::read_dir(self.snapshots.path()).unwrap().flatten();
+        let is_saved = files.any(|file| {
+            let path = file.path();
+            path.extension().is_some_and(|it| it == "snap") && is_newer(&path, SNAPSHOT_AGE_MAX)
+        });
+        require(is_saved, || format!("{} has no recent snapshot", self.name))?;
         let conditions = self.conditions()?;
-        let is_harmless = |it: &Value| it["severity"] == "warning" && it["code"] != "hold";
+        let is_harmless = |it: &Value| EXPECTED.iter().any(|code| it["code"] == *code);
         require(conditions.iter().all(is_harmless), || {
             format!("{} reports {conditions:?}", self.name)
+        })
+    }
+
+    /// Requires that the active node logs a request, if its configuration has an audit log.
+    fn require_audit(&self) -> Result<(), String> {
+        let node = &self.nodes[self.find_active()?];
+        let config = fs::read_to_string(node.machine.dir.join("strongroom.hcl")).unwrap();
+        let size = || fs::metadata(node.machine.dir.join("audit.log")).map_or(0, |it| it.len());
+        let before = size();
+        probe(&node.client(&self.token))?;
+        require(size() > before || !config.contains("audit \"file\""), || {
+            format!("the audit log of {} does not grow", node.id)
         })
     }
 
@@ -123,6 +152,11 @@ impl Site {
         let client = self.nodes[self.find_active()?].client(&self.token);
         Ok(call(&client, &ApiRequest::get(path))?["data"].take())
     }
+}
+
+fn is_newer(file: &Path, age: Duration) -> bool {
+    let written = fs::metadata(file).and_then(|it| it.modified());
+    written.is_ok_and(|time| time + age > SystemTime::now())
 }
 
 /// Writes a secret through a node, and reads it again.
@@ -155,11 +189,11 @@ fn compare_health(node: &Node, token: &str) -> Result<Result<(), String>, String
 
 /// Requires that the link counts as healthy only if the secondary gets new commits.
 fn compare_link(primary: &Site, secondary: &Site, must_progress: bool) -> Result<(), String> {
-    let head = primary.replication()?["last_wal"].as_u64();
+    let head = primary.replication()?["last_wal"].as_u64().ok_or("the primary has no last_wal")?;
     let report = primary.attempt(&["operator", "replication", "status"]);
     let status = secondary.replication();
     let reached = status.as_ref().ok().and_then(|status| status["last_remote_wal"].as_u64());
-    require(reached >= head || (report.is_err() && !must_progress), || {
+    require(reached >= Some(head) || (report.is_err() && !must_progress), || {
         format!(
             "{} lacks commit {head:?}: {status:?}\nthe primary reports {report:?}",
             secondary.name
@@ -171,6 +205,7 @@ fn compare_link(primary: &Site, secondary: &Site, must_progress: bool) -> Result
 fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
     let index = |node: &Node, name: &str| node.get("sys/leader").1[name].as_u64();
     let head = index(&site.nodes[site.find_active()?], "raft_committed_index");
+    let head = head.ok_or("the active node names no committed index")?;
     let state = site.get("sys/storage/raft/autopilot/state")?;
     if !stalled.is_empty() {
         let report = site.attempt(&["operator", "connectivity", "-wait=0"]);
@@ -179,7 +214,7 @@ fn compare_members(site: &Site, stalled: &[usize]) -> Result<(), String> {
     for (number, node) in site.nodes.iter().enumerate() {
         let (applied, works) = (index(node, "raft_applied_index"), !stalled.contains(&number));
         let is_healthy = state["servers"][&node.id]["healthy"] == true;
-        require(is_healthy == works && (!works || applied >= head), || {
+        require(is_healthy == works && (!works || applied >= Some(head)), || {
             format!("{} has applied {applied:?} of {head:?}; autopilot reports {state}", node.id)
         })?;
     }

@@ -254,8 +254,13 @@ impl Book {
     fn list(&self, client: &Client, database: &postgresql::Server) -> Option<BTreeSet<String>> {
         match self.kind {
             ItemKind::Secret => {
-                let reply = until(|| call(client, &ApiRequest::list("kv/metadata")));
-                serde_json::from_value(reply["data"]["keys"].clone()).ok()
+                Some(until(|| match send(client, &ApiRequest::list("kv/metadata")) {
+                    (200, reply) => {
+                        Ok(serde_json::from_value(reply["data"]["keys"].clone()).unwrap())
+                    }
+                    (404, _) => Ok(BTreeSet::new()),
+                    other => Err(format!("the list of the secrets fails: {other:?}")),
+                }))
             }
             ItemKind::Token => None,
             ItemKind::DatabaseUser => {

@@ -38,7 +38,7 @@ pub(super) struct Site {
     /// Whether the data is in PostgreSQL, and so not on the disks of the nodes.
     pub(super) is_on_postgresql: bool,
     /// The folder of the automatic snapshots, which all machines of the site have.
-    snapshots: TempDir,
+    pub(super) snapshots: TempDir,
     program: PathBuf,
     logs: PathBuf,
     /// Number of machines so far.

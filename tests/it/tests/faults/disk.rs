@@ -1,5 +1,6 @@
 //! Tests of full disks: writes are refused, and reads still work.
 
+use client::Client;
 use serde_json::json;
 
 use super::{assert_value, mount::Disk, mount_kv, read, write};
@@ -7,6 +8,18 @@ use crate::support::{FILE, TestServer};
 
 /// Mount option that makes a test file system just large enough for a journal and a small store.
 const SMALL: &str = "size=8m";
+
+/// Waits until the server has this condition and no other.
+async fn reports_only(server: &TestServer, root: &Client, code: &str) {
+    let is_reported = async |_: &Client| {
+        let metrics = root.read("sys/metrics").await.unwrap().unwrap().json.unwrap();
+        let raised = metrics.as_object().unwrap().iter();
+        let raised = raised.filter(|(name, n)| name.contains("health_conditions") && **n == 1.0);
+        let names: Vec<_> = raised.map(|(name, _)| name.contains(&format!("\"{code}\""))).collect();
+        names == [true]
+    };
+    server.until(&format!("report {code}"), is_reported).await;
+}
 
 #[tokio::test]
 async fn a_full_disk_refuses_writes_and_serves_reads() {
@@ -17,8 +30,10 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
     assert_eq!(write(&root, "sys/mounts/v2", mount).await, 204);
     mount_kv(&root).await;
     assert_eq!(write(&root, "kv/before", json!({"n": "1"})).await, 204);
+    reports_only(&server, &root, "disk-space").await;
     for round in 0..2 {
         let filler = disk.fill();
+        reports_only(&server, &root, "storage").await;
         for (path, body) in [
             ("kv/before", json!({"n": "2"})),
             ("kv/during", json!({"n": "2"})),

@@ -74,6 +74,26 @@ async fn sealed_nodes_and_witnesses_renew_without_a_restart() {
 }
 
 #[tokio::test]
+async fn a_node_that_cannot_reach_its_cluster_warns_of_a_late_renewal() {
+    let mut cluster = Founder::on_raft(Machine::new("first"), STATIC_SEAL).await;
+    let mut machine = Machine::new("alone");
+    machine.node.witness = true;
+    machine.enroll(&cluster.credential().await).await.unwrap();
+    cluster.first.server.stop();
+    let node = machine.start(&format!("{RAFT}witness = true\n")).await;
+    // SIGHUP ends the pause between two attempts, and SIGUSR2 logs the conditions.
+    let is_late = async |_: &Client| {
+        ["HUP", "USR2"].iter().for_each(|signal| node.server.signal(signal));
+        let log = node.server.log();
+        let mut states = log.rsplit("end of the state").skip(1);
+        states.next().is_some_and(|last| last.contains("condition renewal-late"))
+    };
+    node.until("warn", is_late).await;
+    cluster.first.server.launch();
+    node.until("end the warning", async |client| !is_late(client).await).await;
+}
+
+#[tokio::test]
 async fn clocks_may_differ_and_expired_certificates_are_renewed() {
     let (mut ahead, mut behind) = (Machine::new("ahead"), Machine::new("behind"));
     (ahead.variables, behind.variables) = (clock("+10m"), clock("-10m"));
