@@ -109,13 +109,14 @@ impl Leases {
     /// Reads the records of up to `max` leases that [`load`](Self::load) has found, and sets their
     /// timers. Reports whether there may be more. Only one task may call this. Records that cannot
     /// be read are tried again after all others.
-    pub async fn load_timers(&self, view: &dyn View, max: usize) -> Result<bool> {
+    pub async fn load_timers(&self, view: &dyn View, max: usize, now: Timestamp) -> Result<bool> {
         for _ in 0..max {
             let Some(id) = self.records.timers.next_unread() else { return Ok(false) };
             let lease = self.records.get(view, &id).await?;
             let state = match lease.as_ref().map(|lease| (timer_state(lease), lease.revoked)) {
-                // A clock that was ahead may have written the time of the revocation.
-                Some((TimerState::At(_), true)) => TimerState::At(Timestamp::UNIX_EPOCH),
+                // A clock that was ahead may have written the time of the revocation. Any other time
+                // stays, or a lease that was revoked since `load` would get a second timer.
+                Some((TimerState::At(time), true)) => TimerState::At(time.min(now)),
                 Some((state, _)) => state,
                 None => TimerState::Unset,
             };

@@ -141,10 +141,10 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     cluster.write_secret();
     cluster.expect_secret(&second);
     assert_eq!(cluster.voters(), 2);
-    for node in [&cluster.first, &second] {
-        let log = fs::read_to_string(node.dir.join("audit.log")).unwrap();
-        assert!(node.dir == second.dir || log.contains("cubbyhole/app"), "{log}");
-    }
+    let log = fs::read_to_string(cluster.first.dir.join("audit.log")).unwrap();
+    assert!(log.contains("cubbyhole/app"), "{log}");
+    // A standby forwards requests until it has loaded its state, which opens its audit devices.
+    eventually("the standby's audit log", || fs::metadata(second.dir.join("audit.log")).ok());
     cluster.run(&second, &["read", "sys/storage/raft/snapshot-auto/config/daily"]);
 }
 
