@@ -149,7 +149,8 @@ impl Node {
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
         // A joining node knows only old lists of members. `listed_at` must also run while a leader
         // is in contact, because it records the log entry that reveals a later removal.
-        let is_joining = self.known_members.listed_at().is_none();
+        // A damaged log may end before the entry that has added this node.
+        let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.is_open();
         if !has_leader && !is_joining && !self.known_members.is_removed() {
             self.ask_members().await;
         }

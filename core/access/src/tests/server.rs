@@ -136,7 +136,7 @@ impl TestServer {
         let mounts = Arc::clone(&self.mounts);
         let access = Access::open(&view, mounts, Arc::new(NoEncryption), self.now()).await?;
         access.leases.load(&view).await?;
-        while access.leases.load_timers(&view, 3, self.now()).await? {}
+        while access.leases.load_timers(&view, 3).await? {}
         commit(view)?;
         Ok(Self { backend: access.token_backend(), access, ..self })
     }

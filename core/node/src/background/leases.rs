@@ -60,8 +60,7 @@ pub(crate) async fn read_leases(
 ) -> Result<StepResult> {
     let _permit = active.namespaces.readers.acquire().await;
     let transaction = active.begin();
-    let view = namespace.view(&transaction);
-    match namespace.access.leases.load_timers(&view, BATCH_MAX, active.clock.now()).await? {
+    match namespace.access.leases.load_timers(&namespace.view(&transaction), BATCH_MAX).await? {
         true => Ok(StepResult::Repeat),
         false => Ok(StepResult::Done),
     }
