@@ -9,6 +9,7 @@ pub(crate) mod control;
 mod diagnostics;
 pub(crate) mod expected;
 pub(crate) mod state;
+mod stored;
 
 use std::{
     collections::BTreeMap,
@@ -16,12 +17,11 @@ use std::{
         Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
 };
 
 use arc_swap::ArcSwap;
 use audit::DeclaredDevice;
-use barrier::{Barrier, Store};
+use barrier::Store;
 use futures_util::future::BoxFuture;
 use ha::Lock;
 use logical::{Clock, Error, NodeAction, Raw, Request, Response, Result};
@@ -38,18 +38,14 @@ use crate::{
     metrics,
     node::{
         cleanup::Cleanup,
-        state::{Joining, SealedBy, State},
+        state::{Joining, State},
     },
     request::pipeline,
     settings::NodeSettings,
     snapshots::replace,
     standby::StandbyReads,
     status::{Cluster, Health, HealthState, InitStatus, NodeSealStatus, SealBackend, WitnessState},
-    storage_calls::op,
 };
-
-/// Time between two attempts to read a storage that does not answer.
-const START_PERIOD: Duration = Duration::from_secs(1);
 
 /// The components from which [`Node::start`] builds a node.
 pub struct NodeComponents {
@@ -95,7 +91,7 @@ impl StartError {
 pub struct Node {
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) cache: Option<Arc<Cache>>,
-    /// The storage of this node, in the form that [`Barrier`] takes.
+    /// The storage of this node, in the form that [`barrier::Barrier`] takes.
     pub(crate) store: Store,
     /// The HA lock. For a single server, it is always free.
     pub(crate) lock: Lock,
@@ -156,19 +152,8 @@ impl Node {
     pub async fn start(components: NodeComponents) -> Result<Arc<Self>, StartError> {
         let NodeComponents { storage, cache, lock, protection, settings, clock } = components;
         let store = Store::new(Arc::clone(&storage));
-        let (state, pending_cleanup) = loop {
-            let found = match replace::finish(&storage, cache.as_deref(), None).await {
-                Ok(()) => stored_state(&store, storage.as_ref(), &protection, &settings).await,
-                Err(error) => Err(barrier::Error::Storage(error).into()),
-            };
-            match found {
-                Err(error) if error.is_temporary() => {
-                    tracing::warn!(%error, "cannot read the storage, retrying until it answers");
-                }
-                found => break found?,
-            }
-            tokio::time::sleep(START_PERIOD).await;
-        };
+        let (state, pending_cleanup) =
+            stored::await_state(&store, &storage, cache.as_deref(), &protection, &settings).await?;
         let node = Arc::new_cyclic(|weak_self| Self {
             storage,
             cache,
@@ -211,7 +196,7 @@ impl Node {
         }
         let _transition = self.transition.lock().await;
         let found =
-            stored_state(&self.store, self.storage.as_ref(), &self.protection, &self.settings)
+            stored::state(&self.store, self.storage.as_ref(), &self.protection, &self.settings)
                 .await;
         let (state, _) = found.map_err(|error| match error {
             StartError::Seal(error) => seal_error(error),
@@ -410,46 +395,6 @@ impl Node {
     /// Returns the node's settings from the configuration file.
     pub fn settings(&self) -> &NodeSettings {
         &self.settings
-    }
-}
-
-/// Reads whether the storage is initialized. Also returns the cleanup of an interrupted
-/// initialization.
-async fn stored_state(
-    store: &Store,
-    storage: &dyn Storage,
-    protection: &Protection,
-    settings: &NodeSettings,
-) -> Result<(State, Option<Cleanup>), StartError> {
-    let cleanup = Cleanup::interrupted(storage).await.map_err(barrier::Error::Storage)?;
-    // The seal is loaded last: a node that joins a cluster already has the configuration of its
-    // seal, and would lose it.
-    let is_complete = cleanup.is_none()
-        && Barrier::is_initialized(store).await?
-        && (settings.is_witness || protection.load(storage).await?);
-    if is_complete {
-        return Ok((State::Sealed(SealedBy::Start), None));
-    }
-    // The data of a cluster contains the marker while it arrives. Only other nodes change this
-    // data.
-    if awaits_data(storage).await.map_err(barrier::Error::Storage)? {
-        return Ok((State::Joining, None));
-    }
-    Ok((State::Uninitialized, cleanup))
-}
-
-/// Reports whether this node is or was a member of a cluster that other nodes have created. If an
-/// initialization was interrupted, the node is the only member, and must be initialized again.
-async fn awaits_data(storage: &dyn Storage) -> plugin_api::Result<bool> {
-    let Some(clustered) = storage.clustered() else { return Ok(false) };
-    match clustered.membership() {
-        Membership::None => Ok(false),
-        Membership::Removed => Ok(true),
-        Membership::Member => {
-            let this = clustered.this_node().id;
-            let members = clustered.members(op()).await?;
-            Ok(members.iter().any(|member| member.node.id != this))
-        }
     }
 }
 

@@ -1,5 +1,4 @@
-//! Test of a Raft node that returns after the others have deleted the log entries that it needs. It
-//! receives a snapshot instead.
+//! Tests of a Raft node that returns after the others have deleted log entries or changed the seal.
 
 use std::{fs, path::Path, time::Instant};
 
@@ -55,6 +54,36 @@ async fn a_node_gets_a_snapshot_after_a_long_absence() {
         let found = cluster[absent].root.read(&path).await.unwrap().unwrap();
         assert_eq!(found.data().unwrap()["metadata"]["version"], json!(WRITES));
     }
+}
+
+#[tokio::test]
+async fn a_node_that_has_missed_a_seal_migration_starts_without_the_old_seal() {
+    let key = "1".repeat(64);
+    let seal =
+        format!("seal \"static\" {{\n current_key_id = \"a\"\n current_key = \"{key}\"\n}}\n");
+    let settings = RaftSettings { stanzas: &seal, ..RaftSettings::new(NODES) };
+    let mut cluster = Cluster::start_raft_with(&settings).await;
+    let key = cluster.keys.recovery_keys[0].clone();
+    cluster.end("TERM", &[0, 1, 2]);
+    let disabled = seal.replace('}', " disabled = true\n}");
+    for (number, stanza) in [&*disabled, &disabled, ""].into_iter().enumerate() {
+        let config = cluster[number].server.config();
+        fs::write(config, fs::read_to_string(config).unwrap().replace(&seal, stanza)).unwrap();
+    }
+    for number in 0..2 {
+        cluster[number].server.start_again().await;
+        let request = json!({"key": key, "migrate": true});
+        cluster[number].root.write("sys/unseal", &request).await.unwrap();
+    }
+    let (active, start) = (cluster.active().await, Instant::now());
+    let status = async || cluster[active].root.read("sys/seal-status").await.unwrap().unwrap().json;
+    while status().await.unwrap()["migration"] == true {
+        cluster.pause(start, "the migration does not end").await;
+    }
+
+    cluster.keys.keys = vec![key];
+    cluster.restart(2).await;
+    cluster.wait_until_serving().await;
 }
 
 async fn write(root: Client, number: usize) {

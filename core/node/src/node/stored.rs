@@ -1,0 +1,100 @@
+//! The state of a node that follows from the content of its storage.
+
+use std::{sync::Arc, time::Duration};
+
+use barrier::{Barrier, Store};
+use plugin_api::{Membership, Storage};
+use seal::Protection;
+use storage::Cache;
+use tokio::time::{Instant, sleep};
+
+use super::{
+    StartError,
+    cleanup::Cleanup,
+    state::{SealedBy, State},
+};
+use crate::{settings::NodeSettings, snapshots::replace, storage_calls::op};
+
+/// Time between two attempts to read the state.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Time in which other nodes can replace the records of a seal that this node no longer has.
+const CATCH_UP_MAX: Duration = Duration::from_secs(30);
+
+/// Returns the [`state`] at the start. Waits as long as the storage cannot be reached.
+pub(super) async fn await_state(
+    store: &Store,
+    storage: &Arc<dyn Storage>,
+    cache: Option<&Cache>,
+    protection: &Protection,
+    settings: &NodeSettings,
+) -> Result<(State, Option<Cleanup>), StartError> {
+    let mut catch_up_end = None;
+    loop {
+        let found = match replace::finish(storage, cache, None).await {
+            Ok(()) => state(store, storage.as_ref(), protection, settings).await,
+            Err(error) => Err(barrier::Error::Storage(error).into()),
+        };
+        match found {
+            Err(error) if error.is_temporary() => {
+                tracing::warn!(%error, "cannot read the storage, retrying until it answers");
+            }
+            // After a crash, an absence or with an older disk, the node may lack a change of the seal.
+            Err(StartError::Seal(seal::Error::KindMismatch { .. }))
+                if catch_up_end.is_none_or(|end| Instant::now() < end)
+                    && awaits_data(storage.as_ref()).await.unwrap_or(false) =>
+            {
+                catch_up_end.get_or_insert_with(|| {
+                    tracing::warn!(
+                        "the data of this node has another seal than its configuration; waiting up \
+                         to {} s for newer data from the cluster",
+                        CATCH_UP_MAX.as_secs()
+                    );
+                    Instant::now() + CATCH_UP_MAX
+                });
+            }
+            found => return found,
+        }
+        sleep(PERIOD).await;
+    }
+}
+
+/// Reads whether the storage is initialized. Also returns the cleanup of an interrupted
+/// initialization.
+pub(super) async fn state(
+    store: &Store,
+    storage: &dyn Storage,
+    protection: &Protection,
+    settings: &NodeSettings,
+) -> Result<(State, Option<Cleanup>), StartError> {
+    let cleanup = Cleanup::interrupted(storage).await.map_err(barrier::Error::Storage)?;
+    // The seal is loaded last: a node that joins a cluster already has the configuration of its
+    // seal, and would lose it.
+    let is_complete = cleanup.is_none()
+        && Barrier::is_initialized(store).await?
+        && (settings.is_witness || protection.load(storage).await?);
+    if is_complete {
+        return Ok((State::Sealed(SealedBy::Start), None));
+    }
+    // The data of a cluster contains the marker while it arrives. Only other nodes change this
+    // data.
+    if awaits_data(storage).await.map_err(barrier::Error::Storage)? {
+        return Ok((State::Joining, None));
+    }
+    Ok((State::Uninitialized, cleanup))
+}
+
+/// Reports whether this node is or was a member of a cluster that other nodes have created. If an
+/// initialization was interrupted, the node is the only member, and must be initialized again.
+async fn awaits_data(storage: &dyn Storage) -> plugin_api::Result<bool> {
+    let Some(clustered) = storage.clustered() else { return Ok(false) };
+    match clustered.membership() {
+        Membership::None => Ok(false),
+        Membership::Removed => Ok(true),
+        Membership::Member => {
+            let this = clustered.this_node().id;
+            let members = clustered.members(op()).await?;
+            Ok(members.iter().any(|member| member.node.id != this))
+        }
+    }
+}
