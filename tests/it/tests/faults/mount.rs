@@ -44,7 +44,7 @@ impl Disk {
     /// Mounts an ext4 file system of this size, such as `400M`, whose power can fail. Returns `None`
     /// and prints a note if the user has no permission, or the machine has no loop devices.
     pub(crate) fn ext4(size: &str) -> Option<Self> {
-        let backing = Self::mount(&format!("size={size}"))?;
+        let backing = Self::mount("size=50%")?;
         let mut format = Command::new("mkfs.ext4");
         format.args(["-q", "-m0", "-b4096"]).arg(backing.path().join(IMAGE)).arg(size);
         let disk = Self { folder: TempDir::new().unwrap(), backing: Some(Box::new(backing)) };
@@ -56,8 +56,11 @@ impl Disk {
     }
 
     fn mount_image(&self) -> bool {
-        let image = self.backing.as_ref().expect("the disk has no image").path().join(IMAGE);
-        succeeds(Command::new("mount").args(["-o", "loop"]).arg(image).arg(self.path()))
+        succeeds(Command::new("mount").args(["-o", "loop"]).arg(self.image()).arg(self.path()))
+    }
+
+    fn image(&self) -> PathBuf {
+        self.backing.as_ref().expect("the disk has no image").path().join(IMAGE)
     }
 
     /// Drops all changes of an ext4 file system that were not synced, and mounts it again. No
@@ -65,6 +68,11 @@ impl Disk {
     pub(crate) fn cut_power(&self) {
         assert!(succeeds(Command::new("python3").args(["-c", SHUTDOWN]).arg(self.path())));
         assert!(succeeds(Command::new("umount").arg(self.path())));
+        // The mount namespace of another test can keep the stopped file system, and `mount` would
+        // return that one for the same file.
+        let (image, copy) = (self.image(), self.image().with_extension("copy"));
+        assert!(succeeds(Command::new("cp").arg("--sparse=always").args([&image, &copy])));
+        fs::rename(copy, image).unwrap();
         assert!(self.mount_image());
     }
 
