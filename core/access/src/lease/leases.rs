@@ -109,17 +109,11 @@ impl Leases {
     /// Reads the records of up to `max` leases that [`load`](Self::load) has found, and sets their
     /// timers. Reports whether there may be more. Only one task may call this. Records that cannot
     /// be read are tried again after all others.
-    pub async fn load_timers(&self, view: &dyn View, max: usize, now: Timestamp) -> Result<bool> {
+    pub async fn load_timers(&self, view: &dyn View, max: usize) -> Result<bool> {
         for _ in 0..max {
             let Some(id) = self.records.timers.next_unread() else { return Ok(false) };
             let lease = self.records.get(view, &id).await?;
-            let state = match lease.as_ref().map(|lease| (timer_state(lease), lease.revoked)) {
-                // A clock that was ahead may have written the time of the revocation. Any other time
-                // stays, or a lease that was revoked since `load` would get a second timer.
-                Some((TimerState::At(time), true)) => TimerState::At(time.min(now)),
-                Some((state, _)) => state,
-                None => TimerState::Unset,
-            };
+            let state = lease.as_ref().map_or(TimerState::Unset, timer_state);
             self.records.timers.mark_read(&id, state);
         }
         Ok(true)
@@ -330,6 +324,10 @@ impl Leases {
             RevokeMode::Queued => Lease { state: LeaseState::Live, ..lease.ended(now) },
             RevokeMode::Forced => Lease { state: LeaseState::Forced, ..lease.ended(now) },
         };
+        if lease.revoked {
+            // The timer of a failed revocation is not the one that its record gives.
+            self.records.set_timer(view, id, TimerState::Unset, timer_state(&ended));
+        }
         self.records.update(view, id, lease, &ended)
     }
 

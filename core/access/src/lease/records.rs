@@ -142,6 +142,8 @@ impl LeaseRecords {
 pub(crate) fn timer_state(lease: &Lease) -> TimerState {
     match lease.state {
         LeaseState::Irrevocable { .. } => TimerState::Irrevocable,
+        // A clock that was ahead may have written the time of the revocation.
+        _ if lease.revoked => TimerState::At(Timestamp::UNIX_EPOCH),
         LeaseState::Live | LeaseState::Forced | LeaseState::Failing { .. } => {
             TimerState::At(lease.expires)
         }

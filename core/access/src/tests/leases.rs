@@ -265,7 +265,7 @@ async fn an_irrevocable_lease_is_revoked_when_its_backend_works_again() -> Resul
 
 #[tokio::test]
 async fn a_revocation_does_not_wait_for_the_time_of_a_clock_that_was_ahead() -> Result<()> {
-    for (failures, restarts) in [(0, true), (1, false), (1, true), (6, false)] {
+    for (failures, restarts) in [(0, false), (0, true), (1, false), (1, true), (6, false)] {
         let mut server = TestServer::new().await?;
         let right = server.now();
         server.clock.advance(240 * HOUR);

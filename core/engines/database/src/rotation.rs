@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use logical::{AHEAD_MAX, PeekView};
+use logical::{AHEAD_MAX, PeekView, is_ahead};
 use sdk::{
     BackgroundCall, Code, Collection, Error, JsonSchema, Result, Seconds, Sensitive, View, add_task,
 };
@@ -119,18 +119,19 @@ impl StaticRole {
         name: &str,
         due: Option<Timestamp>,
     ) -> Result<()> {
-        let key = |time: Timestamp| format!("{DUE}{:012}-{name}", time.as_second());
         if let Some(before) = std::mem::replace(&mut self.due, due) {
-            view.delete(&key(before))?;
+            view.delete(&due_key(name, before))?;
         }
-        due.map_or(Ok(()), |due| view.put(&key(due), "{}".into()))
+        due.map_or(Ok(()), |due| view.put(&due_key(name, due), "{}".into()))
     }
 
     /// Returns the time from which to plan again, if a rotation that is due must not start: a clock
     /// that was behind has planned it too early, or its window is over.
     fn later_start(&self, now: Timestamp) -> Option<Timestamp> {
+        // Without a jump of the clock, it is the time of the last rotation that was wrong.
+        let has_jumped = self.due.is_some_and(|due| is_ahead(now, due));
         let is_recent = |last: &Timestamp| {
-            *last <= now && self.first_after(*last).is_ok_and(|next| next > Some(now))
+            has_jumped && *last <= now && self.first_after(*last).is_ok_and(|next| next > Some(now))
         };
         let window = self.settings.timing.rotation_window;
         let is_missed =
@@ -235,15 +236,19 @@ pub(crate) async fn start_due(engine: &DatabaseEngine, call: BackgroundCall<'_>)
             break;
         }
         room = room.saturating_sub(1);
-        // A damaged role must not stop the rotations of the others.
-        let Some(role) = Error::unless_damaged(STATIC_ROLES.get(view, name).await)? else {
-            continue;
-        };
         // The list is not checked by the commit, so only the record of the role counts.
-        let Some(mut role) = role.filter(|it| it.due.is_some_and(|due| due.as_second() == seconds))
-        else {
-            view.delete(&format!("{DUE}{key}"))?;
-            continue;
+        let mut role = match STATIC_ROLES.get(view, name).await {
+            Ok(Some(role)) if role.due.is_some_and(|due| due.as_second() == seconds) => role,
+            other => {
+                // A damaged role must not stop the rotations of the others.
+                let due = match Error::unless_damaged(other)? {
+                    Some(role) => role.and_then(|role| role.due),
+                    None => Some(retry_time(call, name, "its record is damaged; delete the role")),
+                };
+                view.delete(&format!("{DUE}{key}"))?;
+                due.map_or(Ok(()), |due| view.put(&due_key(name, due), "{}".into()))?;
+                continue;
+            }
         };
         if role.due > Some(now) {
             continue;
@@ -295,6 +300,14 @@ async fn start_or_postpone(call: BackgroundCall<'_>, name: &str, role: StaticRol
         }
         other => return other.map(drop),
     };
+    let retry = retry_time(call, name, &error);
+    let Some(mut role) = STATIC_ROLES.get(view, name).await? else { return Ok(()) };
+    role.set_due(view, name, Some(retry))?;
+    STATIC_ROLES.put(view, name, &role)
+}
+
+/// Logs why a rotation cannot start, and returns the time of the next attempt.
+fn retry_time(call: BackgroundCall<'_>, name: &str, error: &str) -> Timestamp {
     tracing::error!(
         mount = call.mount.path,
         role = name,
@@ -302,9 +315,11 @@ async fn start_or_postpone(call: BackgroundCall<'_>, name: &str, role: StaticRol
         "cannot rotate the password of a static role, retrying in {} s",
         RETRY_TIME.as_secs()
     );
-    let Some(mut role) = STATIC_ROLES.get(view, name).await? else { return Ok(()) };
-    role.set_due(view, name, Some(after(call.now, RETRY_TIME)))?;
-    STATIC_ROLES.put(view, name, &role)
+    after(call.now, RETRY_TIME)
+}
+
+fn due_key(name: &str, time: Timestamp) -> String {
+    format!("{DUE}{:012}-{name}", time.as_second())
 }
 
 fn is_zero(duration: &Seconds) -> bool {

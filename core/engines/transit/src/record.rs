@@ -211,8 +211,13 @@ impl Record {
 
     /// Deletes the key and its scheduled rotation.
     pub(crate) fn delete(&self, view: &dyn View, name: &str) -> Result<()> {
-        self.scheduled.as_ref().map_or(Ok(()), |entry| SCHEDULE.delete(view, entry))?;
+        self.unschedule(view)?;
         KEYS.delete(view, name)
+    }
+
+    /// Deletes the scheduled rotation, until the key is stored again.
+    pub(crate) fn unschedule(&self, view: &dyn View) -> Result<()> {
+        self.scheduled.as_ref().map_or(Ok(()), |entry| SCHEDULE.delete(view, entry))
     }
 
     /// Returns Vault's `convergent_version` of the key: -1 if each version names its scheme.

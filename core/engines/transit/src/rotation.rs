@@ -15,6 +15,8 @@ use crate::{
 
 /// Number of rotations that one commit starts. Each changes two storage keys.
 const STARTS_MAX: usize = 8;
+/// Number of entries of the schedule among which one commit looks for intact ones.
+const LOOKS_MAX: usize = 128;
 
 #[derive(Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -63,21 +65,26 @@ pub(crate) async fn start_due(call: BackgroundCall<'_>) -> Result<()> {
         let time = entry.split_once('-').and_then(|(time, _)| time.parse::<u64>().ok());
         time.is_some_and(|time| time <= unix(call.now))
     };
-    let page = SCHEDULE.page(call.view, "", STARTS_MAX).await?;
-    let due: Vec<&String> = page.keys.iter().take_while(is_due).collect();
-    let mut has_started = false;
-    for entry in &due {
+    let mut started = 0;
+    for entry in SCHEDULE.page(call.view, "", LOOKS_MAX).await?.keys.iter().take_while(is_due) {
+        if started == STARTS_MAX {
+            return sdk::add_task(call.view, "start-more", &Task::StartMore);
+        }
         // A damaged entry stays until the next change of its key writes it again.
-        if let Some(name) = Error::unless_damaged(SCHEDULE.get(call.view, entry).await)?.flatten() {
+        if Error::unless_damaged(SCHEDULE.get(&PeekView(call.view), entry).await)?.is_none() {
+            tracing::warn!(
+                mount = call.mount.path,
+                entry,
+                "a key does not rotate, because its plan is damaged; write the config of the key \
+                 whose name has the SHA-256 hash at the end of the entry"
+            );
+        } else if let Some(name) = SCHEDULE.get(call.view, entry).await? {
             SCHEDULE.delete(call.view, entry)?;
             sdk::add_task(call.view, entry, &Task::Rotate(name))?;
-            has_started = true;
+            started += 1;
         }
     }
-    match has_started && due.len() == STARTS_MAX {
-        true => sdk::add_task(call.view, "start-more", &Task::StartMore),
-        false => Ok(()),
-    }
+    Ok(())
 }
 
 /// Starts the rotation of keys from a clock that was ahead. Each call looks at the next few keys.
@@ -119,7 +126,7 @@ async fn run_task(_: &Transit, call: BackgroundCall<'_>, task: Task) -> Result<(
         // Another attempt would fail too. The next change of the key schedules it again.
         Err(error) if error.code == Code::InvalidRequest => {
             tracing::warn!("cannot rotate the key {}keys/{name}: {error}", call.mount.path);
-            Ok(())
+            key.unschedule(call.view)
         }
         result => result,
     }

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::{
     key_ring::{DEFAULT_KEY, KEYS, KeyRing, Pair, Settings, after, is_rsa},
-    plain_json,
+    plain_json, roles,
 };
 use crate::IdentityBackend;
 
@@ -55,7 +55,8 @@ pub(super) async fn load(cx: Context<'_>, name: &str) -> Result<Option<KeyRing>>
 pub(super) async fn public_keys(cx: Context<'_>) -> Result<Vec<Jwk>> {
     let mut all = Vec::new();
     for name in KEYS.page(cx.view, "", 0).await?.keys {
-        let ring = KEYS.get(&PeekView(cx.view), &name).await?.filter(|it| !it.roles.is_empty());
+        let ring = Error::unless_damaged(KEYS.get(&PeekView(cx.view), &name).await)?;
+        let ring = ring.flatten().filter(|it| !it.roles.is_empty());
         all.extend(ring.into_iter().flat_map(|ring| ring.into_public_keys(cx.now)));
     }
     Ok(all)
@@ -89,7 +90,10 @@ pub(super) async fn read(
 pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) -> Result<Reply> {
     let name = input.name;
     sdk::check_name("a key name", &name)?;
-    let before = KEYS.get(cx.view, &name).await?;
+    let before = match Error::unless_damaged(KEYS.get(cx.view, &name).await)? {
+        Some(before) => before,
+        None => Some(replacement(cx, &name).await?),
+    };
     let kept = before.as_ref().map(|ring| ring.settings.clone());
     let settings = input.changes.apply(kept.or_else(|| Settings::built_in(&name)).as_ref())?;
     validate(&settings)?;
@@ -113,6 +117,13 @@ pub(super) async fn write(_: &IdentityBackend, cx: Context<'_>, input: Write) ->
     Ok(Reply::none())
 }
 
+/// Returns a new key for the roles of a damaged one. It allows no client, because the former list is
+/// unknown.
+async fn replacement(cx: Context<'_>, name: &str) -> Result<KeyRing> {
+    let roles = roles::of_key(cx.view, name).await?;
+    Ok(KeyRing { roles, ..KeyRing::generate(cx, Settings::default()).await? })
+}
+
 pub(super) fn validate(settings: &Settings) -> Result<()> {
     let period = settings.rotation_period.0;
     Err(if period < 60 {
@@ -131,8 +142,11 @@ pub(super) async fn delete(_: &IdentityBackend, cx: Context<'_>, key: Named) -> 
     if name == DEFAULT_KEY {
         return Err(Error::invalid(format!("deletion of key {name:?} not allowed")));
     }
-    let ring = Error::unless_damaged(KEYS.get(cx.view, &name).await)?.flatten();
-    let roles: Vec<String> = ring.into_iter().flat_map(|ring| ring.roles.into_keys()).collect();
+    let roles = match Error::unless_damaged(KEYS.get(cx.view, &name).await)? {
+        Some(ring) => ring.map(|ring| ring.roles).unwrap_or_default(),
+        None => roles::of_key(cx.view, &name).await?,
+    };
+    let roles: Vec<String> = roles.into_keys().collect();
     if !roles.is_empty() {
         return Err(Error::invalid(format!(
             "unable to delete key {name:?} because it is currently referenced by these roles: {}",
@@ -169,6 +183,9 @@ pub(super) async fn rotate_due(call: BackgroundCall<'_>) -> Result<()> {
     for name in KEYS.page(call.view, "", 0).await?.keys {
         // A damaged key must not stop the rotations of the others.
         let ring = Error::unless_damaged(KEYS.get(&PeekView(call.view), &name).await)?;
+        if ring.is_none() {
+            tracing::warn!(key = name, "a key of identity tokens is damaged; write it again");
+        }
         let ring = ring.flatten().filter(is_due);
         due.extend(ring.map(|ring| (ring.next_rotation, name)));
     }

@@ -1,6 +1,9 @@
 //! The roles of identity tokens. Each key lists its roles, so a role and its key change together.
 
+use std::collections::BTreeMap;
+
 use base64::{Engine, prelude::BASE64_STANDARD};
+use logical::PeekView;
 use sdk::{
     Changes, Collection, Context, Error, JsonSchema, Keys, Paging, Reply, Result, Seconds, View,
     WriteTarget,
@@ -119,13 +122,33 @@ pub(super) async fn delete(_: &IdentityBackend, cx: Context<'_>, role: Named) ->
     let keys = match Error::unless_damaged(ROLES.get(cx.view, &role.name).await)? {
         Some(None) => return Ok(Reply::none()),
         Some(Some(stored)) => vec![stored.key],
-        None => KEYS.page(cx.view, "", 0).await?.keys,
+        None => keys_with(&PeekView(cx.view), &role.name).await?,
     };
     for key in keys {
         release_key(cx.view, &key, &role.name).await?;
     }
     ROLES.delete(cx.view, &role.name)?;
     Ok(Reply::none())
+}
+
+/// Returns the keys that list a role, for a role whose own record is damaged.
+async fn keys_with(view: &dyn View, role: &str) -> Result<Vec<String>> {
+    let mut keys = Vec::new();
+    for key in KEYS.page(view, "", 0).await?.keys {
+        let ring = Error::unless_damaged(KEYS.get(view, &key).await)?.flatten();
+        keys.extend(ring.is_some_and(|ring| ring.roles.contains_key(role)).then_some(key));
+    }
+    Ok(keys)
+}
+
+/// Returns the roles that use a key with their TTLs, for a key whose own record is damaged.
+pub(super) async fn of_key(view: &dyn View, key: &str) -> Result<BTreeMap<String, Seconds>> {
+    let mut roles = BTreeMap::new();
+    for name in ROLES.page(view, "", 0).await?.keys {
+        let role = Error::unless_damaged(ROLES.get(&PeekView(view), &name).await)?.flatten();
+        roles.extend(role.filter(|role| role.key == key).map(|role| (name, role.ttl)));
+    }
+    Ok(roles)
 }
 
 async fn release_key(view: &dyn View, key: &str, role: &str) -> Result<()> {

@@ -75,13 +75,26 @@ async fn a_damaged_key_or_role_stops_no_rotation_and_can_be_deleted() {
     assert_eq!(damaged.inspect(|key| kit.storage.damage(key)).count(), 2);
     kit.now += Duration::from_hours(1);
     kit.work().await.unwrap();
-    for path in ["oidc/role/bad", "oidc/key/bad"] {
-        kit.send(Operation::Delete, path, Value::Null).await.unwrap();
-    }
     assert_eq!(published(&mut kit).await.len(), 3);
-    for path in ["oidc/role/r", "oidc/key/k"] {
+    for path in ["oidc/role/bad", "oidc/key/bad", "oidc/role/r", "oidc/key/k"] {
         kit.send(Operation::Delete, path, Value::Null).await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_damaged_key_that_is_written_again_keeps_its_roles_and_allows_no_client() {
+    let mut kit = kit().await;
+    kit.write("oidc/role/r", json!({"key": "default"})).await.unwrap();
+    kit.write("oidc/role/other", json!({"key": "k", "ttl": "10m"})).await.unwrap();
+    for name in ["k", "default"] {
+        let key = kit.storage.keys().into_iter().find(|key| key.ends_with(&format!("key/{name}")));
+        kit.storage.damage(&key.unwrap());
+    }
+    let refused = kit.send(Operation::Delete, "oidc/key/k", Value::Null).await.unwrap_err();
+    assert!(refused.public.ends_with("these roles: other"), "{refused}");
+    kit.write("oidc/key/default", json!({})).await.unwrap();
+    assert_eq!(published(&mut kit).await.len(), 2);
+    assert_eq!(kit.read("oidc/key/default").await.unwrap()["allowed_client_ids"], json!([]));
 }
 
 #[tokio::test]

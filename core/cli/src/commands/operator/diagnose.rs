@@ -106,7 +106,7 @@ fn options(args: &Args) -> Outcome<DiagnoseOptions> {
     if config.is_empty() && client::settings::variable("CONFIG_PATH").is_none() {
         let missing = || Failure::local("Must specify a configuration file using -config.");
         let node = NodeFile::read()?.ok_or_else(missing)?;
-        super::unit_user::switch(&node);
+        super::unit_user::switch(&node, args.flags.text("ca-cert"));
         // The node's own server has the ports.
         skip.extend(responds(&node).then_some(Check::Listener));
         config.push(node.config);

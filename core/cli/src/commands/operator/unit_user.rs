@@ -22,7 +22,7 @@ const KEPT: [&str; 8] = [
 
 /// Replaces the process if root runs it for the node of the package. Root can open files that the
 /// server cannot, so its checks would prove nothing.
-pub(super) fn switch(node: &NodeFile) {
+pub(super) fn switch(node: &NodeFile, ca_file: Option<&str>) {
     if node.config != Path::new(CONFIGURATION) || !rustix::process::geteuid().is_root() {
         return;
     }
@@ -30,6 +30,9 @@ pub(super) fn switch(node: &NodeFile) {
     let mut command = Command::new("/usr/bin/setpriv");
     command.args(["--reuid", USER, "--regid", USER, "--init-groups", "--"]);
     command.arg(program).args(env::args_os().skip(1)).current_dir(HOME);
+    if let Some(file) = ca_file.and_then(|file| std::path::absolute(file).ok()) {
+        command.arg("-ca-cert").arg(file);
+    }
     // With the credentials in root's shell, a check could pass that fails under the unit.
     let kept = KEPT.iter().filter_map(|name| Some((name, env::var_os(name)?)));
     command.env_clear().envs(kept).env("HOME", HOME);

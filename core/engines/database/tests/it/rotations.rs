@@ -20,6 +20,7 @@ async fn rotations_of_postgresql() {
     a_wrong_role_blocks_no_other(&server).await;
     a_damaged_role_blocks_no_other(&server).await;
     a_clock_that_was_behind_causes_no_early_rotation(&server).await;
+    a_clock_that_was_ahead_by_less_than_a_period_delays_no_rotation(&server).await;
     a_role_never_rotates_the_user_of_its_connection(&server).await;
     a_password_that_does_not_work_replaces_none(&server).await;
     the_root_password_is_replaced(&server).await;
@@ -75,8 +76,20 @@ async fn a_damaged_role_blocks_no_other(server: &Server) {
     for path in ["static-roles/app", "static-roles/other"] {
         mount.send(Operation::Delete, path, Value::Null).await.unwrap();
     }
-    mount.wait(1).await;
+    mount.wait(60).await;
     assert_eq!(mount.storage.keys(), ["config/db"]);
+}
+
+async fn a_clock_that_was_ahead_by_less_than_a_period_delays_no_rotation(server: &Server) {
+    let mut mount = Mount::on(server).await;
+    let mut settings = role("app");
+    settings["rotation_period"] = json!(9000);
+    mount.set("static-roles/app", settings).await;
+    let first = mount.password("app").await;
+    mount.now -= Duration::from_secs(4000);
+    mount.wait(0).await;
+    mount.wait(9000).await;
+    assert_ne!(first, mount.password("app").await);
 }
 
 async fn a_clock_that_was_behind_causes_no_early_rotation(server: &Server) {

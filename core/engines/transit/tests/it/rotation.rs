@@ -63,9 +63,12 @@ async fn keys_from_a_clock_that_was_ahead_rotate_once_and_then_by_their_period()
 #[tokio::test]
 async fn a_damaged_plan_stops_no_other_rotation() {
     let mut kit = kit();
-    kit.write("keys/a", json!({"auto_rotate_period": "1h"})).await.unwrap();
-    let plan = kit.storage.keys().into_iter().find(|key| key.starts_with("rotations/"));
-    kit.storage.damage(&plan.unwrap());
+    for name in "acdefghij".chars() {
+        kit.write(&format!("keys/{name}"), json!({"auto_rotate_period": "1h"})).await.unwrap();
+    }
+    let plans = kit.storage.keys().into_iter().filter(|key| key.starts_with("rotations/"));
+    plans.for_each(|plan| kit.storage.damage(&plan));
+    kit.now += Duration::from_secs(1);
     kit.write("keys/b", json!({"auto_rotate_period": "1h"})).await.unwrap();
     assert_eq!(after(&mut kit, 60, "b").await, 2);
     kit.write("keys/a/config", json!({"deletion_allowed": true})).await.unwrap();
