@@ -81,6 +81,11 @@ impl Server {
         Some(self.tls.as_ref()?.config().identity.clone())
     }
 
+    /// Returns the TLS settings that new connections get. A reload can change them.
+    pub fn tls_settings(&self) -> Option<config::TlsSettings> {
+        Some(self.tls.as_ref()?.settings())
+    }
+
     /// Returns the settings with which the listener was started, or `None` for a cluster port.
     pub fn settings(&self) -> Option<&ListenerSettings> {
         self.settings.as_ref()

@@ -105,6 +105,11 @@ impl Tls {
         self.loaded.store(Arc::new(loaded));
     }
 
+    /// Returns the settings of the last successful load.
+    pub(crate) fn settings(&self) -> TlsSettings {
+        self.settings.lock().clone()
+    }
+
     /// Reloads the certificate files. On an error, the previous certificates stay in use.
     pub(crate) fn reload(&self) -> Result<()> {
         let settings = self.settings.lock();

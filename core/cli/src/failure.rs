@@ -45,7 +45,18 @@ impl Failure {
             _ if context.is_empty() => error.to_string(),
             _ => format!("{context}: {error}"),
         };
-        Self::Remote(text)
+        match error {
+            // The server hides the cause, which may be an outage such as that of the audit log.
+            client::Error::Api(api)
+                if api.errors.as_ref().is_some_and(|it| it == &["internal error"]) =>
+            {
+                Self::Remote(format!(
+                    "{}\n\nThe server's log has the cause. \"strongroom status\" reports an outage.",
+                    text.trim_end()
+                ))
+            }
+            _ => Self::Remote(text),
+        }
     }
 
     /// Returns the exit code of the process.

@@ -19,6 +19,8 @@ use crate::{Node, cluster::metrics::number, node::state::State};
 
 /// Number of failed checks of the storage in a row that count as a condition.
 const STORAGE_FAILURES_MIN: u32 = 3;
+/// Time for which a failed attempt to become active counts. The next one begins after a second.
+const FAILED_ACTIVATION: Duration = Duration::from_secs(3);
 
 pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a copy of the data, \
      which its log names; choose one cluster, repeat the writes of the other there, then stop the \
@@ -39,7 +41,21 @@ pub(crate) struct Checks {
     active_node: Option<(Instant, Vec<Fault>)>,
     /// Whether a majority has been missing for longer than an election takes.
     pub(crate) lacks_majority: bool,
+    /// The end of the last failed attempt to become active, and whether the one before has failed too.
+    failed_activation: Option<(Instant, bool)>,
     succession: successor::Succession,
+}
+
+impl Checks {
+    /// Reports whether this node gets the HA lock, but cannot become active. Then no node is active.
+    pub(crate) fn cannot_activate(&self) -> bool {
+        self.failed_activation.is_some_and(|(at, again)| again && at.elapsed() < FAILED_ACTIVATION)
+    }
+
+    pub(crate) fn note_failed_activation(&mut self) {
+        let again = self.failed_activation.is_some_and(|(at, _)| at.elapsed() < FAILED_ACTIVATION);
+        self.failed_activation = Some((Instant::now(), again));
+    }
 }
 
 impl Node {
@@ -82,6 +98,7 @@ impl Node {
                 let checks = self.checks.lock();
                 match &checks.active_node {
                     _ if checks.lacks_majority => vec![Fault::NO_MAJORITY],
+                    _ if checks.cannot_activate() => vec![Fault::NO_ACTIVE_NODE],
                     Some((end, _)) if *end < Instant::now() => vec![Fault::NO_ACTIVE_NODE],
                     Some((_, outages)) => outages.clone(),
                     None => Vec::new(),

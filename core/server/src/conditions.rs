@@ -76,7 +76,8 @@ impl Served {
     fn new(config: &Config, stanza: &ListenerStanza, server: &Server) -> Option<Self> {
         let (identity, host) = (server.certificate()?, advertised_host(config, stanza));
         let folder = config.peer_directory.as_ref().map(PeerFolder::new);
-        let files = stanza.tls.as_ref()?.certificate.paths();
+        let tls = server.tls_settings()?;
+        let files = tls.certificate.paths();
         let is_own = folder.as_ref().is_some_and(|it| files.contains(&&it.cert_file()));
         let ca_file = folder.filter(|_| is_own || host.is_some()).map(|it| it.ca_file());
         let subject = format!("Listener {}", server.address());

@@ -65,6 +65,13 @@ pub(crate) async fn remember(active: &Active, present: Vec<KnownNode>) -> Result
         return Ok(stored);
     }
     let mut nodes = stored.clone();
+    // A restore or a migration has brought the list of another cluster.
+    if !present
+        .iter()
+        .any(|node| stored.iter().any(|it| it.cluster_address == node.cluster_address))
+    {
+        nodes.clear();
+    }
     for node in present.into_iter().filter(|node| !node.cluster_address.is_empty()) {
         match nodes.iter_mut().find(|known| known.cluster_address == node.cluster_address) {
             Some(known) => *known = node,

@@ -89,6 +89,7 @@ impl Node {
             let lookup = self.leader_record(unsealed);
             let record = match is_active {
                 true => lookup.await?,
+                false if self.checks.lock().cannot_activate() => None,
                 false => timeout(LOOKUP_MAX, lookup).await.unwrap_or(Ok(None))?,
             };
             // After a node has stepped down, the record is still its own until another node is active.
@@ -110,7 +111,7 @@ impl Node {
         Box::pin(async move {
             let state = self.state.load_full();
             let State::Standby(unsealed) = &*state else { return Ok(None) };
-            if self.is_removed() {
+            if self.is_removed() || self.checks.lock().cannot_activate() {
                 return Ok(None);
             }
             let record =

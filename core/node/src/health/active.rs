@@ -22,8 +22,8 @@ const PERIOD: Duration = Duration::from_secs(2);
 const AUDIT_OUTAGE_MAX: Duration = Duration::from_secs(10);
 /// Time after which requests that wait for a reload of the state count as refused.
 const RELOAD_MAX: Duration = Duration::from_secs(5);
-/// Maximum number of namespaces with damage that a report names.
-const DAMAGED_MAX: usize = 16;
+/// Maximum number of namespaces that a report names for one kind of condition.
+const NAMESPACES_MAX: usize = 16;
 
 /// What has failed in one activation.
 #[derive(Default)]
@@ -66,15 +66,26 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
         all.extend(active.schedules.conditions(active.clock.now()));
     }
     all.extend(held.sentences().iter().map(|sentence| Fault::HOLD.because(sentence)));
-    let irrevocable = active.namespaces.irrevocable_count();
-    all.extend((irrevocable > 0).then(|| {
-        Fault::IRREVOCABLE_LEASES.because(format!(
-            "the revocation of {irrevocable} lease(s) keeps failing, so their credentials may still \
-             work; \"strongroom read sys/leases type=irrevocable\" shows the errors in a namespace"
-        ))
-    }));
+    all.extend(irrevocable_leases(active));
     all.extend(active.replication_metrics.conditions());
     all
+}
+
+fn irrevocable_leases(active: &Active) -> Vec<Condition> {
+    let all = active.namespaces.loaded().into_iter().filter_map(|state| {
+        let count = state.access.leases.irrevocable_count();
+        let flag = match &*state.namespace.path {
+            "" => String::new(),
+            path => format!(" -namespace={path}"),
+        };
+        (count > 0).then(|| {
+            Fault::IRREVOCABLE_LEASES.because(format!(
+                "the revocation of {count} lease(s) keeps failing, so their credentials may still \
+                 work; \"strongroom read{flag} sys/leases type=irrevocable\" shows the errors"
+            ))
+        })
+    });
+    all.take(NAMESPACES_MAX).collect()
 }
 
 fn damage(active: &Active) -> Vec<Condition> {
@@ -86,7 +97,7 @@ fn damage(active: &Active) -> Vec<Condition> {
         let subject = if path.is_empty() { String::new() } else { format!("Namespace {path}") };
         Some(Fault::DAMAGE.about(subject, &error.public))
     });
-    all.extend(mounts.take(DAMAGED_MAX));
+    all.extend(mounts.take(NAMESPACES_MAX));
     all
 }
 

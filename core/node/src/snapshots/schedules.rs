@@ -83,7 +83,7 @@ impl Schedules {
             }
             let interval = state.schedule.interval;
             let limit = interval.saturating_add((interval / 2).max(RETRY.as_secs()));
-            let message = format!("the last snapshot is {} old; {REMEDY}", duration::text(age));
+            let message = format!("the last snapshot is {} old. {REMEDY}", duration::text(age));
             (age.as_secs() > limit).then(|| Fault::BACKUP_OVERDUE.about(subject, message))
         };
         self.states.lock().iter().filter_map(condition).collect()

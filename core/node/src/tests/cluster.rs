@@ -10,16 +10,19 @@ use std::{
 
 use async_trait::async_trait;
 use logical::Code;
-use plugin_api::{Error, ErrorKind, HaLock, Op, Result};
+use plugin_api::{Error, ErrorKind, HaLock, Op, Result, Storage};
 use serde_json::json;
 use storage::InmemLock;
 
 use crate::{
-    HealthState, Leader, Lock,
+    Fault, HealthState, Leader, Lock,
+    cluster::known_nodes::{self, KnownNode},
+    storage_calls::op,
     tests::{
         READ, WRITE,
         database::{Database, create_user},
         server::{FlakyStorage, Server, TestRequest},
+        site::until,
     },
 };
 
@@ -160,6 +163,36 @@ async fn a_standby_knows_the_active_node_and_takes_over_after_a_step_down() {
     first.check(read(), Err(Code::Standby)).await;
     let Leader::Other { api_addr, .. } = first.node.leader().await.unwrap() else { panic!() };
     assert_eq!(api_addr, "https://b:8200");
+}
+
+#[tokio::test]
+async fn a_node_that_cannot_become_active_names_no_former_active_node() {
+    let Cluster { first, second, .. } = &Cluster::start(false).await;
+    first.storage.put(op(), "core/cluster/local/info", "damaged".into()).await.unwrap();
+    first.node.seal().await.unwrap();
+    until("the outage is reported", async || second.node.outages() == [Fault::NO_ACTIVE_NODE])
+        .await;
+    assert_eq!(second.node.active_node().await.unwrap(), None);
+    let Leader::Other { api_addr, .. } = second.node.leader().await.unwrap() else { panic!() };
+    assert_eq!(api_addr, "");
+}
+
+#[tokio::test]
+async fn the_known_nodes_of_another_cluster_are_forgotten() {
+    let server = Server::start().await;
+    let active = server.active();
+    let remember = async |names: &[&str]| {
+        let node = |name: &&str| KnownNode {
+            hostname: (*name).to_owned(),
+            api_address: format!("https://{name}:8200"),
+            cluster_address: format!("https://{name}:8201"),
+        };
+        let known = known_nodes::remember(&active, names.iter().map(node).collect()).await;
+        known.unwrap().into_iter().map(|it| it.hostname).collect::<Vec<_>>()
+    };
+    assert_eq!(remember(&["a", "b"]).await, ["a", "b"]);
+    assert_eq!(remember(&["b", "c"]).await, ["a", "b", "c"]);
+    assert_eq!(remember(&["x"]).await, ["x"]);
 }
 
 #[tokio::test]

@@ -102,11 +102,12 @@ async fn a_single_server_is_not_healthy_without_its_storage() {
 #[tokio::test]
 async fn a_repair_is_noticed_without_a_request() {
     let text = format!("{RAFT}{STANZA}\n");
-    let (server, root, _keys) =
-        TestServer::unsealed_with_listener(&text, &cluster_listener()).await;
+    let (server, root, keys) = TestServer::unsealed_with_listener(&text, &cluster_listener()).await;
     set_audit_broken(&server, true);
     root.read("sys/mounts").await.unwrap_err();
     reports(&server, 503, &["audit"]).await;
+    let refused = strongroom(&server, &keys.root_token, "operator connectivity").await;
+    assert!(refused.code == 2 && refused.says(&["\"strongroom status\" reports"]), "{refused:?}");
     set_audit_broken(&server, false);
     reports(&server, 200, &[]).await;
     root.read("sys/mounts").await.unwrap();
