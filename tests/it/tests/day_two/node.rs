@@ -259,6 +259,10 @@ impl Drop for Node {
         let log = self.machine.log();
         let _ = fs::write(self.logs.join(format!("{}.log", self.id)), &log);
         let _ = fs::copy(self.config(), self.logs.join(format!("{}.hcl", self.id)));
-        assert!(thread::panicking() || !log.contains("panicked at"), "{} has panicked", self.id);
+        // The node turns a panic of its database into the error for a damaged file.
+        let is_damage =
+            |line: &str| line.contains("/redb-") && log.contains("state.redb is damaged");
+        let has_panicked = log.lines().any(|line| line.contains("panicked at") && !is_damage(line));
+        assert!(thread::panicking() || !has_panicked, "{} has panicked", self.id);
     }
 }

@@ -135,6 +135,8 @@ pub(crate) struct Filler {
 impl Filler {
     /// Deletes the file that fills the file system, which frees its space.
     pub(crate) fn remove(self) {
-        fs::remove_file(self.path).unwrap();
+        fs::remove_file(&self.path).unwrap();
+        // A later power failure must not bring the file back.
+        fs::File::open(self.path.parent().unwrap()).unwrap().sync_all().unwrap();
     }
 }
