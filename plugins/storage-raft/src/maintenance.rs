@@ -149,7 +149,7 @@ impl Node {
             self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
         // A joining node knows only old lists of members. `listed_at` must also run while a leader
         // is in contact, because it records the log entry that reveals a later removal.
-        // A damaged log may end before the entry that has added this node.
+        // A damaged log may end before the entry that has added this node, under its present key.
         let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.is_open();
         if !has_leader && !is_joining && !self.known_members.is_removed() {
             self.ask_members().await;

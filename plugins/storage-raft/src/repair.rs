@@ -65,11 +65,11 @@ pub(crate) fn refusal(problem: impl std::fmt::Display) -> Error {
     ))
 }
 
-/// Reports whether the cluster can have a leader without the member with this name. The list lacks
-/// this member if the damage lies before the entry that has added it.
+/// Reports whether the cluster can have a leader without the member with this name.
 fn others_are_majority(members: &Membership, own: &str) -> bool {
     let is_other = |id: &_| members.get_node(id).is_some_and(|info| info.name != own);
-    members.voter_ids().filter(is_other).count() > members.voter_ids().count() / 2
+    let is_member = members.nodes().any(|(_, info)| info.name == own);
+    is_member && members.voter_ids().filter(is_other).count() > members.voter_ids().count() / 2
 }
 
 fn replace(path: &Path, salvaged: Salvaged) -> io::Result<()> {

@@ -30,6 +30,10 @@ impl State {
                 Payload::Membership(membership) => {
                     position.membership = Some(membership.into());
                     position.membership_log_id = Some(log_id.into());
+                    position.applied = Some(log_id.into());
+                    // The repair of a damaged log must know the members, so they are saved at once.
+                    self.0.unsaved.write().add(mem::take(&mut changes), position.clone());
+                    self.checkpoint_async().await?;
                     Outcome::Applied
                 }
                 Payload::Normal(command) => {

@@ -171,7 +171,7 @@ async fn a_damaged_log_is_repaired_from_the_other_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_is_cut_before_the_node_has_joined_is_repaired() {
+async fn a_log_that_is_cut_before_a_change_of_the_members_is_repaired() {
     let mut nodes = steady(2).await;
     put(&nodes, 0, "first-key", "1").await;
     let late = nodes.add_node().await;
@@ -179,12 +179,16 @@ async fn a_log_that_is_cut_before_the_node_has_joined_is_repaired() {
     until("the new node is a member", async || nodes.node(late).is_member(&nodes.node(late).id))
         .await;
     nodes.cluster(0).promote(op(), &nodes.cluster(late).this_node().id).await.unwrap();
-    crash(&mut nodes, late).await;
-    damage(nodes.folder(late), "first-key", Vec::truncate);
-    nodes.restart(late).await;
-    assert!(nodes.node(late).lost_entries.is_open());
-    repaired(&nodes, late).await;
-    wait_for_value(&nodes, late, "first-key", "1").await;
+    put(&nodes, 0, "last-key", "1").await;
+    for number in [late, 0] {
+        wait_for_value(&nodes, number, "last-key", "1").await;
+        crash(&mut nodes, number).await;
+        damage(nodes.folder(number), "first-key", Vec::truncate);
+        nodes.restart(number).await;
+        assert!(nodes.node(number).lost_entries.is_open());
+        repaired(&nodes, number).await;
+        wait_for_value(&nodes, number, "last-key", "1").await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
