@@ -51,7 +51,7 @@ impl Failure {
                 if api.errors.as_ref().is_some_and(|it| it == &["internal error"]) =>
             {
                 Self::Remote(format!(
-                    "{}\n\nThe server's log has the cause. \"strongroom status\" reports an outage.",
+                    "{}\n\nThe server's log has the cause. Run \"strongroom status\" to check for an outage.",
                     text.trim_end()
                 ))
             }

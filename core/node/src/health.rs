@@ -52,9 +52,10 @@ impl Checks {
         self.failed_activation.is_some_and(|(at, again)| again && at.elapsed() < FAILED_ACTIVATION)
     }
 
-    pub(crate) fn note_failed_activation(&mut self) {
-        let again = self.failed_activation.is_some_and(|(at, _)| at.elapsed() < FAILED_ACTIVATION);
-        self.failed_activation = Some((Instant::now(), again));
+    /// Records the result of an attempt to become active with the HA lock.
+    pub(crate) fn note_activation(&mut self, has_failed: bool) {
+        let again = self.failed_activation.is_some();
+        self.failed_activation = has_failed.then(|| (Instant::now(), again));
     }
 }
 

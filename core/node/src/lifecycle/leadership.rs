@@ -54,7 +54,10 @@ impl Node {
         // The activation may take longer than the time for which the lock was granted.
         tokio::select! {
             biased;
-            done = lead => done.inspect_err(|_| self.checks.lock().note_failed_activation()),
+            done = lead => {
+                self.checks.lock().note_activation(done.is_err());
+                done
+            }
             loss = held_lock.renew_until_lost() => {
                 let why = "this node has lost the HA lock while it was becoming active";
                 Err(Error::unavailable(why, describe(&loss)))

@@ -36,6 +36,8 @@ impl Drill {
     fn victims(&mut self, site: usize) -> Vec<usize> {
         let (first, nodes) = (self.any_node(site), self.sites[site].nodes.len());
         let count = nodes.min(*self.random.choose(&[1, 1, 2, 3]).unwrap());
+        // Without a majority, the earlier release reports a health that it does not have.
+        let count = if self.sites[site].needs_upgrade() { 1 } else { count };
         println!("  {count} of {nodes} nodes");
         (first..first + count).map(|node| node % nodes).collect()
     }

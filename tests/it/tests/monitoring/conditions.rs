@@ -107,7 +107,7 @@ async fn a_repair_is_noticed_without_a_request() {
     root.read("sys/mounts").await.unwrap_err();
     reports(&server, 503, &["audit"]).await;
     let refused = strongroom(&server, &keys.root_token, "operator connectivity").await;
-    assert!(refused.code == 2 && refused.says(&["\"strongroom status\" reports"]), "{refused:?}");
+    assert!(refused.code == 2 && refused.says(&["to check for an outage"]), "{refused:?}");
     set_audit_broken(&server, false);
     reports(&server, 200, &[]).await;
     root.read("sys/mounts").await.unwrap();
