@@ -118,6 +118,7 @@ impl Node {
                 self.leader_record(unsealed).await?.filter(|record| record.node != self.id);
             if let Some(record) = &record {
                 *unsealed.roles.lock() = record.roles;
+                self.follow_release(&unsealed.barrier).await;
             }
             Ok(record.map(|Record { api_addr, cluster_addr, since, .. }| ActiveNode {
                 api_addr,

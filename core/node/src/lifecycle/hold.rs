@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use barrier::Barrier;
 use futures_util::future::try_join_all;
 use jiff::Timestamp;
 use logical::{Error, Result, View};
@@ -41,6 +42,13 @@ pub(crate) struct HoldFlag {
     since: Timestamp,
     /// Whether this node has been active while the cluster was no DR secondary.
     has_served: bool,
+}
+
+impl HoldFlag {
+    /// Reports whether the content of [`RELEASED`] ends this flag.
+    fn is_released(self, stored: &[u8], now: Timestamp) -> bool {
+        serde_json::from_slice::<Timestamp>(stored).is_ok_and(|it| (self.since..=now).contains(&it))
+    }
 }
 
 impl Node {
@@ -87,10 +95,20 @@ impl Node {
         }
         let stored = TransactionView(&active.begin()).get(RELEASED).await;
         let stored = Error::unless_damaged(stored)?.flatten();
-        let released = stored.and_then(|it| serde_json::from_slice::<Timestamp>(&it).ok());
-        let applies = !released.is_some_and(|it| (flag.since..=self.clock.now()).contains(&it));
+        let applies = !stored.is_some_and(|it| flag.is_released(&it, self.clock.now()));
         *self.hold_flag.lock() = applies.then_some(HoldFlag { has_served: !is_secondary, ..flag });
         Ok(applies)
+    }
+
+    /// Ends the flag of a standby after a release. A restore may remove that record before this node
+    /// becomes active.
+    pub(crate) async fn follow_release(&self, barrier: &Barrier) {
+        let Some(flag) = *self.hold_flag.lock() else { return };
+        if let Ok(Some(stored)) = barrier.get(RELEASED).await
+            && flag.is_released(&stored, self.clock.now())
+        {
+            *self.hold_flag.lock() = None;
+        }
     }
 
     /// Ends the hold for all its reasons.

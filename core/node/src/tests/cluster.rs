@@ -196,6 +196,17 @@ async fn the_known_nodes_of_another_cluster_are_forgotten() {
 }
 
 #[tokio::test]
+async fn a_standby_remembers_a_release_that_a_restore_removes() {
+    let Cluster { first, second, .. } = &Cluster::start(false).await;
+    second.node.hold_work();
+    second.node.active_node().await.unwrap();
+    assert!(second.node.hold_flag.lock().is_some());
+    first.write("sys/hold/release", json!({})).await;
+    second.node.active_node().await.unwrap();
+    assert!(second.node.hold_flag.lock().is_none());
+}
+
+#[tokio::test]
 async fn a_standby_takes_over_after_a_seal() {
     let cluster = Cluster::start(false).await;
     cluster.first.node.seal().await.unwrap();
