@@ -54,14 +54,16 @@ pub enum Standing {
     Unknown,
 }
 
-/// Asks the cluster whether it accepts an enrollment. Writes no file.
-pub async fn standing(folder: &PeerFolder, enrollment: &Enrollment) -> Standing {
-    let Ok(ticket) = folder.ticket(enrollment) else { return Standing::Refused };
+/// Asks the cluster whether it accepts an enrollment, and which URL it has for the node. Writes no file.
+pub async fn standing(folder: &PeerFolder, enrollment: &Enrollment) -> (Standing, Option<String>) {
+    let Ok(ticket) = folder.ticket(enrollment) else { return (Standing::Refused, None) };
     let attempt = |address| exchange::<CheckIn>(address, None, &ticket, CHECK_IN, &());
     match first_answer(&enrollment.addresses, &attempt).await {
-        Ok((_, found)) if found.members.iter().any(|it| it.id == ticket.id) => Standing::Member,
-        Ok(_) => Standing::Enrolled,
-        Err(Failure::Refused(_) | Failure::Foreign(_)) => Standing::Refused,
-        Err(Failure::Temporary(_)) => Standing::Unknown,
+        Ok((_, found)) => {
+            let is_member = found.members.iter().any(|it| it.id == ticket.id);
+            (if is_member { Standing::Member } else { Standing::Enrolled }, found.api_addr)
+        }
+        Err(Failure::Refused(_) | Failure::Foreign(_)) => (Standing::Refused, None),
+        Err(Failure::Temporary(_)) => (Standing::Unknown, None),
     }
 }

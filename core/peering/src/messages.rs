@@ -70,6 +70,9 @@ pub struct CheckIn {
     pub members: Vec<StorageMember>,
     /// The node's present certificate in PEM. `None` if the cluster has no authority.
     pub certificate: Option<String>,
+    /// URL with which the node has enrolled. An earlier release does not send it.
+    #[serde(default)]
+    pub api_addr: Option<String>,
     /// Seconds after which the node should check in again.
     pub interval: u64,
 }

@@ -44,6 +44,7 @@ async fn check_in(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<
         addresses: cluster.addresses(cx.view).await?,
         members: cluster.members.unwrap_or_default(),
         certificate: record.certificate_pem(),
+        api_addr: Some(record.node.api_addr.clone()),
         interval: (config.certificate_ttl() / 6).min(INTERVAL_MAX).as_secs(),
     };
     respond(&request, &record.key, &request.id, &response)

@@ -21,6 +21,8 @@ fn a_node_gets_a_certificate_for_its_new_address() {
     let id = node.json(&[&cluster.join_flag(), &keys])["node_id"].clone();
     third.json(&[&cluster.join_flag()]);
     cluster.write_secret();
+    let backup = cluster.first.home().join("backup.snap").display().to_string();
+    cluster.run(&cluster.first, &["operator", "snapshot", "save", &backup]);
     let id = format!("-node-id={}", id.as_str().unwrap());
     let create = ["operator", "peer", "create", "-field=peer_credential", &id];
     let join = format!("-join={}", cluster.run(&cluster.first, &create));
@@ -39,6 +41,13 @@ fn a_node_gets_a_certificate_for_its_new_address() {
     assert!(fs::read_to_string(node.dir.join("node.json")).unwrap().contains(&node.address));
     assert_eq!(node.json(&[])["state"], "standby");
     assert_eq!(cluster.voters(), 3);
+
+    // The restore brings back the former address.
+    cluster.run(&cluster.first, &["operator", "snapshot", "restore", &backup]);
+    let join = format!("-join={}", cluster.run(&cluster.first, &create));
+    assert_eq!(node.json(&[&join, &keys])["state"], "standby");
+    let nodes = cluster.run(&cluster.first, &["operator", "peer", "list", "-nodes"]);
+    assert!(nodes.contains(&node.address), "{nodes}");
 }
 
 #[test]

@@ -32,12 +32,14 @@ impl Rejoin {
         let (layout, plan) = (&wizard.layout, &record.plan);
         let (enrollment, folder) = (layout.enrollment()?, layout.peer_folder());
         let ask = |enrollment| wizard.runtime.block_on(peer::standing(&folder, enrollment));
-        let standing = enrollment.as_ref().map_or(Standing::Refused, ask);
+        let (standing, url) = enrollment.as_ref().map_or((Standing::Refused, None), ask);
         let node = LocalNode::new(wizard, plan)?;
         let found = Self { standing, status: node.status() };
         let known = enrollment.as_ref().map(|it| &it.cluster_id).or(record.cluster_id.as_ref());
         let is_needed = if known.is_some_and(|id| id == credential.cluster_id()) {
+            // A restore can bring back the address from before a move.
             has_moved
+                || url.is_some_and(|url| url != plan.url())
                 || standing == Standing::Refused
                 || found.has_empty_storage(wizard, plan)
                 || found.waits_for_data(plan)
