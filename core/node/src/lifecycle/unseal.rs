@@ -1,6 +1,9 @@
 //! Unsealing with unseal keys or an auto seal, and sealing.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use barrier::Barrier;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -21,6 +24,10 @@ const COUNTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time between two attempts to unseal. If a KMS could not be reached, the next attempt begins as
 /// soon as it answers.
 const RETRY: Duration = Duration::from_secs(5);
+
+/// Maximum time that an unseal waits for the storage to apply its log, and the time between two checks.
+const APPLYING_MAX: Duration = Duration::from_secs(10);
+const APPLYING_PAUSE: Duration = Duration::from_millis(10);
 
 impl Node {
     /// Adds an unseal key to the current attempt, or resets the attempt. The last required key
@@ -78,9 +85,20 @@ impl Node {
     /// Reads the records of the seals before an attempt to unseal. Fails if data of Vault or
     /// OpenBao has arrived since the start, because the keys of that data would be accepted.
     async fn load_seals(&self) -> Result<()> {
+        self.await_committed_writes().await;
         self.finish_restore(None).await.map_err(unfinished_restore)?;
         self.store.check_origin().await.map_err(barrier_error)?;
         self.protection.load(self.storage.as_ref()).await.map(drop).map_err(seal_error)
+    }
+
+    /// Waits until this node's copy of a clustered storage has applied the writes that it has
+    /// received. A node that joins passes through all former seals and keys of its cluster.
+    async fn await_committed_writes(&self) {
+        let Some(clustered) = self.storage.clustered() else { return };
+        let (committed, begun) = (clustered.progress().committed, Instant::now());
+        while clustered.progress().applied < committed && begun.elapsed() < APPLYING_MAX {
+            tokio::time::sleep(APPLYING_PAUSE).await;
+        }
     }
 
     /// Checks whether operators have to confirm that another seal replaces the main seal.
