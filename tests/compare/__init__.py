@@ -1,4 +1,4 @@
-"""Sends the same generated requests to Strongroom and to Vault, and compares the results. See docs/comparison.md.
+"""Sends the same generated requests to Strongroom and to Vault, and compares the results. See docs/from-vault/comparison.md.
 
 sandbox, servers, connection    run both servers without a network, and talk to them
 catalog, hints, keys            the endpoints, and valid values for their fields

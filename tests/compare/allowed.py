@@ -11,7 +11,7 @@ from .catalog import Endpoint
 from .connection import SetupError
 from .findings import Finding, Kind
 
-PAGE = Path(__file__).parents[2] / "docs" / "comparison.md"
+PAGE = Path(__file__).parents[2] / "docs" / "from-vault" / "comparison.md"
 HEADING = "## Allowed differences"
 
 

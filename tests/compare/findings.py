@@ -8,7 +8,7 @@ from .calls import Call
 
 
 class Kind(StrEnum):
-    """docs/comparison.md explains the kinds."""
+    """docs/from-vault/comparison.md explains the kinds."""
 
     ALLOWED = "allowed"
     DENIED = "denied"

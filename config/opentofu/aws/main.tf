@@ -1,4 +1,4 @@
-# The machines of a Strongroom cluster on AWS. docs/clouds.md describes the module.
+# The machines of a Strongroom cluster on AWS. docs/clusters/clouds.md describes the module.
 
 terraform {
   required_version = ">= 1.8"

@@ -1,4 +1,4 @@
-# The machines of a Strongroom cluster on Azure. docs/clouds.md describes the module.
+# The machines of a Strongroom cluster on Azure. docs/clusters/clouds.md describes the module.
 
 terraform {
   required_version = ">= 1.8"

@@ -6,7 +6,7 @@
 //! come from these structs. [`backend`] turns the engine into the [`logical::Backend`] that the
 //! node calls.
 //!
-//! Start with `docs/engines.md`, which builds an engine and lists the rules for handlers.
+//! Start with `docs/internals/writing-engines.md`, which builds an engine and lists the rules for handlers.
 
 mod backend;
 mod collection;

@@ -1,4 +1,4 @@
-//! The storage provider `mysql` for MySQL and MariaDB, with an HA lock. `docs/storage-mysql.md`
+//! The storage provider `mysql` for MySQL and MariaDB, with an HA lock. `docs/storage/mysql.md`
 //! describes the settings, the tables and the guarantees.
 //!
 //! [`MysqlProvider`] reads the settings and opens the storage and the lock. Start with `storage.rs`

@@ -104,7 +104,8 @@ async fn the_walk_through_works_with_certbot_and_lego() {
     let ((server, _), dns) = (TestServer::dev().await, DnsServer::start());
     dns.set("web.example.com", "A 127.0.0.1");
     dns.set("mail.example.com", "A 127.0.0.1");
-    let page = Page::read("docs/acme.md").replace("10.0.0.2:53", &dns.address().to_string());
+    let page =
+        Page::read("docs/secrets/acme.md").replace("10.0.0.2:53", &dns.address().to_string());
     page.replace("10.0.0.0/8", "127.0.0.0/8").follow("Walk-through", &server);
 }
 

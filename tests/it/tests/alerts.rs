@@ -78,7 +78,7 @@ fn each_alert_fires_in_its_scenario_and_in_no_other() {
 
 #[test]
 fn each_alert_has_its_texts_and_a_row_in_the_manual() {
-    let (alerts, manual) = (alerts(), read("docs/alerts.md"));
+    let (alerts, manual) = (alerts(), read("docs/operate/alerts.md"));
     for alert in &alerts {
         assert!(!alert.setting("summary: ").is_empty() && !alert.setting("remedy: ").is_empty());
         let (severity, delay) = (alert.setting("severity: "), alert.setting("for: "));

@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/database.md` with a real PostgreSQL server, and lets the clock jump.
+//! Runs the commands of `docs/secrets/database.md` with a real PostgreSQL server, and lets the clock jump.
 
 use client::{ApiRequest, Client};
 use serde_json::json;
@@ -24,7 +24,8 @@ async fn the_first_steps_work_and_the_server_rotates_by_time() {
         CREATE ROLE billing LOGIN; GRANT billing TO admin WITH ADMIN OPTION";
     database.sql(users).unwrap();
     database.sql("CREATE DATABASE shop OWNER admin").unwrap();
-    let page = Page::read("docs/database.md").replace("db.example.com:5432", &database.address());
+    let page =
+        Page::read("docs/secrets/database.md").replace("db.example.com:5432", &database.address());
     page.follow("First steps", &server);
     let first = password(&root).await;
     assert_eq!(database.sql("SELECT rolname FROM pg_roles WHERE rolname ~ '^v-'").unwrap(), "");

@@ -2,7 +2,7 @@
 //! `operator setup` has made, while clients use them.
 //!
 //! `node.rs` and `site.rs` run the servers, `clients.rs` the load, and `checks.rs` compares the health
-//! reports with what clients see. The other files contain the steps. `docs/testing.md` lists the
+//! reports with what clients see. The other files contain the steps. `docs/internals/testing.md` lists the
 //! environment variables.
 
 mod backups;

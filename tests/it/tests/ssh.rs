@@ -15,7 +15,7 @@ use crate::{
     support::{TestServer, create_token},
 };
 
-const PAGE: &str = "docs/ssh.md";
+const PAGE: &str = "docs/secrets/ssh.md";
 
 /// A server, and in its folder a host that `ssh` reaches under every name.
 struct Host {

@@ -12,7 +12,8 @@ use crate::{
 async fn the_manual_works() {
     let (server, _) = TestServer::dev().await;
     // With periods of 30 s, a stalled machine could let the code expire.
-    let page = Page::read("docs/totp.md").replace("generate=true", "generate=true period=1h");
+    let page =
+        Page::read("docs/secrets/totp.md").replace("generate=true", "generate=true period=1h");
     let page = page.replace("oathtool --totp", "oathtool --totp --time-step-size=1h");
     page.follow("Generate codes", &server);
     page.follow("Verify codes", &server);

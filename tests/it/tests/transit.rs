@@ -13,7 +13,7 @@ use crate::{
 #[tokio::test(flavor = "multi_thread")]
 async fn the_walk_through_works() {
     let (server, _root) = TestServer::dev().await;
-    Page::read("docs/transit.md").follow("Walk-through", &server);
+    Page::read("docs/secrets/transit.md").follow("Walk-through", &server);
 }
 
 #[tokio::test(flavor = "multi_thread")]

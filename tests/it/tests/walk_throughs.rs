@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/walk-throughs.md` on machines that are network namespaces.
+//! Runs the commands of `docs/start/walk-throughs.md` on machines that are network namespaces.
 
 mod machines;
 mod page;

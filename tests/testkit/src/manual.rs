@@ -1,4 +1,4 @@
-//! Generates and checks the table of providers in `docs/providers.md`.
+//! Generates and checks the table of providers in `docs/reference/providers.md`.
 //!
 //! The conformance test of a bundled provider passes its report to [`assert_row`]. With
 //! `CONFORMANCE_GOLDEN=write`, the test writes its row instead of comparing it.
@@ -15,7 +15,7 @@ use plugin_api::Capabilities;
 use crate::repository;
 
 /// Path of the page with the table, in the repository.
-pub const PAGE: &str = "docs/providers.md";
+pub const PAGE: &str = "docs/reference/providers.md";
 /// Contracts in the order of the table, each with its name in the column `role`.
 const ROLES: [(&str, &str); 3] = [("storage", "storage"), ("ha-lock", "HA lock"), ("seal", "seal")];
 /// Start of each row of a provider. No other line of the page starts like this.

@@ -1,4 +1,4 @@
-//! An ACME server (RFC 8555). See `docs/acme.md`.
+//! An ACME server (RFC 8555). See `docs/secrets/acme.md`.
 //!
 //! The configuration is shared data. Accounts, orders and keys for external account binding are
 //! local data. A challenge is verified during the request that starts it, so nothing is queued.

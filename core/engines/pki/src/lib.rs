@@ -1,7 +1,7 @@
 //! The secrets engine `pki`, a certificate authority with the API of Vault's engine.
 //!
 //! Issuers, keys and roles are shared data. Certificates, revocations and the state of ACME are
-//! local data, so each cluster issues and revokes without its primary. See `docs/pki.md`.
+//! local data, so each cluster issues and revokes without its primary. See `docs/secrets/pki.md`.
 
 mod acme;
 mod crl;

@@ -1,4 +1,4 @@
-//! Tests of resources, with the engine of `docs/engines.md`.
+//! Tests of resources, with the engine of `docs/internals/writing-engines.md`.
 
 use logical::Operation;
 use sdk::{Code, testing::Kit};
@@ -15,7 +15,7 @@ async fn banners_are_stored_and_shown() {
 
 #[test]
 fn the_manual_shows_this_engine_and_its_test() {
-    let page = include_str!("../../../../docs/engines.md");
+    let page = include_str!("../../../../docs/internals/writing-engines.md");
     assert!(page.contains(include_str!("banners.rs")));
     let test = include_str!("example.rs").split("\n\n").find(|it| it.starts_with("#[tokio::test]"));
     assert!(page.contains(test.unwrap()));

@@ -27,7 +27,8 @@ fn every_bundled_provider_is_offered() {
 #[test]
 fn every_setting_is_in_the_manual_of_its_provider() {
     for (name, _, settings) in settings::BUNDLED {
-        let pages = [format!("storage-{name}"), format!("seal-{name}"), "seals".to_owned()];
+        let pages =
+            [format!("storage/{name}"), format!("seals/{name}"), "seals/overview".to_owned()];
         let read = |page: &String| fs::read_to_string(repository().join(format!("docs/{page}.md")));
         let page = pages.iter().find_map(|page| read(page).ok()).unwrap();
         for setting in *settings {

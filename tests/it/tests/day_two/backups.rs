@@ -1,4 +1,4 @@
-//! The steps of `docs/backup.md` and `docs/migrate.md`, which copy all data.
+//! The steps of `docs/operate/backup.md` and `docs/storage/migrate.md`, which copy all data.
 
 use std::{fs::File, os::unix::fs::symlink, time::Instant};
 

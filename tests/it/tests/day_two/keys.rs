@@ -1,4 +1,4 @@
-//! The steps that change keys, seals and certificates, mostly from `docs/seals.md`.
+//! The steps that change keys, seals and certificates, mostly from `docs/seals/overview.md`.
 
 use client::{ApiRequest, Client, ClientSettings};
 use conformance::Random;

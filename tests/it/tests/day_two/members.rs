@@ -1,4 +1,4 @@
-//! The steps that change single nodes, from `docs/clusters.md` and `docs/upgrade.md`.
+//! The steps that change single nodes, from `docs/clusters/clusters.md` and `docs/operate/upgrade.md`.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! The steps of `docs/replication.md`: a planned switch, and a promotion after a disaster.
+//! The steps of `docs/clusters/replication.md`: a planned switch, and a promotion after a disaster.
 
 use std::{mem, time::Instant};
 

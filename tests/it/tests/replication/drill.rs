@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/replication.md` on three clusters, while clients write.
+//! Runs the commands of `docs/clusters/replication.md` on three clusters, while clients write.
 //!
 //! A comment `# prints: …` after a command states its output.
 
@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{auto_unseal::kms::Kms, cluster::store::StoreKind, page::Page};
 
-const PAGE: &str = "docs/replication.md";
+const PAGE: &str = "docs/clusters/replication.md";
 /// The address that the page gives to the cluster `east`.
 const EAST: &str = "https://east.example.com:8201";
 const WRITERS: usize = 4;

@@ -35,7 +35,7 @@ fn answer_files_read_like_flags_in_all_their_forms() {
 
 #[test]
 fn the_answer_file_of_the_manual_works() {
-    let page = fs::read_to_string(repository().join("docs/setup.md")).unwrap();
+    let page = fs::read_to_string(repository().join("docs/start/setup.md")).unwrap();
     let example = page.split("```hcl\n").nth(1).unwrap().split("```").next().unwrap();
     let machine = Machine::new();
     fs::write(machine.home().join("answers"), example).unwrap();

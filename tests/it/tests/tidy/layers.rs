@@ -1,4 +1,4 @@
-//! Dependencies between crates, checked against the layers of `docs/architecture.md`.
+//! Dependencies between crates, checked against the layers of `docs/internals/architecture.md`.
 
 use std::process::Command;
 
@@ -244,7 +244,7 @@ fn crates_depend_on_lower_layers_only() {
 
 #[test]
 fn the_manual_has_the_same_layers() {
-    let page = read("docs/architecture.md");
+    let page = read("docs/internals/architecture.md");
     let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).collect();
     let mut complaints = Vec::new();
     for folder in super::folders("core") {
@@ -260,7 +260,9 @@ fn the_manual_has_the_same_layers() {
             first_cells.flatten().map(str::trim).find(|cell| !cell.is_empty())
         });
         if named != Some(layer) {
-            complaints.push(format!("docs/architecture.md: `{folder}` must be in layer {layer}"));
+            complaints.push(format!(
+                "docs/internals/architecture.md: `{folder}` must be in layer {layer}"
+            ));
         }
     }
     assert_none(complaints);

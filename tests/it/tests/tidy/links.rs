@@ -1,4 +1,4 @@
-//! Checks the links of all Markdown files, and that the README lists every page of the manual.
+//! Checks the links of all Markdown files, and that the table of contents lists every page of the manual.
 
 use std::{fs, path::Path};
 
@@ -72,16 +72,14 @@ fn relative_links_resolve() {
 }
 
 #[test]
-fn the_readme_lists_every_page() {
-    let readme = read("README.md");
-    let rows: Vec<&str> = readme.lines().filter(|line| line.starts_with('|')).collect();
-    let listed = targets(&rows.join("\n"));
+fn the_table_of_contents_lists_every_page() {
+    const SUMMARY: &str = "docs/SUMMARY.md";
+    let listed = targets(&read(SUMMARY));
     let mut pages = files(".md");
-    pages.retain(|file| file.path.starts_with("docs/"));
+    pages.retain(|file| file.path.starts_with("docs/") && file.path != SUMMARY);
     assert!(!pages.is_empty(), "docs/ has no pages");
-    pages.retain(|file| !listed.contains(&file.path));
-    let complaints = pages.iter().map(|file| format!("README.md: the table lacks {}", file.path));
-    assert_none(complaints.collect());
+    pages.retain(|file| !listed.iter().any(|page| format!("docs/{page}") == file.path));
+    assert_none(pages.iter().map(|file| format!("{SUMMARY} lacks {}", file.path)).collect());
 }
 
 #[test]
@@ -90,10 +88,10 @@ fn broken_links_are_found() {
     assert_eq!(targets(text), ["b.md#c"]);
     assert_eq!(anchors(text), ["the-seal-static-20"]);
 
-    let page = repository().join("docs/install.md");
+    let page = repository().join("docs/start/install.md");
     assert_eq!(fault(&page, "#install"), None);
-    assert_eq!(fault(&page, "../README.md#strongroom"), None);
+    assert_eq!(fault(&page, "../../README.md#strongroom"), None);
     assert_eq!(fault(&page, "#missing"), Some("there is no such heading"));
-    assert_eq!(fault(&page, "../README.md#install-it"), Some("there is no such heading"));
+    assert_eq!(fault(&page, "../../README.md#install-it"), Some("there is no such heading"));
     assert_eq!(fault(&page, "missing.md"), Some("there is no such file"));
 }

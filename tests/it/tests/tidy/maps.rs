@@ -1,10 +1,10 @@
-//! Checks that the tables in `docs/architecture.md` list every folder, and only existing ones.
+//! Checks that the tables in `docs/internals/architecture.md` list every folder, and only existing ones.
 
 use super::{assert_none, folders, read};
 use crate::support::repository;
 
 /// The page with the table of folders and the table of layers.
-const PAGE: &str = "docs/architecture.md";
+const PAGE: &str = "docs/internals/architecture.md";
 
 /// Allowed files and folders in the root of the repository, apart from hidden ones.
 const TOP: [&str; 10] = [

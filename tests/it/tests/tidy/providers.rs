@@ -1,4 +1,4 @@
-//! Checks that the table in `docs/providers.md` has the bundled providers, and no others. The
+//! Checks that the table in `docs/reference/providers.md` has the bundled providers, and no others. The
 //! conformance test of each provider checks the content of its row.
 
 use std::process::Command;

@@ -1,11 +1,11 @@
-//! Reads the commands of `docs/walk-throughs.md`.
+//! Reads the commands of `docs/start/walk-throughs.md`.
 //!
 //! A comment `# ends with: …` or `# fails, …` after a command states its result.
 
 use super::machines::Mode;
 use crate::page::{Page, Step};
 
-const PATH: &str = "docs/walk-throughs.md";
+const PATH: &str = "docs/start/walk-throughs.md";
 /// The section with the table of replacements for machines without systemd.
 const REPLACEMENTS: &str = "Without root or systemd";
 
