@@ -55,6 +55,8 @@ mod logins;
 #[cfg(test)]
 mod machines;
 #[cfg(test)]
+mod manual;
+#[cfg(test)]
 mod migration;
 #[cfg(test)]
 mod monitoring;
