@@ -2,7 +2,7 @@
 // The argument is the folder in which npm has installed package.json. The paths below /test/ let a test
 // use the library "jose", change the keys, and act as a browser. The program ends with its standard input.
 
-import { generateKeyPairSync } from 'node:crypto';
+import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { json } from 'node:stream/consumers';
@@ -29,7 +29,14 @@ function keyFor(alg, name = '') {
   const kid = (/^[RP]S/.test(alg) ? 'RSA' : alg) + name;
   if (!keys.has(kid)) {
     const type = alg === 'EdDSA' ? 'ed25519' : CURVES[alg] ? 'ec' : 'rsa';
-    keys.set(kid, { kid, ...generateKeyPairSync(type, { namedCurve: CURVES[alg], modulusLength: 2048 }) });
+    // Node.js deadlocks if it collects the job of a generated key during the export of that key. So the key is read from PEM.
+    const pem = generateKeyPairSync(type, {
+      namedCurve: CURVES[alg],
+      modulusLength: 2048,
+      publicKeyEncoding: { type: 'spki', format: 'pem' },
+      privateKeyEncoding: { type: 'pkcs8', format: 'pem' },
+    });
+    keys.set(kid, { kid, privateKey: createPrivateKey(pem.privateKey), publicKey: createPublicKey(pem.publicKey) });
   }
   return keys.get(kid);
 }
