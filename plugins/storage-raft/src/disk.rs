@@ -103,9 +103,14 @@ impl Disk for Folder {
     }
 
     fn free_space(&self) -> io::Result<u64> {
-        let status = rustix::fs::statvfs(&self.0)?;
-        Ok(status.f_bavail * status.f_frsize)
+        free_space(&self.0)
     }
+}
+
+/// Returns the number of bytes that are free on the disk of a folder.
+pub(crate) fn free_space(folder: &Path) -> io::Result<u64> {
+    let status = rustix::fs::statvfs(folder)?;
+    Ok(status.f_bavail * status.f_frsize)
 }
 
 impl File for fs::File {

@@ -39,7 +39,7 @@ use crate::{
 
 /// Free disk space that the Raft log and state machine need, in bytes. With less, the node accepts
 /// no entries.
-const FREE_BYTES_MIN: u64 = 128 << 20;
+pub(crate) const FREE_BYTES_MIN: u64 = 128 << 20;
 
 /// A node of the Raft cluster.
 pub(crate) struct Node {

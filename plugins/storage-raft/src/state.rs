@@ -5,9 +5,9 @@
 //! changes to a redb database, in one transaction. After a crash, the log is applied again from
 //! there.
 //!
-//! Neither reads nor log entries wait for a checkpoint. Writing each group of log entries to redb
-//! without a sync took ten times as long. All writes then waited for up to 0.4 seconds during a
-//! checkpoint.
+//! Reads and writes do not wait for a checkpoint, except after a change of the members. Writing each
+//! group of log entries to redb without a sync took ten times as long. All writes then waited for up
+//! to 0.4 seconds during a checkpoint.
 //!
 //! redb reuses the pages that the last checkpoint has freed, and removes free space at the end of
 //! the file. So the file has at most twice the size of the largest content, and about 100 MiB for
@@ -15,9 +15,9 @@
 
 use std::{
     fs::{self, File},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     thread,
@@ -93,6 +93,8 @@ pub(crate) struct State(Arc<Inner>);
 struct Inner {
     /// Database that contains the Raft state machine as of the last checkpoint.
     db: Arc<Database>,
+    /// Folder of the database, if that is a file which this state changes.
+    folder: OnceLock<PathBuf>,
     unsaved: RwLock<UnsavedChanges>,
     /// Lock that is held while the state database advances to a later position in the Raft log.
     saving: Mutex<()>,
@@ -127,7 +129,9 @@ impl State {
         if file.metadata()?.len() == 0 {
             return Err(StateError::Damaged("the file is empty".to_owned()));
         }
-        Self::with_backend(FileBackend::new(file), CACHE_BYTES)
+        let state = Self::with_backend(FileBackend::new(file), CACHE_BYTES)?;
+        state.0.folder.get_or_init(|| folder.to_owned());
+        Ok(state)
     }
 
     /// Opens an existing Raft state database. All changes stay in memory.
@@ -144,6 +148,7 @@ impl State {
             let db = Database::builder().set_cache_size(cache).create_with_backend(backend)?;
             let state = Self(Arc::new(Inner {
                 db: Arc::new(db),
+                folder: OnceLock::new(),
                 unsaved: RwLock::default(),
                 saving: Mutex::default(),
                 receiving: Arc::default(),

@@ -45,7 +45,10 @@ impl Node {
             tracing::debug!(%error, "cannot read the configuration of the seal");
         }
         let acquired = self.lock.acquire(LOCK_WAIT).await.map_err(lock_error)?;
-        let Some(held_lock) = acquired else { return Ok(()) };
+        let Some(held_lock) = acquired else {
+            self.checks.lock().note_activation(false);
+            return Ok(());
+        };
         let held_lock = Arc::new(held_lock);
         let lead = async {
             let _transition = self.transition.lock().await;

@@ -12,6 +12,8 @@ use super::{
 use crate::{
     codec::LogId,
     command::Change,
+    disk::free_space,
+    node::FREE_BYTES_MIN,
     types::{self, Outcome, Payload},
 };
 
@@ -31,9 +33,8 @@ impl State {
                     position.membership = Some(membership.into());
                     position.membership_log_id = Some(log_id.into());
                     position.applied = Some(log_id.into());
-                    // The repair of a damaged log must know the members, so they are saved at once.
                     self.0.unsaved.write().add(mem::take(&mut changes), position.clone());
-                    self.checkpoint_async().await?;
+                    self.save_members().await?;
                     Outcome::Applied
                 }
                 Payload::Normal(command) => {
@@ -58,6 +59,19 @@ impl State {
         }
         self.0.unsaved.write().add(changes, position);
         Ok(outcomes)
+    }
+
+    /// Makes a checkpoint, because the repair of a damaged log must know the members. Does nothing
+    /// on a full disk, where a failed checkpoint would stop the node.
+    async fn save_members(&self) -> Result<(), StateError> {
+        let free = self.0.folder.get().and_then(|it| free_space(it).ok());
+        if free.is_some_and(|free| free < FREE_BYTES_MIN) {
+            return Ok(());
+        }
+        self.set_urgent(true);
+        let saved = self.checkpoint_async().await;
+        self.set_urgent(false);
+        saved.map(drop)
     }
 
     /// Adds a batch's writes to the pending `changes` if all its preconditions hold. The

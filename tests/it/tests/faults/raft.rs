@@ -65,6 +65,29 @@ async fn a_full_disk_refuses_writes_and_serves_reads() {
     assert_eq!(read(&root, "kv/during").await.0, 404);
 }
 
+#[tokio::test]
+async fn a_change_of_the_members_does_not_stop_a_node_with_a_full_disk() {
+    let Some(disk) = Disk::mount(DISK) else { return };
+    let config = format!("storage \"raft\" {{ path = \"{}/data\" }}\n", disk.path().display());
+    let (first, root, keys) =
+        TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
+    let config = "storage \"raft\" {\n path = \"{folder}/data\"\n node_id = \"other\"\n}\n";
+    let other = TestServer::with_listener(config, &cluster_listener()).await;
+    let join = json!({"leader_api_addr": first.url(), "non_voter": true});
+    other.client(None).write("sys/storage/raft/join", &join).await.unwrap();
+    other.client(None).unseal(&keys.keys[0]).await.unwrap();
+    first.logged("\"other\" has joined").await;
+    for number in 0..SECRETS {
+        let secret = json!({"n": "x".repeat(SECRET_BYTES)});
+        assert_eq!(write(&root, &format!("cubbyhole/{number}"), secret).await, 204);
+    }
+    let filler = disk.fill();
+    root.write("sys/storage/raft/remove-peer", &json!({"server_id": "other"})).await.unwrap();
+    filler.remove();
+    let writes = async |_: &Client| write(&root, "cubbyhole/a", json!({"n": "1"})).await == 204;
+    first.until("accept writes again", writes).await;
+}
+
 /// Checks that a write fails, and that the response says why.
 async fn is_refused(root: &Client) {
     let reply = root.send(&ApiRequest::put("kv/during", json!({"n": "2"}))).await.unwrap();
