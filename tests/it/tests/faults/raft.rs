@@ -76,7 +76,10 @@ async fn a_change_of_the_members_does_not_stop_a_node_with_a_full_disk() {
     let join = json!({"leader_api_addr": first.url(), "non_voter": true});
     other.client(None).write("sys/storage/raft/join", &join).await.unwrap();
     other.client(None).unseal(&keys.keys[0]).await.unwrap();
-    first.logged("\"other\" has joined").await;
+    let is_member = async |_: &Client| {
+        read(&root, "sys/storage/raft/configuration").await.1.to_string().contains("\"other\"")
+    };
+    first.until("have the other member", is_member).await;
     for number in 0..SECRETS {
         let secret = json!({"n": "x".repeat(SECRET_BYTES)});
         assert_eq!(write(&root, &format!("cubbyhole/{number}"), secret).await, 204);
