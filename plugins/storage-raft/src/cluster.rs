@@ -2,7 +2,13 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use openraft::{ChangeMembers, Instant as _, ServerState, async_runtime::WatchReceiver as _};
+use openraft::{
+    ChangeMembers, Instant as _, ServerState,
+    async_runtime::WatchReceiver as _,
+    errors::{ClientWriteError, RaftError},
+    membership::RaftMembershipEdit as _,
+    raft::Precondition,
+};
 use plugin_api::{
     Candidate, ClusteredStorage, Describe, EntryStream, Error, ErrorKind, Member, Membership,
     NodeIdentity, Op, Probe, Progress, Result, Storage, async_trait,
@@ -13,7 +19,7 @@ use crate::{
     command::Change,
     message::AddressChange,
     node::Node,
-    types::{NodeId, NodeInfo, Outcome},
+    types::{self, NodeId, NodeInfo, Outcome, Payload, TypeConfig},
 };
 
 /// Timeout of each Raft write during a snapshot import.
@@ -290,15 +296,45 @@ impl Node {
     ) -> Result<()> {
         let change = async {
             let _changing = self.member_change.lock().await;
-            self.raft.change_membership(change, retain).await
+            self.change_jointly(change, retain).await
         };
         match timeout(op.remaining(), change).await {
-            Ok(changed) => changed.map(drop).map_err(|error| self.write_error(&error)),
+            Ok(changed) => changed.map_err(|error| self.write_error(&error)),
             Err(_) => {
                 let problem = "a majority of the members has not confirmed the change in time";
                 Err(Error::new(ErrorKind::Timeout, problem).maybe_applied())
             }
         }
+    }
+
+    /// Changes the members, and uses joint consensus for each change of the voters.
+    ///
+    /// openraft would add or remove one voter in a single step. The leader of two voters could then
+    /// commit without the other one, whose take-over would lose these writes.
+    async fn change_jointly(
+        &self,
+        change: ChangeMembers<NodeId, NodeInfo>,
+        retain: bool,
+    ) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
+        let stored =
+            self.raft.with_raft_state(|it| it.membership_state.effective().clone()).await?;
+        let steps = change.clone().apply(stored.membership(), retain).ok().and_then(|target| {
+            let (old, new) = (stored.get_joint_config().last()?, target.get_joint_config().last()?);
+            let nodes = stored.nodes().map(|(id, info)| (id.clone(), info.clone()));
+            let voters = (old != new).then(|| vec![old.clone(), new.clone()])?;
+            Some([types::Membership::new(voters, nodes.collect::<BTreeMap<_, _>>()).ok()?, target])
+        });
+        // The voters stay the same, or openraft explains why the change is invalid.
+        let Some(steps) = steps else {
+            return self.raft.change_membership(change, retain).await.map(drop);
+        };
+        let mut last_membership_log_id = *stored.log_id();
+        for members in steps {
+            let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
+            let written = self.raft.append_membership(members, Payload::Blank, unchanged).await?;
+            last_membership_log_id = Some(written.log_id);
+        }
+        Ok(())
     }
 }
 

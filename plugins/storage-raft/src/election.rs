@@ -138,9 +138,11 @@ impl Node {
             let last = self.log.last_log_id().map(Into::into);
             return Ok(ReplyBody::Voted(VoteReply { vote: own.into(), last, is_granted: false }));
         }
+        let own = self.raft.with_raft_state(|state| state.vote_ref().clone()).await;
+        let request = candidacy.into_request(own.map_err(|error| self.failure(&error))?);
         let response = match is_pre_vote {
-            true => self.raft.pre_vote(candidacy.into()).await,
-            false => self.raft.vote(candidacy.into()).await,
+            true => self.raft.pre_vote(request).await,
+            false => self.raft.vote(request).await,
         };
         Ok(ReplyBody::Voted(response.map_err(|error| self.failure(&error))?.into()))
     }

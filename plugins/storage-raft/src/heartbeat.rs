@@ -1,13 +1,13 @@
 //! Heartbeats, which renew the leader's lease without waiting for a disk.
 //!
-//! openraft answers a heartbeat only when all earlier entries are on disk. The lease needs less:
+//! openraft answers a heartbeat only when the leader's vote is on disk. The lease needs less:
 //! the follower's promise not to vote for a while. A node keeps this promise after a crash too,
 //! because it pauses before its first vote. So a follower answers as soon as openraft has renewed
 //! the promise in memory.
 
 use std::{sync::Weak, time::Instant};
 
-use openraft::{Instant as _, TokioInstant, raft::AppendEntriesResponse};
+use openraft::{Instant as _, TokioInstant};
 use plugin_api::{MessageReceiver, MessageSender, Result};
 use tokio::{
     sync::oneshot,
@@ -83,11 +83,7 @@ impl Node {
             response = self.raft.append_entries(heartbeat.into()) => response,
             true = is_renewed => return Ok(accepted),
         };
-        Ok(match (response.map_err(|error| self.failure(&error))?, previous) {
-            (AppendEntriesResponse::HigherVote(vote), _) => ReplyBody::HigherVote(vote.into()),
-            (AppendEntriesResponse::Conflict, Some(previous)) => ReplyBody::Conflict(previous),
-            _ => accepted,
-        })
+        Ok(response.map_err(|error| self.failure(&error))?.into())
     }
 
     /// Returns what this node tells the leader with each reply.

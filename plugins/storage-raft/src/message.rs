@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest,
+    VoteResponse,
 };
 use plugin_api::{Error, ErrorKind};
 use prost::{Message, Oneof};
@@ -268,15 +268,20 @@ impl From<VoteRequest<TypeConfig>> for Candidacy {
         Self {
             vote: request.vote.into(),
             last: request.last_log_id.map(LogId::from),
-            is_transfer: request.leadership_transfer,
+            is_transfer: request.leadership_transfer_from.is_some(),
         }
     }
 }
 
-impl From<Candidacy> for VoteRequest<TypeConfig> {
-    fn from(candidacy: Candidacy) -> Self {
-        let mut request = Self::new(candidacy.vote.into(), candidacy.last.map(Into::into));
-        request.leadership_transfer = candidacy.is_transfer;
+impl Candidacy {
+    /// Returns the request for a voter whose own vote is `own`.
+    ///
+    /// A transfer ends only the lease of the leader that has asked for it. The message does not name
+    /// this leader, but it is the only leader of the term before the candidate's term.
+    pub(crate) fn into_request(self, own: crate::types::Vote) -> VoteRequest<TypeConfig> {
+        let is_successor = self.vote.term.checked_sub(1) == Some(own.leader_id.term);
+        let mut request = VoteRequest::new(self.vote.into(), self.last.map(Into::into));
+        request.leadership_transfer_from = (self.is_transfer && is_successor).then_some(own);
         request
     }
 }
@@ -315,12 +320,12 @@ impl From<Transfer> for TransferLeaderRequest<TypeConfig> {
     }
 }
 
-impl From<StreamAppendResult<TypeConfig>> for ReplyBody {
-    fn from(result: StreamAppendResult<TypeConfig>) -> Self {
+impl From<AppendResult<TypeConfig>> for ReplyBody {
+    fn from(result: AppendResult<TypeConfig>) -> Self {
         match result {
             Ok(last) => Self::Matches(LogMatch { last: last.map(LogId::from) }),
-            Err(StreamAppendError::Conflict(log_id)) => Self::Conflict(log_id.into()),
-            Err(StreamAppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
+            Err(AppendError::Conflict { log_id, .. }) => Self::Conflict(log_id.into()),
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote.into()),
         }
     }
 }

@@ -12,8 +12,8 @@ use openraft::{
         RaftNetworkFactory,
     },
     raft::{
-        AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 use plugin_api::{ErrorKind, MessageReceiver, Transport};
@@ -35,7 +35,7 @@ const IN_FLIGHT_MAX: usize = 64;
 const SNAPSHOT_WAIT: Duration = Duration::from_secs(60);
 
 type RpcError = RPCError<TypeConfig>;
-type AppendResult = Result<StreamAppendResult<TypeConfig>, RpcError>;
+type AppendResult = Result<openraft::raft::AppendResult<TypeConfig>, RpcError>;
 
 /// Creates a [`PeerClient`] for each member and purpose, so that heartbeats do not wait for log
 /// entries or snapshots.
@@ -177,8 +177,10 @@ impl<S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin> Pipeline<'_, S>
                 }
                 return Ok(Ok(matches.last.map(Into::into)));
             }
-            Ok(ReplyBody::Conflict(log_id)) => Ok(Err(StreamAppendError::Conflict(log_id.into()))),
-            Ok(ReplyBody::HigherVote(vote)) => Ok(Err(StreamAppendError::HigherVote(vote.into()))),
+            Ok(ReplyBody::Conflict(log_id)) => {
+                Ok(Err(AppendError::Conflict { log_id: log_id.into(), hint: None }))
+            }
+            Ok(ReplyBody::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote.into()))),
             Ok(other) => Err(self.client.unexpected(other)),
             Err(error) => Err(rpc_error(&error)),
         };

@@ -24,7 +24,7 @@ use crate::{
         ENTRIES, Position, RECEIVED, RECEIVED_STAGED, Record, STAGED, State, StateError, View,
         blocking, blocking_stream, clear, record,
     },
-    types::{LeaderTerm, NodeId, NodeInfo},
+    types::{LeaderTerm, Membership},
 };
 
 #[cfg(test)]
@@ -39,7 +39,7 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_secs(30);
 const MESSAGES_PER_SYNC: u64 = 64;
 
 /// A snapshot as openraft handles it.
-pub(crate) type Snapshot = openraft::Snapshot<LeaderTerm, NodeId, NodeInfo, SnapshotData>;
+pub(crate) type Snapshot = openraft::Snapshot<LeaderTerm, Membership, SnapshotData>;
 
 /// The content of a Raft snapshot, either local or received from another node.
 pub(crate) enum SnapshotData {

@@ -216,7 +216,7 @@ impl Node {
         let request =
             AppendEntriesRequest { vote, prev_log_id: last, entries, leader_commit: None };
         let response = self.raft.append_entries(request).await;
-        match response.map_err(|error| self.failure(&error).maybe_applied())?.is_success() {
+        match response.map_err(|error| self.failure(&error).maybe_applied())?.is_ok() {
             true => Ok(()),
             false => Err(peer_has_returned()),
         }

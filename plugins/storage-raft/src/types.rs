@@ -23,11 +23,11 @@ openraft::declare_raft_types!(
 pub(crate) type LeaderTerm = CommittedLeaderId<u64>;
 pub(crate) type LogId = openraft::LogId<LeaderTerm>;
 pub(crate) type Vote = openraft::Vote<LeaderId<u64, NodeId>>;
-pub(crate) type Payload = openraft::EntryPayload<Command, NodeId, NodeInfo>;
+pub(crate) type Payload = openraft::EntryPayload<Command, Membership>;
 pub(crate) type Entry = openraft::Entry<LeaderTerm, Payload>;
 pub(crate) type Membership = openraft::Membership<NodeId, NodeInfo>;
-pub(crate) type StoredMembership = openraft::StoredMembership<LeaderTerm, NodeId, NodeInfo>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, NodeId, NodeInfo>;
+pub(crate) type StoredMembership = openraft::StoredMembership<LeaderTerm, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderTerm, Membership>;
 
 /// The ID of a node: the fingerprint of its key.
 ///

@@ -4,8 +4,8 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use futures_util::FutureExt as _;
 use openraft::{
-    RaftLogReader as _, async_runtime::WatchReceiver as _, raft::AppendEntriesRequest,
-    storage::RaftLogStorage as _,
+    ChangeMembers, RaftLogReader as _, async_runtime::WatchReceiver as _,
+    raft::AppendEntriesRequest, storage::RaftLogStorage as _,
 };
 use plugin_api::{Candidate, ErrorKind, Membership, Op};
 
@@ -56,7 +56,7 @@ async fn remove_and_replicate(nodes: &Nodes) -> usize {
     let entries = log.try_get_log_entries(prev_log_id.unwrap().index + 1..).await.unwrap();
     let vote = sender.metrics.borrow_watched().vote.clone();
     let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: prev_log_id };
-    receiver.raft.append_entries(request).await.unwrap();
+    receiver.raft.append_entries(request).await.unwrap().unwrap();
     until("the node has the entries", async || !receiver.is_member(&receiver.id)).await;
     nodes.network.heal(nodes.address(removed));
     removed
@@ -243,4 +243,17 @@ async fn a_stopped_node_does_not_wait_for_an_election() {
     nodes.stop(1).await;
     let restart = tokio::time::timeout(Duration::from_secs(15), nodes.restart(1));
     restart.await.expect("the files are still locked");
+}
+
+/// A take-over relies on this: each of two voters has all commits, or knows that the voters change.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_of_two_voters_cannot_change_the_voters_alone() {
+    let nodes = Nodes::start(2).await;
+    let leader = nodes.leader().await;
+    put(&nodes, leader, "a", "1").await;
+    nodes.network.isolate(nodes.address(1 - leader));
+    let change = ChangeMembers::RemoveVoters([nodes.node(1 - leader).id.clone()].into());
+    let (leader, op) = (nodes.node(leader), Op::within(Duration::from_millis(300)));
+    leader.change_members(op, change, true).await.unwrap_err();
+    assert_eq!(leader.members().voter_ids().count(), 2);
 }
