@@ -17,7 +17,11 @@
 //! ```
 //!
 //! `STRONGROOM_MODEL=large` explores larger bounds, which takes minutes and several GiB of memory.
+//!
+//! `rollback.rs` adds a storage that returns to an earlier state.
 
+#[cfg(test)]
+mod rollback;
 #[cfg(test)]
 mod rules;
 #[cfg(test)]
