@@ -126,6 +126,11 @@ impl FlakyStorage {
         Arc::new(Self::with_state(self.capabilities, state))
     }
 
+    /// Replaces all entries by those of a [`copy`](Self::copy).
+    pub fn return_to(&self, backup: &Self) {
+        self.state.lock().entries = backup.entries();
+    }
+
     /// Returns all entries, even if the power is off.
     pub fn entries(&self) -> BTreeMap<String, Bytes> {
         self.state.lock().entries.clone()

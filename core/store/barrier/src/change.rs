@@ -11,7 +11,7 @@ use plugin_api::{Entry, ErrorKind, Version, Write};
 use tokio::sync::MutexGuard;
 
 use crate::{
-    Barrier, Error, Result, SavedCount, Store, Term,
+    Barrier, Error, Result, SavedCount, Store, Term, Transaction,
     barrier::KeyState,
     claim::written,
     commit::{Batch, put, unchanged},
@@ -34,6 +34,37 @@ impl Barrier {
         let mut state = self.inner.change.lock().await;
         let keyring = self.reread(&mut state).await?;
         Ok(keyring.info().term)
+    }
+
+    /// Adds the keyring in memory to a transaction, if the stored one is missing or cannot be
+    /// decrypted. Only the active node is sure to have all keys, so the transaction needs its claim.
+    pub async fn repair_keyring(&self, transaction: &Transaction) -> Result<()> {
+        let stored = self.inner.store.get(KEYRING).await;
+        match self.refresh().await {
+            Err(Error::NotInitialized | Error::WrongRootKey) => {}
+            Err(error) if error.is_damage() => {}
+            refreshed => return refreshed.map(drop),
+        }
+        let keyring = put(KEYRING, self.keyring()?.encrypted(SavedCount::Estimate)?);
+        match stored {
+            Err(error) if error.is_damage() => transaction.overwrite_plain(keyring),
+            stored => transaction.write_plain(unchanged(KEYRING.into(), stored?.as_ref()), keyring),
+        }
+        Ok(())
+    }
+
+    /// Reports whether this barrier has the root key and the newest key of the storage, without
+    /// reading the keyring.
+    pub async fn has_stored_keys(&self) -> Result<bool> {
+        let Some(stored) = self.inner.store.get(ROOT_KEY).await? else { return Ok(false) };
+        self.with_keyring(|it| {
+            Ok(it.open_root_key(&stored.value).is_ok_and(|key| key == *it.root_key()))
+        })
+    }
+
+    /// Reports whether the storage applies several writes in one step, without the journal.
+    pub fn has_atomic_batches(&self) -> bool {
+        self.inner.store.storage.capabilities().atomic_batch()
     }
 
     /// Opens a second barrier on a copy of this barrier's store. The copy may have a newer keyring

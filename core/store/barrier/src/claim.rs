@@ -5,8 +5,8 @@
 //! a write after its caller has timed out. A new activation therefore replaces the claim before it
 //! reads anything, and then all commits of older activations fail.
 //!
-//! The value has the owner (16 bytes), 16 random bytes, a format byte and the [`Lineage`]. Older
-//! releases write only the first two parts.
+//! The value has a [`Stamp`], a format byte and the [`Lineage`]. The oldest releases write only the
+//! first part.
 
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version};
@@ -16,6 +16,7 @@ use crate::{
     barrier::check_entry_key,
     commit::{Batch, unchanged},
     detached::detached,
+    rollback::Stamp,
 };
 
 /// Maximum number of attempts to replace the claim (the fencing token), if the storage does not
@@ -33,11 +34,10 @@ pub(crate) type Lineage = [u8; 16];
 /// until a node that becomes active replaces it.
 #[derive(Clone, Debug)]
 pub struct Claim {
-    key: String,
-    version: Version,
-    /// First part of the stored claim (fencing token). It stays the same when the node replaces its
-    /// own claim.
-    owner: [u8; 16],
+    pub(crate) key: String,
+    /// The version before any renewal.
+    pub(crate) version: Version,
+    pub(crate) stamp: Stamp,
     pub(crate) lineage: Lineage,
     stream: Option<Stream>,
 }
@@ -45,7 +45,9 @@ pub struct Claim {
 /// The stored claim (fencing token) that a node has found and may replace.
 #[derive(Clone, Debug)]
 pub struct FoundClaim {
-    unchanged: Check,
+    pub(crate) unchanged: Check,
+    /// `None` if the claim is missing or cannot be decrypted.
+    pub(crate) stamp: Option<Stamp>,
     lineage: Option<Lineage>,
 }
 
@@ -69,79 +71,117 @@ impl Barrier {
     /// Reads the stored claim, the fencing token of the node that was active last.
     pub async fn find_claim(&self, key: &str) -> Result<FoundClaim> {
         check_entry_key(key)?;
-        let entry = self.inner.store.get(key).await?;
-        let lineage = match &entry {
-            Some(entry) => self.lineage(key, &entry.value).await?,
-            None => None,
+        let store = &self.inner.store;
+        let before = store.rollback.last();
+        let entry = store.get(key).await?;
+        let value = match &entry {
+            Some(entry) => self.decrypt_claim(key, &entry.value).await?,
+            None => Bytes::new(),
         };
-        Ok(FoundClaim { unchanged: unchanged(key.to_owned(), entry.as_ref()), lineage })
+        let (stamp, rest) = Stamp::parse(&value).unzip();
+        if let Some(stamp) = stamp {
+            store.rollback.note_read(before, stamp);
+        }
+        let lineage = rest.and_then(|rest| rest.strip_prefix(&[FORMAT])?.try_into().ok());
+        Ok(FoundClaim { unchanged: unchanged(key.to_owned(), entry.as_ref()), stamp, lineage })
     }
 
     /// Replaces the stored claim (fencing token) with a new one of this node. Fails with
     /// [`Error::Conflict`] if another node has replaced it in the meantime.
     pub async fn claim(&self, found: FoundClaim) -> Result<Claim> {
-        let lineage = found.lineage.unwrap_or_else(crypto::random::bytes);
-        self.write_claim(found.unchanged, crypto::random::bytes(), lineage).await
+        let first = found.stamp;
+        let is_renewal = |stored: Option<Stamp>| {
+            stored.zip(first).is_some_and(|(it, first)| it.continues(first))
+        };
+        self.take_over(found, crypto::random::bytes(), is_renewal).await
     }
 
     /// Replaces a claim (fencing token) of this node with a new one, so that late commits under the
     /// old claim fail. Fails with [`Error::Deposed`] if another node has replaced the claim.
     pub async fn replace_claim(&self, old: &Claim) -> Result<Claim> {
-        let mut expected = old.check();
-        for _ in 0..ATTEMPTS_MAX {
-            match self.write_claim(expected, old.owner, old.lineage).await {
-                Err(Error::Conflict) => {}
-                done => return done,
-            }
-            // An earlier attempt may have succeeded although the storage did not confirm it. Its
-            // value has the same owner.
-            expected = match self.load(&old.key).await? {
-                Some((version, value)) if value.starts_with(&old.owner) => {
-                    Check::VersionIs(old.key.clone(), version)
-                }
-                _ => return Err(Error::Deposed),
-            };
+        let guard = self.inner.store.rollback.guard_of(old);
+        let (stamp, unchanged) = guard.as_ref().map_or((old.stamp, old.check()), |it| it.present());
+        // An earlier attempt may have succeeded although the storage did not confirm it.
+        let may_replace = |stored: Option<Stamp>| {
+            stored.is_some_and(|stored| stored.owner == stamp.owner)
+                || guard.as_ref().is_some_and(|guard| guard.may_replace_any())
+        };
+        // A storage that refuses all writes would not say that the claim is another one.
+        if guard.is_some() && !may_replace(self.find_claim(&old.key).await?.stamp.or(Some(stamp))) {
+            return Err(Error::Deposed);
         }
-        Err(Error::Deposed)
+        let found = FoundClaim { unchanged, stamp: Some(stamp), lineage: Some(old.lineage) };
+        let claim = match self.take_over(found, stamp.owner, may_replace).await {
+            Err(Error::Conflict) => return Err(Error::Deposed),
+            done => done?,
+        };
+        if let Some(guard) = guard {
+            self.start_guard(&claim, guard.options);
+        }
+        Ok(claim)
     }
 
     /// Reports whether a claim (fencing token) is still stored, so no other node has taken over.
     pub async fn has_claim(&self, claim: &Claim) -> Result<bool> {
-        self.inner.store.holds(&claim.check()).await
+        let store = &self.inner.store;
+        let Some(guard) = store.rollback.guard_of(claim) else {
+            return store.holds(&claim.check()).await;
+        };
+        let (expected, _) = guard.present();
+        Ok(self.find_claim(&claim.key).await?.stamp.is_some_and(|it| it.continues(expected)))
     }
 
-    /// Returns the lineage of a stored claim. A claim that cannot be decrypted has none.
-    async fn lineage(&self, key: &str, stored: &[u8]) -> Result<Option<Lineage>> {
+    /// Returns the value of a stored claim. It is empty if the claim cannot be decrypted.
+    async fn decrypt_claim(&self, key: &str, stored: &[u8]) -> Result<Bytes> {
         let decrypt = || self.with_keyring(|keyring| keyring.decrypt(key, stored));
         let value = match decrypt() {
-            // A standby may have missed a rotation.
-            Err(Error::UnknownTerm { .. }) => self.refresh().await.and_then(|_| decrypt()),
+            // A standby may have missed a rotation, or may have a key that the storage has lost.
+            Err(error) if error.is_damage() => self.refresh().await.and_then(|_| decrypt()),
             value => value,
         };
         match value {
-            Ok(value) => {
-                Ok(value.get(32..).and_then(|it| it.strip_prefix(&[FORMAT])?.try_into().ok()))
-            }
             Err(error @ (Error::Storage(_) | Error::Sealed)) => Err(error),
-            Err(_) => Ok(None),
+            value => Ok(value.unwrap_or_default()),
         }
     }
 
-    async fn write_claim(
+    /// Replaces the claim that was found, or another one for which `may_replace` returns true.
+    async fn take_over(
         &self,
-        expected: Check,
+        mut found: FoundClaim,
         owner: [u8; 16],
-        lineage: Lineage,
+        may_replace: impl Fn(Option<Stamp>) -> bool,
     ) -> Result<Claim> {
-        let key = expected.key().to_owned();
-        let value = [&owner[..], &crypto::random::bytes::<16>(), &[FORMAT], &lineage].concat();
-        let write = self.encrypt_write(key.clone(), Some(value.into()))?;
-        let batch = Batch { checks: vec![expected], writes: vec![write], ..Batch::default() };
+        for _ in 0..ATTEMPTS_MAX {
+            match self.write_claim(&found, owner).await {
+                Err(Error::Conflict) => found = self.find_claim(found.unchanged.key()).await?,
+                done => return done,
+            }
+            if !may_replace(found.stamp) {
+                break;
+            }
+        }
+        Err(Error::Conflict)
+    }
+
+    async fn write_claim(&self, found: &FoundClaim, owner: [u8; 16]) -> Result<Claim> {
+        let memory = &self.inner.store.rollback;
+        let (key, stamp) = (found.unchanged.key().to_owned(), memory.successor(found.stamp, owner));
+        let lineage = found.lineage.unwrap_or_else(crypto::random::bytes);
+        let writes = vec![self.encrypt_write(key.clone(), Some(encode(stamp, lineage).into()))?];
+        let batch = Batch { checks: vec![found.unchanged.clone()], writes, ..Batch::default() };
         let barrier = self.clone();
         let versions = detached(async move { barrier.commit(batch).await }).await?;
         let version = *versions.first().ok_or_else(no_version)?;
-        Ok(Claim { key, version, owner, lineage, stream: None })
+        memory.note_written(stamp);
+        memory.guard.store(None);
+        Ok(Claim { key, version, stamp, lineage, stream: None })
     }
+}
+
+/// Returns the value of a claim.
+pub(crate) fn encode(stamp: Stamp, lineage: Lineage) -> Vec<u8> {
+    [&stamp.encode()[..], &[FORMAT], &lineage].concat()
 }
 
 /// Returns a storage entry with the version that the storage has returned for its write.

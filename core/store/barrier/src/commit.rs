@@ -63,6 +63,7 @@ impl Store {
         }
         *unfinished = UnfinishedWork::None;
         self.set_pending(None);
+        self.rollback.guard.store(None);
         Ok(())
     }
 
@@ -111,7 +112,11 @@ impl Store {
             Box::pin(self.keep_old_values(&old_values, writes)).await?;
         }
         if self.mode == Mode::Checked {
-            return self.storage.apply(op(), checks, writes).await.map_err(Error::Storage);
+            let applied = match self.rollback.guard.load_full() {
+                Some(guard) => Box::pin(guard.apply(self, checks, writes)).await,
+                None => self.storage.apply(op(), checks, writes).await,
+            };
+            return applied.map_err(Error::Storage);
         }
         Box::pin(self.apply_in_turn(prepared)).await
     }

@@ -13,8 +13,12 @@ pub enum Error {
     #[error("another request has changed an entry that this request has read; retry the request")]
     Conflict,
     /// The claim (fencing token) was replaced, because a node became active or this node reloaded
-    /// its state. Nothing was written, and every further commit with this claim will fail.
-    #[error("this node is no longer the active one, so nothing was written")]
+    /// its state, or the storage has lost it. Nothing was written, and every further commit with
+    /// this claim will fail.
+    #[error(
+        "this node is no longer the active one, or its storage was rolled back, so nothing was \
+         written; retry the request"
+    )]
     Deposed,
     /// The stream of this activation has ended, so the node needs a new activation. Nothing was
     /// written.

@@ -173,6 +173,11 @@ impl Keyring {
     /// Encrypts a value with the active key.
     pub(crate) fn encrypt(&self, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>> {
         self.active.encryptions.fetch_add(1, Relaxed);
+        self.encrypt_uncounted(aad, plaintext)
+    }
+
+    /// Encrypts a value that is stored together with the keyring, and so with the count.
+    pub(crate) fn encrypt_uncounted(&self, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>> {
         entry::seal(&self.active.aead, self.active.term, aad, plaintext)
     }
 

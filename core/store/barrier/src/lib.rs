@@ -7,7 +7,8 @@
 //!
 //! Start with `barrier.rs`, then read `transaction.rs`. The keys are in `keyring.rs`, the atomic
 //! commits in `commit.rs` and `journal.rs`, and the cache of parsed values in `parsed.rs`.
-//! `stream.rs` lets standbys and secondary clusters follow the commits.
+//! `stream.rs` lets standbys and secondary clusters follow the commits, and `rollback.rs` notices a
+//! storage that loses them.
 
 // Each group of modules uses only the groups above it.
 
@@ -39,6 +40,7 @@ mod exported;
 mod found;
 mod open;
 mod point_in_time;
+mod rollback;
 mod root_key;
 mod rotate;
 mod stream;
@@ -60,6 +62,7 @@ pub use crate::{
     parsed::Parsed,
     point_in_time::PointInTime,
     reads::ReadSet,
+    rollback::GuardOptions,
     rotation::{KeyInfo, RotationChange, RotationConfig, RotationReason},
     store::Store,
     stream::{

@@ -17,6 +17,7 @@ use crate::{
     Result,
     listing::{self, Lister, PageRequest},
     old_values::OldValues,
+    rollback,
     turns::Waiting,
 };
 
@@ -51,6 +52,7 @@ pub struct Store {
     pub(crate) old_values: Arc<tokio::sync::RwLock<Weak<OldValues>>>,
     /// Lock that each [`PointInTime`](crate::PointInTime) holds.
     pub(crate) views: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) rollback: Arc<rollback::Memory>,
 }
 
 /// Pending storage entries by key; `None` for a deleted key.
@@ -112,8 +114,8 @@ impl Store {
                 (Mode::Journaled, limits)
             }
         };
-        let (commits, waiting, pending, old_values, views) = Default::default();
-        Self { storage, limits, mode, commits, waiting, pending, old_values, views }
+        let (commits, waiting, pending, old_values, views, rollback) = Default::default();
+        Self { storage, limits, mode, commits, waiting, pending, old_values, views, rollback }
     }
 
     pub(crate) async fn get(&self, key: &str) -> Result<Option<Entry>> {

@@ -215,6 +215,11 @@ impl Transaction {
         state.plain_writes.push(write);
     }
 
+    /// Buffers the write of an unencrypted entry whose version the storage cannot read.
+    pub fn overwrite_plain(&self, write: Write) {
+        self.state.lock().plain_writes.push(write);
+    }
+
     /// Makes the commit fail if the check of an unencrypted entry does not hold.
     pub fn check_plain(&self, check: Check) {
         self.state.lock().plain_checks.push(check);

@@ -13,6 +13,8 @@ mod listing;
 #[cfg(test)]
 mod parsed;
 #[cfg(test)]
+mod rollback;
+#[cfg(test)]
 mod stream;
 #[cfg(test)]
 mod support;
