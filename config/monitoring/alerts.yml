@@ -249,8 +249,9 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use the seal {{ $labels.seal }}.'
           remedy: >-
-            Read the cause in the log, and repair the access to the key. Do not restart nodes before
-            that, because they cannot unseal themselves with this seal.
+            Do not restart any node, because this seal cannot unseal it. Read the cause in the log,
+            and repair the access to the key. If the key is lost or replaced, run
+            "strongroom operator seals rewrap".
 
       - alert: StrongroomAuditFailures
         expr: |

@@ -137,13 +137,14 @@ impl Seal for AzureSeal {
                 Err(error) => Err(error),
             }
         };
-        let (key_id, problem) = match self
-            .call(op, &client, ErrorKind::InvalidArgument, request)
-            .await?
-        {
-            Some((version, attributes)) => (version, attributes.as_ref().and_then(problem)),
-            None => (String::new(), Some("does not exist; create it, or recover it if deleted")),
-        };
+        let (key_id, problem) =
+            match self.call(op, &client, ErrorKind::InvalidArgument, request).await? {
+                Some((version, attributes)) => (version, attributes.as_ref().and_then(problem)),
+                None => (
+                    String::new(),
+                    Some("does not exist; recover it, as a new key unseals no data"),
+                ),
+            };
         let detail = problem
             .map(|problem| format!("{} {problem}", self.key_description))
             .unwrap_or_default();

@@ -8,6 +8,7 @@ mod faults;
 mod forms;
 mod hsm;
 pub(crate) mod kms;
+mod rescue;
 mod retries;
 mod self_init;
 mod services;

@@ -103,6 +103,7 @@ impl NodeHealth<'_> {
             witness: witness.is_some(),
             voter: self.is_voter,
             problems: self.node.faults.iter().map(|fault| fault.code).collect(),
+            warnings: self.node.faults.iter().filter_map(|fault| fault.warning()).collect(),
         }
     }
 }
@@ -154,7 +155,10 @@ struct HealthBody<'a> {
     witness: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     voter: Option<bool>,
-    /// Codes of the conditions that any client can notice.
+    /// Codes of the conditions that need no token.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     problems: Vec<&'static str>,
+    /// Causes and remedies of these conditions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<&'static str>,
 }

@@ -76,7 +76,7 @@ struct SealStatusBody<'a> {
 }
 
 pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
-    let outages = status.outages.iter().map(|fault| fault.public);
+    let faults = status.faults.iter().filter_map(|fault| fault.warning());
     line(&SealStatusBody {
         r#type: &status.kind,
         initialized: status.initialized,
@@ -94,12 +94,7 @@ pub(crate) fn seal_status(status: &NodeSealStatus, build: &BuildInfo) -> Bytes {
         cluster_name: status.cluster.as_ref().map(|cluster| cluster.name.as_str()),
         cluster_id: status.cluster.as_ref().map(|cluster| cluster.id.as_str()),
         split_brain: status.has_split_brain,
-        warnings: status
-            .has_split_brain
-            .then_some(SPLIT_BRAIN)
-            .into_iter()
-            .chain(outages)
-            .collect(),
+        warnings: status.has_split_brain.then_some(SPLIT_BRAIN).into_iter().chain(faults).collect(),
         storage_type: &status.storage_kind,
         removed_from_cluster: status.is_removed,
         witness: status.is_witness,

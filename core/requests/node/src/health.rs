@@ -2,21 +2,30 @@
 //!
 //! The list comes from memory, so it is available while the storage hangs. What needs a call is
 //! `observed` by a task. `active` has the conditions that only the active node knows, and
-//! `successor` reacts to an outage of the audit log.
+//! `successor` reacts to an outage of the audit log. `seals` and `rollback` check the stored data.
 
 pub(crate) mod active;
 pub(crate) mod observed;
 pub(crate) mod plugins;
+pub(crate) mod rollback;
+mod seals;
 mod successor;
 
-use std::time::Duration;
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use metrics::gauge;
 use plugin_api::ErrorKind;
 use sys::{Condition, Fault};
 use tokio::time::Instant;
 
-use crate::{Node, cluster::metrics::number, node::state::State};
+use crate::{
+    Node,
+    cluster::metrics::number,
+    node::state::{State, Unsealed},
+};
 
 /// Number of failed checks of the storage in a row that count as a condition.
 const STORAGE_FAILURES_MIN: u32 = 3;
@@ -29,9 +38,20 @@ pub(crate) const SPLIT_BRAIN: &str = "the node knows a second cluster with a cop
 pub(crate) const NO_RENEWAL: &str = "the cluster does not renew the certificate of the node, for \
      example after a restore; create a credential with \"strongroom operator peer create \
      -node-id=ID\", and run \"strongroom operator setup -join=CREDENTIAL\" on the node";
-const SEAL: &str = "the seal does not work, so it cannot unseal this node after a restart; the \
-                    node's log names the cause. Repair the access to the key before you restart a \
-                    node";
+
+/// Runs the checks of an unsealed node until it is sealed.
+pub(crate) async fn watch(node: Weak<Node>, unsealed: Arc<Unsealed>) {
+    let seals = seals::watch(node.clone(), &unsealed.barrier);
+    let rollback = rollback::watch(node.clone(), &unsealed.barrier);
+    tokio::select! {
+        biased;
+        () = unsealed.wait_for_seal() => {}
+        _ = futures_util::future::join(seals, rollback) => {}
+    }
+    if let Some(node) = node.upgrade() {
+        node.protection.end_proofs();
+    }
+}
 
 /// What the tasks of a server have last found out about the storage and the other nodes.
 #[derive(Default)]
@@ -110,13 +130,17 @@ impl Node {
         }
     }
 
-    /// Returns the outages, and on the active node the fault of a storage that accepts no writes.
-    /// Any client can notice them, so they need no token.
+    /// Returns the faults that need no token: those that any client can notice, and those that
+    /// nobody may miss.
     pub(crate) fn public_faults(&self) -> Vec<Fault> {
         let mut faults = self.outages();
         let is_active = self.state.load().active().is_some();
         if is_active && faults.is_empty() && self.storage_condition().is_some() {
             faults.push(Fault::STORAGE);
+        }
+        if self.state.load().unsealed().is_some() {
+            faults.extend((!self.protection.failures().is_empty()).then_some(Fault::SEAL));
+            faults.extend(Some(Fault::STORAGE_ROLLBACK).filter(|it| self.observed.has(*it)));
         }
         faults
     }
@@ -126,9 +150,10 @@ impl Node {
     pub(crate) fn own_conditions(&self) -> Vec<Condition> {
         let mut all = Vec::from_iter(self.storage_condition());
         all.extend(self.has_split_brain().then(|| Fault::SPLIT_BRAIN.because(SPLIT_BRAIN)));
-        let seals = self.protection.providers();
-        let failing = seals.iter().filter(|(_, seal)| seal.unhealthy_since().is_some());
-        all.extend(failing.map(|(name, _)| Fault::SEAL.about(format!("Seal {name}"), SEAL)));
+        let failures = self.protection.failures().into_iter();
+        all.extend(
+            failures.map(|it| Fault::SEAL.about(format!("Seal {}", it.seal), Fault::SEAL.public)),
+        );
         all.extend(self.standby_read_problem().map(|why| Fault::STANDBY_READS.because(why)));
         all.extend(self.standby_audit_condition());
         all.extend(self.observed.all());

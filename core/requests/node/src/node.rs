@@ -333,22 +333,21 @@ impl Node {
             recovery_seal,
             storage_kind: self.settings.storage_kind.clone(),
             has_split_brain: self.has_split_brain(),
-            outages: self.outages(),
+            faults: self.public_faults(),
         }
     }
 
     /// Returns the health of each seal, as reported by `sys/seal-backend-status`.
     pub fn seal_backends(&self) -> Vec<SealBackend> {
         let (stored, providers) = (self.protection.seals(), self.protection.providers());
-        let backend = |name: &SealName, unhealthy_since| SealBackend {
+        let failures = self.protection.failures();
+        let backend = |name: &SealName| SealBackend {
             name: name.to_string(),
             is_stored: stored.iter().any(|seal| seal.name == *name),
-            unhealthy_since,
+            unhealthy_since: failures.iter().find(|it| it.seal == *name).map(|it| it.since),
         };
-        let providers = providers.iter().map(|(name, auto)| backend(name, auto.unhealthy_since()));
-        // Unseal keys need no service that can fail.
-        let shamir = stored.iter().filter(|seal| seal.config.kind == SHAMIR);
-        providers.chain(shamir.map(|seal| backend(&seal.name, None))).collect()
+        let shamir = stored.iter().filter(|seal| seal.config.kind == SHAMIR).map(|seal| &seal.name);
+        providers.iter().map(|(name, _)| name).chain(shamir).map(backend).collect()
     }
 
     /// Returns the health of this node, as reported by `sys/health`.
@@ -356,8 +355,7 @@ impl Node {
         let state = self.state.load();
         let roles = state.roles();
         let (state, cluster) = (self.health_state_of(&state), cluster(&state));
-        let has_healthy_seals =
-            self.seal_backends().iter().all(|seal| seal.unhealthy_since.is_none());
+        let has_healthy_seals = self.protection.failures().is_empty();
         let (has_split_brain, witness) = (self.has_split_brain(), self.witness_state());
         Health {
             state,

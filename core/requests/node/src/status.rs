@@ -37,8 +37,8 @@ pub struct NodeSealStatus {
     pub storage_kind: String,
     /// Whether a former member runs a second cluster.
     pub has_split_brain: bool,
-    /// The reasons why the node refuses nearly all clients, although it is unsealed.
-    pub outages: Vec<sys::Fault>,
+    /// The conditions that need no token.
+    pub faults: Vec<sys::Fault>,
 }
 
 /// Health of a seal, as reported by `sys/seal-backend-status`.
@@ -78,7 +78,7 @@ pub struct Health {
     pub has_healthy_seals: bool,
     /// State of a witness; `None` for all other nodes.
     pub witness: Option<WitnessState>,
-    /// The conditions that any client can notice.
+    /// The conditions that need no token.
     pub faults: Vec<sys::Fault>,
 }
 

@@ -36,6 +36,7 @@ mod rekey;
 mod replica;
 mod revocation;
 mod roles;
+mod rollback;
 mod seals;
 mod server;
 mod site;

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use logical::{Error, LOCAL, Namespace, Result, View};
 use mount::{MountClass, MountRecord, TransactionView, damaged::placeholder_path, keys, translate};
 use plugin_api::Storage;
+use seal::{RESCUE, SealFailure};
 use storage::KeyScan;
 use sys::{DamagedEntry, NamespaceRecord, VerifyReport};
 
@@ -88,7 +89,7 @@ pub async fn verify(
 }
 
 impl Node {
-    /// Checks as many entries after a key as one request may.
+    /// Checks as many entries after a key as one request may. The first request also proves the seals.
     pub(crate) async fn verify(
         &self,
         barrier: &Barrier,
@@ -99,7 +100,15 @@ impl Node {
         if let Some(cache) = self.cache.as_ref().filter(|_| after.is_empty()) {
             cache.purge();
         }
-        verify(barrier, &self.storage, after, REQUEST_TIME_MAX, limits).await
+        let mut report = verify(barrier, &self.storage, after, REQUEST_TIME_MAX, limits).await?;
+        if after.is_empty() && limits.is_none() {
+            for SealFailure { seal, key, cause, .. } in self.prove_seals(barrier).await? {
+                let problem = format!("the seal \"{seal}\" cannot unseal: {cause}; {RESCUE}");
+                report.damaged.push(describe(barrier, key, problem).await?);
+            }
+            report.damaged.sort_by(|one, other| one.key.cmp(&other.key));
+        }
+        Ok(report)
     }
 }
 

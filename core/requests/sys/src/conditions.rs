@@ -26,7 +26,7 @@ pub struct Fault {
     pub code: &'static str,
     /// How the kind affects clients.
     pub severity: Severity,
-    /// Cause and remedy for clients without a token. Only an outage has this text.
+    /// Cause and remedy for clients without a token. Each outage has this text.
     pub public: &'static str,
 }
 
@@ -106,7 +106,14 @@ faults! {
          \"strongroom operator replication status\" here";
     STORAGE = Problem "storage";
     SPLIT_BRAIN = Problem "split-brain";
-    SEAL = Problem "seal";
+    STORAGE_ROLLBACK = Problem "storage-rollback"
+        "the storage has returned to an earlier state, so writes are lost and revoked tokens may be \
+         valid again; repeat the lost changes, then run \"strongroom write -force \
+         sys/storage/rollback/acknowledge\"";
+    SEAL = Problem "seal"
+        "the seal does not work, so it cannot unseal this node again, and the log names the cause; \
+         do not restart any node; repair the access to the key, or, if the key is lost or replaced, \
+         run \"strongroom operator seals rewrap\"";
     CERTIFICATE = Problem "certificate";
     RENEWAL_REFUSED = Problem "renewal-refused";
     AUDIT_DEVICE = Problem "audit-device";
@@ -133,6 +140,11 @@ impl Fault {
     /// Returns the kind with this code, unless only a newer version knows it.
     pub fn of(code: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|fault| fault.code == code)
+    }
+
+    /// Returns the text for clients without a token, if the kind has one.
+    pub fn warning(self) -> Option<&'static str> {
+        Some(self.public).filter(|text| !text.is_empty())
     }
 
     /// Returns a condition of this kind.
@@ -179,7 +191,7 @@ mod tests {
             let section = manual.split("\n### ").find(|it| it.contains(&format!("| `{code}` |")));
             let title = section.unwrap_or_default().to_lowercase();
             assert!(title.starts_with(severity.as_str()), "{code}");
-            assert_eq!(public.is_empty(), *severity != Severity::Outage, "{code}");
+            assert!(!public.is_empty() || *severity != Severity::Outage, "{code}");
         }
     }
 

@@ -78,6 +78,16 @@ pub trait Control: Send + Sync {
         Err(Error::unsupported_path())
     }
 
+    /// Wraps the root key again for each seal that cannot unseal, and returns their names.
+    async fn rewrap_seals(&self) -> Result<Vec<String>> {
+        Err(Error::unsupported_path())
+    }
+
+    /// Ends the report of a storage rollback. Returns whether there was one.
+    async fn acknowledge_rollback(&self) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Returns the seal of the node.
     fn seal(&self) -> Result<SealAccess>;
 

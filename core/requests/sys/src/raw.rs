@@ -11,6 +11,7 @@ use crate::Services;
 /// value can make the store unusable.
 const PROTECTED: &[&str] = &[
     "core/activation",
+    "core/check-",
     "core/hold",
     "core/keyring",
     "core/root-key",

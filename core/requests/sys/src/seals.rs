@@ -86,6 +86,12 @@ struct SealDetails {
     secret_threshold: usize,
 }
 
+#[derive(JsonSchema, Serialize)]
+struct Rewrapped {
+    /// Names of the seals that could not unseal the server, and now can.
+    rewrapped: Vec<String>,
+}
+
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("seals", "Lists the seals. Any one of them can unseal the server.")
@@ -100,6 +106,15 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local)
         .delete(remove)
         .writes(Writes::Local);
+    routes
+        .at("seals/root-key/rewrap", "Wraps the root key again for each seal that cannot unseal.")
+        .auth(PathAuth::Sudo)
+        .write(rewrap)
+        .writes(Writes::Local);
+}
+
+async fn rewrap(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Rewrapped>> {
+    Reply::new(&Rewrapped { rewrapped: sys.control.rewrap_seals().await? })
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealList>> {

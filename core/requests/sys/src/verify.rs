@@ -1,8 +1,9 @@
 //! `sys/verify`: decrypts the stored entries, and reports the damaged ones.
 //! `sys/storage/limits` returns limits against which another cluster can verify its entries.
+//! `sys/storage/rollback/acknowledge` ends the report that the storage has lost entries.
 
 use barrier::EntryLimits;
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;
@@ -72,6 +73,18 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .auth(PathAuth::Sudo)
         .read(verify);
     routes.at("storage/limits", "Returns the largest entry that the storage takes.").read(limits);
+    routes
+        .at("storage/rollback/acknowledge", "Ends the report of a storage rollback on all nodes.")
+        .auth(PathAuth::Sudo)
+        .write(acknowledge_rollback)
+        .writes(Writes::Local);
+}
+
+async fn acknowledge_rollback(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {
+    Ok(match sys.control.acknowledge_rollback().await? {
+        true => Reply::none(),
+        false => Reply::warning("this cluster reports no storage rollback, so nothing has changed"),
+    })
 }
 
 async fn verify(sys: &Services, _: Context<'_>, input: Start) -> Result<Reply<VerifyReport>> {

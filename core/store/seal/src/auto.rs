@@ -3,13 +3,15 @@
 use std::{sync::Arc, time::Duration};
 
 use crypto::{RootKey, Secret, random};
-use jiff::Timestamp;
+use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Seal, SealStatus};
 
 use crate::{
     BlobInfo, Error, HealthChecks, Result,
     envelope::{open_envelope, open_packed, seal_envelope},
+    health::Health,
     monitor::MonitoredSeal,
+    records::Record,
     stored::{self, op},
 };
 
@@ -34,6 +36,9 @@ pub struct AutoSeal {
     kind: String,
     seal: Arc<MonitoredSeal>,
     wrapping: WrapMode,
+    /// A value that was wrapped with a key which protects the store, or which an operator has
+    /// configured. As long as the provider unwraps it, nobody has replaced the key.
+    trusted: Arc<Mutex<Option<BlobInfo>>>,
 }
 
 /// A value, with the data key that encrypts it if envelope encryption is used.
@@ -47,7 +52,8 @@ impl AutoSeal {
 
     /// Creates an auto seal with the given name for log lines and metrics.
     pub fn named(name: &str, kind: &str, seal: Arc<dyn Seal>, wrapping: WrapMode) -> Self {
-        Self { kind: kind.to_owned(), seal: Arc::new(MonitoredSeal::new(name, seal)), wrapping }
+        let seal = Arc::new(MonitoredSeal::new(name, seal));
+        Self { kind: kind.to_owned(), seal, wrapping, trusted: Arc::default() }
     }
 
     /// Returns the type of the seal provider.
@@ -61,9 +67,57 @@ impl AutoSeal {
         self.seal.watch(checks);
     }
 
-    /// Returns since when the provider does not work, or `None` if the last check has succeeded.
-    pub fn unhealthy_since(&self) -> Option<Timestamp> {
-        self.seal.unhealthy_since()
+    /// Repeats the regular test of the provider now, if the last one has failed.
+    pub(crate) async fn test_again(&self) {
+        self.seal.test_again(op()).await;
+    }
+
+    pub(crate) fn health(&self) -> &Arc<Health> {
+        &self.seal.health
+    }
+
+    /// Records the result of an unseal. The regular tests report temporary errors.
+    pub(crate) fn note_unseal(&self, error: Option<&Error>) {
+        if !matches!(error, Some(Error::Seal(error)) if error.retryable) {
+            self.health().note_unseal(error.map(Error::to_string));
+        }
+    }
+
+    /// Takes over what is known about the same seal in the previous configuration.
+    pub(crate) fn inherit(&self, previous: &Self) {
+        self.health().inherit(previous.health());
+        let before = previous.trusted.lock().clone();
+        let mut trusted = self.trusted.lock();
+        // A new token in the stanza of a failing seal is no consent to a replaced key.
+        if trusted.is_none() || previous.health().failure().is_some() {
+            *trusted = before;
+        }
+    }
+
+    pub(crate) fn trust(&self, blob: BlobInfo) {
+        *self.trusted.lock() = Some(blob);
+    }
+
+    /// Fails if the provider unwraps neither the record of its seal nor the trusted value. The
+    /// second is needed after the restore of a snapshot with a former key.
+    pub(crate) async fn check_not_replaced(&self, record: &Record) -> Result<()> {
+        let error = match self.unwrap(crate::records::ROOT_KEY, &record.root_key).await {
+            Ok(_) => return Ok(()),
+            Err(Error::Seal(error)) if error.retryable => return Err(Error::Seal(error)),
+            Err(error) => error,
+        };
+        let (seal, trusted) = (record.name(), self.trusted.lock().clone());
+        match trusted {
+            Some(trusted) if self.unwrap_blob(&trusted).await.is_ok() => {
+                tracing::warn!(
+                    %seal,
+                    %error,
+                    "the configured key does not unwrap the stored root key, which is wrapped again"
+                );
+                Ok(())
+            }
+            _ => Err(Error::KeyReplaced(seal, Box::new(error))),
+        }
     }
 
     /// Waits up to `at_most` before the next attempt to unseal. Returns early if an unreachable
@@ -77,10 +131,10 @@ impl AutoSeal {
         self.seal.status(op()).await.map_err(Error::Seal)
     }
 
-    /// Wraps and unwraps a test secret to check the seal provider. Returns the provider's status if
-    /// this works.
+    /// Wraps and unwraps a test secret with a seal that an operator has just configured. If this
+    /// works, returns the provider's status, and its key may protect the root key from then on.
     pub async fn probe(&self) -> Result<SealStatus> {
-        self.wrap_checked(&random::secret(32), self.wrapping).await?;
+        self.trust(self.wrap_to_store(&random::secret(32)).await?);
         self.status().await
     }
 
@@ -92,7 +146,9 @@ impl AutoSeal {
         needs_envelope: bool,
     ) -> Result<WithDataKey<BlobInfo>> {
         let wrapping = if needs_envelope { WrapMode::Envelope } else { self.wrapping };
-        self.wrap_checked(&stored::encode(root_key), wrapping).await
+        let (blob, data_key) = self.wrap_checked(&stored::encode(root_key), wrapping).await?;
+        self.trust(blob.clone());
+        Ok((blob, data_key))
     }
 
     /// Wraps a secret for the storage, and checks that the provider can unwrap it.

@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 
 use crate::{
-    AutoSeal, SHAMIR, SealName,
+    AutoSeal, Error, Result, SHAMIR, SealName,
     records::{Record, Records},
 };
 
@@ -85,6 +85,15 @@ impl Configuration {
     /// Remembers which seals the storage contains when a new configuration is first used.
     pub(crate) fn note_records(&self, records: &Records) {
         self.known.get_or_init(|| records.all().map(Record::name).collect());
+    }
+
+    /// Fails if this configuration could open none of the stored records.
+    pub(crate) fn check_usable(&self, records: &Records) -> Result<()> {
+        if records.all().any(|it| it.is_shamir() || self.owner(records, it).is_some()) {
+            return Ok(());
+        }
+        let configured = self.first().kind().to_owned();
+        Err(Error::KindMismatch { stored: records.main.config.kind.clone(), configured })
     }
 
     /// Returns the enabled seals, the preferred one first.

@@ -111,6 +111,12 @@ pub enum Error {
     /// A seal cannot be removed, because the remaining seals do not work. Contains their error.
     #[error("the seal is not removed yet, because no remaining seal can unseal the server: {0}")]
     StillNeeded(Box<Self>),
+    /// The key of a seal is not the one that has wrapped its record. Contains the provider's error.
+    #[error(
+        "the key of the seal \"{0}\" does not unwrap the stored root key ({1}); {rescue}",
+        rescue = crate::RESCUE
+    )]
+    KeyReplaced(SealName, Box<Self>),
     /// Unsealing is refused, because a seal migration needs the keys of the previous seal.
     #[error(
         "the seal \"{0}\" is new: to migrate to it, enter the keys of the previous seal with \

@@ -13,6 +13,7 @@ mod config;
 mod configured;
 mod envelope;
 mod error;
+mod health;
 mod init;
 mod monitor;
 mod name;
@@ -25,6 +26,7 @@ mod shamir;
 mod split;
 mod static_key;
 mod stored;
+mod stored_keys;
 mod unseal;
 
 pub use crate::{
@@ -35,14 +37,16 @@ pub use crate::{
     configured::ConfiguredSeal,
     envelope::{open_envelope, seal_envelope},
     error::{Error, Purpose, Result, SplitError},
+    health::RESCUE,
     init::{InitParams, InitialKeys},
     monitor::HealthChecks,
     name::SealName,
-    protection::{KeyChange, MaintenanceOutcome, NextStep, Protection, SealInfo},
+    protection::{KeyChange, MaintenanceOutcome, NextStep, Protection, SealFailure, SealInfo},
     quorum::{Quorum, QuorumProgress, ShareOutcome},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},
     seal_key::{SHAMIR_KEK, store_seal_key, stored_seal_key},
     split::{KEY_BYTES_MAX, KEY_BYTES_MIN, Split, SplitRequest},
     static_key::{StaticKey, StaticProvider},
+    stored_keys::StoredKeys,
     unseal::{UnsealOutcome, UnsealedKeys},
 };

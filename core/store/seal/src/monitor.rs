@@ -1,4 +1,4 @@
-//! Health of a provider: retries, regular checks, log lines, and metrics under Vault's names.
+//! Calls of a provider: retries, regular tests, and metrics under Vault's names.
 
 use std::{
     future::pending,
@@ -11,9 +11,7 @@ use std::{
 
 use async_trait::async_trait;
 use crypto::{Secret, random};
-use jiff::Timestamp;
-use metrics::{counter, gauge, histogram};
-use parking_lot::Mutex;
+use metrics::{counter, histogram};
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus};
 use tokio::{
     sync::Notify,
@@ -21,6 +19,7 @@ use tokio::{
 };
 
 use self::retry::{is_connection_failure, with_retries};
+use crate::health::Health;
 
 mod retry;
 #[cfg(test)]
@@ -49,37 +48,25 @@ pub struct HealthChecks {
 
 /// A seal provider with retries, health checks and call metrics.
 pub(crate) struct MonitoredSeal {
-    /// Name of the seal, for log lines and metrics.
-    name: String,
     provider: Arc<dyn Seal>,
-    /// The seal provider's current outage, if its last health check failed.
-    outage: Mutex<Option<Outage>>,
+    pub(crate) health: Arc<Health>,
+    /// Whether the last test has failed.
+    has_failed: AtomicBool,
     /// Whether the last call to the seal provider did not reach its service.
     is_unreachable: AtomicBool,
     /// Signal that requests a health check of the seal before the next one is due.
     check_now: Arc<Notify>,
 }
 
-struct Outage {
-    since: Timestamp,
-    cause: String,
-}
-
 impl MonitoredSeal {
     pub(crate) fn new(name: &str, provider: Arc<dyn Seal>) -> Self {
         Self {
-            name: name.to_owned(),
             provider,
-            outage: Mutex::default(),
+            health: Arc::new(Health::new(name)),
+            has_failed: AtomicBool::new(false),
             is_unreachable: AtomicBool::new(false),
             check_now: Arc::default(),
         }
-    }
-
-    /// Returns the time at which the seal's health checks began to fail, or `None` if the last one
-    /// succeeded.
-    pub(crate) fn unhealthy_since(&self) -> Option<Timestamp> {
-        self.outage.lock().as_ref().map(|outage| outage.since)
     }
 
     /// Checks the seal provider regularly, until it is dropped.
@@ -87,8 +74,8 @@ impl MonitoredSeal {
         let (seal, check_now) = (Arc::downgrade(self), Arc::clone(&self.check_now));
         tokio::spawn(async move {
             while let Some(seal) = seal.upgrade() {
-                seal.update(seal.check(Op::within(checks.timeout)).await);
-                let is_healthy = seal.unhealthy_since().is_none();
+                seal.test(Op::within(checks.timeout)).await;
+                let is_healthy = seal.health.failure().is_none();
                 drop(seal);
                 let pause = if is_healthy { checks.interval } else { checks.interval_unhealthy };
                 if timeout(pause, check_now.notified()).await.is_ok() {
@@ -103,37 +90,29 @@ impl MonitoredSeal {
     async fn check(&self, op: Op) -> Result<()> {
         let secret = random::secret(32);
         let blob = self.wrap(op, &secret, &[]).await?;
-        if self.unwrap(op, &blob, &[]).await? == secret {
-            return Ok(());
+        if self.unwrap(op, &blob, &[]).await? != secret {
+            let message = "the provider unwrapped a test secret to another value";
+            return Err(Error::new(ErrorKind::Internal, message));
         }
-        let message = "the provider unwrapped a test secret to another value";
-        Err(Error::new(ErrorKind::Internal, message))
+        // A provider that has its key in memory knows whether the next start would find it.
+        match self.provider.status(op).await {
+            Ok(status) if !status.healthy => Err(Error::new(ErrorKind::Internal, status.detail)),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
-    /// Stores the result of a seal's health check, and logs it if something has changed.
-    fn update(&self, checked: Result<()>) {
-        let (name, now) = (&self.name, Timestamp::now());
-        let mut outage = self.outage.lock();
-        let before = outage.take();
-        let since = before.as_ref().map_or(now, |before| before.since);
-        let duration = now.duration_since(since);
-        match checked {
-            Ok(()) if before.is_none() => {}
-            Ok(()) => {
-                tracing::info!("the seal \"{name}\" works again after {} s", duration.as_secs());
-            }
-            Err(Error { message: cause, .. }) => {
-                if before.is_none_or(|before| before.cause != cause) {
-                    tracing::warn!(
-                        "the seal \"{name}\" does not work, so no server can unseal itself with it: \
-                         {cause}"
-                    );
-                }
-                *outage = Some(Outage { since, cause });
-            }
+    /// Checks the provider, and records the result.
+    async fn test(&self, op: Op) {
+        let failure = self.check(op).await.err().map(|error| error.message);
+        self.has_failed.store(failure.is_some(), Ordering::Relaxed);
+        self.health.note_test(failure);
+    }
+
+    /// Repeats a test that has failed.
+    pub(crate) async fn test_again(&self, op: Op) {
+        if self.has_failed.load(Ordering::Relaxed) {
+            self.test(op).await;
         }
-        let time = if outage.is_some() { duration.as_secs_f64() * 1000.0 } else { 0.0 };
-        gauge!("vault.seal.unreachable.time", "seal" => name.clone()).set(time);
     }
 
     /// Waits before the next attempt to unseal. Returns sooner if the last call got no answer, and
@@ -168,7 +147,7 @@ impl MonitoredSeal {
     async fn measure<T>(&self, call: &str, running: impl Future<Output = Result<T>>) -> Result<T> {
         let start = Instant::now();
         let result = running.await;
-        let seal = || self.name.clone();
+        let seal = || self.health.name.clone();
         counter!(format!("vault.seal.{call}"), "seal" => seal()).increment(1);
         histogram!(format!("vault.seal.{call}.time"), "seal" => seal())
             .record(start.elapsed().as_secs_f64() * 1000.0);

@@ -1,6 +1,6 @@
 //! The seals of a store: initialization, unseal, and the keys that authorize operations.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use barrier::Transaction;
 use crypto::{RootKey, Secret};
@@ -13,12 +13,14 @@ use self::draft::Draft;
 pub use self::{
     change::KeyChange,
     maintain::{MaintenanceOutcome, NextStep},
+    proof::SealFailure,
 };
 use crate::{
     AutoSeal, ConfiguredSeal, Error, InitParams, InitialKeys, Purpose, Quorum, QuorumProgress,
     Result, SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, UnsealOutcome,
     UnsealedKeys,
     configured::Configuration,
+    health::Health,
     records::{RECOVERY_KEY, Record, Records, Recovery},
     shamir, split, stored,
 };
@@ -29,6 +31,8 @@ mod join;
 mod key_identity;
 mod maintain;
 mod open;
+mod proof;
+mod rewrap;
 
 /// The seals of a store. Each of them protects the same root key, so any one of them unseals.
 ///
@@ -58,6 +62,8 @@ struct State {
     /// Stored records of the seals. `None` before initialization.
     records: Option<Arc<Records>>,
     attempt: Attempt,
+    /// The health of the Shamir seals. Each provider has its own.
+    shamir_health: BTreeMap<SealName, Arc<Health>>,
 }
 
 /// Keys that operators have entered to unseal.
@@ -74,7 +80,8 @@ impl Protection {
     /// seal.
     pub fn new(seals: Vec<ConfiguredSeal>) -> Self {
         let seals = Arc::new(Configuration::new(seals));
-        let state = State { seals, records: None, attempt: Attempt::default() };
+        let (attempt, shamir_health) = Default::default();
+        let state = State { seals, records: None, attempt, shamir_health };
         Self { state: Arc::new(Mutex::new(state)), changed: Arc::default() }
     }
 
@@ -91,6 +98,10 @@ impl Protection {
     /// Replaces the seals in the configuration. The next [`maintain`](Self::maintain) updates the
     /// stored seal records.
     pub fn configure(&self, seals: Vec<ConfiguredSeal>) {
+        for (name, previous) in self.providers() {
+            let same = seals.iter().filter(|seal| seal.name == name).flat_map(|it| &it.provider);
+            same.for_each(|provider| provider.inherit(&previous));
+        }
         let seals = Configuration::new(seals);
         let mut state = self.state.lock();
         if let Some(records) = &state.records {
@@ -111,16 +122,18 @@ impl Protection {
         Ok(true)
     }
 
+    /// Loads the seal records on an unsealed node. It keeps the loaded ones if the stored ones are
+    /// missing or damaged, because a [`rewrap`](Self::rewrap) needs them.
+    pub async fn reload(&self, storage: &dyn Storage) -> Result<()> {
+        let records = Records::require(storage).await?;
+        self.records().iter().try_for_each(|loaded| records.check_follows(loaded))?;
+        self.install(records)
+    }
+
     /// Caches the stored records of the seals, if one of these seals can unseal the server.
     fn install(&self, records: Records) -> Result<()> {
         let mut state = self.state.lock();
-        let can_open = records
-            .all()
-            .any(|record| record.is_shamir() || state.seals.owner(&records, record).is_some());
-        if !can_open {
-            let configured = state.seals.first().kind().to_owned();
-            return Err(Error::KindMismatch { stored: records.main.config.kind, configured });
-        }
+        state.seals.check_usable(&records)?;
         state.seals.note_records(&records);
         state.records = Some(Arc::new(records));
         Ok(())

@@ -25,7 +25,12 @@ pub(crate) const ROOT_KEY: &str = "core/hsm/barrier-unseal-keys";
 const CONFIG: &str = "core/seal-config";
 pub(crate) const RECOVERY_KEY: &str = "core/recovery-key";
 const RECOVERY_CONFIG: &str = "core/recovery-config";
-const OTHERS: &str = "core/seals";
+pub(crate) const OTHERS: &str = "core/seals";
+/// The storage keys of the records, in the order of [`Records::entries`].
+pub(crate) const KEYS: [&str; 5] = [ROOT_KEY, CONFIG, RECOVERY_KEY, RECOVERY_CONFIG, OTHERS];
+
+/// The stored values of the [`KEYS`].
+type Entries = [Option<Bytes>; 5];
 
 /// Stored records of all seals.
 #[derive(Clone)]
@@ -89,22 +94,44 @@ impl Records {
     /// Reads the seal records. Also returns version checks that hold as long as no record changes.
     /// Returns `None` if the store is not initialized.
     pub(crate) async fn read(storage: &dyn Storage) -> Result<Option<(Self, Vec<Check>)>> {
-        let mut checks = Vec::new();
-        let mut get = async |key: &str| -> Result<Option<Bytes>> {
+        let (entries, checks) = Self::read_entries(storage).await?;
+        Ok(Self::parse(entries, storage)?.map(|records| (records, checks)))
+    }
+
+    /// Fails if a seal has the same wrapped key as in `earlier`, but another configuration. No
+    /// operation does that, and nothing else protects the type or the threshold against damage.
+    pub(crate) fn check_follows(&self, earlier: &Self) -> Result<()> {
+        let essence = |it: &Record| (it.config.kind.clone(), it.config.threshold);
+        let is_altered = |record: &&Record| {
+            earlier.all().any(|it| it.root_key == record.root_key && essence(it) != essence(record))
+        };
+        let Some(altered) = self.all().find(is_altered) else { return Ok(()) };
+        let key = if self.is_main(altered) { CONFIG } else { OTHERS };
+        Err(Error::corrupt(key, "the type or the threshold of a seal has changed"))
+    }
+
+    /// Reads the entries of the records, each with the check that it is unchanged.
+    pub(crate) async fn read_entries(storage: &dyn Storage) -> Result<(Entries, Vec<Check>)> {
+        let (mut entries, mut checks) = (Entries::default(), Vec::new());
+        for (key, value) in KEYS.into_iter().zip(&mut entries) {
             let entry = storage.get(stored::op(), key).await.map_err(Error::Storage)?;
             checks.push(match &entry {
                 Some(entry) => Check::VersionIs(key.to_owned(), entry.version),
                 None => Check::Absent(key.to_owned()),
             });
-            Ok(entry.map(|entry| entry.value))
+            *value = entry.map(|entry| entry.value);
+        }
+        Ok((entries, checks))
+    }
+
+    /// Parses the entries of the records. Returns `None` if the store is not initialized.
+    fn parse(entries: Entries, storage: &dyn Storage) -> Result<Option<Self>> {
+        let [root_key, Some(config), recovery_key, recovery_config, others] = entries else {
+            return Ok(None);
         };
-        // The checks must have the same order as the result of `entries`.
-        let root_key = get(ROOT_KEY).await?.unwrap_or_default();
-        let Some(config) = get(CONFIG).await? else { return Ok(None) };
-        let mut records = Self::new(SealConfig::decode(CONFIG, &config)?, root_key);
-        let recovery_key = get(RECOVERY_KEY).await?;
-        let recovery_config = get(RECOVERY_CONFIG).await?;
-        if let Some(others) = get(OTHERS).await? {
+        let config = SealConfig::decode(CONFIG, &config)?;
+        let mut records = Self::new(config, root_key.unwrap_or_default());
+        if let Some(others) = others {
             records.others = serde_json::from_slice(&others)
                 .map_err(|_| Error::corrupt(OTHERS, "it is not a valid JSON list of seals"))?;
         }
@@ -114,7 +141,7 @@ impl Records {
             let config = SealConfig::decode_recovery(RECOVERY_CONFIG, &config)?;
             records.recovery = config.map(|config| Recovery { config, key: recovery_key });
         }
-        Ok(Some((records, checks)))
+        Ok(Some(records))
     }
 
     /// Reads the seal records of an initialized store.

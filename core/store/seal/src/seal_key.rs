@@ -16,7 +16,7 @@ use crate::{
 /// Storage key for the copy of the main seal's key. Vault has the combined unseal key there.
 pub const SHAMIR_KEK: &str = "core/shamir-kek";
 /// Storage folder with copies of the keys of all seals except the main seal.
-const OTHERS: &str = "core/seal-keys/";
+pub(crate) const OTHERS: &str = "core/seal-keys/";
 
 /// Reads the key of the main seal. Returns `None` if the barrier has no intact copy.
 pub async fn stored_seal_key(barrier: &Barrier) -> Result<Option<Secret<Vec<u8>>>> {
@@ -54,7 +54,7 @@ pub(crate) fn put(transaction: &Transaction, path: &str, key: Secret<Vec<u8>>) {
     transaction.put(path, Bytes::from_owner(SecretBytes(key)));
 }
 
-fn secret(stored: Bytes) -> Secret<Vec<u8>> {
+pub(crate) fn secret(stored: Bytes) -> Secret<Vec<u8>> {
     // `Vec::from` does not copy here, because the buffer has no other owner.
     Secret::new(Vec::from(stored))
 }

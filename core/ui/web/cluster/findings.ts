@@ -66,7 +66,8 @@ function ofReport({ report, leader }: Cluster): Finding[] {
 /** Returns what the endpoints without a token say, unless the report of the active node has it. */
 function ofStatus({ report, seal, sealHealth, replication }: Cluster): Finding[] {
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
-  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy);
+  // An unsealed node has a warning for its seals.
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
   const text = "the seal does not work; the node's log names the cause";
   return [
     ...(seal?.warnings ?? []).map((text): Finding => ({ tone: "bad", text })),

@@ -56,6 +56,7 @@ pub(super) const COMMANDS: &[Command] = &[
     seals::READ,
     seals::CREATE,
     seals::DELETE,
+    seals::REWRAP,
     Command {
         name: "operator seal",
         summary: "Seal the server",

@@ -3,20 +3,26 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use sys::Condition;
+use sys::{Condition, Fault};
+
+use super::rollback::UnstoredRollback;
 
 /// Maximum number of conditions of one check. Heartbeats carry them, and have a limit.
 const CONDITIONS_MAX: usize = 8;
 
-/// The last result of each check, by its name.
+/// What the checks have found.
 #[derive(Default)]
-pub(crate) struct Observed(Mutex<BTreeMap<&'static str, Vec<Condition>>>);
+pub(crate) struct Observed {
+    /// The last result of each check, by its name.
+    results: Mutex<BTreeMap<&'static str, Vec<Condition>>>,
+    pub(super) rollback: UnstoredRollback,
+}
 
 impl Observed {
     /// Replaces the result of a check, and logs the conditions that begin or end.
     pub(crate) fn replace(&self, source: &'static str, mut found: Vec<Condition>) {
         found.truncate(CONDITIONS_MAX);
-        let before = self.0.lock().insert(source, found.clone()).unwrap_or_default();
+        let before = self.results.lock().insert(source, found.clone()).unwrap_or_default();
         // A message may contain a figure that changes.
         let lacks = |list: &[Condition], it: &Condition| {
             !list.iter().any(|other| other.code == it.code && other.subject == it.subject)
@@ -29,7 +35,11 @@ impl Observed {
         }
     }
 
+    pub(crate) fn has(&self, fault: Fault) -> bool {
+        self.results.lock().values().flatten().any(|condition| condition.is(fault))
+    }
+
     pub(crate) fn all(&self) -> Vec<Condition> {
-        self.0.lock().values().flatten().cloned().collect()
+        self.results.lock().values().flatten().cloned().collect()
     }
 }

@@ -3,7 +3,10 @@
 
 use std::sync::{Arc, Weak};
 
-use barrier::{Barrier, Claim};
+use barrier::{
+    Barrier, Claim,
+    Error::{NotInitialized, WrongRootKey},
+};
 use crypto::Secret;
 use ha::LeaderLease;
 use logical::{Error, Result};
@@ -38,6 +41,11 @@ impl Node {
         previous: Option<&Claim>,
     ) -> Result<Arc<Active>> {
         let barrier = unsealed.barrier.clone();
+        self.look_for_rollback(&barrier).await?;
+        // The next claim must not be encrypted with a key that the storage has lost.
+        if self.observed.has(sys::Fault::STORAGE_ROLLBACK) {
+            drop(barrier.refresh().await);
+        }
         // The claim must come before all reads. Late writes of an earlier activation then either
         // took effect before the claim or are rejected.
         let claim = active::claim(&barrier, lease, previous).await?;
@@ -48,6 +56,7 @@ impl Node {
         barrier.reset_parsed_values(self.cache.is_some());
         self.refresh_keys(unsealed).await?;
         let claim = active::keep_claim_readable(&barrier, lease, claim).await?;
+        self.guard_claim(&barrier, claim.as_ref()).await?;
         let claim = roles::begin::start_stream(&barrier, claim, self.has_ha()).await?;
         let control = Arc::new(NodeControl::new(self.weak_self.clone()));
         let (lease, clock) = (Arc::clone(lease), self.clock.clone());
@@ -169,7 +178,7 @@ impl Node {
     /// Reads the keyring and the configuration of the seal again. If the storage contains the data
     /// of another cluster, because a snapshot was restored, this node seals itself and then fails.
     pub(crate) async fn refresh_keys(&self, unsealed: &Unsealed) -> Result<()> {
-        if let Err(error) = self.protection.load(self.storage.as_ref()).await {
+        if let Err(error) = self.protection.reload(self.storage.as_ref()).await {
             tracing::warn!(
                 %error,
                 "cannot read the configuration of the seal; keeping the previous one"
@@ -185,11 +194,16 @@ impl Node {
         }
         // The restore may have ended after the first attempt.
         let Err(error) = unsealed.barrier.refresh().await else { return Ok(()) };
+        // Sealing would wipe the only intact copy of a damaged keyring. The seals report the damage.
+        if (error.is_damage() || matches!(error, WrongRootKey | NotInitialized))
+            && unsealed.barrier.has_stored_keys().await.map_err(translate)?
+        {
+            self.protection.doubt();
+            return Ok(());
+        }
         let has_other_keys = matches!(
             error,
-            barrier::Error::WrongRootKey
-                | barrier::Error::Corrupt { .. }
-                | barrier::Error::UnknownTerm { .. }
+            WrongRootKey | barrier::Error::Corrupt { .. } | barrier::Error::UnknownTerm { .. }
         );
         if has_other_keys && self.become_sealed(SealedBy::Start).is_some() {
             unsealed.barrier.seal();

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use crate::{
     Node,
     errors::{explain_damage, lock_error},
-    metrics,
+    health, metrics,
     node::state::{LeadershipCommand, State, Unsealed},
     storage_calls::STORAGE_TIMEOUT,
 };
@@ -27,9 +27,11 @@ const RETRY: Duration = Duration::from_secs(1);
 const STEP_DOWN_PAUSE: Duration = Duration::from_secs(10);
 
 impl Node {
-    /// Starts the task that makes this node active whenever it gets the HA lock.
+    /// Starts the task that makes this node active whenever it gets the HA lock, and the checks that
+    /// each unsealed node runs.
     pub(crate) fn start_leadership(&self, unsealed: &Arc<Unsealed>) {
         tokio::spawn(run(self.weak_self.clone(), Arc::clone(unsealed)));
+        tokio::spawn(health::watch(self.weak_self.clone(), Arc::clone(unsealed)));
     }
 
     /// Acquires the HA lock when no other node is expected to hold it.
@@ -43,7 +45,7 @@ impl Node {
     /// Activates the node if it gets the HA lock within [`LOCK_WAIT`].
     async fn try_to_lead(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         // The active node may have replaced the unseal keys. This node reports their number.
-        if let Err(error) = self.protection.load(self.storage.as_ref()).await {
+        if let Err(error) = self.protection.reload(self.storage.as_ref()).await {
             tracing::debug!(%error, "cannot read the configuration of the seal");
         }
         let acquired = self.lock.acquire(LOCK_WAIT).await.map_err(lock_error)?;

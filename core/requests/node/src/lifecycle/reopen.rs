@@ -54,6 +54,8 @@ impl Node {
     async fn replace_invalid(&self, invalid: &Arc<Active>, reason: Invalidation) -> Result<()> {
         match reason {
             Invalidation::Outdated | Invalidation::NewRole => self.reopen(invalid).await,
+            // A rollback also replaces the claim. The reload tells the two causes apart.
+            Invalidation::TakenOver if self.watches_for_rollback() => self.reopen(invalid).await,
             Invalidation::TakenOver => {
                 self.yield_to_other_node(invalid);
                 Ok(())

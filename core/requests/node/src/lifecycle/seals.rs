@@ -19,6 +19,8 @@ use crate::{Node, active::Active, background::workers::StepResult, errors::seal_
 const PERIOD: Duration = Duration::from_secs(3600);
 /// Pause after an update of the stored seal records conflicts with another change.
 const CONFLICT_PAUSE: Duration = Duration::from_secs(1);
+/// Time for which a reload waits for the proofs of the previous seals.
+const PROOF_TIME_MAX: Duration = Duration::from_secs(5);
 /// Pause after a failed update of the seals' stored records.
 const RETRY: Duration = Duration::from_secs(60);
 
@@ -39,6 +41,8 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
             RETRY
         }
     };
+    // The records may also have come with a restore or a rollback.
+    node.protection.doubt();
     let protection = Arc::clone(&node.protection);
     drop(node);
     let _ = timeout(pause, protection.changed()).await;
@@ -49,10 +53,10 @@ impl Node {
     /// Checks that the node could unseal again with these seals in its configuration. A sealed
     /// node accepts any seals, because it has nothing to lose.
     pub async fn check_seals(&self, seals: &[ConfiguredSeal]) -> seal::Result<()> {
-        match self.seal_status().sealed {
-            true => Ok(()),
-            false => self.protection.check_key(seals).await,
-        }
+        let Some(unsealed) = self.state.load().unsealed().cloned() else { return Ok(()) };
+        // A key that was replaced since the last proof must not count as one that is configured now.
+        drop(timeout(PROOF_TIME_MAX, self.prove_seals(&unsealed.barrier)).await);
+        self.protection.check_key(seals).await
     }
 
     /// Replaces the seals in the configuration. The active node then updates the stored records.

@@ -83,6 +83,15 @@ impl Control for NodeControl {
         node.release_hold(&active).await
     }
 
+    async fn rewrap_seals(&self) -> Result<Vec<String>> {
+        let (node, active) = self.active()?;
+        node.rewrap_seals(&active).await
+    }
+
+    async fn acknowledge_rollback(&self) -> Result<bool> {
+        self.active()?.0.acknowledge_rollback().await
+    }
+
     async fn verify(
         &self,
         after: &str,

@@ -55,7 +55,8 @@ pub(super) fn lacking(
 }
 
 /// Fails if this secondary cannot open the audit devices that it would have as the primary. The
-/// thorough check also writes to them, and loads all namespaces and mounts. It stores nothing.
+/// thorough check also writes to them, proves a seal, and loads all namespaces and mounts. It stores
+/// nothing.
 pub(crate) async fn check(node: &Node, active: &Active, is_thorough: bool) -> Result<()> {
     let transaction = active.barrier.begin();
     let root: &dyn View = &TransactionView(&transaction);
@@ -63,6 +64,7 @@ pub(crate) async fn check(node: &Node, active: &Active, is_thorough: bool) -> Re
     if !is_thorough {
         return Ok(());
     }
+    node.check_restart(&active.barrier).await?;
     let shared = SharedServices {
         batch_keys: Arc::new(BatchKeys::new(&active.cluster.id)),
         quotas: Arc::new(quota::Quotas::load(root).await?),

@@ -15,6 +15,7 @@ use crate::{
     HEARTBEAT_KEY,
     active::{ACTIVATION, Active},
     errors::seal_error,
+    health::rollback::CHECK_KEYS,
     storage_calls::{op, storage_error},
 };
 
@@ -142,9 +143,11 @@ async fn check_key(storage: &dyn Storage, key: &str) -> Result<()> {
 
 /// Reports whether snapshots leave a storage key alone. The claim belongs to the running cluster:
 /// a restored one could make the commits of an earlier activation valid again. The active node writes
-/// its heartbeat at any time.
+/// its heartbeat at any time, and only an operator ends the report of a rollback.
 pub(super) fn is_skipped(key: &str) -> bool {
-    key == ACTIVATION || key == HEARTBEAT_KEY || stage::is_staged(key)
+    [ACTIVATION, HEARTBEAT_KEY].contains(&key)
+        || key.starts_with(CHECK_KEYS)
+        || stage::is_staged(key)
 }
 
 /// The entries of a snapshot archive that a restore writes.

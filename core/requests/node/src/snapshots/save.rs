@@ -6,6 +6,7 @@ use crypto::Secret;
 use logical::{Error, Result};
 use mount::translate;
 use plugin_api::EntryStream;
+use seal::{RESCUE, StoredKeys};
 use snapshot::Writer;
 use storage::EntryScan;
 
@@ -13,17 +14,19 @@ use super::{Archives, Batch, PARALLEL, archive::is_skipped, blocking, transfer_o
 use crate::{active::Active, errors::seal_error, storage_calls::storage_error};
 
 impl Archives {
-    /// Writes a snapshot to an empty file. Requests continue meanwhile.
+    /// Writes a snapshot to an empty file. Requests continue meanwhile. Fails if no seal opens it.
     pub(crate) async fn create_snapshot(&self, active: &Active, file: File) -> Result<File> {
         let progress = self.storage.clustered().map(|it| it.progress()).unwrap_or_default();
         let writer = blocking(move || Writer::new(file, progress.applied, progress.term)).await?;
+        let mut keys = StoredKeys::default();
         let writer = match self.storage.clustered() {
             Some(clustered) => {
                 let entries = clustered.export(transfer_op()).await.map_err(storage_error)?;
-                add_exported(writer, entries).await?
+                add_exported(writer, &mut keys, entries).await?
             }
-            None => self.add_scanned(writer, active).await?,
+            None => self.add_scanned(writer, &mut keys, active).await?,
         };
+        self.protection.prove_any(&keys, &active.barrier).await.map_err(unusable)?;
         let ended = blocking(move || writer.end()).await?;
         let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
         let key = self.combined_key(active).await?;
@@ -40,7 +43,12 @@ impl Archives {
     }
 
     /// Adds the entries that a storage without its own snapshots has at the time of this call.
-    async fn add_scanned(&self, mut writer: Writer, active: &Active) -> Result<Writer> {
+    async fn add_scanned(
+        &self,
+        mut writer: Writer,
+        keys: &mut StoredKeys,
+        active: &Active,
+    ) -> Result<Writer> {
         let view = active.barrier.point_in_time().await.map_err(translate)?;
         let mut scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
         loop {
@@ -52,7 +60,7 @@ impl Archives {
             if active.gate.invalidation().is_some() {
                 return Err(interrupted());
             }
-            writer = add(writer, batch).await?;
+            writer = add(writer, keys, batch).await?;
             if is_end {
                 break;
             }
@@ -67,17 +75,22 @@ impl Archives {
     }
 }
 
-async fn add_exported(mut writer: Writer, mut entries: Box<dyn EntryStream>) -> Result<Writer> {
+async fn add_exported(
+    mut writer: Writer,
+    keys: &mut StoredKeys,
+    mut entries: Box<dyn EntryStream>,
+) -> Result<Writer> {
     loop {
         let batch = entries.next().await.map_err(storage_error)?;
         if batch.is_empty() {
             return Ok(writer);
         }
-        writer = add(writer, batch).await?;
+        writer = add(writer, keys, batch).await?;
     }
 }
 
-async fn add(mut writer: Writer, batch: Batch) -> Result<Writer> {
+async fn add(mut writer: Writer, keys: &mut StoredKeys, batch: Batch) -> Result<Writer> {
+    batch.iter().for_each(|(key, value)| keys.add(key, value));
     blocking(move || {
         for (key, value) in batch {
             writer.add(key, value)?;
@@ -85,6 +98,11 @@ async fn add(mut writer: Writer, batch: Batch) -> Result<Writer> {
         Ok(writer)
     })
     .await
+}
+
+fn unusable(cause: seal::Error) -> Error {
+    let public = format!("no snapshot was created, because no seal opens it: {cause}; {RESCUE}");
+    Error { public: public.into(), ..seal_error(cause) }
 }
 
 fn interrupted() -> Error {

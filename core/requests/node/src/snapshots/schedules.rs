@@ -16,9 +16,9 @@ use mount::TransactionView;
 use parking_lot::Mutex;
 use sys::{Condition, Fault, SavedSnapshot, ScheduleHistory, ScheduleStatus, SnapshotSchedule};
 use tokio::{
-    sync::Notify,
+    sync::{Notify, watch},
     task::{AbortHandle, JoinSet},
-    time::{sleep, timeout},
+    time::timeout,
 };
 
 use super::{bucket, folder};
@@ -39,6 +39,8 @@ pub(crate) struct Schedules {
     states: Mutex<BTreeMap<String, ScheduleState>>,
     /// Signal that a schedule was written or deleted.
     pub(crate) changed: Notify,
+    /// Signal that the saved snapshots need a key that is lost, so each schedule is due.
+    pub(crate) outdated: watch::Sender<()>,
     /// Start of the last snapshot that was created for a client.
     pub(super) last_download: Mutex<Option<Timestamp>>,
 }
@@ -176,6 +178,7 @@ pub(crate) async fn status(
 
 /// Saves the snapshots of one schedule, until the task is stopped.
 async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: ScheduleState) {
+    let mut outdated = active.schedules.outdated.subscribe();
     // The last snapshot of an earlier release is known only from its file.
     let (found, _) = state.last_and_next(active.clock.now()).await;
     let [stored, newest] =
@@ -208,7 +211,9 @@ async fn follow(active: Arc<Active>, node: Weak<Node>, name: String, mut state: 
             }
             active.schedules.update(&name, &state);
         }
-        sleep(PERIOD).await;
+        if timeout(PERIOD, outdated.changed()).await.is_ok() {
+            state.retry = Some(active.clock.now());
+        }
     }
 }
 

@@ -4,6 +4,8 @@ use std::sync::atomic::AtomicU32;
 
 use tokio::sync::Semaphore;
 
+use parking_lot::Mutex;
+
 use super::{retry::ATTEMPTS_MAX, *};
 
 /// A test KMS whose calls fail while `error` is set. Its blobs contain the secret unencrypted.
@@ -46,7 +48,7 @@ const SHORT: Duration = Duration::from_millis(1);
 const LONG: Duration = Duration::from_secs(3600);
 
 async fn wait_for_health(seal: &MonitoredSeal, is_healthy: bool) {
-    while seal.unhealthy_since().is_none() != is_healthy {
+    while seal.health.failure().is_none() != is_healthy {
         sleep(SHORT).await;
     }
 }
@@ -58,14 +60,14 @@ async fn checks_find_the_begin_and_the_end_of_an_outage() {
     seal.watch(HealthChecks { interval: SHORT, interval_unhealthy: SHORT, timeout: LONG });
     *kms.error.lock() = Some(ErrorKind::PermissionDenied);
     wait_for_health(&seal, false).await;
-    let since = seal.unhealthy_since();
+    let since = seal.health.failure().unwrap().0;
     // Another cause does not begin another outage.
     *kms.error.lock() = Some(ErrorKind::RateLimited);
-    let has_new_cause = || seal.outage.lock().as_ref().unwrap().cause == "RateLimited";
+    let has_new_cause = || seal.health.failure().unwrap().1 == "RateLimited";
     while !has_new_cause() {
         sleep(SHORT).await;
     }
-    assert_eq!(seal.unhealthy_since(), since);
+    assert_eq!(seal.health.failure().unwrap().0, since);
     *kms.error.lock() = None;
     wait_for_health(&seal, true).await;
 }

@@ -54,6 +54,11 @@ impl Protection {
             }
             KeyChange::RecoveryKeys { key, config } => {
                 let provider = seals.main_provider(&draft.records);
+                let main = &draft.records.main;
+                if let Some(provider) = provider.filter(|_| !draft.keys.contains_key(&main.name()))
+                {
+                    provider.check_not_replaced(main).await?;
+                }
                 draft.set_recovery_key(config, &key, provider).await?;
                 return draft.save(self, None);
             }

@@ -38,6 +38,8 @@ pub(super) struct Draft<'t> {
     verifier: Option<String>,
     /// Whether the storage has atomic batches.
     is_atomic: bool,
+    /// Whether the stored records are unreadable, so that unchanged ones are written too.
+    pub(super) writes_all: bool,
 }
 
 impl<'t> Draft<'t> {
@@ -47,12 +49,22 @@ impl<'t> Draft<'t> {
         transaction: &'t Transaction,
     ) -> Result<Draft<'t>> {
         let (records, checks) = Records::read(storage).await?.ok_or(Error::NotInitialized)?;
+        Self::new(records, checks, storage, transaction).await
+    }
+
+    /// Begins a change of these records. `checks` hold while the stored ones are unchanged.
+    pub(super) async fn new(
+        records: Records,
+        checks: Vec<Check>,
+        storage: &dyn Storage,
+        transaction: &'t Transaction,
+    ) -> Result<Draft<'t>> {
         let mut keys = Keys::new();
         for record in records.all() {
             // A wrong key would make the store unusable.
             if let Some(key) =
                 seal_key::read(transaction, &seal_key::path(&records, record)).await?
-                && record.blob()?.open(&key).is_some()
+                && record.blob().is_ok_and(|blob| blob.open(&key).is_some())
             {
                 keys.insert(record.name(), key);
             }
@@ -72,6 +84,7 @@ impl<'t> Draft<'t> {
             verifier_before,
             verifier,
             is_atomic,
+            writes_all: false,
         })
     }
 
@@ -88,7 +101,10 @@ impl<'t> Draft<'t> {
                 seals.owner(&self.records, record).and_then(|seal| seal.provider.as_ref());
             blobs.push(match (self.keys.get(&record.name()), provider) {
                 (Some(key), _) => (self.encrypt_root_key(record, key, root_key)?, None),
-                (None, Some(provider)) => provider.protect(root_key, false).await?,
+                (None, Some(provider)) => {
+                    provider.check_not_replaced(record).await?;
+                    provider.protect(root_key, false).await?
+                }
                 (None, None) => return Err(Error::InvalidKey),
             });
         }
@@ -129,6 +145,21 @@ impl<'t> Draft<'t> {
         let root_key = self.encrypt_root_key(&record, &key, root_key)?.encode_to_vec().into();
         self.keys.insert(record.name(), key);
         self.records.others.push(Record { root_key, ..record });
+        Ok(())
+    }
+
+    /// Encrypts the root key again for a Shamir seal with this combined unseal key.
+    pub(super) fn wrap_for_shamir(
+        &mut self,
+        name: &SealName,
+        key: &Secret<Vec<u8>>,
+        root_key: &RootKey,
+    ) -> Result<()> {
+        let blob = self.encrypt_root_key(self.records.find(name)?, key, root_key)?;
+        let all = std::iter::once(&mut self.records.main).chain(&mut self.records.others);
+        for record in all.filter(|record| record.name() == *name) {
+            record.root_key = blob.encode_to_vec().into();
+        }
         Ok(())
     }
 
@@ -285,7 +316,7 @@ impl<'t> Draft<'t> {
         let entries = before.entries()?.into_iter().zip(records.entries()?).zip(checks);
         for (((_, old), (key, new)), check) in entries {
             match new {
-                new if new == old => transaction.check_plain(check),
+                new if new == old && !self.writes_all => transaction.check_plain(check),
                 Some(value) => changed.push((check, Write::Put(key.to_owned(), value))),
                 None => changed.push((check, Write::Delete(key.to_owned()))),
             }

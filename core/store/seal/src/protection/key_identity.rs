@@ -21,6 +21,10 @@ impl Protection {
         if seals.enabled().count() > 1 || !records.others.is_empty() || record.name() != seal.name {
             return Ok(());
         }
+        // The operator is replacing a lost key, and will run the rewrap.
+        if self.failures().iter().any(|failure| failure.seal == seal.name) {
+            return Ok(());
+        }
         let blob = record.blob()?;
         if blob.key_id() == provider.status().await?.key_id {
             provider.unwrap_blob(&blob).await?;

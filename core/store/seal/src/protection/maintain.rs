@@ -169,18 +169,37 @@ impl Draft<'_> {
         provider: &AutoSeal,
         root_key: &RootKey,
     ) -> Result<()> {
-        let has_others = seals.enabled().count() > 1 || !self.records.others.is_empty();
-        let found = seals.record(&self.records, seal);
-        let is_main = found.is_some_and(|record| self.records.is_main(record));
-        let becomes_main = found.is_some_and(|record| record.becomes_main);
-        let needs_envelope = has_others || !is_main;
-        if let Some(record) = found {
-            if self.is_up_to_date(record, seal, provider, needs_envelope).await?
+        if let Some(record) = seals.record(&self.records, seal) {
+            if self.is_up_to_date(record, seal, provider, self.has_others(seals)).await?
                 && (!self.verifies_keys(seals) || can_unwrap(seals, seal, &record.blob()?).await?)
             {
                 return Ok(());
             }
-        } else if self.records.find(&seal.name).is_ok() {
+            // With a new name, an operator has chosen the key.
+            if record.name() == seal.name {
+                provider.check_not_replaced(record).await?;
+            }
+        }
+        self.wrap_for(seals, seal, provider, root_key).await
+    }
+
+    fn has_others(&self, seals: &Configuration) -> bool {
+        seals.enabled().count() > 1 || !self.records.others.is_empty()
+    }
+
+    /// Creates or replaces the record of a seal, with the key that its provider has now.
+    pub(super) async fn wrap_for(
+        &mut self,
+        seals: &Configuration,
+        seal: &ConfiguredSeal,
+        provider: &AutoSeal,
+        root_key: &RootKey,
+    ) -> Result<()> {
+        let found = seals.record(&self.records, seal);
+        let is_main = found.is_some_and(|record| self.records.is_main(record));
+        let becomes_main = found.is_some_and(|record| record.becomes_main);
+        let needs_envelope = self.has_others(seals) || !is_main;
+        if found.is_none() && self.records.find(&seal.name).is_ok() {
             return Err(Error::NameInUse(seal.name.clone()));
         }
         let recovery_key = if is_main { self.recovery_key(Some(provider)).await? } else { None };

@@ -21,7 +21,7 @@ pub(super) const SLOW_SEAL_WAIT: Duration = Duration::from_secs(2);
 impl Protection {
     /// Decrypts the root key with the first auto-unseal provider that works.
     pub async fn auto_unseal(&self, storage: &dyn Storage) -> Result<UnsealedKeys> {
-        self.open(&Records::require(storage).await?).await
+        self.open_noting(&Records::require(storage).await?, AutoSeal::note_unseal).await
     }
 
     /// Unseals the main Shamir seal with its combined unseal key.
@@ -38,6 +38,15 @@ impl Protection {
     /// Unwraps the root key with the first enabled seal provider that succeeds. Tries the providers
     /// in order. If one is slow, the next one starts in parallel.
     pub(super) async fn open(&self, records: &Records) -> Result<UnsealedKeys> {
+        self.open_noting(records, |_, _| {}).await
+    }
+
+    /// Works like [`open`](Self::open), and passes the result of each provider to `note`.
+    async fn open_noting(
+        &self,
+        records: &Records,
+        note: fn(&AutoSeal, Option<&Error>),
+    ) -> Result<UnsealedKeys> {
         let seals = self.configuration();
         let mut waiting = seals.enabled().filter_map(|seal| {
             // The main record may belong to any seal of its type if the stanzas have new names.
@@ -48,8 +57,11 @@ impl Protection {
         let mut failure = None;
         loop {
             match waiting.next() {
-                Some((name, provider, record)) => running
-                    .push(async move { (name, open_record(records, provider, record).await) }),
+                Some((name, provider, record)) => running.push(async move {
+                    let opened = open_record(records, provider, record).await;
+                    note(provider, opened.as_ref().err());
+                    (name, opened)
+                }),
                 None if running.is_empty() => break,
                 None => {}
             }
@@ -74,12 +86,14 @@ impl Protection {
     }
 }
 
-async fn open_record(
+pub(super) async fn open_record(
     records: &Records,
     provider: &AutoSeal,
     record: &Record,
 ) -> Result<UnsealedKeys> {
-    let (secret, data_key) = provider.unwrap_blob(&record.blob()?).await?;
+    let blob = record.blob()?;
+    let (secret, data_key) = provider.unwrap_blob(&blob).await?;
+    provider.trust(blob);
     let seal_key = data_key.filter(|_| records.is_main(record));
     Ok(UnsealedKeys { root_key: stored::decode(ROOT_KEY, &secret)?, seal_key, entered: None })
 }

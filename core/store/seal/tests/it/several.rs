@@ -354,23 +354,31 @@ async fn two_seals_with_one_key_are_reported() {
     let (opened, [a, b], _) = two_seals(Kind::Checked).await;
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, []);
     a.rotate();
-    opened.protection.configure(vec![configured("a", &a), configured("b", &a)]);
+    let reload = async |second: &Arc<Kms>| {
+        let second = configured("b", second);
+        second.provider.as_ref().unwrap().probe().await.unwrap();
+        opened.protection.configure(vec![configured("a", &a), second]);
+    };
+    reload(&a).await;
     let shared = [(name("a"), name("b"))];
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, shared);
     opened.maintain(None).await.unwrap();
     a.take_unwraps();
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, shared);
     assert_eq!(a.take_unwraps(), 0);
-    opened.protection.configure(vec![configured("a", &a), configured("b", &b)]);
+    reload(&b).await;
     assert_eq!(opened.maintain(None).await.unwrap().shared_keys, []);
     opened.restart(protection(&[("b", &b)])).await.unwrap();
 }
 
 #[tokio::test]
-async fn another_key_with_the_same_id_renews_the_record() {
+async fn only_a_key_that_an_operator_has_configured_replaces_another() {
     let (opened, [a, _], _) = two_seals(Kind::Checked).await;
     let other = Kms::new();
-    opened.protection.configure(vec![configured("a", &a), configured("b", &other)]);
+    let seal = configured("b", &other);
+    opened.protection.configure(vec![configured("a", &a), seal.clone()]);
+    assert_eq!(opened.settle(None).await.unwrap(), std::slice::from_ref(&seal.name));
+    seal.provider.unwrap().probe().await.unwrap();
     assert!(opened.settle(None).await.unwrap().is_empty());
     a.set_down(true);
     opened.restart(protection(&[("a", &a), ("b", &other)])).await.unwrap();

@@ -64,6 +64,8 @@ async fn a_storage_that_loses_data_stops_the_move() {
         old.write(&format!("plain/{name}"), json!({"name": name})).await;
     }
     check_move(&old, &new, "-prepare", 0, &["entries are equal", "without -prepare"]);
+    // The node itself would notice the loss of its last writes.
+    new.restart_all().await;
     let file = |name: &str| {
         let found = Command::new("find").arg(new[0].server.folder()).args(["-name", name]).output();
         String::from_utf8(found.unwrap().stdout).unwrap().trim().to_owned()

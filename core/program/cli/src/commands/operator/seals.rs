@@ -1,4 +1,4 @@
-//! `operator seals …`: lists the seals of the server, and creates and removes Shamir seals.
+//! `operator seals …`: lists and rescues the seals of the server, and creates and removes Shamir seals.
 
 use client::ApiRequest;
 use serde_json::{Value, json};
@@ -70,6 +70,22 @@ pub(super) const DELETE: Command = Command {
     run: delete,
 };
 
+pub(super) const REWRAP: Command = Command {
+    name: "operator seals rewrap",
+    summary: "Rescue a seal whose key was lost or replaced",
+    usage: "[options]",
+    about: "Wraps the root key in the memory of the active node again, for each seal that cannot \
+            unseal the server. It also repairs a corrupt stored root key or keyring. Run it before \
+            any node restarts.\n\nWhoever controls the present key of a seal can then decrypt the \
+            storage, so first make sure that this key is yours. The token needs sudo on \
+            sys/seals/root-key/rewrap.",
+    examples: &[("After you have created a new KMS key:", "strongroom operator seals rewrap")],
+    flags: &[],
+    globals: Globals::Format,
+    arguments: Arguments::Exactly(0),
+    run: rewrap,
+};
+
 fn path(args: &Args) -> String {
     format!("sys/seals/{}", args.name(0))
 }
@@ -124,6 +140,27 @@ fn create(args: &Args) -> Outcome {
     out::line(&format!(
         "\nGive each key to a different person. {threshold} of them unseal the server with the \
          command:\nstrongroom operator unseal -seal={name}"
+    ));
+    Ok(())
+}
+
+fn rewrap(args: &Args) -> Outcome {
+    let request = ApiRequest::post("sys/seals/root-key/rewrap", json!({}));
+    let session = Session::open(args)?.without_wrapping();
+    let reply = session.request("Error rewrapping the root key", &request)?;
+    if args.format != Format::Table {
+        return show::reply(args, &reply);
+    }
+    let names = reply.data().and_then(|data| data.get("rewrapped")?.as_array());
+    let names: Vec<_> = names.into_iter().flatten().map(text::of).collect();
+    if names.is_empty() {
+        out::line("All seals open the stored keys, so nothing was changed.");
+        return Ok(());
+    }
+    out::line(&format!(
+        "Success! These seals can unseal the server again: {}\n\nSave a new snapshot now. Earlier \
+         ones need the former key or emergency keys.",
+        names.join(", ")
     ));
     Ok(())
 }

@@ -1,0 +1,139 @@
+//! Notices a storage that has returned to an earlier state, and reports it until an operator
+//! acknowledges it. `barrier/src/rollback.rs` has the rules.
+//!
+//! The node that notices a rollback stores a marker, which all nodes read. The marker is not
+//! encrypted, because the storage may have lost the keys of that node.
+
+use std::{sync::Weak, time::Duration};
+
+use barrier::{Barrier, Claim, GuardOptions};
+use jiff::Timestamp;
+use logical::Result;
+use mount::translate;
+use sys::Fault;
+use tokio::{sync::Mutex, time::sleep};
+
+use crate::{
+    Node,
+    active::{ACTIVATION, gate::Invalidation},
+    storage_calls::{op, storage_error},
+};
+
+/// Start of the unencrypted keys that describe the storage, and belong to no snapshot.
+pub(crate) const CHECK_KEYS: &str = "core/check-";
+/// Storage key of the time of the last rollback.
+const ROLLBACK_MARKER: &str = "core/check-rollback";
+/// Time between two checks.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The time at which this node has noticed a rollback, until the storage has the marker.
+#[derive(Default)]
+pub(crate) struct UnstoredRollback(Mutex<Option<Timestamp>>);
+
+/// Checks the storage of an unsealed node regularly.
+pub(crate) async fn watch(node: Weak<Node>, barrier: &Barrier) {
+    while let Some(node) = node.upgrade().filter(|node| node.watches_for_rollback()) {
+        // Other log lines report a storage that fails.
+        if let Err(error) = node.check_for_rollback(barrier).await {
+            tracing::debug!(error = error.with_cause(), "cannot check for a rollback, retrying");
+        }
+        drop(node);
+        sleep(PERIOD).await;
+    }
+}
+
+impl Node {
+    /// Reports whether the storage can lose commits without this process, and can prove that it has
+    /// not. A clustered storage detects lost writes itself.
+    pub(crate) fn watches_for_rollback(&self) -> bool {
+        let capabilities = self.storage.capabilities();
+        capabilities.atomic_batch()
+            && capabilities.checks
+            && self.storage.clustered().is_none()
+            && !self.settings.storage_kind.starts_with("inmem")
+    }
+
+    async fn check_for_rollback(&self, barrier: &Barrier) -> Result<()> {
+        let active = self.state.load().active().cloned();
+        let claim = active.as_ref().and_then(|active| Some((active, active.claim.as_ref()?)));
+        match claim {
+            None => self.look_for_rollback(barrier).await?,
+            Some((active, claim)) => match barrier.confirm_claim(claim).await {
+                Ok(()) => {}
+                // The next activation finds out why.
+                Err(barrier::Error::Deposed) => active.gate.invalidate(Invalidation::TakenOver),
+                Err(error) => tracing::debug!(%error, "cannot renew the claim, retrying"),
+            },
+        }
+        self.report_rollback(self.store.take_rollback()).await
+    }
+
+    /// Compares the storage with the memory of this node. An activation calls this before its claim
+    /// replaces the evidence.
+    pub(crate) async fn look_for_rollback(&self, barrier: &Barrier) -> Result<()> {
+        if !self.watches_for_rollback() {
+            return Ok(());
+        }
+        match barrier.look_for_rollback(ACTIVATION).await {
+            // A read-only storage refuses the verification, and still serves reads.
+            Err(barrier::Error::Storage(cause)) if !cause.retryable => {}
+            Err(error @ barrier::Error::NotInitialized) => {
+                let text = "the storage has lost its data; restore it from a backup";
+                return Err(logical::Error::unavailable(text, error));
+            }
+            looked => looked.map_err(translate)?,
+        }
+        if self.store.take_rollback() { self.report_rollback(true).await } else { Ok(()) }
+    }
+
+    /// Makes the commits of an activation fail if the storage loses what they depend on.
+    pub(crate) async fn guard_claim(&self, barrier: &Barrier, claim: Option<&Claim>) -> Result<()> {
+        let Some(claim) = claim.filter(|_| self.watches_for_rollback()) else { return Ok(()) };
+        let is_structure = |key: &str| {
+            mount::keys::mount_record(key).is_some()
+                || key.starts_with("core/namespaces/")
+                || seal::StoredKeys::includes(key)
+        };
+        let options = GuardOptions { is_structure, is_alone: !self.has_ha() };
+        barrier.guard_claim(claim, options).await.map_err(translate)
+    }
+
+    /// Stores a rollback that this node has noticed, and updates the condition from the marker.
+    async fn report_rollback(&self, is_new: bool) -> Result<()> {
+        let mut unstored = self.observed.rollback.0.lock().await;
+        if is_new {
+            *unstored = Some(self.clock.now());
+        }
+        if let Some(time) = *unstored {
+            self.show_rollback(Some(time));
+            if self.storage.put(op(), ROLLBACK_MARKER, time.to_string().into()).await.is_ok() {
+                *unstored = None;
+            }
+            return Ok(());
+        }
+        let marker = self.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        let time = marker.map(|it| String::from_utf8_lossy(&it.value).parse().unwrap_or_default());
+        self.show_rollback(time);
+        Ok(())
+    }
+
+    fn show_rollback(&self, time: Option<Timestamp>) {
+        let fault = Fault::STORAGE_ROLLBACK;
+        let found = time.map(|time| fault.about(format!("Noticed at {time:.0}"), fault.public));
+        self.report("rollback", Vec::from_iter(found));
+    }
+
+    /// Ends the report of a rollback on all nodes. Returns whether there was one.
+    pub(crate) async fn acknowledge_rollback(&self) -> Result<bool> {
+        let mut unstored = self.observed.rollback.0.lock().await;
+        let marker = self.storage.get(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        if marker.is_none() && unstored.is_none() {
+            return Ok(false);
+        }
+        self.storage.delete(op(), ROLLBACK_MARKER).await.map_err(storage_error)?;
+        *unstored = None;
+        self.show_rollback(None);
+        tracing::info!("an operator has acknowledged the rollback of the storage");
+        Ok(true)
+    }
+}

@@ -1,0 +1,120 @@
+//! Proves on an unsealed node that its seals could unseal it again, and rescues those that could not.
+
+use std::{sync::Weak, time::Duration};
+
+use barrier::Barrier;
+use futures_util::future::join_all;
+use logical::{Error, Result};
+use mount::translate;
+use seal::{RESCUE, SealFailure, SealName, StoredKeys};
+use tokio::time::sleep;
+
+use crate::{
+    Node,
+    active::Active,
+    errors::{seal_error, unfinished_restore},
+};
+
+/// Time between two looks for due proofs. A look uses only the memory.
+const PERIOD: Duration = Duration::from_millis(250);
+/// Time between two reads of the stored keys while a seal fails. Another node may rewrap them.
+const FAILING_PERIOD: Duration = Duration::from_secs(1);
+
+/// Runs each proof when it is due.
+pub(crate) async fn watch(node: Weak<Node>, barrier: &Barrier) {
+    let mut proved = StoredKeys::default();
+    loop {
+        sleep(PERIOD).await;
+        let Some(node) = node.upgrade() else { return };
+        let (mut due, failures) = (node.protection.take_due(), node.protection.failures());
+        if due.is_empty() && failures.is_empty() {
+            continue;
+        }
+        let keys = node.stored_keys().await;
+        let is_idle = keys.is_err() || due.is_empty();
+        match keys {
+            Ok(keys) => {
+                if keys != proved && !failures.is_empty() {
+                    due = node.protection.names();
+                }
+                node.prove(&due, &keys, barrier).await;
+                proved = keys;
+            }
+            // Other conditions report a storage that fails.
+            Err(_) => node.protection.doubt(),
+        }
+        drop(node);
+        if is_idle {
+            sleep(FAILING_PERIOD).await;
+        }
+    }
+}
+
+impl Node {
+    /// Proves all seals now, and returns those that do not work.
+    pub(crate) async fn prove_seals(&self, barrier: &Barrier) -> Result<Vec<SealFailure>> {
+        self.prove(&self.protection.names(), &self.stored_keys().await?, barrier).await;
+        Ok(self.protection.failures())
+    }
+
+    /// Fails if this node could not be unsealed again without emergency keys.
+    pub(crate) async fn check_restart(&self, barrier: &Barrier) -> Result<()> {
+        let proved = self.protection.prove_any(&self.stored_keys().await?, barrier).await;
+        proved.map_err(|cause| Error::invalid(format!("no seal can unseal: {cause}; {RESCUE}")))
+    }
+
+    /// Returns the seals whose proofs have failed.
+    async fn prove(&self, all: &[SealName], keys: &StoredKeys, barrier: &Barrier) -> Vec<SealName> {
+        let proofs: Vec<_> =
+            all.iter().map(|it| self.protection.prove(it, keys, barrier)).collect();
+        let passed = join_all(proofs).await;
+        all.iter().zip(passed).filter(|(_, passed)| !passed).map(|(it, _)| it.clone()).collect()
+    }
+
+    /// Reads the keys, unless a restore is replacing them one by one.
+    async fn stored_keys(&self) -> Result<StoredKeys> {
+        let keys = StoredKeys::read(self.storage.as_ref()).await.map_err(seal_error)?;
+        if self.archives.has_unfinished_restore().await.map_err(unfinished_restore)? {
+            let text = "a snapshot is being restored; retry the request";
+            return Err(Error::unavailable(text, "the stored keys are being replaced"));
+        }
+        Ok(keys)
+    }
+
+    /// Stores the keys in memory again for each seal that fails its proof, and returns the names of
+    /// these seals. Fails if a seal still does not work.
+    pub(crate) async fn rewrap_seals(&self, active: &Active) -> Result<Vec<String>> {
+        let barrier = &active.barrier;
+        let keys = self.stored_keys().await?;
+        let failed = self.prove(&self.protection.names(), &keys, barrier).await;
+        let transaction = active.begin();
+        self.protection.repair_records(&keys, &transaction).map_err(seal_error)?;
+        barrier.repair_keyring(&transaction).await.map_err(translate)?;
+        active.commit(transaction).await?;
+        let mut refusals = Vec::new();
+        for seal in &failed {
+            let transaction = active.begin();
+            match self.protection.rewrap(seal, self.storage.as_ref(), barrier, &transaction).await {
+                Ok(()) => {
+                    active.commit(transaction).await?;
+                    active.schedules.outdated.send_replace(());
+                    tracing::warn!(%seal, "an operator has rewrapped the root key for this seal");
+                }
+                Err(error) => refusals.push((seal.clone(), error.to_string())),
+            }
+        }
+        if refusals.is_empty() {
+            let failures = self.prove_seals(barrier).await?;
+            refusals.extend(failures.into_iter().map(|it| (it.seal, it.cause)));
+        }
+        if refusals.is_empty() {
+            return Ok(failed.iter().map(SealName::to_string).collect());
+        }
+        let describe =
+            |(seal, cause)| format!("the seal \"{seal}\" still does not work: {cause}; ");
+        Err(Error::invalid(format!(
+            "{}do not restart any node; give the seal a working key, and run this command again",
+            refusals.into_iter().map(describe).collect::<String>()
+        )))
+    }
+}

@@ -1,0 +1,178 @@
+//! Proves that a seal could unseal: it unwraps the stored root key, which opens the stored keyring.
+//!
+//! A test with a new secret also passes with a key that someone has replaced. So a proof takes the
+//! steps of a real unseal, on a copy of the stored entries.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use barrier::Barrier;
+use crypto::Secret;
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use jiff::Timestamp;
+
+use super::{Protection, open::open_record};
+use crate::{
+    Error, Result, SealName, StoredKeys,
+    health::Health,
+    records::{OTHERS, ROOT_KEY, Record, Records},
+    seal_key,
+};
+
+/// Time between two proofs of a Shamir seal. The proof of a provider follows each of its tests.
+const SHAMIR_PERIOD: Duration = Duration::from_secs(600);
+
+/// A seal that could not unseal the server.
+pub struct SealFailure {
+    /// Name of the seal.
+    pub seal: SealName,
+    /// Storage key of the root key that this seal has wrapped.
+    pub key: &'static str,
+    /// Time at which the checks began to fail.
+    pub since: Timestamp,
+    /// Error of the last check.
+    pub cause: String,
+}
+
+impl Protection {
+    /// Returns the seals whose last check has failed.
+    pub fn failures(&self) -> Vec<SealFailure> {
+        let records = self.records();
+        let failure = |(seal, (health, _)): (SealName, (Arc<Health>, Duration))| {
+            let (since, cause) = health.failure()?;
+            let is_other = records.iter().flat_map(|it| &it.others).any(|it| it.name() == seal);
+            Some(SealFailure { seal, key: if is_other { OTHERS } else { ROOT_KEY }, since, cause })
+        };
+        self.watched().into_iter().filter_map(failure).collect()
+    }
+
+    /// Returns the names of the seals that have proofs.
+    pub fn names(&self) -> Vec<SealName> {
+        self.watched().into_keys().collect()
+    }
+
+    /// Returns the seals that need a proof now.
+    pub fn take_due(&self) -> Vec<SealName> {
+        let due = self.watched().into_iter().filter(|(_, (it, period))| it.take_due(*period));
+        due.map(|(name, _)| name).collect()
+    }
+
+    /// Makes all proofs due, because the stored keys may have changed.
+    pub fn doubt(&self) {
+        self.watched().values().for_each(|(health, _)| health.doubt());
+    }
+
+    /// Notes that no further proofs follow, because the node is sealed.
+    pub fn end_proofs(&self) {
+        self.watched().values().for_each(|(health, _)| health.end_proofs());
+    }
+
+    /// Proves a seal with the present keys of the storage, and records the result in its health.
+    /// Returns whether the seal has passed.
+    pub async fn prove(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> bool {
+        let Some((health, _)) = self.watched().remove(seal) else { return true };
+        let failure = self.open_copy(seal, keys, barrier).await.err().map(|error| match error {
+            Error::Seal(error) => error.message,
+            error => error.to_string(),
+        });
+        let has_passed = failure.is_none();
+        // After a rewrap on another node, this one need not wait for its next test.
+        let provider = self.providers().into_iter().find(|(name, _)| has_passed && name == seal);
+        if let Some((_, provider)) = provider {
+            provider.test_again().await;
+        }
+        health.note_proof(failure);
+        has_passed
+    }
+
+    /// Checks that one seal opens the keys without emergency keys. They may come from a snapshot.
+    pub async fn prove_any(&self, keys: &StoredKeys, barrier: &Barrier) -> Result<()> {
+        // The first success is enough here, so the other seals get their proofs afterwards.
+        self.doubt();
+        let mut seals: Vec<_> = self.providers().into_iter().map(|(name, _)| name).collect();
+        seals.extend(self.records().filter(|it| it.main.is_shamir()).map(|it| it.main.name()));
+        let mut running: FuturesUnordered<_> =
+            seals.iter().map(|seal| self.open_copy(seal, keys, barrier)).collect();
+        let mut result = Ok(());
+        while let Some(opened) = running.next().await {
+            match opened {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(error) => result = Err(error),
+            }
+        }
+        result
+    }
+
+    /// Unseals a copy of the keys with one seal. Returns `false` if that cannot be tried: the seal
+    /// has no record yet, or the server does not know its unseal key.
+    async fn open_copy(&self, seal: &SealName, keys: &StoredKeys, own: &Barrier) -> Result<bool> {
+        let (seals, records) = (self.configuration(), self.intact_records(keys).await?);
+        let configured = seals.enabled().find(|it| it.name == *seal);
+        let root_key = match configured.and_then(|it| Some((it, it.provider.as_ref()?))) {
+            Some((configured, provider)) => {
+                let Some(record) = seals.record(&records, configured) else { return Ok(false) };
+                open_record(&records, provider, record).await?.root_key
+            }
+            None => {
+                let Ok(record) = records.find(seal) else { return Ok(false) };
+                let Some(key) = self.unseal_key(&records, record, keys, own) else {
+                    return Ok(false);
+                };
+                let damaged = |_| Error::corrupt(ROOT_KEY, "the unseal keys do not decrypt it");
+                record.open_shamir(&key).map_err(damaged)?
+            }
+        };
+        Barrier::open(keys.to_storage().await?, &root_key).await?;
+        Ok(true)
+    }
+
+    /// Returns the records of the seals, unless they contradict what this node knows.
+    pub(super) async fn intact_records(&self, keys: &StoredKeys) -> Result<Records> {
+        let records = Records::require(keys.to_storage().await?.as_ref()).await?;
+        self.configuration().check_usable(&records)?;
+        let Some(loaded) = self.records() else { return Ok(records) };
+        records.check_follows(&loaded)?;
+        // The removal of a seal also deletes the copy of its key.
+        let is_lost = |record: &Record| {
+            records.find(&record.name()).is_err()
+                && keys.entries.contains_key(&seal_key::path(&loaded, record))
+        };
+        if loaded.others.iter().any(is_lost) {
+            return Err(Error::corrupt(OTHERS, "the record of a seal is missing"));
+        }
+        Ok(records)
+    }
+
+    /// Returns the combined unseal key of a Shamir seal from its copy in the barrier. A rekey without
+    /// atomic batches writes that copy first, so only a copy that has opened a record counts.
+    pub(super) fn unseal_key(
+        &self,
+        records: &Records,
+        record: &Record,
+        keys: &StoredKeys,
+        barrier: &Barrier,
+    ) -> Option<Secret<Vec<u8>>> {
+        let path = Some(seal_key::path(records, record)).filter(|_| record.is_shamir())?;
+        let key = seal_key::secret(barrier.decrypt_entry(&path, keys.entries.get(&path)?).ok()?);
+        let opens = |record: &Record| record.open_shamir(&key).is_ok();
+        let is_known = barrier.has_atomic_batches()
+            || opens(record)
+            || self.records().is_some_and(|loaded| loaded.all().any(opens));
+        is_known.then_some(key)
+    }
+
+    /// Returns the enabled providers and the Shamir seals, each with the period of its proofs.
+    fn watched(&self) -> BTreeMap<SealName, (Arc<Health>, Duration)> {
+        let mut all = BTreeMap::new();
+        for record in self.records().iter().flat_map(|it| it.all()).filter(|it| it.is_shamir()) {
+            let (name, mut state) = (record.name(), self.state.lock());
+            let health = state.shamir_health.entry(name.clone());
+            let health = health.or_insert_with(|| Arc::new(Health::new(name.as_str())));
+            all.insert(name, (Arc::clone(health), SHAMIR_PERIOD));
+        }
+        for (name, provider) in self.providers() {
+            all.insert(name, (Arc::clone(provider.health()), Duration::MAX));
+        }
+        all
+    }
+}

@@ -1,0 +1,59 @@
+//! The rescue of a seal that fails its proof: the root key in memory is wrapped and stored again.
+
+use barrier::{Barrier, Transaction};
+use plugin_api::{Storage, Write};
+
+use super::{Protection, draft::Draft};
+use crate::{
+    BlobInfo, Error, Result, SealName, StoredKeys,
+    records::{RECOVERY_KEY, Records},
+};
+
+impl Protection {
+    /// Adds the loaded records to a transaction, in place of those that the storage cannot read.
+    pub fn repair_records(&self, keys: &StoredKeys, transaction: &Transaction) -> Result<()> {
+        let loaded = self.records().ok_or(Error::NotInitialized)?.entries()?;
+        for (key, value) in
+            loaded.into_iter().filter(|it| keys.corrupt.iter().any(|key| key == it.0))
+        {
+            transaction.overwrite_plain(match value {
+                Some(value) => Write::Put(key.to_owned(), value),
+                None => Write::Delete(key.to_owned()),
+            });
+        }
+        Ok(())
+    }
+
+    /// Adds a new record of a seal to a transaction, under the key that the seal has now. Only an
+    /// operator may ask for this, because the owner of that key can then open the storage.
+    pub async fn rewrap(
+        &self,
+        name: &SealName,
+        storage: &dyn Storage,
+        barrier: &Barrier,
+        transaction: &Transaction,
+    ) -> Result<()> {
+        let (seals, root_key) = (self.configuration(), transaction.root_key()?);
+        let (_, checks) = Records::read_entries(storage).await?;
+        let keys = StoredKeys::read(storage).await?;
+        let stored = self.intact_records(&keys).await.ok();
+        let is_unreadable = stored.is_none();
+        let records = stored.or_else(|| self.records().as_deref().cloned());
+        let records = records.ok_or(Error::NotInitialized)?;
+        let mut draft = Draft::new(records, checks, storage, transaction).await?;
+        draft.writes_all = is_unreadable;
+        if let Some(recovery) = &mut draft.records.recovery {
+            recovery.key.take_if(|key| BlobInfo::decode_stored(RECOVERY_KEY, key).is_err());
+        }
+        let configured = seals.enabled().find(|seal| seal.name == *name);
+        match configured.and_then(|seal| Some((seal, seal.provider.as_ref()?))) {
+            Some((seal, provider)) => draft.wrap_for(&seals, seal, provider, &root_key).await?,
+            None => {
+                let records = &draft.records;
+                let key = self.unseal_key(records, records.find(name)?, &keys, barrier);
+                draft.wrap_for_shamir(name, &key.ok_or(Error::InvalidKey)?, &root_key)?;
+            }
+        }
+        draft.save(self, None)
+    }
+}
