@@ -121,10 +121,9 @@ pub async fn enroll(
     patience: &Patience<'_>,
 ) -> Result<Enrollment> {
     let mut addresses = proof.addresses()?;
-    // A list for all machines of a cluster contains this one, whose server may not run yet.
-    if addresses.iter().any(|address| *address != node.api_addr) {
-        addresses.retain(|address| *address != node.api_addr);
-    }
+    // The node's own address comes last, because its server may not run yet. But after a move or a
+    // restore, it can be the only address that is not outdated.
+    addresses.sort_by_key(|address| *address == node.api_addr);
     enroll_at(&addresses, folder, proof, node, patience, false).await
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::machine::{Cluster, Machine, eventually, text};
-use crate::support::binary;
+use crate::support::{KillOnDrop, binary, free_address};
 
 /// Stops a node, and replaces a text in its configuration.
 fn edit(node: &Machine, old: &str, new: &str) {
@@ -48,6 +48,36 @@ fn a_node_gets_a_certificate_for_its_new_address() {
     assert_eq!(node.json(&[&join, &keys])["state"], "standby");
     let nodes = cluster.run(&cluster.first, &["operator", "peer", "list", "-nodes"]);
     assert!(nodes.contains(&node.address), "{nodes}");
+}
+
+#[test]
+fn a_single_node_enrolls_again_although_the_cluster_has_its_former_address() {
+    let mut cluster = Cluster::found(&["-storage=file", "-node-id=only", "-key-shares=1"]);
+    cluster.run(&cluster.first, &["operator", "snapshot", "save", "backup.snap"]);
+    let former = std::mem::replace(&mut cluster.first.address, free_address());
+    let node = &cluster.first;
+    edit(node, &former, &node.address);
+    let mut server = node.command(&binary());
+    server.arg("server").arg("-config").arg(node.dir.join("strongroom.hcl"));
+    // The wizard recognizes its server by this lock.
+    let lock = fs::File::create(node.dir.join("setup/server.lock")).unwrap();
+    lock.lock().unwrap();
+    let _server = KillOnDrop(server.stdin(lock).spawn().unwrap());
+    let insist = |arguments: &[&str]| {
+        let attempt = || Some(cluster.attempt(node, arguments)).filter(|it| it.status.success());
+        text(&eventually(&arguments.join(" "), attempt).stdout)
+    };
+    let enroll = || {
+        let list = ["operator", "peer", "list", "-nodes"];
+        assert!(insist(&list).contains(&former));
+        let create = ["operator", "peer", "create", "-field=peer_credential", "-node-id=only"];
+        node.json(&[&format!("-join={}", insist(&create)), &cluster.unseal_flag()]);
+        assert!(insist(&list).contains(&node.address));
+    };
+    insist(&["operator", "unseal", cluster.keys["keys"][0].as_str().unwrap()]);
+    enroll();
+    cluster.run(node, &["operator", "snapshot", "restore", "backup.snap"]);
+    enroll();
 }
 
 #[test]
