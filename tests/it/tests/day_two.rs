@@ -1,19 +1,23 @@
 //! The drill: a random sequence of the manual's procedures and of faults, on two clusters that
 //! `operator setup` has made, while clients use them.
 //!
-//! `node.rs` and `site.rs` run the servers, `clients.rs` the load, and `checks.rs` compares the health
-//! reports with what clients see. The other files contain the steps. `docs/internals/testing.md` lists the
-//! environment variables.
+//! `node.rs`, `site.rs`, `kms.rs` and `store.rs` run the servers, `clients.rs` the load, and `checks.rs`
+//! compares the health reports with what clients see. The other files contain the steps.
+//! `docs/internals/testing.md` lists the environment variables.
 
 mod backups;
 mod checks;
 mod clients;
 mod faults;
 mod keys;
+mod kms;
 mod members;
 mod node;
+mod providers;
 mod roles;
+mod rollback;
 mod site;
+mod store;
 
 use std::{
     env, fs,
@@ -23,11 +27,13 @@ use std::{
 };
 
 use conformance::Random;
+use tempfile::NamedTempFile;
 use testkit::postgresql;
 
 use self::{
     backups::Backup,
     clients::Clients,
+    kms::Kms,
     site::{EAST, Site, WEST},
 };
 use crate::support::binary;
@@ -39,7 +45,7 @@ const PAUSE: Duration = Duration::from_millis(150);
 /// A procedure or a fault, with its name.
 type Step = (&'static str, fn(&mut Drill));
 
-const STEPS: [Step; 17] = [
+const STEPS: [Step; 22] = [
     ("backup", Drill::back_up),
     ("restore", Drill::restore),
     ("replace", Drill::replace_node),
@@ -57,6 +63,11 @@ const STEPS: [Step; 17] = [
     ("damage", Drill::damage_file),
     ("power", Drill::cut_power),
     ("clock", Drill::jump_clock),
+    ("lost-key", Drill::lose_seal_key),
+    ("credentials", Drill::rotate_credentials),
+    ("rollback", Drill::roll_back),
+    ("pair-rollback", Drill::roll_back_pair),
+    ("recover", Drill::recover_mounts),
 ];
 /// The steps that need a file system of their own.
 const STEPS_WITH_MOUNTS: [&str; 2] = ["full-disk", "power"];
@@ -94,12 +105,13 @@ fn run(seed: u64, steps: u64, earlier: Option<PathBuf>) {
         let start = Instant::now();
         step(&mut drill);
         drill.check();
+        drill.check_unsealing(number == steps);
         println!("step {number}: {name} passed in {:.1?}", start.elapsed());
     }
     drill.clients.verify_all(&drill.sites[drill.primary].clients(&[]), &drill.database);
 }
 
-/// Two clusters with DR replication, their clients, and the database of the credentials.
+/// Two clusters with DR replication, their clients, the database of the credentials, and a KMS.
 struct Drill {
     clients: Clients,
     sites: [Site; 2],
@@ -108,6 +120,7 @@ struct Drill {
     /// The last backup that each site has saved as the primary.
     backups: [Option<Backup>; 2],
     database: postgresql::Server,
+    kms: Kms,
     random: Random,
 }
 
@@ -120,8 +133,8 @@ impl Drill {
         clients::prepare(&west, &database);
         roles::link(&west, &mut east);
         let clients = Clients::start(west.clients(&[]), seed);
-        let (sites, backups) = ([west, east], [None, None]);
-        let drill = Self { clients, sites, primary: WEST, backups, database, random };
+        let (sites, backups, kms) = ([west, east], [None, None], Kms::start());
+        let drill = Self { clients, sites, primary: WEST, backups, database, kms, random };
         drill.check();
         drill
     }
@@ -212,15 +225,29 @@ impl Drop for Record {
 
 /// Repeats an attempt until it succeeds. After [`TIMEOUT`], the test fails with the last error.
 #[track_caller]
-fn until<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
+fn until<T>(attempt: impl FnMut() -> Result<T, String>) -> T {
+    match within(TIMEOUT, attempt) {
+        Ok(value) => value,
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Repeats an attempt until it succeeds. Returns the last error after the time limit.
+fn within<T>(limit: Duration, mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
     let start = Instant::now();
     loop {
         match attempt() {
-            Ok(value) => return value,
-            Err(error) => assert!(start.elapsed() < TIMEOUT, "after {TIMEOUT:?}: {error}"),
+            Err(_) if start.elapsed() < limit => thread::sleep(PAUSE),
+            result => return result.map_err(|error| format!("after {limit:?}: {error}")),
         }
-        thread::sleep(PAUSE);
     }
+}
+
+/// Replaces a file atomically, as an agent does. Only the owner can read the new file.
+fn replace_file(path: &Path, content: &str) {
+    let file = NamedTempFile::new_in(path.parent().unwrap()).unwrap();
+    fs::write(&file, content).unwrap();
+    file.persist(path).unwrap();
 }
 
 /// Returns an error with this text unless the condition holds.

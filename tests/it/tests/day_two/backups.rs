@@ -1,4 +1,4 @@
-//! The steps of `docs/operate/backup.md` and `docs/storage/migrate.md`, which copy all data.
+//! The steps of `docs/operate/backup.md` and `docs/storage/migrate.md`.
 
 use std::{fs::File, os::unix::fs::symlink, time::Instant};
 
@@ -8,9 +8,10 @@ use tempfile::TempDir;
 use super::{
     Drill,
     checks::probe,
-    keys::StaticSeal,
+    keys::AutoSeal,
     node::{outcome, send},
-    site::{EAST, Site, WEST, new_database},
+    site::{EAST, Site, WEST},
+    store::Store,
     until,
 };
 
@@ -20,7 +21,7 @@ pub(super) struct Backup {
     /// The snapshot has all commits that were acknowledged before this time.
     begun: Instant,
     key: String,
-    seal: Option<StaticSeal>,
+    seal: Option<AutoSeal>,
 }
 
 impl Backup {
@@ -41,11 +42,7 @@ impl Backup {
         }
         site.run(&["operator", "snapshot", "inspect", &file]);
         if node.is_recent {
-            let keys = match site.seal {
-                Some(_) => format!("-config={}", node.config().display()),
-                None => format!("-keys-file={}", node.file("key", &site.key)),
-            };
-            site.run(&["operator", "snapshot", "verify", &keys, &file]);
+            site.verify_snapshot(&file).unwrap();
         }
         backup
     }
@@ -124,15 +121,50 @@ impl Drill {
         site.found_raft(&[&format!("-restore={}", backup.file())]);
     }
 
+    /// Disables the clients' KV mount and a mount with a non-exportable key, and recovers both.
+    pub(super) fn recover_mounts(&mut self) {
+        let site = &self.sites[self.primary];
+        let rotation = *self.random.choose(&["sys/rotate", "sys/rotate/root"]).unwrap();
+        println!("  on {}, after {rotation}", site.name);
+        site.run(&["secrets", "enable", "transit"]);
+        let encrypt = ["write", "-field=ciphertext", "transit/encrypt/app", "plaintext=a2VwdA=="];
+        let ciphertext = format!("ciphertext={}", site.run(&encrypt));
+        let backup = Backup::save(site, false);
+        site.run(&["write", "-force", rotation]);
+        self.clients.progress();
+        let (file, command) = (backup.file(), ["operator", "snapshot", "recover"]);
+        let recover = |flags: &[&str]| site.attempt(&[&command, flags, &[&file]].concat());
+        let error = recover(&["-mount=kv"]).unwrap_err();
+        assert!(error.contains("overwrite"), "{error}");
+
+        site.run(&["secrets", "disable", "kv"]);
+        site.run(&["secrets", "disable", "transit"]);
+        self.clients.may_have_lost_secrets(backup.begun);
+        recover(&["-mount=kv", "-dry-run"]).unwrap();
+        assert!(!site.run(&["secrets", "list"]).contains("kv/"), "a dry run adds the mount");
+        recover(&["-mount=kv"]).unwrap();
+        recover(&["-mount=transit"]).unwrap();
+        // The secondary must have got the mounts, too.
+        if self.random.percent(50) {
+            self.check();
+            self.switch();
+        }
+        let site = &self.sites[self.primary];
+        let decrypt = ["write", "-field=plaintext", "transit/decrypt/app", &ciphertext];
+        assert_eq!(site.insist(&decrypt), "a2VwdA==");
+        site.run(&["secrets", "disable", "transit"]);
+    }
+
     /// Moves the single node from the storage `file` to `postgresql`, or back.
     pub(super) fn migrate(&mut self) {
         let site = &mut self.sites[EAST];
         let node = &site.nodes[0];
         node.end("TERM");
-        site.is_on_postgresql = !site.is_on_postgresql;
-        println!("  to PostgreSQL: {}", site.is_on_postgresql);
-        let stanza = if site.is_on_postgresql {
-            let url = new_database(&self.database, &mut self.random);
+        // The migration still needs the password file of the source.
+        let previous = site.store.take();
+        println!("  to PostgreSQL: {}", previous.is_none());
+        let stanza = if previous.is_none() {
+            let url = site.store.insert(Store::create(&self.database, &mut self.random)).url();
             format!("storage \"postgresql\" {{\n connection_url = {url:?}\n ha_enabled = true\n}}")
         } else {
             node.erase();

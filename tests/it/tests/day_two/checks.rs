@@ -6,6 +6,7 @@ use std::{
     fs,
     path::Path,
     sync::atomic::{AtomicU64, Ordering::SeqCst},
+    thread,
     time::{Duration, SystemTime},
 };
 
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use super::{
     Drill,
     clients::can_log_in,
-    node::{Node, call, string},
+    node::{Node, call, outcome, string},
     require,
     site::{SCHEDULE, Site, WEST},
     until,
@@ -25,6 +26,8 @@ use super::{
 const DR_SECONDARY: u16 = 472;
 /// The interval of the snapshots, and half of it for their delay.
 const SNAPSHOT_AGE_MAX: Duration = Duration::from_secs(90);
+/// Chance of a site's cold restart after a step. With 100, no process would live for several steps.
+const RESTART_PERCENT: usize = 20;
 /// The warnings that the drill causes: its disks are small, a reload gets a broken seal, and a
 /// site of the earlier release has no audit log.
 const EXPECTED: [&str; 3] = ["disk-space", "reload", "secondary-duties"];
@@ -48,6 +51,24 @@ impl Drill {
         });
         self.clients.verify(&primary.clients(&[]), &self.database);
         until(|| self.static_password());
+    }
+
+    /// Checks that the sites, which [`Self::check`] has found healthy, do not depend on keys in memory.
+    pub(super) fn check_unsealing(&mut self, must_restart: bool) {
+        if self.sites.iter().any(Site::needs_upgrade) {
+            return;
+        }
+        self.sites.iter().for_each(|site| site.require_usable_snapshot().unwrap());
+        let is_chosen = |_: &&Site| must_restart || self.random.percent(RESTART_PERCENT);
+        let chosen: Vec<&Site> = self.sites.iter().filter(is_chosen).collect();
+        thread::scope(|scope| {
+            for site in &chosen {
+                scope.spawn(|| site.restart_cold());
+            }
+        });
+        if !chosen.is_empty() {
+            self.check();
+        }
     }
 
     /// Checks the reports and the data while some nodes of a site can store nothing.
@@ -105,8 +126,36 @@ impl Site {
         stalled.len() * 2 < self.nodes.len()
     }
 
+    /// Reports whether no node names a problem in `sys/health`.
+    pub(super) fn is_green(&self) -> bool {
+        self.nodes.iter().map(Node::health).all(|(status, health)| {
+            matches!(status, 200 | DR_SECONDARY)
+                && health["seal_healthy"] != false
+                && health["problems"].as_array().is_none_or(Vec::is_empty)
+        })
+    }
+
+    /// Saves a snapshot of a healthy site, and requires that a new process unseals and decrypts it.
+    pub(super) fn require_usable_snapshot(&self) -> Result<(), String> {
+        let file = self.nodes[0].machine.home().join("latest.snap").display().to_string();
+        let saved = self.attempt(&["operator", "snapshot", "save", &file]);
+        saved.and_then(|_| self.verify_snapshot(&file)).map_err(|error| {
+            format!("{} reports no problem, but has no usable snapshot: {error}", self.name)
+        })
+    }
+
+    /// Opens a snapshot with the unseal key, or with the seal in the configuration file.
+    pub(super) fn verify_snapshot(&self, file: &str) -> Result<(), String> {
+        let node = &self.nodes[0];
+        let keys = match self.seal {
+            Some(_) => format!("-config={}", node.config().display()),
+            None => format!("-keys-file={}", node.file("key", &self.key)),
+        };
+        outcome(node.command("", &["operator", "snapshot", "verify", &keys, file])).map(drop)
+    }
+
     /// Requires a recent scheduled snapshot, and that no node has an unexpected condition.
-    fn require_duties(&self) -> Result<(), String> {
+    pub(super) fn require_duties(&self) -> Result<(), String> {
         self.get(SCHEDULE)?;
         let mut files = fs::read_dir(self.snapshots.path()).unwrap().flatten();
         let is_saved = files.any(|file| {
@@ -154,6 +203,11 @@ impl Site {
     }
 }
 
+/// Reports whether a response of `sys/health` names this problem.
+pub(super) fn has_problem(health: &Value, code: &str) -> bool {
+    health["problems"].as_array().is_some_and(|codes| codes.contains(&json!(code)))
+}
+
 fn is_newer(file: &Path, age: Duration) -> bool {
     let written = fs::metadata(file).and_then(|it| it.modified());
     written.is_ok_and(|time| time + age > SystemTime::now())
@@ -177,7 +231,7 @@ fn compare_health(node: &Node, token: &str) -> Result<Result<(), String>, String
     let (status, body) = node.health();
     // An active node that names its storage as a problem promises only reads.
     let problems = body["problems"].as_array();
-    let is_read_only = status == 200 && problems.is_some_and(|it| it.contains(&json!("storage")));
+    let is_read_only = status == 200 && has_problem(&body, "storage");
     let lookup = || call(&node.client(token), &ApiRequest::get("auth/token/lookup-self"));
     require((status == 200) == served.is_ok() || (is_read_only && lookup().is_ok()), || {
         format!("{} reports {status} {body}, but a client gets {served:?}", node.id)

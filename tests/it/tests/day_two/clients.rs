@@ -149,15 +149,12 @@ impl Clients {
 
     /// Records that a procedure may have lost the commits since this time.
     pub(super) fn may_have_lost(&self, since: Instant) {
-        for book in &self.0.books {
-            let mut book = book.lock().unwrap();
-            if book.kind == ItemKind::DatabaseUser {
-                // A user whose lease is lost stays in the database.
-                book.items.retain(|item| item.created < since);
-            }
-            let changed = book.items.iter_mut().filter(|item| item.changed >= since);
-            changed.for_each(|item| item.state = State::Unknown);
-        }
+        self.0.books.iter().for_each(|book| book.lock().unwrap().may_have_lost(since));
+    }
+
+    /// Records that the KV mount, and nothing else, returns to its state at this time.
+    pub(super) fn may_have_lost_secrets(&self, since: Instant) {
+        self.0.books[ItemKind::Secret as usize].lock().unwrap().may_have_lost(since);
     }
 
     /// Checks the items that have changed since the last check, and some others.
@@ -185,6 +182,15 @@ impl Drop for Clients {
 }
 
 impl Book {
+    fn may_have_lost(&mut self, since: Instant) {
+        if self.kind == ItemKind::DatabaseUser {
+            // A user whose lease is lost stays in the database.
+            self.items.retain(|item| item.created < since);
+        }
+        let changed = self.items.iter_mut().filter(|item| item.changed >= since);
+        changed.for_each(|item| item.state = State::Unknown);
+    }
+
     fn act(&mut self, client: &Client) {
         let live = (0..self.items.len()).filter(|it| self.items[*it].state == State::Live);
         let live: Vec<usize> = live.collect();

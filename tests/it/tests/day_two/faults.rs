@@ -45,7 +45,7 @@ impl Drill {
     /// Returns a site whose data lies on the disks of its nodes.
     fn site_with_disks(&mut self) -> usize {
         let site = self.any_site();
-        if self.sites[site].is_on_postgresql {
+        if self.sites[site].store.is_some() {
             println!("  on west instead, because east has no disk");
             return WEST;
         }

@@ -1,59 +1,88 @@
 //! The steps that change keys, seals and certificates, mostly from `docs/seals/overview.md`.
 
+use std::{collections::BTreeMap, time::Duration};
+
 use client::{ApiRequest, Client, ClientSettings};
 use conformance::Random;
 use serde_json::{Value, json};
 
 use super::{
     Drill,
+    kms::Kms,
     node::{call, string},
     require,
     site::{Site, WEST},
     until,
 };
 
-/// The settings of a seal `static`.
+/// Time between two health checks of a transit seal.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The settings of a static seal or a transit seal.
 #[derive(Clone, Eq, PartialEq)]
-pub(super) struct StaticSeal {
-    /// The name of the seal, and the ID of its key.
-    name: String,
-    key: String,
+pub(super) struct AutoSeal {
+    kind: &'static str,
+    /// The name of the seal and of its key.
+    pub(super) name: String,
+    settings: BTreeMap<&'static str, String>,
+    /// The name and the value of the setting that the cluster does not give to new nodes.
+    secret: (&'static str, String),
 }
 
-impl StaticSeal {
-    pub(super) fn new(random: &mut Random) -> Self {
-        Self {
-            name: format!("key{}", hex::encode(random.bytes(4))),
-            key: hex::encode(random.bytes(32)),
-        }
+impl AutoSeal {
+    pub(super) fn with_static_key(random: &mut Random) -> Self {
+        let name = format!("key{}", hex::encode(random.bytes(4)));
+        let settings = [("name", name.clone()), ("current_key_id", name.clone())].into();
+        let secret = ("current_key", hex::encode(random.bytes(32)));
+        Self { kind: "static", name, settings, secret }
+    }
+
+    /// Creates a key in the KMS, and returns its seal.
+    pub(super) fn transit(kms: &Kms, random: &mut Random) -> Self {
+        let name = format!("key{}", hex::encode(random.bytes(4)));
+        kms.create_key(&name);
+        let settings = BTreeMap::from([
+            ("name", name.clone()),
+            ("address", kms.url()),
+            ("tls_ca_cert", kms.ca_file().display().to_string()),
+            ("mount_path", "transit/".to_owned()),
+            ("key_name", name.clone()),
+            ("key_id_prefix", name.clone()),
+            ("health_check_interval", format!("{CHECK_INTERVAL:?}")),
+            ("health_check_interval_unhealthy", format!("{CHECK_INTERVAL:?}")),
+        ]);
+        let secret = ("token", format!("file://{}", kms.token_file().display()));
+        Self { kind: "transit", name, settings, secret }
+    }
+
+    fn any(kms: &Kms, random: &mut Random) -> Self {
+        if random.percent(30) { Self::transit(kms, random) } else { Self::with_static_key(random) }
     }
 
     /// Returns the flags for the set-up of a first node.
-    pub(super) fn flags(&self) -> [String; 4] {
-        let setting = |name| format!("-seal-setting={name}={}", self.name);
-        ["-seal=static".to_owned(), setting("name"), setting("current_key_id"), self.key_flag()]
+    pub(super) fn flags(&self) -> Vec<String> {
+        let flags = self.settings.iter().map(|(key, value)| format!("-seal-setting={key}={value}"));
+        flags.chain([format!("-seal={}", self.kind), self.secret_flag()]).collect()
     }
 
     /// Returns the flag for the set-up of a further node.
-    pub(super) fn key_flag(&self) -> String {
-        format!("-seal-setting=current_key={}", self.key)
+    pub(super) fn secret_flag(&self) -> String {
+        format!("-seal-setting={}={}", self.secret.0, self.secret.1)
     }
 
     /// Returns the parameter `seal` of `sys/peers/config`.
     pub(super) fn shared(&self) -> Value {
-        let settings = json!({"name": self.name, "current_key_id": self.name});
-        json!({"kind": "static", "settings": settings, "secret_names": ["current_key"]})
+        json!({"kind": self.kind, "settings": self.settings, "secret_names": [self.secret.0]})
     }
 
     fn stanza(&self, further: &str) -> String {
-        let Self { name, key } = self;
-        let settings =
-            format!("name = {name:?}\n current_key_id = {name:?}\n current_key = {key:?}");
-        format!("seal \"static\" {{\n {settings}\n {further}\n}}\n")
+        let settings = self.settings.iter().chain([(&self.secret.0, &self.secret.1)]);
+        let lines: Vec<_> = settings.map(|(key, value)| format!(" {key} = {value:?}")).collect();
+        format!("seal {:?} {{\n{}\n {further}\n}}\n", self.kind, lines.join("\n"))
     }
 }
 
-fn stanza(seal: Option<&StaticSeal>, further: &str) -> String {
+fn stanza(seal: Option<&AutoSeal>, further: &str) -> String {
     seal.map(|seal| seal.stanza(further)).unwrap_or_default()
 }
 
@@ -88,37 +117,25 @@ impl Drill {
         }
     }
 
-    /// Migrates from the seal `shamir` to `static`, or from `static` to either one.
+    /// Migrates from a Shamir seal to auto-unseal, or from auto-unseal to any seal.
     pub(super) fn change_seal(&mut self) {
         let index = self.any_site();
         let site = &mut self.sites[index];
-        let is_static = self.random.percent(50) || site.seal.is_none();
-        let new = is_static.then(|| StaticSeal::new(&mut self.random));
-        println!("  from static: {}, to static: {is_static}", site.seal.is_some());
-        let enabled = stanza(new.as_ref(), "");
-        site.set_seals(&(stanza(site.seal.as_ref(), "disabled = \"true\"") + &enabled));
-        site.standbys_first().into_iter().for_each(|node| site.restart(&[node]));
-        for node in &site.nodes {
-            until(|| {
-                let (_, status) = node.get("sys/seal-status");
-                require(status["migration"] == false, || format!("{} reports {status}", node.id))
-            });
-        }
-        site.set_seals(&enabled);
-        site.seal = new;
+        let is_automatic = self.random.percent(50) || site.seal.is_none();
+        site.migrate_seal(is_automatic.then(|| AutoSeal::any(&self.kms, &mut self.random)));
     }
 
-    /// Sends SIGHUP after a change of the certificates' names, and of the seal if it is `static`.
+    /// Sends SIGHUP after a change of the certificates' names, and of the seal with auto-unseal.
     pub(super) fn reload(&mut self) {
         let index = self.any_site();
         let site = &mut self.sites[index];
         site.renew_certificates(&format!("n{:x}.test", self.random.next_u64()));
         let Some(old) = site.seal.clone() else { return };
-        let mut new = StaticSeal::new(&mut self.random);
+        let mut new = AutoSeal::any(&self.kms, &mut self.random);
         let works = self.random.percent(60);
         println!("  with a new seal; it works: {works}");
         if !works {
-            new.key = format!("file://{}/missing", site.nodes[0].machine.home().display());
+            new.secret.1 = format!("file://{}/missing", site.nodes[0].machine.home().display());
         }
         site.reload_seals(&(old.stanza("") + &new.stanza("priority = 2")));
         if works {
@@ -136,6 +153,25 @@ impl Drill {
 }
 
 impl Site {
+    pub(super) fn seal_kind(&self) -> &'static str {
+        self.seal.as_ref().map_or("shamir", |seal| seal.kind)
+    }
+
+    pub(super) fn migrate_seal(&mut self, new: Option<AutoSeal>) {
+        let (enabled, old_kind) = (stanza(new.as_ref(), ""), self.seal_kind());
+        self.set_seals(&(stanza(self.seal.as_ref(), "disabled = \"true\"") + &enabled));
+        self.seal = new;
+        println!("  from {old_kind} to {}", self.seal_kind());
+        self.standbys_first().into_iter().for_each(|node| self.restart(&[node]));
+        for node in &self.nodes {
+            until(|| {
+                let (_, status) = node.get("sys/seal-status");
+                require(status["migration"] == false, || format!("{} reports {status}", node.id))
+            });
+        }
+        self.set_seals(&enabled);
+    }
+
     fn set_seals(&self, stanzas: &str) {
         for node in &self.nodes {
             node.replace_stanzas("seal", stanzas);
@@ -148,7 +184,7 @@ impl Site {
     }
 
     /// Waits until exactly these seals can unseal the site.
-    fn await_seals(&self, seals: &[&StaticSeal]) {
+    fn await_seals(&self, seals: &[&AutoSeal]) {
         let mut names: Vec<&str> = seals.iter().map(|seal| seal.name.as_str()).collect();
         names.sort_unstable();
         until(|| {

@@ -38,12 +38,7 @@ impl Drill {
         site.nodes[number].end("TERM");
         site.nodes[number].change_ports();
         site.start(&[number], &[]);
-        let node = &site.nodes[number];
-        let mut flags = vec![format!("-node-id={}", node.id)];
-        flags.extend(
-            (site.nodes.len() == 1).then(|| format!("-join-address={}", node.machine.address)),
-        );
-        site.enroll_again(number, &flags.iter().map(String::as_str).collect::<Vec<_>>());
+        site.enroll_again(number, &[&format!("-node-id={}", site.nodes[number].id)]);
         // A secondary learns new addresses only from a node that it still reaches.
         if index == self.primary && site.nodes.len() == 1 {
             self.update_primary(true);

@@ -27,7 +27,7 @@ const DISK_SIZE: &str = "400M";
 /// Time after which a client gives up a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-static RUNTIME: LazyLock<Runtime> =
+pub(super) static RUNTIME: LazyLock<Runtime> =
     LazyLock::new(|| Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap());
 
 /// Sends a request. Returns the status and the body, or 0 and the error of the connection.

@@ -12,8 +12,9 @@ use tempfile::TempDir;
 use testkit::postgresql;
 
 use super::{
-    keys::StaticSeal,
+    keys::AutoSeal,
     node::{Node, outcome, string},
+    store::Store,
     until,
 };
 use crate::support::binary;
@@ -34,13 +35,13 @@ pub(super) struct Site {
     /// The only unseal key or recovery key.
     pub(super) key: String,
     /// `None` stands for the seal `shamir`.
-    pub(super) seal: Option<StaticSeal>,
-    /// Whether the data is in PostgreSQL, and so not on the disks of the nodes.
-    pub(super) is_on_postgresql: bool,
+    pub(super) seal: Option<AutoSeal>,
+    /// The database with the data. Without one, the data is on the disks of the nodes.
+    pub(super) store: Option<Store>,
     /// The folder of the automatic snapshots, which all machines of the site have.
     pub(super) snapshots: TempDir,
     program: PathBuf,
-    logs: PathBuf,
+    pub(super) logs: PathBuf,
     /// Number of machines so far.
     machines: usize,
 }
@@ -59,13 +60,21 @@ impl Site {
         database: &postgresql::Server,
     ) -> Self {
         let mut site = Self::new("east", program, logs, random);
-        site.is_on_postgresql = random.percent(50);
-        if site.is_on_postgresql {
-            let url = format!("-storage-setting=connection_url={}", new_database(database, random));
-            site.found(&["-nodes=1", "-storage=postgresql", &url]);
+        if random.percent(50) {
+            let flag = site.store.insert(Store::create(database, random)).flag();
+            site.found(&["-nodes=1", "-storage=postgresql", &flag]);
         } else {
             site.found(&["-nodes=1", "-storage=file"]);
         }
+        site
+    }
+
+    /// Sets up two nodes that share a database.
+    pub(super) fn pair(logs: &Path, random: &mut Random, store: Store) -> Self {
+        let mut site = Self::new("pair", &binary(), logs, random);
+        let flag = site.store.insert(store).flag();
+        site.found(&["-storage=postgresql", &flag]);
+        site.add_node();
         site
     }
 
@@ -75,8 +84,8 @@ impl Site {
             nodes: Vec::new(),
             token: String::new(),
             key: String::new(),
-            seal: random.percent(50).then(|| StaticSeal::new(random)),
-            is_on_postgresql: false,
+            seal: random.percent(50).then(|| AutoSeal::with_static_key(random)),
+            store: None,
             snapshots: TempDir::new().unwrap(),
             program: program.to_owned(),
             logs: logs.to_owned(),
@@ -93,7 +102,7 @@ impl Site {
     fn found(&mut self, flags: &[&str]) {
         let mut node = self.new_machine();
         let id = format!("-node-id={}", node.id);
-        let seal = self.seal.iter().flat_map(StaticSeal::flags).collect::<Vec<_>>();
+        let seal = self.seal.iter().flat_map(AutoSeal::flags).collect::<Vec<_>>();
         let mut flags = [&["-first", &id], flags].concat();
         flags.extend(seal.iter().map(String::as_str));
         flags.extend(node.is_recent.then_some("-audit-log"));
@@ -124,13 +133,14 @@ impl Site {
     /// Lets a new machine join.
     pub(super) fn add_node(&mut self) {
         // The shared settings do not follow changes of the configuration files.
-        let seal = self.seal.as_ref().map_or(json!({"kind": "shamir"}), StaticSeal::shared);
+        let seal = self.seal.as_ref().map_or(json!({"kind": "shamir"}), AutoSeal::shared);
         let settings = self.nodes[0].file("shared.json", &json!({ "seal": seal }).to_string());
         self.insist(&["write", "sys/peers/config", &format!("@{settings}")]);
         let mut node = self.new_machine();
         let mut flags = vec![self.join_flag(&[]), format!("-node-id={}", node.id)];
         flags.extend(self.key_flag(&node));
-        flags.extend(self.seal.as_ref().map(StaticSeal::key_flag));
+        flags.extend(self.seal.as_ref().map(AutoSeal::secret_flag));
+        flags.extend(self.store.as_ref().map(Store::flag));
         node.machine.json(&flags.iter().map(String::as_str).collect::<Vec<_>>());
         node.enrolled = Instant::now();
         self.nodes.push(node);
@@ -238,17 +248,18 @@ impl Site {
         self.start(nodes, &[]);
     }
 
+    /// Kills all nodes, so that no key is left in memory. Starts them, and waits for an active one.
+    pub(super) fn restart_cold(&self) {
+        println!("  cold restart of {}", self.name);
+        self.end("KILL", &self.all());
+        self.start(&self.all(), &[]);
+        self.active();
+    }
+
     /// Returns the indices of all nodes, with the active one last.
     pub(super) fn standbys_first(&self) -> Vec<usize> {
         let (mut nodes, active) = (self.all(), self.active());
         nodes.sort_by_key(|node| *node == active);
         nodes
     }
-}
-
-/// Creates an empty database for a storage, and returns its URL.
-pub(super) fn new_database(server: &postgresql::Server, random: &mut Random) -> String {
-    let name = format!("store_{:x}", random.next_u64());
-    server.sql(&format!("CREATE DATABASE {name}")).unwrap();
-    format!("{}{name}?sslmode=disable", server.url().strip_suffix("postgres").unwrap())
 }
