@@ -1,6 +1,7 @@
 //! Tests of snapshots with real storages. `buckets.rs` tests automatic snapshots in the clouds.
 
 mod buckets;
+mod recover;
 
 use std::{path::Path, process::Command};
 
@@ -30,7 +31,7 @@ fn command(server: &TestServer, token: &str, arguments: &[&str], file: &Path) ->
 }
 
 /// Runs `operator snapshot`, which must succeed.
-fn run(server: &TestServer, token: &str, arguments: &[&str], file: &Path) {
+pub(crate) fn run(server: &TestServer, token: &str, arguments: &[&str], file: &Path) {
     let output = command(server, token, arguments, file).output().unwrap();
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{arguments:?}: {error}\n{}", server.log_tail());

@@ -11,7 +11,10 @@ use sdk::{Backend, Error, Result};
 pub mod v1;
 pub mod v2;
 
-pub use self::v2::transfer::{Secret, Secrets};
+pub use self::v2::{
+    import::recover::{PlannedSecret, RecoveryProgress, SecretEntry},
+    transfer::{Secret, Secrets},
+};
 
 /// Creates the KV engine for a mount with these options.
 pub fn open(options: &BTreeMap<String, String>) -> Result<Arc<dyn Backend>> {

@@ -244,6 +244,9 @@ impl Router {
         }
         let mut reservation = Reservation::default();
         let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
+        if head.path == archive::RECOVER {
+            request.data = head.query()?.into_data();
+        }
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
         self.handle(request, reservation).await?.ok_or_else(|| self.no_active_node().into())
     }

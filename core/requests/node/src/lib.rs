@@ -88,6 +88,7 @@ pub use crate::{
     },
     snapshots::{
         bucket::{SnapshotBucket, SnapshotBuckets},
+        checksums::match_keyring as snapshot_matches_keyring,
         copy::HOLD_MARKER,
         stage::RESTORE_MARKER,
     },

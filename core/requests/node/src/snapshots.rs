@@ -6,12 +6,15 @@
 //!
 //! `schedules` saves automatic snapshots, in a `folder` or in a `bucket`. `control` serves the
 //! endpoints. `lifecycle::restore` stops the requests for a restore, and loads the new state.
+//! `recover` supports the recovery of single objects.
 
 pub(crate) mod archive;
 pub(crate) mod bucket;
+pub(crate) mod checksums;
 mod control;
 pub(crate) mod copy;
 pub(crate) mod folder;
+mod recover;
 pub(crate) mod replace;
 mod save;
 pub(crate) mod schedules;

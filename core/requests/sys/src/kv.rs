@@ -14,7 +14,7 @@ use self::{
 };
 use crate::{Services, permissions::Permissions};
 
-mod location;
+pub(crate) mod location;
 mod transfer;
 
 /// Maximum size of the secrets in one atomic transfer, in bytes. Most storages accept less.

@@ -51,6 +51,7 @@ mod plugins;
 mod policies;
 mod quotas;
 mod raw;
+mod recover;
 mod recovery;
 mod rekey;
 mod remount;
@@ -97,6 +98,7 @@ pub use crate::{
     },
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     peers::{ClusterState, PeerAccess},
+    recover::resume_recovery,
     recovery::{RecoveryToken, recovery_backend},
     replication::{
         Replication, ReplicationCommand,
@@ -114,7 +116,7 @@ pub use crate::{
     },
     seal::NodeStatus,
     services::Services,
-    snapshot_control::{ScheduleStatus, Snapshots},
+    snapshot_control::{RecoveryHost, ScheduleStatus, Snapshots},
     storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
     sys::{SysSettings, backend},
     take_over::{TakeOver, is_take_over_path},

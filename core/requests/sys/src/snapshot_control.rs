@@ -3,8 +3,10 @@
 use std::{fs::File, sync::Arc};
 
 use async_trait::async_trait;
+use barrier::Transaction;
 use jiff::Timestamp;
-use logical::Result;
+use logical::{Error, Namespace, Result};
+use plugin_api::EntryStream;
 
 use crate::{SavedSnapshot, SnapshotSchedule};
 
@@ -28,6 +30,11 @@ pub trait Snapshots: Send + Sync {
         Ok(archive)
     }
 
+    /// Returns what a recovery of single objects in this namespace needs of the node.
+    fn recovery_host(&self, _namespace: &Namespace) -> Result<Arc<dyn RecoveryHost>> {
+        Err(Error::unsupported_path())
+    }
+
     /// Checks that the node can create a client for the bucket of a schedule. Sends no request.
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()>;
 
@@ -43,6 +50,30 @@ pub trait Snapshots: Send + Sync {
         name: &str,
         schedule: SnapshotSchedule,
     ) -> Result<ScheduleStatus>;
+}
+
+/// Operations of the active node for the recovery of a mount, a KV path or a policy.
+#[async_trait]
+pub trait RecoveryHost: Send + Sync {
+    /// Fails if this cluster receives its local or its shared data from another one.
+    fn check_owns(&self, is_local: bool) -> Result<()>;
+
+    /// Checks that this cluster has saved an archive, and that it is unchanged. `force` accepts
+    /// checksums that cannot be decrypted.
+    async fn authenticate(&self, archive: Arc<File>, force: bool) -> Result<()>;
+
+    /// Returns the encrypted entries of an archive.
+    fn entries(&self, archive: Arc<File>) -> Box<dyn EntryStream>;
+
+    /// Begins a transaction beside that of the request.
+    fn begin(&self) -> Transaction;
+
+    /// Commits a transaction, unless the activation has ended or the namespace was deleted.
+    async fn commit(&self, transaction: Transaction) -> Result<()>;
+
+    /// Pauses or resumes the tasks of the mount with this data prefix. A pause ends with the
+    /// activation.
+    fn pause_tasks(&self, prefix: &str, is_paused: bool);
 }
 
 /// The state of a schedule on the active node.

@@ -19,6 +19,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .at("storage/raft/snapshot-copy", "Restores a snapshot of any cluster as a test copy.")
         .write(restore_copy)
         .writes(Writes::Local);
+    crate::recover::routes(routes);
 }
 
 #[derive(Clone, Copy, Eq, PartialEq)]

@@ -39,6 +39,7 @@ pub(crate) const TWINS: &[Twins] = &[
     Twins::Reaches("storage/raft/promote", MEMBERS),
     Twins::Reaches("storage/raft/take-over", MEMBERS),
     Twins::Reaches("storage/raft/snapshot-copy", &["storage/raft/snapshot-force"]),
+    Twins::Reaches("storage/raft/snapshot-recover", &["storage/raft/snapshot"]),
     Twins::Reaches("storage/raft/snapshot-status", &["storage/raft/snapshot-auto/status"]),
     // These handlers check the policies for each path that they use.
     Twins::None(&["kv/copy", "kv/move", "policies/explain", "policies/who-can"]),

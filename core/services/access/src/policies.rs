@@ -179,8 +179,8 @@ impl Policies {
         Ok(())
     }
 
-    /// Checks and stores a policy of an import, which keeps its version. No server may run on the
-    /// storage.
+    /// Checks and stores a policy of an import or a recovery, which keeps its version. This does not
+    /// update the cache.
     pub fn import(view: &dyn View, record: &PolicyRecord) -> Result<()> {
         let key = checked_key(&record.name)?;
         Policy::parse_new(&record.name, &record.text).map_err(Error::from)?;

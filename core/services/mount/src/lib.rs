@@ -29,6 +29,7 @@ mod refresh;
 mod remount;
 pub mod removed;
 pub mod routes;
+pub mod staging;
 pub mod table;
 pub mod ttl;
 pub mod tune;

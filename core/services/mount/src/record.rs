@@ -48,6 +48,9 @@ pub struct MountRecord {
     /// contain it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub plugin_uuid: String,
+    /// Whether the rotations of the mount wait for an operator, after its recovery from a snapshot.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_held: bool,
 }
 
 impl MountRecord {
@@ -68,6 +71,7 @@ impl MountRecord {
             former_paths: Vec::new(),
             is_external: false,
             plugin_uuid: String::new(),
+            is_held: false,
         }
     }
 

@@ -36,6 +36,9 @@ impl MountTable {
             let (key, before) = (record_key(class, uuid), mounts.remove(uuid));
             if let Some(value) = view.peek(&key).await? {
                 let record = MountRecord::decode(&key, &value)?;
+                if record.is_staging() {
+                    continue;
+                }
                 mounts.insert(uuid, Arc::new(self.reopen(&catalog, class, record, before)));
             }
         }

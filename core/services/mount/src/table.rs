@@ -76,9 +76,10 @@ impl MountTable {
                 let key = record_key(class, &uuid);
                 let mount = match view.get(&key).await {
                     Ok(None) => continue,
-                    Ok(Some(value)) => {
-                        self.open_stored(&catalog, class, MountRecord::decode(&key, &value)?)
-                    }
+                    Ok(Some(value)) => match MountRecord::decode(&key, &value)? {
+                        record if record.is_staging() => continue,
+                        record => self.open_stored(&catalog, class, record),
+                    },
                     Err(error) if error.damaged_key().is_some() => {
                         tracing::error!(key, "a mount is disabled, because its record is damaged");
                         damaged.push((class, error));

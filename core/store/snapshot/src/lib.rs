@@ -7,7 +7,7 @@
 //! | `meta.json`         | index and term of the last write, and the size of the next member   |
 //! | `state.bin`         | the entries as length-delimited Protocol Buffers, ordered by key     |
 //! | `SHA256SUMS`        | the checksums of both                                               |
-//! | `SHA256SUMS.sealed` | the checksums again, encrypted by the seal                          |
+//! | `SHA256SUMS.sealed` | the checksums again, encrypted by the seals and by the keyring      |
 //!
 //! A [`Writer`] creates an archive, and [`read`] checks one and returns its entries. Neither holds
 //! more than one entry in memory. Both block, so async code calls them on a thread of its own.
@@ -45,6 +45,25 @@ struct StoredEntry {
     key: String,
     #[prost(bytes = "bytes", tag = "2")]
     value: Bytes,
+}
+
+/// The end of `SHA256SUMS.sealed`. Readers of the seal's message skip it as an unknown field.
+#[derive(Message)]
+struct KeyringCopy {
+    #[prost(bytes = "vec", tag = "1001")]
+    checksums: Vec<u8>,
+}
+
+/// Appends the checksums that the keyring has encrypted to those that the seals have encrypted.
+pub fn with_keyring_copy(sealed: Vec<u8>, checksums: Vec<u8>) -> Vec<u8> {
+    [sealed, KeyringCopy { checksums }.encode_to_vec()].concat()
+}
+
+impl Summary {
+    /// Returns the checksums that the keyring has encrypted. They are empty in older snapshots.
+    pub fn keyring_copy(&self) -> Vec<u8> {
+        KeyringCopy::decode(self.sealed.as_slice()).unwrap_or_default().checksums
+    }
 }
 
 /// Returns the lines of a snapshot's `SHA256SUMS`.

@@ -186,3 +186,20 @@ async fn no_plugin_runs_in_a_test_copy_until_its_release() {
     root.write("sys/hold/release", &json!({})).await.unwrap();
     process_of(&root, "probe").await;
 }
+
+#[tokio::test]
+async fn the_plugin_of_a_recovered_mount_runs_after_its_release() {
+    let (server, root, keys) = TestServer::unsealed(&format!("{FILE}{}", probes(""))).await;
+    mount(&root, "probe").await;
+    root.write("probe/keys/a", &json!({"value": "saved"})).await.unwrap();
+    for words in [&["save"][..], &["recover", "-mount=probe", "-overwrite"]] {
+        let mut command = Command::new(binary());
+        command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", &keys.root_token);
+        command.args(["operator", "snapshot"]).args(words).arg(server.folder().join("a.snap"));
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+    assert!(get(&root, "probe/keys/a").await.text.contains("was recovered"));
+    root.write("sys/hold/release", &json!({})).await.unwrap();
+    assert_eq!(data(&root, "probe/keys/a").await["value"], "saved");
+}

@@ -23,9 +23,12 @@ use terminal::{
 
 use crate::{output_file::OutputFile, progress::Progress, session::Session};
 
+mod recover;
+
 pub(super) const COMMANDS: &[Command] = &[
     SAVE,
     RESTORE,
+    recover::COMMAND,
     INSPECT,
     Command {
         name: "operator raft snapshot save",

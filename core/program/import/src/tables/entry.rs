@@ -104,6 +104,7 @@ impl TableEntry {
             external_entropy_access: rest.take("external_entropy_access")?,
             former_paths: Vec::new(),
             is_external,
+            is_held: false,
             plugin_uuid: rest.take("backend_aware_uuid")?,
         };
         Ok((record, check_rest(rest, config).err()))

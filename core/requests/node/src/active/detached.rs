@@ -1,13 +1,19 @@
 //! Counts the detached calls of each mount. The data of a disabled mount stays until they have
-//! ended, because the secret of such a call must then be revoked.
+//! ended, because the secret of such a call must then be revoked. A staging mount likewise stays
+//! while a request fills it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use parking_lot::Mutex;
 
-/// The number of running detached calls, by the UUID of their mount.
+/// The mounts that requests use outside their transactions.
 #[derive(Default)]
-pub(crate) struct DetachedCalls(Mutex<HashMap<String, usize>>);
+pub(crate) struct DetachedCalls {
+    /// The number of running detached calls, by the UUID of their mount.
+    counts: Mutex<HashMap<String, usize>>,
+    /// Data prefixes of the staging mounts that are in use.
+    pub(crate) staging: Mutex<HashSet<String>>,
+}
 
 /// A call that counts until this value is dropped.
 pub(crate) struct DetachedCall<'a> {
@@ -17,18 +23,18 @@ pub(crate) struct DetachedCall<'a> {
 
 impl DetachedCalls {
     pub(crate) fn begin<'a>(&'a self, mount: &'a str) -> DetachedCall<'a> {
-        *self.0.lock().entry(mount.to_owned()).or_default() += 1;
+        *self.counts.lock().entry(mount.to_owned()).or_default() += 1;
         DetachedCall { all: self, mount }
     }
 
     pub(crate) fn has_any_of(&self, mount: &str) -> bool {
-        self.0.lock().contains_key(mount)
+        self.counts.lock().contains_key(mount)
     }
 }
 
 impl Drop for DetachedCall<'_> {
     fn drop(&mut self) {
-        let mut counts = self.all.0.lock();
+        let mut counts = self.all.counts.lock();
         match counts.get_mut(self.mount) {
             Some(count @ 2..) => *count -= 1,
             _ => drop(counts.remove(self.mount)),

@@ -6,6 +6,8 @@ use logical::{Error, Result};
 use mount::Mount;
 use tokio::sync::watch;
 
+pub(crate) mod recovered;
+
 const RELEASE: &str = "\"strongroom operator hold release\"";
 
 /// What the restore of a snapshot has made of a cluster. A later variant holds more.

@@ -191,6 +191,18 @@ impl ProcessHost for NodeHost {
                  request to the primary",
             ));
         }
+        // A release keeps the backend, so `self.record` may be outdated.
+        if self.record.is_held
+            && let Some(mount) =
+                self.namespace(&*self.active()?)?.mounts.by_data_prefix(&self.prefix)
+            && mount.record.is_held
+        {
+            let reason = super::hold::recovered::reason(mount.path());
+            return Err(Error::new(
+                Code::Unavailable,
+                format!("the plugin does not run: {reason}"),
+            ));
+        }
         self.place.check_may_run()
     }
 
@@ -214,7 +226,7 @@ impl PluginHost for NodeHost {
     fn facts(&self) -> Result<HostFacts> {
         let active = self.active()?;
         let mounts = &self.namespace(&active)?.mounts;
-        let (enabled, ttls) = (mounts.by_accessor(&self.record.accessor), mounts.system_ttls());
+        let (enabled, ttls) = (mounts.by_data_prefix(self.prefix.as_str()), mounts.system_ttls());
         let removed = || MountInfo {
             default_ttl: ttls.default,
             max_ttl: ttls.max,

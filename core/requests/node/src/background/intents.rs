@@ -101,6 +101,11 @@ pub(crate) async fn commit(
             namespace.mounts.by_data_prefix(data_prefix(Namespace::split_key(key).1))
     {
         active.hold().check(&mount)?;
+        // The retries and the later steps of this rotation would wait for the release.
+        if super::work::awaits_release(&mount, Namespace::split_key(key).1) {
+            let reason = crate::active::hold::recovered::reason(mount.path());
+            return Err(logical::Error::invalid(reason));
+        }
     }
     active.commit_awaiting(transaction, key).await.map_err(|error| {
         // Nothing was written, so the request can be sent to the node that is active now.

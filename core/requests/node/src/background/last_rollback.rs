@@ -26,7 +26,9 @@ pub(super) async fn run(
 ) -> Result<bool> {
     let mut calls = Vec::new();
     for mount in mounts {
-        let Some(plugin) = mount.backend.as_plugin() else { continue };
+        // The plugin of a recovered mount must not run before its release.
+        let plugin = mount.backend.as_plugin().filter(|_| !mount.record.is_held);
+        let Some(plugin) = plugin else { continue };
         if !is_primary(active, mount) || !plugin.has_unfinished_work().await? {
             continue;
         }

@@ -55,7 +55,8 @@ async fn run_some(active: &Arc<Active>, is_chosen: fn(&Mount) -> bool) {
     let mut mounts = Vec::new();
     for namespace in active.namespaces.loaded() {
         let routes = namespace.mounts.routes();
-        let chosen = routes.all().iter().filter(|it| is_chosen(it) && !active.hold().holds(it));
+        let is_held = |mount: &Mount| mount.record.is_held || active.hold().holds(mount);
+        let chosen = routes.all().iter().filter(|it| is_chosen(it) && !is_held(it));
         mounts.extend(chosen.map(|mount| (Arc::clone(&namespace), Arc::clone(mount))));
     }
     let mut running = JoinSet::new();

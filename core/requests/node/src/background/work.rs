@@ -156,25 +156,26 @@ async fn resume(
     if key.starts_with(PURGE_INTENTS) {
         return Box::pin(purge(active, namespace, view, open, key)).await;
     }
-    let Some(work) = view.get(key).await? else { return Ok(()) };
     let prefix = data_prefix(key);
+    if active.intents.hold_if(&open.key, || active.detached.staging.lock().contains(prefix)) {
+        return Ok(());
+    }
+    let Some(work) = view.get(key).await? else { return Ok(()) };
     let mount = match namespace.mounts.by_data_prefix(prefix) {
         Some(mount) => mount,
-        None => match namespace.mounts.removed(view, prefix).await? {
-            Some(mount) if open.failures < REMOVED_FAILURES_MAX => mount,
-            _ => {
-                tracing::error!(
-                    intent = open.key,
-                    "the server gives up unfinished background work of a mount that no longer \
-                     exists; check external systems for objects that the mount has created"
-                );
-                return view.delete(key);
-            }
+        None => match Box::pin(unmounted(active, namespace, view, open)).await? {
+            Some(mount) => mount,
+            None => return Ok(()),
         },
+    };
+    // An operator may release the mount at this moment, so its record is looked up again.
+    let is_held = || {
+        awaits_release(&mount, key)
+            && namespace.mounts.by_data_prefix(prefix).is_none_or(|it| it.record.is_held)
     };
     if is_awaited {
         active.hold().check(&mount)?;
-    } else if active.intents.hold_if(&open.key, || active.hold().holds(&mount)) {
+    } else if active.intents.hold_if(&open.key, || active.hold().holds(&mount) || is_held()) {
         return Ok(());
     }
     dr_wait::before_task(active, &mount, key).await;
@@ -190,6 +191,41 @@ async fn resume(
     mount.backend.resume(&work, call).await
 }
 
+/// Returns the removed mount that must carry out an intent. Returns `None` after it has dropped the
+/// intent, or has done a step of the recovery to which the intent belongs.
+async fn unmounted(
+    active: &Active,
+    namespace: &NamespaceState,
+    view: &dyn View,
+    open: &OpenIntent,
+) -> Result<Option<Arc<Mount>>> {
+    let (_, key) = Namespace::split_key(&open.key);
+    if sys::resume_recovery(view, key, active.roles.owns_shared_data()).await? {
+        return Ok(None);
+    }
+    let mount = namespace.mounts.removed(view, data_prefix(key)).await?;
+    let mount = mount.filter(|it| open.failures < REMOVED_FAILURES_MAX && !awaits_release(it, key));
+    if mount.is_none() {
+        tracing::error!(
+            intent = open.key,
+            "the server gives up unfinished background work of a mount that no longer exists; \
+             check external systems for objects that the mount has created"
+        );
+        view.delete(key)?;
+    }
+    Ok(mount)
+}
+
+/// Reports whether an intent waits for the release of a recovered mount. Local intents belong to
+/// new leases, whose revocation must not wait.
+pub(super) fn awaits_release(mount: &Mount, key: &str) -> bool {
+    mount.record.is_held && !is_local(key)
+}
+
+fn is_local(intent: &str) -> bool {
+    intent.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
+}
+
 /// Deletes data of a removed mount, unless its backend still needs it. `key` is the key of the intent.
 async fn purge(
     active: &Active,
@@ -198,11 +234,15 @@ async fn purge(
     open: &OpenIntent,
     key: &str,
 ) -> Result<()> {
+    let removed = removed_mount(namespace, view, key).await?;
     if is_needed(active, namespace, view, key).await? {
+        // Nobody can release a removed mount, so its held intents are queued to be dropped.
+        if removed.is_some_and(|mount| mount.record.is_held) {
+            active.intents.release();
+        }
         active.intents.retry(open.clone());
         return Ok(());
     }
-    let removed = removed_mount(namespace, view, key).await?;
     if !last_rollback::run(active, &namespace.namespace, removed.as_slice(), open).await? {
         return Ok(());
     }
@@ -228,7 +268,7 @@ pub(super) fn is_primary(active: &Active, mount: &Mount) -> bool {
 /// Reports whether this cluster carries out an intent of a mount, or the intents in a folder. A
 /// performance secondary only stores the shared ones, in case of its promotion.
 pub(super) fn runs_here(active: &Active, mount: &Mount, key: &str) -> bool {
-    is_primary(active, mount) || key.strip_prefix(INTENTS).is_some_and(|it| it.starts_with(LOCAL))
+    is_primary(active, mount) || is_local(key)
 }
 
 /// Reports whether a removed mount still has intents or leases, whose backend needs the data of the

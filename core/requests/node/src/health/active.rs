@@ -64,11 +64,10 @@ pub(super) fn conditions(active: &Active) -> Vec<Condition> {
                        operator connectivity\"";
         all.push(Fault::MEMBER.about(format!("Member {}", state.member.node.id), message));
     }
-    let held = active.hold().0.borrow().clone();
-    if !held.holds_work() {
+    if !active.hold().0.borrow().holds_work() {
         all.extend(active.schedules.conditions(active.clock.now()));
     }
-    all.extend(held.sentences().iter().map(|sentence| Fault::HOLD.because(sentence)));
+    all.extend(active.hold_reasons().iter().map(|sentence| Fault::HOLD.because(sentence)));
     all.extend(super::plugins::conditions(active));
     all.extend(irrevocable_leases(active));
     all.extend(active.replication_metrics.conditions());

@@ -113,6 +113,7 @@ impl Node {
 
     /// Ends the hold for all its reasons.
     pub(crate) async fn release_hold(&self, active: &Active) -> Result<()> {
+        active.release_mounts().await?;
         store_release(active, true).await?;
         *self.hold_flag.lock() = None;
         if !active.hold().0.send_replace(Reasons::default()).sentences().is_empty() {

@@ -75,7 +75,7 @@ impl Control for NodeControl {
 
     fn hold_reasons(&self) -> Result<Vec<String>> {
         let (_node, active) = self.active()?;
-        Ok(active.hold().0.borrow().sentences())
+        Ok(active.hold_reasons())
     }
 
     async fn release_hold(&self) -> Result<()> {

@@ -80,7 +80,7 @@ async fn is_sent(filter: &PathFilter, root: &dyn View, change: &Change) -> Resul
     for class in [MountClass::Secret, MountClass::Auth] {
         let record = format!("{prefix}{}{uuid}", class.records());
         if let Some(record) = root.get_parsed::<MountRecord>(&record).await? {
-            let mount = format!("{}{}", class.prefix(), record.path);
+            let mount = record.filtered_path(class);
             return Ok(is_built_in(&mount) || filter.has_mount(&format!("{path}{mount}")));
         }
     }

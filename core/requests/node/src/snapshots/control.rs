@@ -4,10 +4,10 @@ use std::{fs::File, sync::Arc};
 
 use async_trait::async_trait;
 use jiff::Timestamp;
-use logical::{Error, Result};
-use sys::{ScheduleStatus, SnapshotSchedule, Snapshots};
+use logical::{Error, Namespace, Result};
+use sys::{RecoveryHost, ScheduleStatus, SnapshotSchedule, Snapshots};
 
-use super::{folder, schedules};
+use super::{folder, recover::Host, schedules};
 use crate::node::control::NodeControl;
 
 #[async_trait]
@@ -40,6 +40,13 @@ impl Snapshots for NodeControl {
             ));
         }
         node.archives.mark_copy(&active, archive, is_test_copy).await
+    }
+
+    fn recovery_host(&self, namespace: &Namespace) -> Result<Arc<dyn RecoveryHost>> {
+        let (node, active) = self.active()?;
+        let namespace = active.namespaces.if_loaded(&namespace.uuid);
+        let namespace = namespace.ok_or_else(sys::namespace_not_found)?;
+        Ok(Arc::new(Host { node, active, namespace }))
     }
 
     async fn check_bucket(&self, schedule: &SnapshotSchedule) -> Result<()> {

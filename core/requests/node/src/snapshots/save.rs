@@ -31,6 +31,7 @@ impl Archives {
         let checksums = Secret::new(ended.checksums().as_bytes().to_vec());
         let key = self.combined_key(active).await?;
         let sealed = self.protection.wrap(key.as_ref(), &checksums).await.map_err(seal_error)?;
+        let sealed = super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)?;
         blocking(move || ended.finish(&sealed)).await
     }
 

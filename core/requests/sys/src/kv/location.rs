@@ -13,16 +13,16 @@ use crate::permissions::Permissions;
 const NAMES_MAX: usize = 10_000;
 
 /// A secret or a folder in a KV mount.
-pub(super) struct Location {
-    pub(super) mount: Arc<Mount>,
+pub(crate) struct Location {
+    pub(crate) mount: Arc<Mount>,
     /// Path below the mount. The path of a folder is empty or ends in a slash.
-    pub(super) path: String,
-    pub(super) is_versioned: bool,
+    pub(crate) path: String,
+    pub(crate) is_versioned: bool,
 }
 
 impl Location {
     /// Finds the mount of a path that the parameter `field` gives.
-    pub(super) async fn find(
+    pub(crate) async fn find(
         permissions: &Permissions,
         view: &dyn View,
         field: &str,
@@ -70,22 +70,22 @@ impl Location {
         Ok(self)
     }
 
-    pub(super) fn is_folder(&self) -> bool {
+    pub(crate) fn is_folder(&self) -> bool {
         self.path.is_empty() || self.path.ends_with('/')
     }
 
     /// Returns the path of a secret below the mount. `name` is empty unless this is a folder.
-    pub(super) fn secret(&self, name: &str) -> String {
+    pub(crate) fn secret(&self, name: &str) -> String {
         format!("{}{name}", self.path)
     }
 
     /// Returns the path of a secret as users write it, such as `secret/app`.
-    pub(super) fn shown(&self, name: &str) -> String {
+    pub(crate) fn shown(&self, name: &str) -> String {
         format!("{}{}{name}", self.mount.path(), self.path)
     }
 
     /// Returns the API path of a secret, such as `secret/data/app` for the endpoint `data`.
-    pub(super) fn api(&self, endpoint: &str, name: &str) -> String {
+    pub(crate) fn api(&self, endpoint: &str, name: &str) -> String {
         match self.is_versioned {
             true => format!("{}{endpoint}/{}{name}", self.mount.path(), self.path),
             false => self.shown(name),

@@ -34,7 +34,7 @@ const FAMILIES: &[&str] = &[
 ];
 
 /// Single paths below `sys/` that exist in all namespaces. The empty one has the help of the mount.
-const PATHS: &[&str] = &["", "ha-status"];
+const PATHS: &[&str] = &["", "ha-status", "storage/raft/snapshot-recover"];
 
 /// First segments of the paths that control the server itself. Their error has another text.
 const OF_SERVER: &[&str] = &[

@@ -60,6 +60,9 @@ pub(super) fn is_wrapping(path: &str) -> bool {
 pub(super) fn special_parameters(path: &str) -> (&'static [&'static str], &'static [&'static str]) {
     match path.trim_end_matches('/') {
         "sys/kv/copy" | "sys/kv/move" => (&["source", "destination"], &[]),
+        "sys/storage/raft/snapshot-recover" => {
+            (&["mount", "kv", "policy", "dry_run", "overwrite", "force"], &[])
+        }
         "sys/policies/explain" => (&[], &["parameters"]),
         _ => (&[], &[]),
     }

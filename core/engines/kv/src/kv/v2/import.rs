@@ -16,6 +16,8 @@ use crate::{
     path,
 };
 
+pub(in crate::kv) mod recover;
+
 /// A secret with its settings and all its versions.
 pub struct History {
     /// Time at which the secret was created.

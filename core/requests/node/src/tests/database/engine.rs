@@ -95,6 +95,11 @@ impl Database {
         DATABASES.lock()[&server.namespace().mounts.at(path).unwrap().record.uuid].clone()
     }
 
+    /// Returns the database of the mount at `db/`. A recovered mount has a new one.
+    pub(super) fn of(server: &Server) -> Arc<Self> {
+        DATABASES.lock()[&server.namespace().mounts.at("db").unwrap().record.uuid].clone()
+    }
+
     /// Makes the simulated database leave the next call unanswered.
     pub(crate) fn ignore_next_call(&self) {
         self.unanswered.store(1, SeqCst);

@@ -180,3 +180,34 @@ async fn the_flag_holds_until_a_release_or_a_demotion() {
     west.node.begin_hold(&west.active()).await.unwrap();
     west.check(create_user(), Err(Code::InvalidRequest)).await;
 }
+
+#[tokio::test]
+async fn a_recovered_mount_serves_leases_and_holds_its_rotations_until_the_release() {
+    let mut west = Site::start("west").await;
+    let original = Database::mount(&west).await;
+    // This shared task stays open in the snapshot.
+    original.is_away.store(true, std::sync::atomic::Ordering::SeqCst);
+    west.call("db/admin", "", json!({})).await.unwrap_err();
+    let (archive, data) = (west.save_snapshot().await, json!({"mount": "db", "overwrite": true}));
+    west.recover(&archive, data.clone()).await.unwrap();
+    until("the task is held", async || west.active().intents.has_held()).await;
+    // A held mount that is removed drops its task.
+    let (first, (prefix, _)) = (Database::of(&west), super::folders(&west));
+    west.recover(&archive, data).await.unwrap();
+    super::wait_for_empty(&west, &format!("core/intents/{prefix}")).await;
+    west.restart().await;
+    periodic::run_all(&west.active()).await;
+    until("the task is held", async || west.active().intents.has_held()).await;
+    let database = Database::of(&west);
+    assert_eq!((first.calls(), database.calls()), (0, 0));
+    assert!(west.read("sys/hold").await["reasons"].to_string().contains("db/ was recovered"));
+    assert!(west.call("db/admin", "", json!({})).await.unwrap_err().public.contains("release"));
+
+    let lease = west.send(create_user()).await.unwrap().lease_id;
+    west.write("sys/leases/revoke", json!({"lease_id": lease})).await;
+    database.wait_for_users(0).await;
+    west.write("sys/hold/release", json!({})).await;
+    database.wait_for_users(1).await;
+    west.restart().await;
+    assert_eq!(west.read("sys/hold").await["held"], false);
+}

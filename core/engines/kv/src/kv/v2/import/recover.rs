@@ -1,0 +1,179 @@
+//! Writes secrets from a snapshot into a mount, in steps of one commit each.
+//!
+//! The secrets wait in a staging area under their original keys. `plan/<number>` lists them. A step
+//! writes the record of a secret with as many versions as fit, and further steps add the others. The
+//! record comes first, because a pending task deletes the versions that no record refers to.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use sdk::{Error, MountInfo, Result, View};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::kv::{
+    Secret, Secrets, v1,
+    v2::{record::Record, store::version_key},
+};
+
+/// Maximum size of the entries in one step, in bytes. A larger entry gets a step of its own.
+const STEP_BYTES_MAX: usize = 128 << 10;
+/// Number of writes of a step for the record, the removal of a replaced secret, and the progress.
+const RESERVED_WRITES: usize = 4;
+
+/// The meaning of a storage key of a KV mount.
+pub struct SecretEntry<'k> {
+    /// Path of the secret to which the entry belongs.
+    pub path: &'k str,
+    /// If the entry has the data of one version, the key of the secret's record.
+    pub version_of: Option<String>,
+}
+
+/// The position of a recovery in its plan.
+#[derive(Default, Deserialize, Serialize)]
+pub struct RecoveryProgress {
+    /// Number of the next item of the plan.
+    item: u64,
+    /// The next version of that secret, after its record was written.
+    version: Option<u64>,
+    /// Number of secrets that were left out, because clients have changed them meanwhile.
+    pub changed: u64,
+}
+
+/// A secret that a recovery writes.
+#[derive(Deserialize, Serialize)]
+pub struct PlannedSecret {
+    /// Key of the record in the staging area.
+    pub key: String,
+    /// The [stamp](Self::stamp) of the secret that may be replaced.
+    pub replaces: Option<String>,
+}
+
+impl<'k> SecretEntry<'k> {
+    /// Returns `None` if the key belongs to no secret. Records sort before their versions.
+    pub fn parse(key: &'k str) -> Option<Self> {
+        if let Some(path) = key.strip_prefix("keys/").or_else(|| key.strip_prefix(v1::PREFIX)) {
+            return Some(Self { path, version_of: None });
+        }
+        let (path, _number) = key.strip_prefix("versions/")?.rsplit_once('/')?;
+        Some(Self { path, version_of: Some(format!("keys/{path}")) })
+    }
+}
+
+impl PlannedSecret {
+    /// Returns the key of an item of the plan. The numbers begin at 0 and have no gaps.
+    pub fn key_of(number: u64) -> String {
+        format!("plan/{number}")
+    }
+
+    /// Returns a text that changes with each write to a secret, or `None` if the path is free.
+    pub async fn stamp(view: &dyn View, path: &str) -> Result<Option<String>> {
+        let Some(found) = Error::unless_damaged(load(view, path).await)? else {
+            return Ok(Some("damaged".to_owned()));
+        };
+        let Some(record) = found else { return Ok(None) };
+        let digest = crypto::sha256(&sdk::encode(path, &record)?);
+        Ok(Some(digest.map(|byte| format!("{byte:02x}")).concat()))
+    }
+
+    /// Reads the secret from the staging area, and returns it with its path.
+    pub async fn read(&self, staged: &dyn View) -> Result<(&str, Secret)> {
+        let version = if self.key.starts_with(v1::PREFIX) { "1" } else { "2" };
+        let path = SecretEntry::parse(&self.key).ok_or_else(missing)?.path;
+        Ok((path, open(staged, version)?.get(path).await?.ok_or_else(missing)?))
+    }
+}
+
+impl RecoveryProgress {
+    /// Does the next step in the `view` of a mount with this KV version. Returns false, and writes
+    /// nothing, at the end of the plan.
+    pub async fn advance(
+        &mut self,
+        view: &dyn View,
+        version: &str,
+        staged: &dyn View,
+    ) -> Result<bool> {
+        let key = PlannedSecret::key_of(self.item);
+        let Some(planned) = staged.peek(&key).await? else { return Ok(false) };
+        let planned: PlannedSecret = sdk::decode(&key, &planned)?;
+        let (path, secret) = planned.read(staged).await?;
+        let mut versions = secret.older_versions();
+        if let Some(next) = self.version {
+            // A client may have destroyed versions, or replaced the secret.
+            let records = [load(view, path).await?, load(staged, path).await?];
+            self.changed += u64::from(matches!(records, [None, _]));
+            versions.retain(|&number| {
+                let [live, saved] = records.each_ref().map(|record| {
+                    let record = record.as_ref().filter(|it| it.has_entry(number))?;
+                    Some(record.versions.get(&number)?.created)
+                });
+                number >= next && live == saved
+            });
+            self.version = copy_versions(view, staged, path, &versions, 0).await?;
+        } else if PlannedSecret::stamp(view, path).await? == planned.replaces {
+            let secrets = open(view, version)?;
+            secrets.remove(path).await?;
+            secrets.put(path, &secret)?;
+            self.version = copy_versions(view, staged, path, &versions, secret.bytes()).await?;
+        } else {
+            self.changed += 1;
+        }
+        self.item += u64::from(self.version.is_none());
+        Ok(true)
+    }
+}
+
+fn open<'v>(view: &'v dyn View, version: &str) -> Result<Secrets<'v>> {
+    let options = BTreeMap::from([("version".to_owned(), version.to_owned())]);
+    let mount = MountInfo { kind: "kv".to_owned(), options, ..MountInfo::default() };
+    Secrets::open(&mount, view).ok_or_else(|| Error::internal("not a KV mount"))
+}
+
+/// Reads the record of a secret in a mount of either KV version, without listing any keys.
+async fn load(view: &dyn View, path: &str) -> Result<Option<Record<Box<RawValue>>>> {
+    let (old, new) = (v1::key(path), format!("keys/{path}"));
+    match (view.get(&old).await?, view.get(&new).await?) {
+        (_, Some(value)) => sdk::decode(&new, &value).map(Some),
+        (Some(value), None) => sdk::decode(&old, &value).map(Record::from_version_1).map(Some),
+        (None, None) => Ok(None),
+    }
+}
+
+fn missing() -> Error {
+    Error::internal("a staged secret of a recovery is missing")
+}
+
+/// Copies as many versions as fit beside `used` bytes. Returns the first version that is left.
+async fn copy_versions(
+    view: &dyn View,
+    staged: &dyn View,
+    path: &str,
+    versions: &[u64],
+    mut used: usize,
+) -> Result<Option<u64>> {
+    for (count, &number) in versions.iter().enumerate() {
+        let key = version_key(path, number);
+        let data = staged.peek(&key).await?;
+        let bytes = key.len() + data.as_ref().map_or(0, Bytes::len);
+        let fits = count + RESERVED_WRITES < view.writes_max()
+            && used + bytes <= STEP_BYTES_MAX
+            && bytes <= view.value_room();
+        if used > 0 && !fits {
+            // Readers must not take versions of a replaced secret for the recovered ones.
+            let spare = view.writes_max().saturating_sub(count + RESERVED_WRITES);
+            for &later in versions.iter().skip(count).take(spare) {
+                if view.value_room() > key.len() {
+                    view.delete(&version_key(path, later))?;
+                }
+            }
+            return Ok(Some(number));
+        }
+        used += bytes;
+        match data {
+            Some(data) => view.put(&key, data)?,
+            // The data of a replaced secret must not take the place of a lost version.
+            None => view.delete(&key)?,
+        }
+    }
+    Ok(None)
+}

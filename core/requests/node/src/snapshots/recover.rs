@@ -1,0 +1,110 @@
+//! The node's side of the recovery of one mount, KV path or policy. `sys` has the steps.
+
+use std::{fs::File, sync::Arc};
+
+use async_trait::async_trait;
+use barrier::Transaction;
+use bytes::Bytes;
+use logical::{Error, Result};
+use plugin_api::EntryStream;
+use sys::RecoveryHost;
+
+use super::{archive::ArchiveEntries, blocking, checksums};
+use crate::{
+    Node,
+    active::{Active, cluster_record::CLUSTER, namespaces::NamespaceState},
+    errors::seal_error,
+};
+
+/// The activation and the namespace in which a recovery runs.
+pub(super) struct Host {
+    pub(super) node: Arc<Node>,
+    pub(super) active: Arc<Active>,
+    pub(super) namespace: Arc<NamespaceState>,
+}
+
+impl Host {
+    /// Compares the checksums that a seal has encrypted. Returns `None` if no seal decrypts them.
+    async fn matches_seal(&self, summary: &snapshot::Summary) -> Result<Option<bool>> {
+        let archives = &self.node.archives;
+        let key = archives.combined_key(&self.active).await?;
+        match archives.protection.unwrap(key.as_ref(), &summary.sealed).await {
+            Ok(checksums) => Ok(Some(summary.has_checksums(checksums.expose()))),
+            Err(seal::Error::Seal(error)) if error.retryable => {
+                Err(seal_error(seal::Error::Seal(error)))
+            }
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+#[async_trait]
+impl RecoveryHost for Host {
+    fn check_owns(&self, is_local: bool) -> Result<()> {
+        let Active { roles, performance, .. } = &*self.active;
+        let owns_local = roles.is_performance_secondary() && performance.has_data();
+        match !roles.is_dr_secondary() && (roles.owns_shared_data() || (is_local && owns_local)) {
+            true => Ok(()),
+            false => Err(Error::invalid(
+                "this cluster receives the data from its replication primary; recover it there, \
+                 from a snapshot of the primary",
+            )),
+        }
+    }
+
+    async fn authenticate(&self, archive: Arc<File>, force: bool) -> Result<()> {
+        let read = move || {
+            let mut cluster = Bytes::new();
+            let summary = snapshot::read(&archive, |key, value| {
+                if key == CLUSTER {
+                    cluster = value;
+                }
+                Ok(())
+            })?;
+            Ok((summary, cluster))
+        };
+        let ((summary, cluster), barrier) = (blocking(read).await?, &self.active.barrier);
+        let matches = match checksums::match_keyring(barrier, &summary) {
+            None if barrier.decrypt_entry(CLUSTER, &cluster).is_err() => {
+                return Err(Error::invalid(
+                    "the snapshot comes from a cluster with other encryption keys; use a snapshot \
+                     that this cluster has saved, or restore it as a test copy on a new cluster",
+                ));
+            }
+            None => self.matches_seal(&summary).await?,
+            known => known,
+        };
+        match matches {
+            Some(false) => Err(Error::invalid(
+                "the snapshot was changed after it was saved; use another copy of it",
+            )),
+            None if !force => Err(Error::invalid(
+                "no present key opens the checksums of the snapshot, so entries may have been \
+                 removed; if you trust the file, set force (the flag -force)",
+            )),
+            Some(true) | None => Ok(()),
+        }
+    }
+
+    fn entries(&self, archive: Arc<File>) -> Box<dyn EntryStream> {
+        Box::new(ArchiveEntries::read(archive))
+    }
+
+    fn begin(&self) -> Transaction {
+        self.active.begin()
+    }
+
+    async fn commit(&self, transaction: Transaction) -> Result<()> {
+        self.namespace.admit(&transaction, true).await?;
+        self.active.commit(transaction).await
+    }
+
+    fn pause_tasks(&self, prefix: &str, is_paused: bool) {
+        if is_paused {
+            self.active.detached.staging.lock().insert(prefix.to_owned());
+        } else {
+            self.active.detached.staging.lock().remove(prefix);
+            self.active.intents.release();
+        }
+    }
+}

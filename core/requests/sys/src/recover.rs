@@ -1,0 +1,166 @@
+//! `sys/storage/raft/snapshot-recover`: recovers one mount, KV path or policy from a snapshot.
+//!
+//! The keyring of the running cluster decrypts the snapshot (`source`). The data goes into a staging
+//! mount in many commits (`stage`), and the commit of the request decides that the recovery takes
+//! place. It turns the staging mount into the recovered mount (`mounts`), or stores the task that
+//! copies the secrets (`secrets`). A policy needs only that commit (`policies`).
+//!
+//! Besides `sudo`, the caller needs the permissions of the requests that would do the same by hand.
+
+use std::sync::Arc;
+
+use sdk::{Code, Context, Error, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
+use serde::{Deserialize, Serialize};
+
+pub use self::secrets::resume_recovery;
+use self::source::Source;
+use crate::{RecoveryHost, Services, permissions::Permissions};
+
+mod mounts;
+mod policies;
+mod secrets;
+mod source;
+mod stage;
+
+const PARAMETERS: [&str; 6] = ["mount", "kv", "policy", "dry_run", "overwrite", "force"];
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default)]
+struct Input {
+    /// Path of a secrets mount, such as "pki".
+    #[schemars(extend("format" = "path"))]
+    mount: String,
+    /// Path of a KV secret with its mount, such as "secret/app". A slash at the end means a folder.
+    #[schemars(extend("format" = "location"))]
+    kv: String,
+    /// Name of an ACL policy, in lower case.
+    policy: String,
+    /// Whether the request only checks, and changes nothing.
+    dry_run: bool,
+    /// Whether an existing mount, secret or policy is replaced. Its present content is lost.
+    overwrite: bool,
+    /// Whether a snapshot is accepted although nothing proves that it is complete.
+    force: bool,
+}
+
+#[derive(Clone, Default, JsonSchema, Serialize)]
+struct Output {
+    /// Number of mounts, secrets or policies that were recovered, or that a dry run would recover.
+    recovered: u64,
+    /// How many of these replace an existing one.
+    replaced: u64,
+    /// Number of secrets that were left out, because they exist.
+    skipped: u64,
+    /// Paths or names of the first 100 recovered objects.
+    names: Vec<String>,
+    #[serde(skip)]
+    warnings: Vec<String>,
+}
+
+/// One attempt of a request.
+struct Recovery<'a> {
+    sys: &'a Services,
+    cx: Context<'a>,
+    input: &'a Input,
+    permissions: Permissions,
+}
+
+pub(crate) fn routes(routes: &mut Routes<Services>) {
+    let help = "Recovers a secrets mount, a KV path or a policy from the snapshot in the body. The \
+                parameters are in the query.";
+    // A performance secondary cannot forward an upload, so it always runs the handler itself.
+    routes
+        .at("storage/raft/snapshot-recover", help)
+        .auth(PathAuth::Sudo)
+        .write(recover)
+        .writes(Writes::Local);
+}
+
+async fn recover(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<Output>> {
+    if cx.memo.is_detached() {
+        return secrets::finish(cx.memo).await;
+    }
+    // A mistyped dry run must not replace data.
+    if cx.request.data.iter().any(|(name, it)| !PARAMETERS.contains(&name.as_str()) || it == "") {
+        let known = PARAMETERS.join(", ");
+        return Err(Error::invalid(format!("a parameter is empty or unknown; use only {known}")));
+    }
+    // A snapshot has the data of all tenants, also of an earlier namespace with the same name.
+    if !cx.caller.is_some_and(|caller| caller.namespace.is_root()) {
+        let text = "permission denied: a recovery needs a token of the root namespace";
+        return Err(Error::new(Code::PermissionDenied, text));
+    }
+    sys.control.snapshots().recovery_host(&sys.namespace)?.check_owns(true)?;
+    let permissions = Permissions::of_caller(sys, &cx).await?;
+    let recovery = Recovery { sys, cx, input: &input, permissions };
+    match [&input.mount, &input.kv, &input.policy].map(|given| !given.is_empty()) {
+        [true, false, false] => mounts::recover(&recovery).await,
+        [false, true, false] => secrets::recover(&recovery).await,
+        [false, false, true] => policies::recover(&recovery).await,
+        _ => Err(Error::invalid("give exactly one of the query parameters mount, kv and policy")),
+    }
+}
+
+impl Recovery<'_> {
+    /// Returns the node's side of the recovery, if this cluster may write the local or shared data.
+    fn host(&self, is_local: bool) -> Result<Arc<dyn RecoveryHost>> {
+        let host = self.sys.control.snapshots().recovery_host(&self.sys.namespace)?;
+        host.check_owns(is_local).map(|()| host)
+    }
+
+    /// Receives the snapshot, and checks that this cluster has saved it.
+    async fn source(&self) -> Result<Source> {
+        let upload = self.cx.request.upload.as_ref().ok_or_else(|| {
+            Error::invalid(
+                "the request contains no snapshot; send it as the body, and name a namespace only \
+                 in the header X-Vault-Namespace",
+            )
+        })?;
+        let (archive, host) = (upload.file().await?, self.host(true)?);
+        host.authenticate(Arc::clone(&archive), self.input.force).await?;
+        Source::open(host, archive, self.sys).await
+    }
+
+    /// Fails unless the request allows to replace the object that `what` names.
+    fn check_overwrite(&self, what: &str) -> Result<()> {
+        match self.input.overwrite {
+            true => Ok(()),
+            false => Err(Error::invalid(format!(
+                "{what} exists, so nothing was changed; set overwrite (the flag -overwrite) to \
+                 replace its present content"
+            ))),
+        }
+    }
+
+    /// Keeps the result of reading the snapshot, and returns the conflict that repeats the handler.
+    /// Reading has no time limit, so the token, its policies and the time must be checked again.
+    fn repeat_with<T: Send + 'static>(&self, prepared: T) -> Error {
+        self.cx.memo.insert((), prepared);
+        mount::conflict()
+    }
+
+    /// Logs the recovery after the commit.
+    fn log(&self, object: String) {
+        let namespace = self.sys.namespace.path.to_string();
+        self.cx.view.on_commit(Box::new(move || {
+            tracing::info!(namespace, object, "a client has recovered data from a snapshot");
+        }));
+    }
+}
+
+impl Output {
+    fn of_one(name: &str, replaces: bool, warnings: Vec<String>) -> Self {
+        let names = vec![name.to_owned()];
+        Self { recovered: 1, replaced: replaces.into(), skipped: 0, names, warnings }
+    }
+
+    fn reply(&self) -> Result<Reply<Self>> {
+        let mut reply = Reply::new(self)?.audited(&["names"], &[]);
+        if self.replaced > 0 {
+            reply = reply.with_warning(
+                "Overwriting discards the versions and changes that came after the snapshot.",
+            );
+        }
+        Ok(self.warnings.iter().fold(reply, Reply::with_warning))
+    }
+}

@@ -1,0 +1,183 @@
+//! The recovery of a secrets mount. It gets a new UUID, so the deletion of its old data, which may
+//! still run here or on a secondary, cannot touch it.
+
+use std::sync::Arc;
+
+use access::RevokeMode;
+use logical::{Data, INTENTS, LOCAL, Operation, PeekView};
+use mount::{Mount, MountClass::Secret, MountRecord, mount::data_prefix, programs};
+use policy::Capability;
+use sdk::{Code, Error, Reply, Result};
+use serde_json::{Value, json};
+
+use super::{Output, Recovery, source::Source, stage::Stage};
+
+/// Secrets engines whose local data belongs to leases. An SSH password would be valid again.
+const WITH_LEASED_DATA: [&str; 3] = ["aws", "database", "ssh"];
+/// Folder of a PKI mount with the one-time keys for new ACME accounts, which may be spent by now.
+const EAB_KEYS: &str = "acme/eab/";
+
+/// A mount whose data is staged. All attempts of the request share it.
+struct Staged {
+    record: MountRecord,
+    _stage: Stage,
+}
+
+pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
+    let Recovery { sys, cx, input, permissions } = recovery;
+    let path = format!("{}/", input.mount.trim_matches('/'));
+    logical::path::check("mount", &path)?;
+    require_no_denial(recovery, &path)?;
+    let Some(staged) = cx.memo.get::<_, Arc<Staged>>(&()) else {
+        return Err(recovery.repeat_with(Arc::new(stage(recovery, &path).await?)));
+    };
+    let mut record = staged.record.clone();
+    if check_moved(recovery, &record, &path)? {
+        record.accessor = MountRecord::new(Secret, "", &record.kind).accessor;
+    }
+    let replaced = match input.dry_run {
+        true => permissions.mounts.at(&path),
+        false => permissions.mounts.publish(cx.view, record).await?,
+    };
+    // The policies and the mount table may have changed while the data was staged.
+    require(recovery, &staged.record, replaced.as_deref())?;
+    if !input.dry_run {
+        if replaced.is_some() {
+            sys.leases.revoke_prefix(cx.view, &path, RevokeMode::Queued, cx.now).await?;
+        }
+        recovery.log(format!("mount {path}"));
+    }
+    Output::of_one(&path, replaced.is_some(), warnings(&staged.record)).reply()
+}
+
+/// Checks the recovery, and copies the data into a staging mount.
+async fn stage(recovery: &Recovery<'_>, path: &str) -> Result<Staged> {
+    let (source, mounts) = (recovery.source().await?, &recovery.permissions.mounts);
+    let mut record = source.mount(path, None).await?;
+    let changes_others = mounts.check_recovery(&PeekView(recovery.cx.view), &record).await?;
+    // A new version of a transit key would take the number of a lost one.
+    record.is_held = changes_others || record.kind == "transit";
+    require(recovery, &record, mounts.at(path).as_deref())?;
+    check_moved(recovery, &record, path)?;
+    if let Some(known) = recovery.sys.control.programs().filter(|_| record.is_external) {
+        let (root, version) = (recovery.cx.view.in_namespace("")?, &record.config.plugin_version);
+        programs::find(&*root, &*known, Secret.into(), &record.kind, version).await?;
+        if record.plugin_uuid.is_empty() {
+            record.plugin_uuid = record.uuid.clone();
+        }
+    }
+    let mut stage = Stage::create(recovery, &record).await?;
+    copy(&source, &record, &mut stage).await?;
+    let record = MountRecord { uuid: stage.uuid.clone(), former_paths: Vec::new(), ..record };
+    Ok(Staged { record, _stage: stage })
+}
+
+/// Copies the data and the tasks of a mount, except those of its leases.
+async fn copy(source: &Source, record: &MountRecord, stage: &mut Stage) -> Result<()> {
+    let (prefix, local_tasks) = (data_prefix(Secret, &record.uuid), [INTENTS, LOCAL].concat());
+    let mut areas = vec!["", INTENTS];
+    if !WITH_LEASED_DATA.contains(&record.kind.as_str()) {
+        areas.push(LOCAL);
+    }
+    if !record.is_held {
+        areas.push(&local_tasks);
+    }
+    let mut entries = source.entries();
+    while let Some((key, stored)) = entries.next().await? {
+        if let Some((area, rest)) = key.split_once(&prefix)
+            && areas.contains(&area)
+            && !(record.kind == "pki" && rest.starts_with(EAB_KEYS))
+        {
+            stage.put(area, rest, source.decrypt(&key, &stored)?).await?;
+        }
+    }
+    stage.flush().await
+}
+
+/// Checks that the caller may enable this mount, and disable the one that it replaces.
+fn require(recovery: &Recovery<'_>, record: &MountRecord, replaced: Option<&Mount>) -> Result<()> {
+    let api = format!("sys/mounts/{}", record.path.trim_end_matches('/'));
+    let is_set = |value: &Value| {
+        ![json!(null), json!(false), json!(0), json!(""), json!([]), json!({})].contains(value)
+    };
+    let members = |value: Value| {
+        let mut members = value.as_object().cloned().unwrap_or_default();
+        members.retain(|_, value| is_set(value));
+        members
+    };
+    let parameters = members(json!({
+        "type": record.kind,
+        "options": record.options,
+        "local": record.local,
+        "config": members(json!(record.config)),
+    }));
+    recovery.permissions.require(Operation::Update, &api, &parameters)?;
+    let Some(replaced) = replaced else { return Ok(()) };
+    recovery.check_overwrite(&format!("the mount {}", record.path))?;
+    recovery.host(replaced.record.local)?;
+    recovery.permissions.require(Operation::Delete, &api, &Data::new())
+}
+
+/// Fails if a rule denies the caller a path in the mount, because the recovery writes all of them.
+fn require_no_denial(recovery: &Recovery<'_>, mount: &str) -> Result<()> {
+    let acl = &recovery.permissions.acl;
+    let depth = recovery.sys.namespace.path.matches('/').count() + mount.matches('/').count();
+    let rules = acl.resultant();
+    let groups = rules.as_object().into_iter().flatten().filter_map(|(_, it)| it.as_object());
+    for pattern in groups.flat_map(Data::keys) {
+        // A wildcard matches itself, so this path is an example of what the rule covers.
+        let path = format!("{mount}{}", pattern.splitn(depth + 1, '/').nth(depth).unwrap_or("*"));
+        if acl.denies(&path, Capability::Update) {
+            let text = format!("permission denied: your policies deny {path:?} in this mount");
+            return Err(Error::new(Code::PermissionDenied, text));
+        }
+    }
+    Ok(())
+}
+
+/// Reports whether a mount of the snapshot now exists at another path than `path`. Its data would
+/// then escape the policies for that path, so only a root token may continue.
+pub(super) fn check_moved(
+    recovery: &Recovery<'_>,
+    saved: &MountRecord,
+    path: &str,
+) -> Result<bool> {
+    let permissions = &recovery.permissions;
+    if permissions.mounts.by_accessor(&saved.accessor).is_none_or(|live| live.path() == path) {
+        return Ok(false);
+    }
+    let moved = format!("the mount {path} of the snapshot was moved to another path");
+    match (saved.is_external, permissions.acl.is_root()) {
+        (true, _) => Err(Error::invalid(format!(
+            "{moved}, and a plugin cannot serve it twice; move it back or disable it first"
+        ))),
+        (false, false) => Err(Error::new(
+            Code::PermissionDenied,
+            format!("permission denied: {moved}; move it back, or use a root token"),
+        )),
+        (false, true) => Ok(true),
+    }
+}
+
+fn warnings(record: &MountRecord) -> Vec<String> {
+    let of_engine = match record.kind.as_str() {
+        "pki" => Some(
+            "Certificate revocations after the snapshot are missing, so those certificates count as \
+             valid again. The same applies to ACME accounts, and to all revocations on performance \
+             secondaries. Revoke them again.",
+        ),
+        "transit" => Some(
+            "Key versions created after the snapshot are missing, so their ciphertexts cannot be \
+             decrypted.",
+        ),
+        "aws" | "database" => Some(
+            "Leases are not recovered, and credentials rotated after the snapshot are outdated.",
+        ),
+        _ => None,
+    };
+    let hold = record.is_held.then_some(match record.is_external {
+        true => "The plugin of this mount does not run until \"strongroom operator hold release\".",
+        false => "Rotations are held until \"strongroom operator hold release\".",
+    });
+    [of_engine, hold].into_iter().flatten().map(str::to_owned).collect()
+}

@@ -1,0 +1,290 @@
+//! The recovery of a KV secret or folder into an existing mount.
+//!
+//! The commit of the request stores a [`Task`] in the staging mount. The request then does its steps.
+//! After a crash, the next active node finishes them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use engine_kv::kv::{PlannedSecret, RecoveryProgress, Secret, SecretEntry};
+use logical::{
+    Data, Memo,
+    Operation::{Create, Delete, Update},
+    PrefixView, View,
+};
+use mount::{MountClass, MountRecord, keys, mount::data_prefix, staging};
+use sdk::{Error, Reply, Result};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Output, Recovery, mounts::check_moved, source::not_found, stage::Stage};
+use crate::{kv::location::Location, permissions::parameter};
+
+/// Maximum number of paths in a response.
+const NAMES_MAX: usize = 100;
+/// Maximum number of conflicts in a row, after which a request leaves the rest to the background.
+const CONFLICTS_MAX: u32 = 24;
+
+/// The stored task of a recovery that must be finished.
+#[derive(Deserialize, Serialize)]
+struct Task {
+    /// UUID of the mount that receives the secrets.
+    mount: String,
+    progress: RecoveryProgress,
+}
+
+/// Secrets that are staged. All attempts of the request share them.
+struct Staged {
+    target: Location,
+    stage: Stage,
+    output: Output,
+}
+
+/// The state of a recovery after one step.
+enum Step {
+    Continues,
+    /// The recovery has ended. Clients have changed this number of its secrets meanwhile.
+    Finished(u64),
+    /// The recovery was never committed, or its mount was disabled.
+    Dropped,
+}
+
+pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
+    let Recovery { cx, input, permissions, .. } = recovery;
+    if permissions.mounts.resolve(input.kv.trim_start_matches('/')).is_none() {
+        return Err(Error::invalid(
+            "kv is in no mount; enable a KV mount at its path, or recover the whole mount",
+        ));
+    }
+    let target = Location::find(permissions, cx.view, "kv", &input.kv).await?;
+    let mount = target.mount.record.uuid.clone();
+    let staged = match cx.memo.get::<_, Arc<Staged>>(&()) {
+        Some(staged) if staged.target.mount.record.uuid == mount => staged,
+        Some(_) => return Err(disabled()),
+        None => return Err(recovery.repeat_with(Arc::new(stage(recovery, target).await?))),
+    };
+    if input.dry_run {
+        return staged.output.reply();
+    }
+    let key = staging::task_key(&staged.stage.uuid);
+    cx.view
+        .put(&key, sdk::encode(&key, &Task { mount, progress: RecoveryProgress::default() })?)?;
+    recovery.log(format!("KV path {}", staged.target.shown("")));
+    Ok(Reply::pending())
+}
+
+/// Checks all secrets, and copies them into a staging mount.
+async fn stage(recovery: &Recovery<'_>, target: Location) -> Result<Staged> {
+    let (source, live) = (recovery.source().await?, &target.mount.record);
+    let saved = source.mount(&live.path, Some(&live.accessor)).await?;
+    check_moved(recovery, &saved, &live.path)?;
+    let loses_versions = saved.option("version") == "2" && !target.is_versioned;
+    if saved.kind != live.kind || saved.is_external || live.is_external || loses_versions {
+        return Err(Error::invalid(format!(
+            "the mount {} has another secrets engine or KV version in the snapshot; recover the \
+             whole mount",
+            live.path
+        )));
+    }
+    let stage = Stage::create(recovery, live).await?;
+    let mut staged = Staged { target, stage, output: Output::default() };
+    let (prefix, mut entries) = (data_prefix(MountClass::Secret, &saved.uuid), source.entries());
+    while let Some((full, stored)) = entries.next().await? {
+        if let Some(key) = full.strip_prefix(&prefix)
+            && let Some(entry) = SecretEntry::parse(key)
+            && let Some(name) = entry.path.strip_prefix(&staged.target.path)
+            && (name.is_empty() || staged.target.is_folder())
+        {
+            let value = source.decrypt(&full, &stored)?;
+            match &entry.version_of {
+                None => staged.add_record(recovery, name, key, value).await?,
+                Some(record) => staged.add_version(recovery, name, record, key, value).await?,
+            }
+        }
+    }
+    staged.conclude(recovery)?;
+    staged.stage.flush().await?;
+    Ok(staged)
+}
+
+impl Staged {
+    async fn add_record(
+        &mut self,
+        recovery: &Recovery<'_>,
+        name: &str,
+        key: &str,
+        value: Bytes,
+    ) -> Result<()> {
+        let transaction = self.stage.host.begin();
+        let view = self.stage.view(&transaction);
+        let path = self.target.secret(name);
+        let replaces = PlannedSecret::stamp(&self.target.mount.view(&view), &path).await?;
+        let overwrites = replaces.is_some() && recovery.input.overwrite;
+        let planned = PlannedSecret { key: key.to_owned(), replaces };
+        // This transaction is never committed. It lets the checks read what the task will read.
+        let trial = PrefixView::new(&view, self.stage.prefix.clone());
+        trial.put(key, value.clone())?;
+        self.require(recovery, name, &planned.read(&trial).await?.1, overwrites)?;
+        if planned.replaces.is_some() && !overwrites {
+            self.output.skipped += 1;
+            return Ok(());
+        }
+        self.put(recovery, name, key, value).await?;
+        let item = PlannedSecret::key_of(self.output.recovered);
+        let planned = sdk::encode(&item, &planned)?;
+        self.output.recovered += 1;
+        self.output.replaced += u64::from(overwrites);
+        if self.output.names.len() < NAMES_MAX {
+            self.output.names.push(self.target.shown(name));
+        }
+        self.stage.put("", &item, planned).await
+    }
+
+    async fn add_version(
+        &mut self,
+        recovery: &Recovery<'_>,
+        name: &str,
+        record: &str,
+        key: &str,
+        value: Bytes,
+    ) -> Result<()> {
+        let data = parameter("data", sdk::decode::<Value>(key, &value)?);
+        recovery.permissions.require(Create, &self.target.api("data", name), &data)?;
+        match self.stage.has(record).await? {
+            true => self.put(recovery, name, key, value).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Stages an entry if it leaves room for the task in its commit. Otherwise the task never ends.
+    async fn put(
+        &mut self,
+        recovery: &Recovery<'_>,
+        name: &str,
+        key: &str,
+        value: Bytes,
+    ) -> Result<()> {
+        let limit = recovery.cx.view.value_bytes_max();
+        if value.len() > limit {
+            return Err(Error::invalid(format!(
+                "the secret {:?} has more than {limit} bytes, so nothing was changed; raise the \
+                 limit of the storage backend, or recover the whole mount",
+                self.target.shown(name)
+            )));
+        }
+        self.stage.put("", key, value).await
+    }
+
+    /// Checks that the caller may write a secret with its settings.
+    fn require(
+        &self,
+        recovery: &Recovery<'_>,
+        name: &str,
+        secret: &Secret,
+        overwrites: bool,
+    ) -> Result<()> {
+        let permissions = &recovery.permissions;
+        let [data, metadata] = ["data", "metadata"].map(|it| self.target.api(it, name));
+        if !self.target.is_versioned {
+            let content = secret.current_data(recovery.cx.now)?.unwrap_or_default();
+            return permissions.require(if overwrites { Update } else { Create }, &data, &content);
+        }
+        for content in secret.contents() {
+            permissions.require(Create, &data, &parameter("data", content?))?;
+        }
+        permissions.require(Create, &metadata, &secret.settings())?;
+        if overwrites { permissions.require(Delete, &metadata, &Data::new()) } else { Ok(()) }
+    }
+
+    /// Fails if there is nothing to recover, and warns of skipped secrets.
+    fn conclude(&mut self, recovery: &Recovery<'_>) -> Result<()> {
+        let path = self.target.shown("");
+        let what = if self.target.is_folder() { "secret in" } else { "secret" };
+        match (self.output.recovered, self.output.skipped, self.target.is_folder()) {
+            (0, 0, _) => Err(not_found(&format!("{what} {path:?} (a folder ends in a slash)"))),
+            (0, _, true) => recovery.check_overwrite(&format!("each {what} {path:?}")),
+            (0, _, false) => recovery.check_overwrite(&format!("the {what} {path:?}")),
+            (_, 0, _) => Ok(()),
+            (_, skipped, _) => {
+                self.output.warnings.push(format!(
+                    "{skipped} secret(s) exist and are skipped, even if their versions are deleted \
+                     or destroyed. Set overwrite (the flag -overwrite) to replace them."
+                ));
+                Ok(())
+            }
+        }
+    }
+}
+
+/// Does all steps of the task that the request has stored, and returns the response.
+pub(super) async fn finish(memo: &Memo) -> Result<Reply<Output>> {
+    let staged = memo.get::<_, Arc<Staged>>(&());
+    let staged = staged.ok_or_else(|| Error::internal("no secrets are staged"))?;
+    let (stage, mut conflicts) = (&staged.stage, 0);
+    let changed = loop {
+        let attempt = async {
+            let transaction = stage.host.begin();
+            let state = step(&stage.view(&transaction), &stage.uuid).await?;
+            stage.host.commit(transaction).await.map(|()| state)
+        };
+        match attempt.await {
+            Ok(Step::Continues) => conflicts = 0,
+            Ok(Step::Finished(changed)) => break changed,
+            Ok(Step::Dropped) => return Err(disabled()),
+            Err(error) if error.is_conflict() && conflicts < CONFLICTS_MAX => conflicts += 1,
+            Err(error) => {
+                let text = "the recovery was interrupted, and the active node finishes it in the \
+                            background; check the secrets before you repeat the request";
+                return Err(Error::unconfirmed(text, error.with_cause()));
+            }
+        }
+    };
+    let mut output = staged.output.clone();
+    if changed > 0 {
+        output.recovered = output.recovered.saturating_sub(changed);
+        output.replaced = output.replaced.min(output.recovered);
+        output.skipped += changed;
+        output.warnings.push(format!(
+            "Clients have changed {changed} of these secrets during the recovery. They keep their \
+             new content."
+        ));
+    }
+    output.reply()
+}
+
+/// Does one step of the task at `key` if it belongs to a staging mount, and reports whether it does.
+/// `view` is the view of the namespace.
+pub async fn resume_recovery(view: &dyn View, key: &str, owns_shared_data: bool) -> Result<bool> {
+    let Some(uuid) = keys::owner(key, None).mount else { return Ok(false) };
+    match MountRecord::read(view, uuid).await?.filter(|record| record.is_staging()) {
+        None => return Ok(false),
+        Some(record) if !record.local && !owns_shared_data => {}
+        Some(_) if key != staging::task_key(uuid) => view.delete(key)?,
+        Some(_) => {
+            step(view, uuid).await?;
+        }
+    }
+    Ok(true)
+}
+
+/// Copies the next secret of a staging mount, or discards that mount.
+async fn step(view: &dyn View, uuid: &str) -> Result<Step> {
+    let (key, mut end) = (staging::task_key(uuid), Step::Dropped);
+    let stored = view.get(&key).await?.filter(|value| !value.is_empty());
+    if let Some(mut task) = stored.map(|value| sdk::decode::<Task>(&key, &value)).transpose()?
+        // The commit fails if the mount is disabled or upgraded after this read.
+        && let Some(record) = MountRecord::read(view, &task.mount).await?
+    {
+        let [staged, target] = [uuid, &task.mount]
+            .map(|it| PrefixView::new(view, data_prefix(MountClass::Secret, it)));
+        if task.progress.advance(&target, record.option("version"), &staged).await? {
+            return view.put(&key, sdk::encode(&key, &task)?).map(|()| Step::Continues);
+        }
+        end = Step::Finished(task.progress.changed);
+    }
+    staging::discard(view, uuid).map(|()| end)
+}
+
+fn disabled() -> Error {
+    Error::invalid("the mount was disabled or moved during the recovery; repeat the request")
+}

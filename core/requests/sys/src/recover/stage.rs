@@ -1,0 +1,101 @@
+//! Writes entries into a staging mount, in commits that each storage backend accepts.
+
+use std::sync::Arc;
+
+use barrier::Transaction;
+use bytes::Bytes;
+use logical::{Code, Error, Result, View};
+use mount::{MountClass, MountRecord, NamespaceView, mount::data_prefix, staging};
+
+use super::Recovery;
+use crate::RecoveryHost;
+
+/// Maximum size of the entries in one commit, in bytes. A larger entry gets a commit of its own.
+const BATCH_BYTES_MAX: usize = 128 << 10;
+
+/// A staging mount. Its tasks wait until this value is dropped. In a dry run, it writes nothing.
+pub(super) struct Stage {
+    pub(super) host: Arc<dyn RecoveryHost>,
+    pub(super) uuid: String,
+    /// Folder of the data within the namespace.
+    pub(super) prefix: String,
+    namespace_prefix: String,
+    /// The writes of the next commit. `None` in a dry run.
+    batch: Option<Transaction>,
+    writes: usize,
+    bytes: usize,
+}
+
+impl Stage {
+    /// Creates a staging mount for data of the mount `target`.
+    pub(super) async fn create(recovery: &Recovery<'_>, target: &MountRecord) -> Result<Self> {
+        let (host, record) = (recovery.host(target.local)?, target.staging());
+        let mut stage = Self {
+            batch: (!recovery.input.dry_run).then(|| host.begin()),
+            host,
+            uuid: record.uuid.clone(),
+            prefix: data_prefix(MountClass::Secret, &record.uuid),
+            namespace_prefix: recovery.sys.namespace.storage_prefix(),
+            writes: 0,
+            bytes: 0,
+        };
+        stage.host.pause_tasks(&stage.prefix, true);
+        if let Some(batch) = &stage.batch {
+            staging::create(&stage.view(batch), &record)?;
+        }
+        stage.flush().await?;
+        Ok(stage)
+    }
+
+    /// Returns the view of the namespace in a transaction.
+    pub(super) fn view<'t>(&self, transaction: &'t Transaction) -> NamespaceView<'t> {
+        NamespaceView::new(transaction, self.namespace_prefix.clone())
+    }
+
+    /// Adds an entry. `area` precedes the prefix of the mount, and is empty for its shared data.
+    pub(super) async fn put(&mut self, area: &str, key: &str, value: Bytes) -> Result<()> {
+        let key = format!("{}{area}{}{key}", self.namespace_prefix, self.prefix);
+        let bytes = key.len() + value.len();
+        let is_full = |batch: &Transaction| {
+            self.writes >= self.view(batch).writes_max()
+                || self.bytes + bytes > BATCH_BYTES_MAX
+                || bytes > batch.value_room()
+        };
+        if self.batch.as_ref().is_some_and(is_full) {
+            self.flush().await?;
+        }
+        if let Some(batch) = &self.batch {
+            batch.put(&key, value);
+            (self.writes, self.bytes) = (self.writes + 1, self.bytes + bytes);
+        }
+        Ok(())
+    }
+
+    /// Reports whether the shared data has an entry.
+    pub(super) async fn has(&self, key: &str) -> Result<bool> {
+        let Some(batch) = &self.batch else { return Ok(false) };
+        Ok(self.view(batch).peek(&format!("{}{key}", self.prefix)).await?.is_some())
+    }
+
+    /// Commits the entries that were added.
+    pub(super) async fn flush(&mut self) -> Result<()> {
+        let Some(batch) = &mut self.batch else { return Ok(()) };
+        let batch = std::mem::replace(batch, self.host.begin());
+        (self.writes, self.bytes) = (0, 0);
+        let text = "nothing was recovered";
+        self.host.commit(batch).await.map_err(|error| match error.code {
+            // Only the fate of staged data is unknown. A conflict must not repeat the handler,
+            // because the snapshot is still being read.
+            Code::Unconfirmed | Code::Conflict => {
+                Error::unavailable(format!("{text}; retry the request"), error.with_cause())
+            }
+            _ => Error { public: format!("{text}: {error}").into(), ..error },
+        })
+    }
+}
+
+impl Drop for Stage {
+    fn drop(&mut self) {
+        self.host.pause_tasks(&self.prefix, false);
+    }
+}

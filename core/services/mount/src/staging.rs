@@ -1,0 +1,126 @@
+//! Staging mounts, which collect data from a snapshot before one commit recovers it.
+//!
+//! A staging mount has a stored record, so that replication and path filters treat its data like that
+//! of the recovered mount. It is not in the mount table, so no request reaches it. It also has a
+//! task, which deletes the data unless the recovery takes place.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use logical::{Error, INTENTS, Result, View};
+
+use crate::{
+    Mount, MountClass,
+    MountClass::Secret,
+    MountRecord, MountTable,
+    enable::{MOUNTS_MAX, is_reserved},
+    mount::data_prefix,
+    start_purge,
+    table::{put_record, record_key},
+};
+
+/// Type of a staging mount. An older release shows it as an unusable mount at a path of its own.
+const KIND: &str = "recovering";
+/// Option of a staging mount with the path of the mount that receives the data.
+const TARGET: &str = "recovery_target";
+
+impl MountRecord {
+    /// Creates the record of a staging mount for data of this mount.
+    #[must_use]
+    pub fn staging(&self) -> Self {
+        let record = Self::new(Secret, "", KIND);
+        let options = Some(BTreeMap::from([(TARGET.to_owned(), self.path.clone())]));
+        Self { path: format!("{KIND}-{}/", record.uuid), options, local: self.local, ..record }
+    }
+
+    /// Reports whether this is the record of a staging mount.
+    pub fn is_staging(&self) -> bool {
+        self.kind == KIND && !self.is_external
+    }
+
+    /// Returns the full path by which path filters judge the mount.
+    pub fn filtered_path(&self, class: MountClass) -> String {
+        let path = if self.is_staging() { self.option(TARGET) } else { &self.path };
+        format!("{}{path}", class.prefix())
+    }
+
+    /// Reads the record of the secrets mount or staging mount with this UUID.
+    pub async fn read(view: &dyn View, uuid: &str) -> Result<Option<Arc<Self>>> {
+        view.get_parsed(&record_key(Secret, uuid)).await
+    }
+}
+
+/// Returns the storage key of the task of a staging mount.
+pub fn task_key(uuid: &str) -> String {
+    format!("{INTENTS}{}snapshot-recovery", data_prefix(Secret, uuid))
+}
+
+/// Stores a staging mount with an empty task.
+pub fn create(view: &dyn View, record: &MountRecord) -> Result<()> {
+    put_record(view, Secret, record)?;
+    view.put(&task_key(&record.uuid), Bytes::new())
+}
+
+/// Removes a staging mount. Its data is deleted in the background.
+pub fn discard(view: &dyn View, uuid: &str) -> Result<()> {
+    view.delete(&record_key(Secret, uuid))?;
+    view.delete(&task_key(uuid))?;
+    start_purge(view, Secret, uuid, None)
+}
+
+impl MountTable {
+    /// Checks that a mount of a snapshot can be recovered. Reports whether its background work
+    /// changes other systems.
+    pub async fn check_recovery(&self, view: &dyn View, record: &MountRecord) -> Result<bool> {
+        let (path, routes) = (&record.path, self.routes());
+        if is_reserved(path) {
+            return Err(Error::invalid(format!("cannot recover the built-in mount {path}")));
+        }
+        self.check_undamaged()?;
+        self.check_no_namespace(view, path).await?;
+        match routes.conflict(path).map(|mount| mount.path()) {
+            Some(taken) if taken != path => Err(Error::invalid(format!(
+                "path is already in use at {taken}; move or disable that mount first"
+            ))),
+            None if routes.all().len() >= MOUNTS_MAX => Err(Error::invalid(format!(
+                "the namespace has the maximum of {MOUNTS_MAX} mounts; disable one first"
+            ))),
+            Some(_) | None => {
+                let mount = self.open(&*self.catalog()?, Secret, record.clone())?;
+                Ok(!mount.backend.has_internal_intents())
+            }
+        }
+    }
+
+    /// Turns the staging mount with the UUID of `record` into a mount. Returns the mount that this
+    /// removes from the path. The caller revokes its leases in the same transaction.
+    pub async fn publish(
+        &self,
+        view: &dyn View,
+        record: MountRecord,
+    ) -> Result<Option<Arc<Mount>>> {
+        let routes = self.begin(view).await?;
+        self.check_recovery(view, &record).await?;
+        let replaced = routes.at(&record.path).cloned();
+        if let Some(replaced) = &replaced {
+            view.delete(&record_key(Secret, &replaced.record.uuid))?;
+            self.keep_removed(view, replaced)?;
+        }
+        view.delete(&task_key(&record.uuid))?;
+        put_record(view, Secret, &record)?;
+        let mount = Arc::new(self.open(&*self.catalog()?, Secret, record)?);
+        self.commit(view, routes.replaced(mount.path(), Some(Arc::clone(&mount))))?;
+        Ok(replaced)
+    }
+
+    /// Ends the hold of the recovered mount at `path`.
+    pub async fn release(&self, view: &dyn View, path: &str) -> Result<()> {
+        let (catalog, routes) = (self.catalog()?, self.begin(view).await?);
+        let Some(mount) = routes.at(path).filter(|it| it.record.is_held) else { return Ok(()) };
+        let record = MountRecord { is_held: false, ..mount.record.clone() };
+        put_record(view, mount.class, &record)?;
+        let kind = catalog.of(mount.class, &record);
+        let released = Arc::new(mount.with_record(record, kind, self.system));
+        self.commit(view, routes.replaced(path, Some(released)))
+    }
+}
