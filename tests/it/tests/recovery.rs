@@ -1,4 +1,4 @@
-//! Tests of recovery mode, `operator verify` and `operator snapshot verify` with real servers.
+//! Tests of recovery mode, `operator verify`, `snapshot verify` and `snapshot recover` with real servers.
 
 use std::{fs, process::Command};
 
@@ -136,4 +136,36 @@ async fn a_repair_reaches_all_nodes_of_a_raft_cluster() {
     let active = cluster.active().await;
     assert_eq!(cluster.members().await.len(), NODES);
     check(&cluster[active].server, &root, "read -field=max_versions kv/config", 0, "3");
+}
+
+#[tokio::test]
+async fn emergency_keys_verify_a_snapshot_without_its_kms() {
+    let seal =
+        format!("seal \"static\" {{ current_key_id = \"a\" current_key = \"{:064}\" }}\n", 7);
+    let server = TestServer::with_config(&format!("{FILE}{seal}")).await;
+    let root = &server.client(None).init(&one_recovery_key()).await.unwrap().root_token;
+    server.active().await;
+    for name in ["emergency", "second"] {
+        let (_, keys) = run(&server, root, &format!("operator seals create {name}"));
+        fs::write(server.folder().join(name), keys).unwrap();
+    }
+    check(&server, root, "operator snapshot save a.snap", 0, "");
+    let archive = fs::File::open(server.folder().join("a.snap")).unwrap();
+    for (file, left_out) in [("b.snap", "sys/policy/default"), ("c.snap", "core/keyring")] {
+        let file = fs::File::create(server.folder().join(file)).unwrap();
+        let mut writer = snapshot::Writer::new(file, 0, 0).unwrap();
+        let add = |key, value| if key == left_out { Ok(()) } else { writer.add(key, value) };
+        let summary = snapshot::read(&archive, add).unwrap();
+        writer.end().unwrap().finish(&summary.sealed).unwrap();
+    }
+    for (arguments, code, text) in [
+        ("emergency a.snap", 0, "intact"),
+        ("second -seal=second a.snap", 0, "intact"),
+        ("second -seal=emergency -config=server.hcl a.snap", 2, "do not open"),
+        ("second -seal=static a.snap", 2, "has no seal"),
+        ("emergency b.snap", 2, "was changed"),
+        ("emergency c.snap", 2, "not initialized"),
+    ] {
+        check(&server, "", &format!("operator snapshot verify -keys-file={arguments}"), code, text);
+    }
 }

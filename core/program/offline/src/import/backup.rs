@@ -29,10 +29,14 @@ pub struct VerifiedSnapshot {
     pub report: VerifyReport,
     /// Why a server could not load the data, although all entries can be decrypted.
     pub load_error: Option<String>,
+    /// Whether encrypted checksums prove that no entry was removed. Emergency keys do not open those
+    /// of older releases.
+    pub is_complete: bool,
 }
 
 /// Checks a snapshot with the seals of the configuration in `options`. Without a configuration, the
-/// snapshot must have a Shamir seal. `path` names the file in errors.
+/// snapshot must have a Shamir seal or an emergency seal. `seal` names the seal to which the keys
+/// belong, and `path` names the file in errors.
 ///
 /// Blocks the calling thread, and must not be called from an async runtime.
 pub fn verify_snapshot(
@@ -40,6 +44,7 @@ pub fn verify_snapshot(
     path: &Path,
     options: &ServerOptions,
     keys: &UnsealKeys<'_>,
+    seal: Option<&str>,
 ) -> Result<VerifiedSnapshot> {
     let config = match options.config.is_empty() {
         true => Config::from_texts("the defaults", &["storage \"inmem\" {}"], &|_| None)
@@ -62,7 +67,7 @@ pub fn verify_snapshot(
     let mut verified = Err(Error::new("the check has not run"));
     block_on(async {
         let plugins = Arc::new(Runtime::new(catalog));
-        verified = check(&scratch, &summary, &config, &plugins, keys).await;
+        verified = check(&scratch, &summary, &config, &plugins, keys, seal).await;
         Ok(())
     })?;
     scratch.check().map_err(Error::of)?;
@@ -92,13 +97,28 @@ async fn check(
     config: &Config,
     plugins: &Arc<Runtime>,
     keys: &UnsealKeys<'_>,
+    seal: Option<&str>,
 ) -> Result<VerifiedSnapshot> {
-    let seals = seals::open(plugins, config).await?;
-    let seal = keys::open(scratch, seals, &[], keys, &Reporter::new(&|_| ())).await?;
-    seal.check_snapshot(Some(summary)).await?;
+    let emergency = match seal.is_some() || config.seals.is_empty() {
+        true => keys::open_emergency(scratch, seal, keys).await?,
+        false => None,
+    };
+    let (seal, is_checked) = match emergency {
+        Some(seal) => (seal, false),
+        None => {
+            let seals = seals::open(plugins, config).await?;
+            let seal = keys::open(scratch, seals, &[], keys, &Reporter::new(&|_| ())).await?;
+            seal.check_snapshot(Some(summary)).await?;
+            (seal, true)
+        }
+    };
     let storage: Arc<dyn Storage> = Arc::new(scratch.clone());
     let barrier = Barrier::open(Arc::clone(&storage), seal.root_key()).await;
     let barrier = barrier.map_err(|error| Error::new(error.to_string()))?;
+    let matches = node::snapshot_matches_keyring(&barrier, summary);
+    if matches == Some(false) {
+        return Err(Error::new("the snapshot was changed after it was saved; save a new snapshot"));
+    }
     let mut report = VerifyReport::default();
     loop {
         let part = node::verify(&barrier, &storage, &report.next, Duration::MAX, None).await;
@@ -113,5 +133,5 @@ async fn check(
         let settings = setup::settings(config, plugins, no_metrics);
         load_error = node::load_on_trial(&barrier, &settings).await.err().map(|it| it.with_cause());
     }
-    Ok(VerifiedSnapshot { report, load_error })
+    Ok(VerifiedSnapshot { report, load_error, is_complete: is_checked || matches.is_some() })
 }

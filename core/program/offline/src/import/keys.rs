@@ -6,7 +6,7 @@
 use config::Location;
 use crypto::{RootKey, Secret};
 use import::Scratch;
-use seal::{ConfiguredSeal, Protection, SealConfig, UnsealOutcome, UnsealedKeys};
+use seal::{ConfiguredSeal, Protection, SHAMIR, SealConfig, SealName, UnsealOutcome, UnsealedKeys};
 use server::error::{Error, Result};
 
 use crate::migration::Reporter;
@@ -73,13 +73,38 @@ pub(super) async fn open(
         open_auto(&protection, old).await?
     } else {
         let (config, _) = protection.unseal_keys(None).map_err(unreadable)?;
-        let shamir = Shamir { protection: &protection, old, config };
-        match keys {
-            UnsealKeys::Given(read) => shamir.enter_given(&read().map_err(Error::new)?).await?,
-            UnsealKeys::Asked(ask) => shamir.ask(*ask).await?,
-        }
+        Shamir { protection: &protection, old, name: None, config }.open(keys).await?
     };
     Ok(OpenSeal { protection, keys, unseal })
+}
+
+/// Decrypts the root key of a snapshot with the keys of the seal `name`. Without a name, this takes
+/// the first emergency seal of a snapshot with auto-unseal, and returns `None` if there is none.
+pub(super) async fn open_emergency(
+    old: &Scratch,
+    name: Option<&str>,
+    keys: &UnsealKeys<'_>,
+) -> Result<Option<OpenSeal>> {
+    let protection = Protection::shamir();
+    match protection.load(old).await {
+        Ok(_) | Err(seal::Error::KindMismatch { .. }) => {}
+        Err(error) => return Err(unreadable(error)),
+    }
+    let mut seals = protection.seals();
+    seals.retain(|seal| seal.config.kind == SHAMIR);
+    let chosen =
+        seals.iter().find(|it| name.map_or(protection.is_auto(), |name| it.name.as_str() == name));
+    let Some(seal) = chosen else {
+        let names: Vec<_> = seals.iter().map(|seal| seal.name.as_str()).collect();
+        return name.map_or(Ok(None), |name| {
+            Err(Error::new(format!(
+                "the snapshot has no seal {name:?} with unseal keys; its seals with keys are {names:?}"
+            )))
+        });
+    };
+    let (name, config) = (Some(&seal.name), seal.config.clone());
+    let keys = Shamir { protection: &protection, old, name, config }.open(keys).await?;
+    Ok(Some(OpenSeal { protection, keys, unseal: Unseal::WithKeys }))
 }
 
 async fn load(protection: &Protection, old: &Scratch, old_seals: &[(String, Location)]) -> Result {
@@ -154,6 +179,8 @@ impl OpenSeal {
 struct Shamir<'a> {
     protection: &'a Protection,
     old: &'a Scratch,
+    /// `None` for the main seal.
+    name: Option<&'a SealName>,
     config: SealConfig,
 }
 
@@ -170,10 +197,17 @@ enum Entered {
 }
 
 impl Shamir<'_> {
+    async fn open(&self, keys: &UnsealKeys<'_>) -> Result<UnsealedKeys> {
+        match keys {
+            UnsealKeys::Given(read) => self.enter_given(&read().map_err(Error::new)?).await,
+            UnsealKeys::Asked(ask) => self.ask(*ask).await,
+        }
+    }
+
     async fn enter(&self, text: &Secret<String>) -> Result<Entered> {
         let Ok(key) = node::decode_key(text.expose()) else { return Ok(Entered::Malformed) };
         let before = self.entered();
-        Ok(match self.protection.enter_key(self.old, None, key).await {
+        Ok(match self.protection.enter_key(self.old, self.name, key).await {
             Ok(UnsealOutcome::Unsealed(keys)) => Entered::Unsealed(keys),
             Ok(UnsealOutcome::Progress(now)) if now.entered == before => Entered::Repeated,
             Ok(UnsealOutcome::Progress(_)) => Entered::Accepted,
@@ -233,7 +267,7 @@ impl Shamir<'_> {
     }
 
     fn entered(&self) -> usize {
-        self.protection.progress().entered
+        self.protection.unseal_keys(self.name).map_or(0, |(_, progress)| progress.entered)
     }
 
     fn needs(&self) -> String {

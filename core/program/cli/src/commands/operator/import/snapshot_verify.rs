@@ -29,6 +29,12 @@ const FLAGS: &[Flag] = &[
         "The file with the unseal keys: one key a line, or the output of \"strongroom operator \
          init\". \"-\" is standard input. Without this flag, the command asks for the keys.",
     ),
+    Flag::new(
+        &["seal"],
+        FlagType::Text,
+        "The name of the emergency seal to which the keys belong. Without -config, the default for \
+         a snapshot with auto-unseal is its first emergency seal.",
+    ),
 ];
 
 pub(in crate::commands::operator) const COMMAND: Command = Command {
@@ -63,9 +69,15 @@ fn run(args: &Args) -> Outcome {
         Some(_) => UnsealKeys::Given(&read),
         None => UnsealKeys::Asked(&ask_for_key),
     };
-    let verified =
-        verify_snapshot(&snapshot::open(args)?, Path::new(args.argument(0)), &options, &keys)
-            .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
+    let (path, seal) = (Path::new(args.argument(0)), args.flags.non_empty("seal"));
+    let verified = verify_snapshot(&snapshot::open(args)?, path, &options, &keys, seal)
+        .map_err(|error| Failure::remote(format!("Error verifying the snapshot: {error}")))?;
+    if !verified.is_complete {
+        out::warning(
+            "WARNING! These keys do not open the checksums of this snapshot, so the command cannot\n\
+             detect entries that someone has removed.",
+        );
+    }
     if let Some(why) = verified.load_error {
         out::error(&format!("A server could not load all data of the snapshot: {why}"));
         return Err(Failure::Exit(verify::DAMAGED));
