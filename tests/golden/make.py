@@ -521,6 +521,30 @@ def mfa() -> None:
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
+def recovery():
+    """Saves a held mount, a recovery of secrets that a crash has interrupted, and their snapshot."""
+    server = Server('storage "file" { path = "out/data" }')
+    server.write("sys/mounts/db", {"type": "database"})
+    server.write("sys/mounts/kv", {"type": "kv-v2"})
+    for number in range(200):
+        server.write(f"kv/data/{number // 2:03}", {"data": {"n": number}})
+    Path("out/a.snap").write_bytes(server.send("GET", "sys/storage/raft/snapshot")[1])
+    nonce = server.write("sys/rotate/root/init", {"secret_shares": 1, "secret_threshold": 1})["data"]["nonce"]
+    replies = [server.write("sys/rotate/root/update", {"key": key, "nonce": nonce}) for key in server.facts["keys"]]
+    server.facts["keys"] = replies[-1]["data"]["keys"]
+    for number in range(100):
+        server.write(f"kv/metadata/{number:03}", method="DELETE")
+    command = [PROGRAM, "operator", "snapshot", "recover"]
+    variables = {"VAULT_ADDR": server.url, "VAULT_TOKEN": server.facts["tokens"]["root"], "VAULT_MAX_RETRIES": "0"}
+    subprocess.run([*command, "-mount=db", "-overwrite", "out/a.snap"], env=variables, check=True)
+    with subprocess.Popen([*command, "-kv=kv/", "out/a.snap"], env=variables) as client:
+        while client.poll() is None and server.send("GET", "kv/data/000")[0] != 200:
+            pass
+        assert server.send("GET", "kv/data/050")[0] == 404, "the recovery was too fast; try again"
+        server.stop(crash=True)
+    Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
+
+
 def imported() -> None:
     """Saves the result of importing a snapshot of the program `vault`. Vault has issued all its tokens."""
     os.mkdir("raft")
@@ -553,7 +577,7 @@ def vault():
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
 STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, dynamodb, logins, secondaries,
-                                           moved, engines, plugins, programs, providers, mfa, imported, vault]}
+                                           moved, engines, plugins, programs, providers, mfa, recovery, imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

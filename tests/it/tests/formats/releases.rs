@@ -231,3 +231,32 @@ async fn the_engines_of_d0c6b7de_open() {
     }
     assert_usable(&fixture, &server).await;
 }
+
+#[tokio::test]
+async fn a_mount_is_recovered_from_the_snapshot_of_7ac64174() {
+    let fixture = Fixture::new("7ac64174/raft.tar.gz");
+    let config = format!("{SETTINGS}{}", crate::support::FILE);
+    let (server, _, own) = TestServer::unsealed(&config).await;
+    let file = fixture.path("raft.snap");
+    crate::snapshots::run(&server, &own.root_token, &["restore", "-force"], &file);
+    fixture.unseal(&server).await;
+    let root = server.client(Some(fixture.token("root")));
+    let read = async || root.read("kv2/metadata/app").await.unwrap().unwrap().json.unwrap();
+    let saved = read().await;
+    root.delete("sys/mounts/kv2").await.unwrap();
+    crate::snapshots::run(&server, fixture.token("root"), &["recover", "-mount=kv2"], &file);
+    assert_eq!(read().await["data"], saved["data"]);
+}
+
+#[tokio::test]
+async fn the_interrupted_recovery_of_0c5e29fc_is_finished() {
+    let fixture = Fixture::new("0c5e29fc/recovery.tar.gz");
+    let server = TestServer::with_config(&format!("{SETTINGS}{}", fixture.file_stanza())).await;
+    fixture.unseal(&server).await;
+    let root = server.client(Some(fixture.token("root")));
+    server.until("finish", async |_| root.read("kv/data/099").await.unwrap().is_some()).await;
+    assert!(root.read("sys/hold").await.unwrap().unwrap().text.contains("db/ was recovered"));
+    // Only the keyring opens the checksums, because the snapshot precedes a rekey.
+    let arguments = ["recover", "-mount=db", "-overwrite"];
+    crate::snapshots::run(&server, fixture.token("root"), &arguments, &fixture.path("a.snap"));
+}
