@@ -1,6 +1,7 @@
 //! The settings of the stanza `seal "awskms" { … }`. They have the names that Vault uses.
 
-use plugin_api::{Result, Secret, Settings, settings::invalid};
+use plugin_api::{Result, Settings, settings::invalid};
+use watched::Credential;
 
 #[cfg(test)]
 mod tests;
@@ -31,7 +32,7 @@ pub(crate) enum Credentials {
     /// a token file, the container, or the instance.
     Default,
     /// AWS access key that is set in the `seal` stanza.
-    Key { id: Secret<String>, secret: Secret<String>, session_token: Option<Secret<String>> },
+    Key { id: Credential, secret: Credential, session_token: Option<Credential> },
     /// Profile in a shared credentials file. A missing value means the default of AWS.
     Profile { file: Option<String>, name: Option<String> },
     /// File with a token that AWS exchanges for the credentials of a role, for example the token of
@@ -45,6 +46,14 @@ pub(crate) struct Role {
     pub(crate) arn: String,
     /// Name of the IAM role session, as shown in AWS CloudTrail.
     pub(crate) session_name: Option<String>,
+}
+
+impl Credentials {
+    /// Returns a number that grows when a file with a part of the access key changes.
+    pub(crate) fn version(&self) -> u64 {
+        let Self::Key { id, secret, session_token } = self else { return 0 };
+        [id, secret].into_iter().chain(session_token).map(Credential::version).sum()
+    }
 }
 
 impl Config {
@@ -84,9 +93,9 @@ fn credentials(
     settings: &mut Settings,
     environment: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Credentials> {
-    let id = settings.take_secret("access_key", environment)?;
-    let secret = settings.take_secret("secret_key", environment)?;
-    let session_token = settings.take_secret("session_token", environment)?;
+    let id = Credential::take(settings, "access_key", environment)?;
+    let secret = Credential::take(settings, "secret_key", environment)?;
+    let session_token = Credential::take(settings, "session_token", environment)?;
     let file = settings.take_filled("shared_creds_filename");
     let name = settings.take_filled("shared_creds_profile");
     if id.is_none() && session_token.is_some() {

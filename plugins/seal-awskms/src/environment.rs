@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use plugin_api::EnvironmentLookup;
+use watched::Credential;
 
 use crate::config::{Config, Credentials};
 
@@ -13,10 +14,10 @@ pub(crate) fn variables(
     environment: &EnvironmentLookup,
 ) -> HashMap<String, String> {
     let mut variables = cloud::aws::variables(&**environment);
-    let region = config.region.as_deref().map(|region| ("AWS_REGION", Some(region)));
+    let region = config.region.clone().map(|region| ("AWS_REGION", Some(region)));
     for (name, value) in credentials(&config.credentials).into_iter().chain(region) {
         match value {
-            Some(value) => variables.insert(name.to_owned(), value.to_owned()),
+            Some(value) => variables.insert(name.to_owned(), value),
             None => variables.remove(name),
         };
     }
@@ -25,28 +26,29 @@ pub(crate) fn variables(
 
 /// Returns the AWS environment variables that select a source of credentials. A variable with the
 /// value `None` must not be set.
-fn credentials(source: &Credentials) -> Vec<(&'static str, Option<&str>)> {
+fn credentials(source: &Credentials) -> Vec<(&'static str, Option<String>)> {
+    let text = |credential: &Credential| credential.get().expose().clone();
     match source {
         Credentials::Default => Vec::new(),
         Credentials::Key { id, secret, session_token } => vec![
-            ("AWS_ACCESS_KEY_ID", Some(id.expose())),
-            ("AWS_SECRET_ACCESS_KEY", Some(secret.expose())),
-            ("AWS_SESSION_TOKEN", session_token.as_ref().map(|token| token.expose().as_str())),
+            ("AWS_ACCESS_KEY_ID", Some(text(id))),
+            ("AWS_SECRET_ACCESS_KEY", Some(text(secret))),
+            ("AWS_SESSION_TOKEN", session_token.as_ref().map(text)),
         ],
         Credentials::Profile { file, name } => {
-            let file = file.as_deref().map(|file| ("AWS_SHARED_CREDENTIALS_FILE", Some(file)));
-            let name = name.as_deref().map(|name| ("AWS_PROFILE", Some(name)));
+            let file = file.clone().map(|file| ("AWS_SHARED_CREDENTIALS_FILE", Some(file)));
+            let name = name.clone().map(|name| ("AWS_PROFILE", Some(name)));
             let key = Some(("AWS_ACCESS_KEY_ID", None));
             [file, name, key].into_iter().flatten().collect()
         }
         Credentials::WebIdentity { token_file, role } => vec![
-            ("AWS_WEB_IDENTITY_TOKEN_FILE", Some(token_file)),
-            ("AWS_ROLE_ARN", Some(&role.arn)),
-            ("AWS_ROLE_SESSION_NAME", role.session_name.as_deref()),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", Some(token_file.clone())),
+            ("AWS_ROLE_ARN", Some(role.arn.clone())),
+            ("AWS_ROLE_SESSION_NAME", role.session_name.clone()),
             // The SDK prefers access keys and profiles to a token file.
             ("AWS_ACCESS_KEY_ID", None),
-            ("AWS_CONFIG_FILE", Some("/dev/null")),
-            ("AWS_SHARED_CREDENTIALS_FILE", Some("/dev/null")),
+            ("AWS_CONFIG_FILE", Some("/dev/null".to_owned())),
+            ("AWS_SHARED_CREDENTIALS_FILE", Some("/dev/null".to_owned())),
         ],
     }
 }

@@ -117,17 +117,21 @@ async fn trust(config: &Config, variables: HashMap<String, String>) -> Result<Tr
 /// Reads the client certificate, for a proxy or gateway that asks for one.
 fn identity(environment: &EnvironmentLookup) -> Result<Option<Identity>> {
     let [certificate_variable, key_variable] = IDENTITY_VARIABLES;
-    let invalid = |problem: &dyn std::fmt::Display| {
+    let invalid = move |problem: &dyn std::fmt::Display| {
         let message = format!("the variables {certificate_variable} and {key_variable}: {problem}");
         Error::new(ErrorKind::ConfigInvalid, message)
     };
-    let read = |path: String| {
-        tls::read(Path::new(&path)).map_err(|error| invalid(&format!("{path}: {error}")))
-    };
     match IDENTITY_VARIABLES.map(|name| environment(name).filter(|path| !path.is_empty())) {
         [Some(certificate), Some(key)] => {
-            let identity = Identity::from_pem(&read(certificate)?, &read(key)?, None);
-            identity.map(Some).map_err(|error| invalid(&error))
+            let identity = Identity::watch(move |files| {
+                let mut read = |path: &str| {
+                    tls::read_watched(files, Path::new(path))
+                        .map_err(|error| invalid(&format!("{path}: {error}")))
+                };
+                Identity::from_pem(&read(&certificate)?, &read(&key)?, None)
+                    .map_err(|error| invalid(&error))
+            });
+            identity.map(Some)
         }
         [None, None] => Ok(None),
         _ => Err(invalid(&"only one is set; set both")),

@@ -7,10 +7,12 @@ use aws_sdk_kms::{
 };
 use plugin_api::{Blob, EnvironmentLookup, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use tokio::{sync::Mutex, time::timeout};
+use watched::Watched;
 
 use crate::{
     client::{DEFAULT_REGION, Kms, connect},
     config::Config,
+    environment::variables,
     error::convert,
     http::Http,
 };
@@ -27,21 +29,25 @@ pub(crate) struct KmsSeal {
     config: Config,
     environment: EnvironmentLookup,
     http: Http,
-    /// KMS client with the current credentials. The next call creates it if it is missing.
-    client: Mutex<Option<Kms>>,
+    profiles: Watched<()>,
+    /// KMS client, with the version of its credential files. The next call creates a missing one.
+    client: Mutex<Option<(Kms, u64)>>,
 }
 
 impl KmsSeal {
     pub(crate) fn new(config: Config, environment: EnvironmentLookup, http: Http) -> Self {
-        Self { config, environment, http, client: Mutex::default() }
+        let profiles = cloud::aws::profile_changes(variables(&config, &environment));
+        Self { config, environment, http, profiles, client: Mutex::default() }
     }
 
     async fn client(&self) -> Client {
         let mut current = self.client.lock().await;
-        if let Some(kms) = &*current {
+        let version = self.profiles.version() + self.config.credentials.version();
+        if let Some((kms, _)) = current.as_ref().filter(|(_, read)| *read == version) {
             return kms.client.clone();
         }
-        current.insert(connect(&self.config, &self.environment, &self.http).await).client.clone()
+        let kms = connect(&self.config, &self.environment, &self.http).await;
+        current.insert((kms, version)).0.client.clone()
     }
 
     /// Runs an AWS KMS call until its deadline. Drops the client if a new one may work better.
@@ -55,7 +61,7 @@ impl KmsSeal {
         if let Err(error) = &mut result
             && let Ok(mut kms) = self.client.try_lock()
         {
-            let has_default_region = kms.as_ref().is_some_and(|kms| kms.has_default_region);
+            let has_default_region = kms.as_ref().is_some_and(|(kms, _)| kms.has_default_region);
             if has_default_region {
                 error.message += &format!("; no region is set, so the seal uses {DEFAULT_REGION}");
             }

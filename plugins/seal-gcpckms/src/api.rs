@@ -62,7 +62,7 @@ impl Api {
         let header = |name| response.headers().get(name)?.to_str().ok();
         self.pause.note(response.status().as_u16(), header);
         if response.status() == StatusCode::UNAUTHORIZED {
-            self.login.forget().await;
+            self.login.forget();
         }
         decode(&response)
     }

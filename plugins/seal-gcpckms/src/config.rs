@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use cloud::gcp::CredentialSettings;
 use http::{HeaderMap, HeaderValue, Uri, header::USER_AGENT};
 use plugin_api::{Result, Settings, settings::invalid};
+use watched::Credential;
 
 /// Settings of Vault that are accepted without effect, with the reason.
 const WITHOUT_EFFECT: [(&str, &str); 1] = [("key_not_required", "a seal always needs a key")];
@@ -69,7 +70,7 @@ fn take_credentials(
 ) -> Result<CredentialSettings> {
     let names @ [text, path] = ["credentials_json", "credentials"];
     let path = settings.take_secret(path, environment)?.map(|path| path.expose().clone());
-    let text = settings.take_secret(text, environment)?;
+    let text = Credential::take(settings, text, environment)?;
     let mut credentials = CredentialSettings::find(text, path, names, environment)?;
     if let Some(only_type) = settings.take_filled("credentials_type") {
         if credentials.is_machine() {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use plugin_api::{Result, Settings, settings::invalid};
+use watched::Credential;
 
 use crate::{
     key::KeyName,
@@ -58,7 +59,7 @@ impl Config {
             return invalid("lib", "is missing; set it to the path of the PKCS#11 library");
         };
         let filter = token_filter(&mut settings, token_label?)?;
-        let Some(pin) = settings.take_secret("pin", environment)? else {
+        let Some(pin) = Credential::take(&mut settings, "pin", environment)? else {
             return invalid("pin", "is missing; set it to the PIN of the token's user");
         };
         let key = key_name(&mut settings, key_label?.unwrap_or_default())?;

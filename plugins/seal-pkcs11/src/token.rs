@@ -1,7 +1,5 @@
 //! Selection of the PKCS#11 token in the HSM, and the login to it.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-
 use cryptoki::{
     context::Pkcs11,
     error::{Error as Pkcs11Error, RvError},
@@ -9,7 +7,9 @@ use cryptoki::{
     slot::Slot,
     types::AuthPin,
 };
+use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result, Secret};
+use watched::Credential;
 
 use crate::error::convert;
 
@@ -17,10 +17,17 @@ use crate::error::convert;
 #[derive(Debug)]
 pub(crate) struct Token {
     pub(crate) filter: TokenFilter,
-    pub(crate) pin: Secret<String>,
+    pub(crate) pin: Credential,
+    last_login: Mutex<LastLogin>,
+}
+
+/// The PIN in use. The PIN of a changed file replaces it only after the token has refused it.
+#[derive(Debug)]
+struct LastLogin {
+    pin: Secret<String>,
     /// Whether the PKCS#11 token has refused the PIN. A token locks itself after a few wrong PINs,
     /// and the server repeats its attempts to unseal.
-    is_pin_refused: AtomicBool,
+    is_refused: bool,
 }
 
 /// Properties that select a PKCS#11 token. `None` means any value.
@@ -33,23 +40,38 @@ pub(crate) struct TokenFilter {
 }
 
 impl Token {
-    pub(crate) fn new(filter: TokenFilter, pin: Secret<String>) -> Self {
-        Self { filter, pin, is_pin_refused: AtomicBool::new(false) }
+    pub(crate) fn new(filter: TokenFilter, pin: Credential) -> Self {
+        let last_login = Mutex::new(LastLogin { pin: pin.get(), is_refused: false });
+        Self { filter, pin, last_login }
     }
 
     /// Opens a PKCS#11 session and logs in. The end of the session is also the logout.
     pub(crate) fn log_in(&self, library: &Pkcs11) -> Result<Session> {
-        if self.is_pin_refused.load(Ordering::Relaxed) {
+        let mut last = self.last_login.lock();
+        let result = self.try_pin(library, &mut last);
+        if result.as_ref().is_err_and(|error| error.kind == ErrorKind::Unauthenticated) {
+            let pin = self.pin.get();
+            if pin != last.pin {
+                // A login resets the token's count of wrong PINs before other nodes add to it.
+                *last = LastLogin { pin, is_refused: false };
+                return self.try_pin(library, &mut last);
+            }
+        }
+        result
+    }
+
+    fn try_pin(&self, library: &Pkcs11, last: &mut LastLogin) -> Result<Session> {
+        if last.is_refused {
             return Err(pin_refused());
         }
         // AWS CloudHSM needs read-write sessions.
         let session = library.open_rw_session(self.filter.find(library)?).map_err(convert)?;
-        let pin = AuthPin::from(self.pin.expose().as_str());
+        let pin = AuthPin::from(last.pin.expose().as_str());
         match session.login(UserType::User, Some(&pin)) {
             // Another plugin in this process may have logged in.
             Ok(()) | Err(Pkcs11Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(session),
             Err(Pkcs11Error::Pkcs11(RvError::PinIncorrect, _)) => {
-                self.is_pin_refused.store(true, Ordering::Relaxed);
+                last.is_refused = true;
                 Err(pin_refused())
             }
             Err(error) => Err(convert(error)),
@@ -79,7 +101,7 @@ impl TokenFilter {
 }
 
 fn pin_refused() -> Error {
-    let message = "the HSM refused the PIN; correct \"pin\" and restart the server, which does \
-                   not try this PIN again, because the token could lock itself";
+    let message = "the HSM refused the PIN; correct its file, or correct \"pin\" and restart the \
+                   server, which does not try this PIN again, because the token could lock itself";
     Error::new(ErrorKind::Unauthenticated, message)
 }

@@ -43,7 +43,7 @@ impl Api {
     ) -> Result<Value> {
         let call = async {
             self.pause.wait(op, "the server").await?;
-            let token = self.config.token.header()?;
+            let token = self.config.token.as_ref().map(|token| (*token.get()).clone());
             let body = body.map(|body| Bytes::from(body.to_string()));
             let response = self.send(path, token.as_ref(), body).await?;
             let header = |name| response.headers().get(name)?.to_str().ok();
@@ -141,9 +141,11 @@ fn classify(status: u16, reason: &str, has_token: bool) -> (ErrorKind, &'static 
     let says = |text| reason.contains(text);
     match status {
         300..400 => (Unavailable, "; the redirects do not end, so check \"api_addr\" of its nodes"),
-        400 if says("key not found") || says("unknown key type") => {
-            (PermissionDenied, "; the key does not exist, so create it or correct \"key_name\"")
-        }
+        400 if says("key not found") || says("unknown key type") => (
+            PermissionDenied,
+            "; the key does not exist, so restore it or correct \"key_name\"; a new key with this \
+             name does not unseal existing data",
+        ),
         400 if says("too old") => (PermissionDenied, "; lower min_decryption_version of the key"),
         400 if says("context") => (PermissionDenied, "; use a key without derivation"),
         400 => (InvalidArgument, ""),

@@ -8,7 +8,10 @@ use http::HeaderValue;
 use plugin_api::{Result, Settings, settings::invalid};
 use reqwest::Url;
 
-use crate::{token::Token, transport::Transport};
+use crate::{
+    token::{self, Token},
+    transport::Transport,
+};
 
 /// Prefix of key IDs if the stanza sets none. Vault uses it for a seal without a `name`.
 const DEFAULT_PREFIX: &str = "transit";
@@ -19,7 +22,8 @@ const PATH_BYTES_MAX: usize = 1024;
 pub(crate) struct Config {
     pub(crate) address: Address,
     pub(crate) transport: Transport,
-    pub(crate) token: Token,
+    /// Without a token, an agent at the address must add one.
+    pub(crate) token: Option<Token>,
     pub(crate) namespace: Option<HeaderValue>,
     /// Path of the transit engine, without slashes at its ends.
     pub(crate) mount_path: String,
@@ -56,7 +60,7 @@ impl Config {
         let prefix = settings.take("key_id_prefix").unwrap_or_else(|| DEFAULT_PREFIX.to_owned());
         let config = Self {
             transport: Transport::take(&mut settings, &address, environment)?,
-            token: Token::take(&mut settings, environment)?,
+            token: token::take(&mut settings, environment)?,
             // The path has no control characters, so it is a valid header.
             namespace: namespace.and_then(|path| HeaderValue::try_from(path).ok()),
             key_id_prefix: if prefix.ends_with('/') { prefix } else { format!("{prefix}/") },

@@ -36,15 +36,12 @@ struct History {
 
 /// Renews the token until the task is aborted.
 pub(crate) async fn run(api: Arc<Api>) {
-    let source = &api.config.token;
-    if matches!(source, Token::Missing) {
-        return;
-    }
+    let Some(source) = &api.config.token else { return };
     loop {
-        let (token, mut history) = (source.header().ok().flatten(), History::default());
+        let (token, mut history) = (source.get(), History::default());
         loop {
             let pause = history.attempt(&api).await.clamp(PAUSE_MIN, PAUSE_MAX);
-            if timeout(pause, replaced(source, token.as_ref())).await.is_ok() {
+            if timeout(pause, replaced(source, &token)).await.is_ok() {
                 break;
             }
         }
@@ -52,11 +49,11 @@ pub(crate) async fn run(api: Arc<Api>) {
 }
 
 /// Waits until the token's file has another token. Never returns for a token without a file.
-async fn replaced(source: &Token, token: Option<&HeaderValue>) {
-    if !matches!(source, Token::File(_)) {
+async fn replaced(source: &Token, token: &HeaderValue) {
+    if source.is_fixed() {
         return std::future::pending().await;
     }
-    while !source.header().is_ok_and(|present| present.as_ref() != token) {
+    while *source.get() == *token {
         sleep(FILE_PERIOD).await;
     }
 }

@@ -11,6 +11,7 @@ use reqwest::{
     dns::{Addrs, Name, Resolve, Resolving},
 };
 use tls::{Identity, Trust, Verification};
+use watched::{Credential, Files};
 
 use crate::config::Address;
 
@@ -134,25 +135,32 @@ fn take_trust(settings: &mut Settings) -> Result<Trust> {
         [None, Some(text), _] => {
             Trust::from_pem(text.as_bytes()).or_else(|error| unusable("tls_ca_cert_bytes", &error))
         }
-        [None, None, Some(path)] => trust_of_path(&path),
+        [None, None, Some(path)] => Trust::from_path(Path::new(&path))
+            .or_else(|error| invalid("tls_ca_path", &format!("names {error}"))),
         [file, ..] => {
             outbound::trust(file.as_deref().map(Path::new), "the setting \"tls_ca_cert\"")
         }
     }
 }
 
-fn trust_of_path(path: &str) -> Result<Trust> {
-    let files =
-        tls::files(Path::new(path)).or_else(|error| unreadable("tls_ca_path", &path, &error))?;
-    if files.is_empty() {
-        return unreadable("tls_ca_path", &path, &"the folder has no files; add the certificates");
+/// The source of a client certificate or of its key.
+struct PemSource {
+    setting: &'static str,
+    value: Credential,
+    may_be_path: bool,
+}
+
+impl PemSource {
+    fn read(&self, files: &mut Files) -> Result<Secret<Vec<u8>>> {
+        let value = self.value.read(files);
+        let text = value.expose();
+        // With `file://`, the text is the content of the file. An error must not show a key.
+        if !self.may_be_path || tls::is_pem(text.as_bytes()) {
+            return Ok(Secret::new(text.as_bytes().to_vec()));
+        }
+        let content = tls::read_watched(files, Path::new(text));
+        Ok(Secret::new(content.or_else(|error| unreadable(self.setting, text, &error))?.to_vec()))
     }
-    let mut trust = Trust::default();
-    for file in files {
-        let added = tls::read(&file).and_then(|content| trust.add_pem(&content));
-        added.or_else(|error| unreadable("tls_ca_path", &file.display(), &error))?;
-    }
-    Ok(trust)
 }
 
 /// Reads the client certificate and its key.
@@ -160,24 +168,25 @@ fn take_identity(
     settings: &mut Settings,
     environment: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Option<Identity>> {
-    let mut take = |name: &str| -> Result<Option<Secret<Vec<u8>>>> {
-        let text = settings.take_secret(&format!("{name}_bytes"), environment)?;
-        let Some(path) = settings.take_secret(name, environment)? else {
-            return Ok(text.map(|text| Secret::new(text.expose().as_bytes().to_vec())));
-        };
-        let path = path.expose();
-        // With `file://`, the text is the content of the file. An error must not show a key.
-        if tls::is_pem(path.as_bytes()) {
-            return Ok(Some(Secret::new(path.as_bytes().to_vec())));
-        }
-        let content = tls::read(Path::new(path)).or_else(|error| unreadable(name, path, &error))?;
-        Ok(Some(Secret::new(content.to_vec())))
+    let mut take = |setting: &'static str| -> Result<Option<PemSource>> {
+        let text = Credential::take(settings, &format!("{setting}_bytes"), environment)?;
+        let path = Credential::take(settings, setting, environment)?;
+        let may_be_path =
+            path.as_ref().is_some_and(|it| !tls::is_pem(it.get().expose().as_bytes()));
+        Ok(path.or(text).map(|value| PemSource { setting, value, may_be_path }))
     };
     match (take("tls_client_cert")?, take("tls_client_key")?) {
         (Some(certificate), Some(key)) => {
-            let identity = Identity::from_pem(certificate.expose(), key.expose(), None);
-            let problem = |error| format!("cannot be used with \"tls_client_key\": {error}");
-            identity.map(Some).or_else(|error| invalid("tls_client_cert", &problem(error)))
+            let identity = Identity::watch(move |files| {
+                let problem = |error| format!("cannot be used with \"tls_client_key\": {error}");
+                Identity::from_pem(
+                    certificate.read(files)?.expose(),
+                    key.read(files)?.expose(),
+                    None,
+                )
+                .or_else(|error| invalid("tls_client_cert", &problem(error)))
+            });
+            identity.map(Some)
         }
         (Some(_), None) => invalid("tls_client_key", "is missing; the client certificate needs it"),
         (None, Some(_)) => invalid("tls_client_cert", "is missing; the client key needs it"),

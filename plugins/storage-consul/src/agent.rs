@@ -1,15 +1,12 @@
 //! Sends requests to the Consul agent, each only once, and explains its refusals.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
 
 use outbound::Pause;
-use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
-use reqwest::{Client, Method, Url};
+use reqwest::{Client, Method, Url, header::HeaderMap};
 use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout_at};
+use watched::Watched;
 
 use crate::{
     config::{Config, Scope},
@@ -20,8 +17,6 @@ use crate::{
 const RESPONSE_BYTES_MAX: usize = 1 << 30;
 /// Maximum number of characters that an error quotes from Consul.
 const QUOTED_CHARACTERS_MAX: usize = 200;
-/// Minimum time between two reads of the certificate and token files.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 /// Errors of a request that has reached no leader, so that the server can repeat it.
 const NO_LEADER: [&str; 4] = [
     "No cluster leader",
@@ -33,8 +28,8 @@ const NO_LEADER: [&str; 4] = [
 /// The connections to a Consul agent.
 pub(crate) struct Agent {
     config: Arc<Config>,
-    /// The HTTP client, and the time at which its files were last read.
-    client: Mutex<(Client, Instant)>,
+    client: Client,
+    headers: Watched<HeaderMap>,
     permits: Semaphore,
     pause: Pause,
 }
@@ -50,18 +45,27 @@ pub(crate) struct Response {
 impl Agent {
     /// Creates a client that sends at most `requests_max` requests at the same time.
     pub(crate) async fn new(config: Arc<Config>, requests_max: usize) -> Result<Self> {
-        let client = create_client(&config).await?;
-        Ok(Self::with_client(config, client, requests_max))
+        let created = spawn_blocking(move || {
+            Ok(Self {
+                client: connection::client(&config)?,
+                headers: connection::headers(Arc::clone(&config))?,
+                config,
+                permits: Semaphore::new(requests_max),
+                pause: Pause::default(),
+            })
+        });
+        created.await.map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?
     }
 
     /// Returns a client of the same agent whose requests do not wait for those of this one.
     pub(crate) fn separate(&self, requests_max: usize) -> Self {
-        Self::with_client(Arc::clone(&self.config), self.client.lock().0.clone(), requests_max)
-    }
-
-    fn with_client(config: Arc<Config>, client: Client, requests_max: usize) -> Self {
-        let client = Mutex::new((client, Instant::now()));
-        Self { config, client, permits: Semaphore::new(requests_max), pause: Pause::default() }
+        Self {
+            config: Arc::clone(&self.config),
+            client: self.client.clone(),
+            headers: self.headers.clone(),
+            permits: Semaphore::new(requests_max),
+            pause: Pause::default(),
+        }
     }
 
     /// Returns the URL for a path of the API, which is already encoded. A read at this URL sees all
@@ -99,17 +103,12 @@ impl Agent {
         let _permit =
             timeout_at(deadline, self.permits.acquire()).await.map_err(|_| self.late())?;
         let exchange = timeout_at(deadline, self.exchange(method, url, body)).await;
-        let result = exchange.map_err(|_elapsed| self.late().maybe_applied())?;
-        if result.as_ref().is_ok_and(|response| !matches!(response.status, 401 | 403)) {
-            return result;
-        }
-        // The result of the request is more useful than a timeout of the reload.
-        timeout_at(deadline, self.reload()).await.ok();
-        result
+        exchange.map_err(|_elapsed| self.late().maybe_applied())?
     }
 
     async fn exchange(&self, method: Method, url: Url, body: Vec<u8>) -> Result<Response> {
-        let request = self.client.lock().0.request(method, url).body(body);
+        let headers = HeaderMap::clone(&self.headers.get());
+        let request = self.client.request(method, url).headers(headers).body(body);
         let mut received = request.send().await.map_err(|error| self.failure(error))?;
         let status = received.status().as_u16();
         let header = |name: &str| received.headers().get(name)?.to_str().ok();
@@ -124,21 +123,6 @@ impl Agent {
             body.extend_from_slice(&chunk);
         }
         Ok(Response { status, is_filtered, body })
-    }
-
-    /// Reads the certificate and token files again, because they may have been renewed.
-    async fn reload(&self) {
-        {
-            let (_, read_at) = &mut *self.client.lock();
-            if read_at.elapsed() < RELOAD_INTERVAL {
-                return;
-            }
-            *read_at = Instant::now();
-        }
-        match create_client(&self.config).await {
-            Ok(client) => self.client.lock().0 = client,
-            Err(error) => tracing::warn!(%error, "keeping the previous credentials for Consul"),
-        }
     }
 
     fn late(&self) -> Error {
@@ -204,10 +188,4 @@ impl Agent {
 /// Shortens a text of Consul, and removes its control characters.
 pub(crate) fn quote(text: &str) -> String {
     text.trim().chars().filter(|c| !c.is_control()).take(QUOTED_CHARACTERS_MAX).collect()
-}
-
-async fn create_client(config: &Arc<Config>) -> Result<Client> {
-    let config = Arc::clone(config);
-    let created = spawn_blocking(move || connection::client(&config)).await;
-    created.map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?
 }

@@ -5,6 +5,7 @@ use std::{ops::RangeInclusive, path::PathBuf};
 use outbound::Proxies;
 use plugin_api::{Result, Secret, Settings, key, settings::invalid, units};
 use reqwest::Url;
+use watched::Credential;
 
 type Environment<'e> = &'e dyn Fn(&str) -> Option<String>;
 
@@ -65,7 +66,7 @@ pub(crate) struct Address {
 pub(crate) enum Token {
     /// The agent uses its default token.
     None,
-    Text(Secret<String>),
+    Text(Credential),
     File(PathBuf),
 }
 
@@ -191,11 +192,11 @@ impl Address {
 
 impl Token {
     fn from_settings(settings: &mut Settings, variable: Environment<'_>) -> Result<Self> {
-        let text = settings.take_secret("token", variable)?;
+        let text = Credential::take(settings, "token", variable)?;
         Ok(match (text, variable("CONSUL_HTTP_TOKEN_FILE"), variable("CONSUL_HTTP_TOKEN")) {
             (Some(text), _, _) => Self::Text(text),
             (None, Some(path), _) => Self::File(path.into()),
-            (None, None, Some(text)) => Self::Text(Secret::new(text)),
+            (None, None, Some(text)) => Self::Text(text.into()),
             (None, None, None) => Self::None,
         })
     }

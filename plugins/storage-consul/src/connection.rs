@@ -1,6 +1,6 @@
 //! Creates the HTTP client from the settings, with its certificates and its token.
 
-use std::{path::Path, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use plugin_api::{Error, ErrorKind, Result};
@@ -9,6 +9,7 @@ use reqwest::{
     header::{AUTHORIZATION, HeaderMap, HeaderValue},
 };
 use tls::{Identity, Trust, Verification};
+use watched::{Files, Watched};
 
 use crate::config::{Config, Tls, Token};
 
@@ -17,7 +18,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Creates a client. Reads files, and so blocks the thread.
 pub(crate) fn client(config: &Config) -> Result<Client> {
     let mut builder = outbound::builder(Trust::default(), None)?
-        .default_headers(headers(config)?)
         .connect_timeout(CONNECT_TIMEOUT)
         // A busy agent still counts closed connections against its limit, so a burst closes none.
         .pool_max_idle_per_host(config.max_parallel);
@@ -27,7 +27,10 @@ pub(crate) fn client(config: &Config) -> Result<Client> {
             true => Verification::Off,
             false => Verification::Full(trust(settings)?),
         };
-        let identity = settings.identity.as_ref().map(|(chain, key)| identity(chain, key));
+        let identity = settings
+            .identity
+            .clone()
+            .map(|(chain, key)| Identity::watch(move |files| identity(files, &chain, &key)));
         let create =
             if settings.needs_version_1_3 { tls::tls13_client_config } else { tls::client_config };
         let created = create(verification, identity.transpose()?);
@@ -44,30 +47,30 @@ fn trust(settings: &Tls) -> Result<Trust> {
     let (None, Some(path)) = (&settings.ca_file, &settings.ca_path) else {
         return outbound::trust(settings.ca_file.as_deref(), "tls_ca_file");
     };
-    let failed = |path: &Path, why| invalid(format!("CONSUL_CAPATH: {}: {why}", path.display()));
-    let mut trust = Trust::default();
-    for file in tls::files(path).map_err(|why| failed(path, why))? {
-        tls::read(&file).and_then(|it| trust.add_pem(&it)).map_err(|why| failed(&file, why))?;
-    }
-    Ok(trust)
+    Trust::from_path(path).map_err(|error| invalid(format!("CONSUL_CAPATH: {error}")))
 }
 
-fn identity(chain: &Path, key: &Path) -> Result<Identity> {
-    let read = |name: &str, path: &Path| {
-        tls::read(path)
+fn identity(files: &mut Files, chain: &Path, key: &Path) -> Result<Identity> {
+    let mut read = |name: &str, path: &Path| {
+        tls::read_watched(files, path)
             .map_err(|error| invalid(format!("{name} names {}: {error}", path.display())))
     };
     Identity::from_pem(&read("tls_cert_file", chain)?, &read("tls_key_file", key)?, None)
         .map_err(|error| invalid(format!("cannot use tls_cert_file and tls_key_file: {error}")))
 }
 
-fn headers(config: &Config) -> Result<HeaderMap> {
+/// Returns the headers that authenticate a request. Reads files, and so blocks the thread.
+pub(crate) fn headers(config: Arc<Config>) -> Result<Watched<HeaderMap>> {
+    Watched::new(move |files| read_headers(files, &config))
+}
+
+fn read_headers(files: &mut Files, config: &Config) -> Result<HeaderMap> {
     let mut headers = HeaderMap::new();
     let token = match &config.token {
         Token::None => None,
-        Token::Text(text) => Some(secret_header(text.expose().as_bytes())?),
+        Token::Text(text) => Some(secret_header(text.read(files).expose().as_bytes())?),
         Token::File(path) => {
-            let content = tls::read(path).map_err(|error| {
+            let content = tls::read_watched(files, path).map_err(|error| {
                 invalid(format!("CONSUL_HTTP_TOKEN_FILE names {}: {error}", path.display()))
             })?;
             Some(secret_header(&content)?)

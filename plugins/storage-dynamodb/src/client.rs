@@ -184,7 +184,13 @@ impl Client {
         match response.status().as_u16() {
             200 if body.is_object() => Ok(body),
             200 => Err(malformed().maybe_applied().into()),
-            status => Err(Failure::of_response(action, status, &body)),
+            status => {
+                let failure = Failure::of_response(action, status, &body);
+                if failure.error.kind == ErrorKind::Unauthenticated {
+                    self.config.credentials.note_rejection();
+                }
+                Err(failure)
+            }
         }
     }
 

@@ -7,8 +7,8 @@ use std::{io, path::Path, sync::Arc, time::Duration};
 
 use hyper_util::rt::TokioIo;
 use plugin_api::{Error, ErrorKind, Result};
-use tls::{Identity, Trust, Verification};
-use tokio::{net::TcpStream, task::spawn_blocking, time::timeout};
+use tls::{Files, Identity, Trust, Verification};
+use tokio::{net::TcpStream, sync::OnceCell, task::spawn_blocking, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 use tonic::transport::{Channel, Endpoint, Uri};
 
@@ -24,14 +24,22 @@ const PING_TIMEOUT: Duration = Duration::from_secs(4);
 const HTTPS_PORT: u16 = 443;
 
 /// Returns a channel to the etcd member at `url`. The channel connects at its first request.
-pub(crate) async fn open(url: &str, files: &Tls) -> Result<Channel> {
+/// `shared` keeps the TLS settings for all channels.
+pub(crate) async fn open(
+    url: &str,
+    files: &Tls,
+    shared: &OnceCell<TlsConnector>,
+) -> Result<Channel> {
     let Some(authority) = url.strip_prefix("https://") else {
         return Ok(endpoint(url)?.connect_timeout(CONNECT_TIMEOUT).connect_lazy());
     };
     let files = files.clone();
-    let connector = spawn_blocking(move || connector(&files)).await.map_err(|error| {
-        Error::new(ErrorKind::Panicked, format!("cannot read the TLS files: {error}"))
-    })??;
+    let read = async {
+        spawn_blocking(move || connector(files)).await.map_err(|error| {
+            Error::new(ErrorKind::Panicked, format!("cannot read the TLS files: {error}"))
+        })?
+    };
+    let connector = shared.get_or_try_init(|| read).await?.clone();
     let origin = endpoint(url)?.uri().clone();
     // With the scheme `https`, the library would add its own TLS to the connection.
     let endpoint = endpoint(&format!("http://{authority}"))?.origin(origin);
@@ -60,15 +68,21 @@ async fn connect(uri: Uri, connector: TlsConnector) -> io::Result<TokioIo<TlsStr
 }
 
 /// Reads the TLS files, and returns the settings of a connection. This function blocks.
-fn connector(files: &Tls) -> Result<TlsConnector> {
+fn connector(files: Tls) -> Result<TlsConnector> {
     let trust = match &files.ca_file {
-        Some(path) => load("tls_ca_file", path, Trust::from_pem)?,
+        Some(path) => {
+            Trust::from_file(path).map_err(|error| unusable("tls_ca_file", path, &error))?
+        }
         None => Trust::system()
             .map_err(|error| invalid(format!("\"tls_ca_file\" is not set, and {error}")))?,
     };
-    let identity = files.identity.as_ref().map(|(certificate, key)| {
-        let chain = load("tls_cert_file", certificate, tls::certificates)?;
-        load("tls_key_file", key, |pem| Identity::new(chain, &tls::private_key(pem, None)?))
+    let identity = files.identity.map(|(certificate, key)| {
+        Identity::watch(move |files| {
+            let chain = load(files, "tls_cert_file", &certificate, tls::certificates)?;
+            load(files, "tls_key_file", &key, |pem| {
+                Identity::new(chain, &tls::private_key(pem, None)?)
+            })
+        })
     });
     let mut config = tls::client_config(Verification::Full(trust), identity.transpose()?)
         .map_err(|error| invalid(format!("TLS cannot be used: {error}")))?;
@@ -77,10 +91,19 @@ fn connector(files: &Tls) -> Result<TlsConnector> {
 }
 
 /// Reads and parses the file that a setting names.
-fn load<T>(setting: &str, path: &Path, parse: impl FnOnce(&[u8]) -> tls::Result<T>) -> Result<T> {
-    tls::read(path).and_then(|bytes| parse(&bytes)).map_err(|error| {
-        invalid(format!("cannot use the \"{setting}\" {}: {error}", path.display()))
-    })
+fn load<T>(
+    files: &mut Files,
+    setting: &str,
+    path: &Path,
+    parse: impl FnOnce(&[u8]) -> tls::Result<T>,
+) -> Result<T> {
+    tls::read_watched(files, path)
+        .and_then(|bytes| parse(&bytes))
+        .map_err(|error| unusable(setting, path, &error))
+}
+
+fn unusable(setting: &str, path: &Path, error: &tls::Error) -> Error {
+    invalid(format!("cannot use the \"{setting}\" {}: {error}", path.display()))
 }
 
 fn invalid(message: String) -> Error {

@@ -45,6 +45,7 @@ pub(crate) struct Cluster {
 /// State that all etcd connections of a provider share.
 struct Shared {
     config: Config,
+    tls: tokio::sync::OnceCell<tokio_rustls::TlsConnector>,
     /// ID of the etcd cluster, once it is known.
     id: OnceLock<u64>,
     /// Whether the warning about stale etcd reads was already logged.
@@ -77,6 +78,7 @@ impl Cluster {
     pub(crate) fn new(config: Config) -> Self {
         Self::with_shared(Arc::new(Shared {
             config,
+            tls: Default::default(),
             id: OnceLock::new(),
             warned: AtomicBool::new(false),
             warned_of_authentication: AtomicBool::new(false),
@@ -267,7 +269,7 @@ impl Cluster {
 
     async fn connect(&self, url: &str) -> Result<Client, Failure> {
         let config = &self.shared.config;
-        let channel = channel::open(url, &config.tls)
+        let channel = channel::open(url, &config.tls, &self.shared.tls)
             .await
             .map_err(|error| Failure { error, retry: Retry::Never })?;
         let client = self.log_in(Channel::Tonic(channel)).await?;

@@ -2,14 +2,15 @@
 
 use std::{net::Ipv6Addr, path::PathBuf, time::Duration};
 
-use plugin_api::{Result, Secret, Settings, settings::invalid};
+use plugin_api::{Result, Settings, settings::invalid};
+use watched::Credential;
 
 use crate::sql::identifier;
 
 const DEFAULT_PORT: u16 = 3306;
 /// Default of `max_parallel`. The database accepts 151 connections by default.
 const CONNECTIONS: u32 = 64;
-/// Default of `max_idle_connections`. A node that is no longer active keeps this many.
+/// Default of `max_idle_connections`.
 const IDLE_CONNECTIONS: usize = 32;
 /// Maximum value of `max_parallel`. No database server accepts more connections.
 const CONNECTIONS_MAX: u32 = 100_000;
@@ -34,7 +35,7 @@ pub(crate) struct Login {
     pub(crate) host: String,
     pub(crate) port: u16,
     pub(crate) username: String,
-    pub(crate) password: Option<Secret<String>>,
+    pub(crate) password: Option<Credential>,
     pub(crate) tls: Option<Tls>,
 }
 
@@ -94,7 +95,7 @@ fn take_login(settings: &mut Settings) -> Result<Login> {
     let Some(username) = settings.take_filled("username") else {
         return invalid("username", "is missing; set it");
     };
-    let password = settings.take_secret("password", &|name| std::env::var(name).ok())?;
+    let password = Credential::take(settings, "password", &|name| std::env::var(name).ok())?;
     let tls = take_tls(settings)?;
     if password.is_none() && tls.as_ref().is_none_or(|tls| tls.identity.is_none()) {
         return invalid("password", "is missing; set it, or log in with a client certificate");

@@ -6,7 +6,7 @@ use ::sql::mysql::{self, Encryption};
 use mysql_async::{Conn, OptsBuilder, Row, prelude::Queryable};
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Result};
-use tls::{Identity, Trust, Verification};
+use tls::{Files, Identity, Trust, Verification};
 use tokio::task::spawn_blocking;
 
 use crate::{
@@ -36,7 +36,7 @@ const VARIABLES: &str = "
 /// Opens connections to one database server.
 pub(crate) struct Connector {
     login: Login,
-    /// The content of the TLS files. A failed connection removes it, so that renewed files are read.
+    /// The TLS settings, from the first connection on. They follow their files.
     encryption: Mutex<Option<Encryption>>,
     /// Warnings about the database server that the log has already.
     warned: Mutex<Vec<String>>,
@@ -75,14 +75,13 @@ impl Connector {
         let Login { host, port, username, password, .. } = &self.login;
         let options = OptsBuilder::default()
             .user(Some(username))
-            .pass(password.as_ref().map(|password| password.expose()))
+            .pass(password.as_ref().map(|password| password.get().expose().clone()))
             // With these two values, the client does not ask the server for its own.
             .max_allowed_packet(Some(packet_bytes_max))
             .wait_timeout(Some(0));
-        mysql::connect(options, (host, *port), self.encryption().await?).await.map_err(|error| {
-            *self.encryption.lock() = None;
-            Failure::Client(error).into()
-        })
+        mysql::connect(options, (host, *port), self.encryption().await?)
+            .await
+            .map_err(|error| Failure::Client(error).into())
     }
 
     async fn encryption(&self) -> Result<Option<Encryption>> {
@@ -151,17 +150,31 @@ impl Variables {
 
 /// Reads the TLS files. Blocks the thread.
 fn read_tls(tls: Tls, host: &str) -> Result<Encryption> {
-    let trust = read("tls_ca_file", &tls.ca_file, Trust::from_pem)?;
+    let trust = Trust::from_file(&tls.ca_file)
+        .map_err(|error| unusable("tls_ca_file", &tls.ca_file, &error))?;
     let identity = tls.identity.map(|(certificate, key)| {
-        let chain = read("tls_cert_file", &certificate, tls::certificates)?;
-        read("tls_key_file", &key, |key| Identity::new(chain, &tls::private_key(key, None)?))
+        Identity::watch(move |files| {
+            let chain = read(files, "tls_cert_file", &certificate, tls::certificates)?;
+            read(files, "tls_key_file", &key, |key| {
+                Identity::new(chain, &tls::private_key(key, None)?)
+            })
+        })
     });
     let name = tls.server_name.as_deref().unwrap_or(host);
     Encryption::new(Verification::Full(trust), identity.transpose()?, name).map_err(invalid)
 }
 
-fn read<T>(setting: &str, file: &Path, parse: impl FnOnce(&[u8]) -> tls::Result<T>) -> Result<T> {
-    tls::read(file).and_then(|input| parse(&input)).map_err(|error| {
-        invalid(format!("cannot use {} of the setting \"{setting}\": {error}", file.display()))
-    })
+fn read<T>(
+    files: &mut Files,
+    setting: &str,
+    file: &Path,
+    parse: impl FnOnce(&[u8]) -> tls::Result<T>,
+) -> Result<T> {
+    tls::read_watched(files, file)
+        .and_then(|input| parse(&input))
+        .map_err(|error| unusable(setting, file, &error))
+}
+
+fn unusable(setting: &str, file: &Path, error: &tls::Error) -> Error {
+    invalid(format!("cannot use {} of the setting \"{setting}\": {error}", file.display()))
 }

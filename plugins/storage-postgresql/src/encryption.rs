@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use plugin_api::{Error, Result};
-use rustls::{ClientConfig, SupportedProtocolVersion, version};
+use rustls::{SupportedProtocolVersion, version};
 use sql::postgresql::{Authorities, Mode, Rules, SYSTEM};
-use tls::{Identity, Trust, Verification};
+use tls::{Files, Identity, Trust, Verification};
 use tokio_postgres::config::{SslMode, SslNegotiation};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -20,6 +20,8 @@ pub(crate) struct Encryption {
     pub(crate) mode: SslMode,
     pub(crate) negotiation: SslNegotiation,
     pub(crate) connector: MakeRustlsConnect,
+    /// Number of these guarantees: TLS is mandatory, the chain is verified, the name is verified.
+    pub(crate) strength: u8,
 }
 
 impl Encryption {
@@ -36,6 +38,14 @@ impl Encryption {
         let mode = if uses_tcp { mode } else { Mode::Disable };
         let (mode, verification) = verification(mode, authorities, environment, warnings)?;
         let verifies = !matches!(verification, Verification::Off);
+        let strength = [
+            mode.to_ssl_mode() == SslMode::Require,
+            verifies,
+            matches!(verification, Verification::Full(_)),
+        ]
+        .map(u8::from)
+        .iter()
+        .sum();
         let lists = [parameters.take("sslcrl"), parameters.take("sslcrldir")];
         if verifies && lists.iter().any(Option::is_some) {
             let remedy = "name only the current certificate of the server in sslrootcert";
@@ -45,7 +55,8 @@ impl Encryption {
             warnings.push(format!("revoked certificates in {} are not refused", path.display()));
         }
         let identity = take_identity(parameters, environment, mode != Mode::Disable, warnings)?;
-        let mut config = client_config(verification, identity, &take_versions(parameters)?)?;
+        let mut config = tls::client_config_of(&take_versions(parameters)?, verification, identity)
+            .map_err(|error| invalid(format!("TLS cannot be used: {error}")))?;
         config.enable_sni = parameters.take_number("sslsni")? != Some(0);
         let mode = mode.to_ssl_mode();
         let mut negotiation = SslNegotiation::Postgres;
@@ -56,7 +67,7 @@ impl Encryption {
             negotiation = SslNegotiation::Direct;
             config.alpn_protocols = vec![b"postgresql".to_vec()];
         }
-        Ok(Self { mode, negotiation, connector: MakeRustlsConnect::new(config) })
+        Ok(Self { mode, negotiation, strength, connector: MakeRustlsConnect::new(config) })
     }
 }
 
@@ -104,9 +115,7 @@ fn verification(
         warnings.push(warning.to_owned());
     }
     let trust = || match &file {
-        Some(file) => tls::read(file)
-            .and_then(|pem| Trust::from_pem(&pem))
-            .map_err(|error| unusable("sslrootcert", file, &error)),
+        Some(file) => Trust::from_file(file).map_err(|error| unusable("sslrootcert", file, &error)),
         None => Trust::system()
             .map_err(|error| invalid(format!("sslrootcert names no file, and {error}"))),
     };
@@ -139,7 +148,9 @@ fn take_identity(
         _ if !is_named => return Ok(None),
         _ => return Err(invalid("\"connection_url\" must have both sslcert and sslkey, or none")),
     };
-    match read_identity(&certificate, &key, passphrase.as_deref()) {
+    match Identity::watch(move |files| {
+        read_identity(files, &certificate, &key, passphrase.as_deref())
+    }) {
         // The files in the home folder may be meant for another program.
         Err(error) if !is_named => {
             warnings.push(format!("no client certificate is sent: {error}"));
@@ -149,10 +160,15 @@ fn take_identity(
     }
 }
 
-fn read_identity(certificate: &Path, key: &Path, passphrase: Option<&str>) -> Result<Identity> {
-    let chain = tls::read(certificate).and_then(|pem| tls::certificates(&pem));
+fn read_identity(
+    files: &mut Files,
+    certificate: &Path,
+    key: &Path,
+    passphrase: Option<&str>,
+) -> Result<Identity> {
+    let chain = tls::read_watched(files, certificate).and_then(|pem| tls::certificates(&pem));
     let chain = chain.map_err(|error| unusable("sslcert", certificate, &error))?;
-    tls::read(key)
+    tls::read_watched(files, key)
         .and_then(|pem| tls::private_key(&pem, passphrase))
         .and_then(|key| Identity::new(chain, &key))
         .map_err(|error| unusable("sslkey", key, &error))
@@ -172,22 +188,6 @@ fn take_versions(parameters: &mut Parameters) -> Result<Vec<&'static SupportedPr
         return Err(wrong("ssl_max_protocol_version", expected));
     }
     Ok(versions)
-}
-
-fn client_config(
-    verification: Verification,
-    identity: Option<Identity>,
-    versions: &[&'static SupportedProtocolVersion],
-) -> Result<ClientConfig> {
-    let failed = |error: &dyn std::error::Error| invalid(format!("TLS cannot be used: {error}"));
-    // rustls cannot limit the versions of a finished configuration, so its parts are reused.
-    let all = tls::client_config(Verification::Off, identity).map_err(|error| failed(&error))?;
-    Ok(ClientConfig::builder_with_provider(all.crypto_provider().clone())
-        .with_protocol_versions(versions)
-        .map_err(|error| failed(&error))?
-        .dangerous()
-        .with_custom_certificate_verifier(tls::server_verifier(verification))
-        .with_client_cert_resolver(all.client_auth_cert_resolver))
 }
 
 fn unusable(parameter: &str, file: &Path, error: &tls::Error) -> Error {

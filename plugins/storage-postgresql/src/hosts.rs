@@ -58,14 +58,19 @@ impl Hosts {
         self.try_hosts(Purpose::Reading).await
     }
 
-    /// Opens a connection. After a failure, reads the certificates and the password file again,
-    /// because they may have been renewed.
+    /// Opens a connection. After a failure, reads the service file and the password file again.
+    /// They are not watched, because a half-written one can be valid and lack `sslmode`.
     pub(crate) async fn connect(&self) -> Result<Connection> {
         let error = match self.try_hosts(Purpose::Further).await {
             Err(error) if is_about_credentials(&error) => error,
             result => return result,
         };
+        let strength = self.address.lock().encryption.strength;
         match parse(&self.url, &self.environment).await {
+            Ok(address) if address.encryption.strength < strength => {
+                let note = "the changed files would weaken TLS, so they need a restart";
+                return Err(Error { message: format!("{error}; {note}"), ..error });
+            }
             Ok(address) => *self.address.lock() = address,
             Err(unusable) => {
                 return Err(Error { message: format!("{error}; {unusable}"), ..error });

@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     hash::Hash,
+    sync::OnceLock,
     time::{Duration, SystemTime},
 };
 
@@ -13,6 +14,7 @@ use cloud::{
 use parking_lot::Mutex;
 use sdk::{Code, Error, Result};
 use tokio::sync::OnceCell;
+use watched::Watched;
 
 use crate::{
     accounts::AccountRole,
@@ -29,8 +31,9 @@ const MARGIN: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub(crate) struct Connection {
     http: OnceCell<Http>,
-    /// The credentials of the machine or pod.
-    own: Cache<(), Credentials>,
+    profiles: OnceLock<Watched<()>>,
+    /// The credentials of the machine or pod, by the version of `profiles`.
+    own: Cache<u64, Credentials>,
     /// The credentials of assumed roles.
     pub(crate) assumed: Cache<Access, Credentials>,
     /// The ARNs with their paths, by the unique IDs of users and roles.
@@ -91,7 +94,9 @@ impl Connection {
         config: &Config,
         region: &str,
     ) -> Result<Credentials> {
-        if let Some(credentials) = self.own.get(&()) {
+        let watch = || aws::profile_changes(cloud::process_variables());
+        let version = self.profiles.get_or_init(watch).version();
+        if let Some(credentials) = self.own.get(&version) {
             return Ok(credentials);
         }
         let mut variables = cloud::process_variables();
@@ -100,7 +105,7 @@ impl Connection {
         let environment = Environment::load(&self.http(config).await?, variables).await;
         let found = environment.credentials(OWN_KEY);
         let credentials = found.await.map_err(upstream)?;
-        self.own.insert((), credentials.clone(), credentials.expiry());
+        self.own.insert(version, credentials.clone(), credentials.expiry());
         Ok(credentials)
     }
 }

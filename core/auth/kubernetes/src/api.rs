@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use outbound::read_credentials;
 use sdk::{
     Code, Error, Result, Sensitive,
     http::{Client, Request, Settings, StatusCode, header, json as parse},
 };
 use serde::Deserialize;
 use serde_json::json;
+use watched::Files;
 
 use crate::{account::Account, config::Config, login::denied};
 
@@ -76,30 +76,34 @@ struct User {
 
 impl Api {
     /// Creates a client. Reads the files of the server's pod, so it blocks the thread.
-    pub(crate) fn new(url: String, config: &Config) -> Result<Self> {
+    pub(crate) fn new(url: String, config: &Config, files: &mut Files) -> Result<Self> {
         let folder = kubernetes::service_account_directory(&|name| std::env::var(name).ok());
         let is_local = !config.disable_local_ca_jwt;
         let mut ca_pem = config.kubernetes_ca_cert.trim().to_owned();
         if ca_pem.is_empty() && is_local {
             let file = folder.join("ca.crt");
-            let content = read_credentials(&file).map_err(|error| {
+            let content = files.text(&file).map_err(|error| {
                 Error::invalid(format!(
                     "cannot read {}: {error}; outside a pod, set kubernetes_ca_cert or \
                      disable_local_ca_jwt",
                     file.display()
                 ))
             })?;
+            if content.expose().is_empty() && files.is_reload() {
+                return Err(Error::invalid(format!("{} is empty", file.display())));
+            }
             ca_pem.clone_from(content.expose());
         }
         let client = Client::new(&Settings { ca_pem: &ca_pem, ..Settings::default() });
         let client = client.map_err(|it| Error::invalid(format!("kubernetes_ca_cert: {it}")))?;
         let reviewer = match config.token_reviewer_jwt.expose() {
             "" if is_local => {
-                read_credentials(&folder.join("token")).ok().map(|it| it.expose().clone().into())
+                files.text(&folder.join("token")).ok().map(|it| it.expose().clone().into())
             }
             _ => Some(config.token_reviewer_jwt.clone()),
         };
-        Ok(Self { client, url, reviewer: reviewer.filter(|it| !it.expose().is_empty()) })
+        let reviewer = reviewer.filter(|it| !it.expose().is_empty());
+        Ok(Self { client, url, reviewer })
     }
 
     /// Reports whether the server has a token of its own.

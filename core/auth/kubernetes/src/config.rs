@@ -1,8 +1,8 @@
 //! The configuration of a mount: the cluster, and the checks of tokens before their review.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
 };
 
 use http::Uri;
@@ -10,14 +10,13 @@ use jose::PublicKey;
 use parking_lot::Mutex;
 use sdk::{Context, Error, Item, JsonSchema, MountInfo, Nothing, Reply, Result, Sensitive, View};
 use serde::{Deserialize, Serialize};
+use watched::{Files, Watched};
 
 use crate::{Kubernetes, api::Api};
 
 pub(crate) const CONFIG: Item<Config> = Item::new("config");
 /// Maximum number of `pem_keys`. A login may try each of them.
 const KEYS_MAX: usize = 32;
-/// Time after which the files of the server's pod are read again. The kubelet replaces them.
-const FILES_AGE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Deserialize, JsonSchema, PartialEq, Serialize)]
 pub(crate) struct Config {
@@ -65,8 +64,8 @@ pub(crate) struct Cluster {
     pub(crate) config: Config,
     pub(crate) keys: Vec<PublicKey>,
     url: String,
-    /// The client, and the time of its creation.
-    api: Mutex<Option<(Instant, Arc<Api>)>>,
+    /// The client, which follows the files of the server's pod.
+    api: Mutex<Option<Watched<Api>>>,
 }
 
 impl TryFrom<Config> for Cluster {
@@ -123,14 +122,20 @@ impl Cluster {
 
     async fn cached_api(&self) -> Result<Arc<Api>> {
         let kept = self.api.lock().clone();
-        if let Some((_, api)) = kept.filter(|(created, _)| created.elapsed() < FILES_AGE_MAX) {
-            return Ok(api);
+        if let Some(api) = kept {
+            return Ok(api.get());
         }
         let (url, config) = (self.url.clone(), self.config.clone());
-        let api = tokio::task::spawn_blocking(move || Api::new(url, &config)).await;
-        let api = Arc::new(api.map_err(Error::internal)??);
-        *self.api.lock() = Some((Instant::now(), Arc::clone(&api)));
-        Ok(api)
+        let had_token = AtomicBool::new(false);
+        let load = move |files: &mut Files| {
+            let api = Api::new(url.clone(), &config, files)?;
+            if had_token.fetch_or(api.has_reviewer(), Relaxed) && !api.has_reviewer() {
+                return Err(Error::invalid("the token of the server's pod is missing or empty"));
+            }
+            Ok(api)
+        };
+        let api = tokio::task::spawn_blocking(|| Watched::new(load)).await;
+        Ok(self.api.lock().insert(api.map_err(Error::internal)??).cached())
     }
 }
 

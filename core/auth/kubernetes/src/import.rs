@@ -16,7 +16,7 @@ pub fn configure(view: &dyn View, parameters: Data) -> Result<()> {
     // This checks the certificates.
     let mut offline = cluster.config.clone();
     offline.disable_local_ca_jwt = true;
-    Api::new(String::new(), &offline)?;
+    Api::new(String::new(), &offline, &mut watched::Files::default())?;
     CONFIG.put(view, &cluster.config)
 }
 

@@ -1,12 +1,15 @@
 //! A certificate chain with its private key.
 
-use std::sync::Arc;
+use std::{fmt::Display, sync::Arc};
 
 use rustls::{
+    SignatureScheme,
+    client::ResolvesClientCert,
     crypto::aws_lc_rs::sign::any_supported_type,
     pki_types::{CertificateDer, PrivateKeyDer},
     sign::CertifiedKey,
 };
+use watched::{Files, Watched};
 use x509::Certificate;
 
 use crate::{Error, Result, certificates, private_key};
@@ -14,12 +17,20 @@ use crate::{Error, Result, certificates, private_key};
 /// Certificate chain and private key of a TLS server or client. The key belongs to the first
 /// certificate.
 #[derive(Clone, Debug)]
-pub struct Identity(Arc<CertifiedKey>);
+pub struct Identity(Watched<CertifiedKey>);
 
 impl Identity {
     /// Reads a chain and its key from PEM or DER. Both inputs may be the same text.
     pub fn from_pem(chain: &[u8], key: &[u8], passphrase: Option<&str>) -> Result<Self> {
         Self::new(certificates(chain)?, &private_key(key, passphrase)?)
+    }
+
+    /// Loads an identity, and loads it again when a file has changed. The previous pair stays in use
+    /// while the certificate and the key do not match.
+    pub fn watch<E: Display>(
+        load: impl Fn(&mut Files) -> Result<Self, E> + Send + Sync + 'static,
+    ) -> Result<Self, E> {
+        Watched::new(move |files| load(files).map(|it| CertifiedKey::clone(&it.0.get()))).map(Self)
     }
 
     /// Combines a chain and its key.
@@ -34,7 +45,7 @@ impl Identity {
             Certificate::parse(der).is_some_and(|parsed| parsed.public_key == public_key)
         };
         match chain.iter().position(has_key) {
-            Some(0) => Ok(Self(Arc::new(CertifiedKey::new(chain, key)))),
+            Some(0) => Ok(Self(CertifiedKey::new(chain, key).into())),
             Some(index) => Err(Error::ChainOrder(index + 1)),
             None => Err(Error::KeyMismatch),
         }
@@ -42,6 +53,20 @@ impl Identity {
 
     /// Returns the chain and the key in the form of rustls.
     pub fn certified_key(&self) -> Arc<CertifiedKey> {
-        Arc::clone(&self.0)
+        self.0.get()
+    }
+
+    pub(crate) fn is_watched(&self) -> bool {
+        !self.0.is_fixed()
+    }
+}
+
+impl ResolvesClientCert for Identity {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        Some(self.certified_key())
+    }
+
+    fn has_certs(&self) -> bool {
+        true
     }
 }

@@ -5,13 +5,13 @@
 //! a certificate unnoticed.
 
 use std::{
-    fs::{self, File},
-    io::Read,
+    io::ErrorKind,
     path::{Path, PathBuf},
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use rustls::pki_types::CertificateDer;
+use watched::Files;
 use x509::Certificate;
 use zeroize::Zeroizing;
 
@@ -26,23 +26,21 @@ const DASHES: &str = "-----";
 
 /// Reads a file with certificates or a key. Blocks the thread.
 pub fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>> {
-    let mut content = Zeroizing::new(Vec::new());
-    let file = File::open(path).map_err(Error::Read)?;
-    let length = file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content).map_err(Error::Read)?;
-    if length as u64 > FILE_BYTES_MAX { Err(Error::TooLarge) } else { Ok(content) }
+    read_watched(&mut Files::default(), path)
+}
+
+/// Reads a file with certificates or a key for a loader, such as that of [`crate::Identity::watch`].
+pub fn read_watched(files: &mut Files, path: &Path) -> Result<Zeroizing<Vec<u8>>> {
+    files.read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
+        ErrorKind::FileTooLarge => Error::TooLarge,
+        _ => Error::Read(error),
+    })
 }
 
 /// Returns the files that a setting such as `ca_path` names: the file itself, or those in the folder,
 /// sorted by name and without subfolders. Blocks the thread.
 pub fn files(path: &Path) -> Result<Vec<PathBuf>> {
-    if !fs::metadata(path).map_err(Error::Read)?.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let entries = fs::read_dir(path).and_then(|all| all.map(|it| Ok(it?.path())).collect());
-    let mut found: Vec<PathBuf> = entries.map_err(Error::Read)?;
-    found.retain(|path| path.is_file());
-    found.sort();
-    Ok(found)
+    Files::default().list(path).map_err(Error::Read)
 }
 
 /// Reports whether the input has the start of a PEM block.

@@ -1,6 +1,12 @@
 //! Trusted certificates, and the verification of a peer's chain against them.
 
-use std::{env, net::IpAddr, path::Path, sync::Arc, time::Duration};
+use std::{
+    env,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use rustls::{
     CertificateError, DistinguishedName, OtherError,
@@ -8,9 +14,18 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
+use watched::{Files, Watched};
 use x509::{Cause, Certificate, GeneralName, Purpose, Refusal, Validation, oid};
 
 use crate::{Error, Result, carrier::carrier, pem};
+
+/// The files in which the common systems keep all their authorities.
+const SYSTEM_BUNDLES: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
 
 /// A set of trusted certificates. The default is empty.
 ///
@@ -19,7 +34,10 @@ use crate::{Error, Result, carrier::carrier, pem};
 /// certificate in the set is trusted only for itself: it cannot issue others.
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
-    certificates: Arc<Vec<Certificate>>,
+    certificates: Watched<Vec<Certificate>>,
+    /// Whether the files are those of the system. They are large, so only a rejected certificate
+    /// causes a check for changes.
+    is_system: bool,
     accepts_common_names: bool,
     /// Address that replaces the host of a connection in the check of the name.
     address: Option<IpAddr>,
@@ -29,30 +47,47 @@ impl Trust {
     /// Reads the certificates that the system trusts, or those of the variables `SSL_CERT_FILE` and
     /// `SSL_CERT_DIR`. Blocks the thread. Fails if there are none.
     pub fn system() -> Result<Self> {
-        let mut found = rustls_native_certs::load_native_certs().certs;
-        // The library skips certificates after a byte order mark.
-        let file = env::var_os("SSL_CERT_FILE").and_then(|path| pem::read(Path::new(&path)).ok());
-        found.extend(file.and_then(|file| pem::certificates(&file).ok()).unwrap_or_default());
-        let mut trust = Self::default();
-        for certificate in found {
-            // One damaged certificate of the system must not disable the others.
-            trust.add(&certificate);
-        }
-        if trust.certificates.is_empty() { Err(Error::NoSystemTrust) } else { Ok(trust) }
+        let certificates = Watched::new(system_certificates)?;
+        Ok(Self { certificates, is_system: true, ..Self::default() })
     }
 
     /// Returns the set of the certificates in PEM or DER input.
     pub fn from_pem(input: &[u8]) -> Result<Self> {
-        let mut trust = Self::default();
-        trust.add_pem(input)?;
-        Ok(trust)
+        Ok(Self { certificates: parse_all(input)?.into(), ..Self::default() })
     }
 
-    /// Adds the certificates in PEM or DER input.
+    /// Reads the certificates in a file, and follows its changes. Blocks the thread.
+    pub fn from_file(path: &Path) -> Result<Self> {
+        let path = path.to_owned();
+        let certificates = Watched::new(move |files| parse_all(&pem::read_watched(files, &path)?))?;
+        Ok(Self { certificates, ..Self::default() })
+    }
+
+    /// Reads a file or all files of a directory, and follows their changes. Blocks the thread. The
+    /// error begins with the path of the unusable file.
+    pub fn from_path(path: &Path) -> Result<Self, String> {
+        let path = path.to_owned();
+        let certificates = Watched::new(move |files| {
+            let (mut all, name) = (Vec::new(), path.display());
+            for file in files.list(&path).map_err(|error| format!("{name}: {error}"))? {
+                let found = pem::read_watched(files, &file).and_then(|it| parse_all(&it));
+                all.extend(found.map_err(|error| format!("{}: {error}", file.display()))?);
+            }
+            if all.is_empty() {
+                return Err(format!("{name}: the folder has no files; add the certificates"));
+            }
+            Ok(all)
+        })?;
+        Ok(Self { certificates, ..Self::default() })
+    }
+
+    /// Adds the certificates in PEM or DER input. The set no longer follows any file.
     pub fn add_pem(&mut self, input: &[u8]) -> Result<()> {
-        for (index, certificate) in pem::certificates(input)?.into_iter().enumerate() {
-            self.add(&certificate).ok_or(Error::DamagedCertificate(index + 1))?;
-        }
+        let added = parse_all(input)?;
+        let present = std::mem::take(&mut self.certificates).get();
+        let mut all = Arc::unwrap_or_clone(present);
+        all.extend(added);
+        self.certificates = all.into();
         Ok(())
     }
 
@@ -76,17 +111,16 @@ impl Trust {
         self.verify(own, others, Purpose::Client, None, UnixTime::now())
     }
 
-    /// Returns `None` if the certificate is damaged.
-    fn add(&mut self, der: &[u8]) -> Option<()> {
-        Arc::make_mut(&mut self.certificates).push(Certificate::parse(der)?);
-        Some(())
+    /// Reports whether each handshake must look for changed files.
+    pub(crate) fn is_watched(&self) -> bool {
+        !self.is_system && !self.certificates.is_fixed()
     }
 
     /// Returns the names from which a TLS client chooses its certificate. An empty list means any.
     pub(crate) fn issuer_names(&self) -> Vec<DistinguishedName> {
         // A client would not send a certificate that is trusted by itself, if its issuer is missing.
         let name = |it: &Certificate| it.can_be_root().then(|| it.subject.der.clone().into());
-        self.certificates.iter().map(name).collect::<Option<_>>().unwrap_or_default()
+        self.certificates.get().iter().map(name).collect::<Option<_>>().unwrap_or_default()
     }
 
     /// Verifies a peer's certificate, and its name if one is given.
@@ -101,14 +135,19 @@ impl Trust {
         let own = parse_peer(der)?;
         let sent: Vec<_> = intermediates.iter().filter_map(|it| Certificate::parse(it)).collect();
         let implied = implied_host(&own).filter(|_| self.accepts_common_names && name.is_some());
-        let validation = Validation {
-            trusted: &self.certificates,
-            intermediates: &sent,
-            purpose,
-            implied_name: implied.as_ref(),
-            now: now.as_secs().try_into().unwrap_or(i64::MAX),
+        let validate = |trusted: &[Certificate]| {
+            let validation = Validation {
+                trusted,
+                intermediates: &sent,
+                purpose,
+                implied_name: implied.as_ref(),
+                now: now.as_secs().try_into().unwrap_or(i64::MAX),
+            };
+            validation.path(&own).map(drop).map_err(|refusal| convert(refusal, now))
         };
-        validation.path(&own).map_err(|refusal| convert(refusal, now))?;
+        if !self.is_system || validate(&self.certificates.cached()).is_err() {
+            validate(&self.certificates.get())?;
+        }
         if let Some(name) = name {
             let address = self.address.map(|address| ServerName::IpAddress(address.into()));
             let name = address.as_ref().unwrap_or(name);
@@ -117,6 +156,31 @@ impl Trust {
         }
         Ok(())
     }
+}
+
+fn parse_all(input: &[u8]) -> Result<Vec<Certificate>> {
+    let numbered = pem::certificates(input)?.into_iter().zip(1..);
+    numbered.map(|(der, n)| Certificate::parse(&der).ok_or(Error::DamagedCertificate(n))).collect()
+}
+
+fn system_certificates(files: &mut Files) -> Result<Vec<Certificate>> {
+    // The library does not tell which files it reads, so these reads stand for them.
+    let mut sources: Vec<PathBuf> =
+        env::var_os("SSL_CERT_DIR").iter().flat_map(env::split_paths).collect();
+    sources.extend(SYSTEM_BUNDLES.map(PathBuf::from).into_iter().find(|path| path.exists()));
+    for source in sources {
+        for file in files.list(&source).unwrap_or_default() {
+            pem::read_watched(files, &file).ok();
+        }
+    }
+    // The library skips certificates after a byte order mark.
+    let file = env::var_os("SSL_CERT_FILE")
+        .and_then(|path| pem::read_watched(files, Path::new(&path)).ok());
+    let mut found = rustls_native_certs::load_native_certs().certs;
+    found.extend(file.and_then(|file| pem::certificates(&file).ok()).unwrap_or_default());
+    // One damaged certificate of the system must not disable the others.
+    let all: Vec<_> = found.iter().filter_map(|der| Certificate::parse(der)).collect();
+    if all.is_empty() { Err(Error::NoSystemTrust) } else { Ok(all) }
 }
 
 /// Parses a peer's certificate. Refuses a short key here, because later only a signature fails.

@@ -4,13 +4,15 @@ use std::sync::{Arc, LazyLock};
 
 use rustls::{
     ClientConfig, DigitallySignedStruct, DistinguishedName, SignatureScheme,
-    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    client::{
+        Resumption,
+        danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    },
     crypto::{
         WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
     },
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::danger::{ClientCertVerified, ClientCertVerifier},
-    sign::SingleCertAndKey,
 };
 use x509::Purpose;
 
@@ -54,15 +56,22 @@ pub fn client_config_of(
     verification: Verification,
     identity: Option<Identity>,
 ) -> Result<ClientConfig> {
+    let is_watched = identity.as_ref().is_some_and(Identity::is_watched)
+        || matches!(&verification, Verification::Full(it) | Verification::Chain(it) if it.is_watched());
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_protocol_versions(versions)
         .map_err(Error::Setup)?
         .dangerous()
         .with_custom_certificate_verifier(server_verifier(verification));
-    Ok(match identity.map(|identity| SingleCertAndKey::from(identity.certified_key())) {
-        Some(resolver) => builder.with_client_cert_resolver(Arc::new(resolver)),
+    let mut config = match identity {
+        Some(identity) => builder.with_client_cert_resolver(Arc::new(identity)),
         None => builder.with_no_client_auth(),
-    })
+    };
+    if is_watched {
+        // A resumed session keeps the certificates of its first handshake.
+        config.resumption = Resumption::disabled();
+    }
+    Ok(config)
 }
 
 /// Returns the verifier with which a TLS client checks servers.

@@ -23,7 +23,7 @@ use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
 
 use self::transport::Transport;
 pub use self::{
-    chain::{ca_file, sdk_config, variables},
+    chain::{ca_file, profile_changes, sdk_config, variables},
     errors::{explanation, is_temporary},
     stanza::storage_credentials,
 };

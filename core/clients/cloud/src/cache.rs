@@ -1,9 +1,12 @@
-//! Keeps credentials that expire, and replaces them in time.
+//! Keeps credentials and replaces them when they expire, change or are rejected.
 
 use std::{
     fmt,
     pin::Pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::{Duration, SystemTime},
 };
 
@@ -36,7 +39,11 @@ pub struct Cache<T>(Arc<Shared<T>>);
 
 struct Shared<T> {
     fetch: Fetch<T>,
-    current: RwLock<Option<Expiring<Arc<T>>>>,
+    /// Returns a number that grows when the files of the source change.
+    version: Box<dyn Fn() -> u64 + Send + Sync>,
+    /// The credentials, and the version of the files before they were fetched.
+    current: RwLock<Option<(Expiring<Arc<T>>, u64)>>,
+    is_rejected: AtomicBool,
     /// Held during a request to the source.
     fetching: Mutex<()>,
     /// Held during a renewal in the background, and the pause after it.
@@ -49,7 +56,20 @@ impl<T> Cache<T> {
     where
         F: Future<Output = Result<Expiring<T>>> + Send + 'static,
     {
+        Self::following(|| 0, fetch)
+    }
+
+    /// Creates a cache that also replaces its credentials when the `version` of their files grows.
+    pub fn following<F>(
+        version: impl Fn() -> u64 + Send + Sync + 'static,
+        fetch: impl Fn() -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<Expiring<T>>> + Send + 'static,
+    {
         Self(Arc::new(Shared {
+            version: Box::new(version),
+            is_rejected: AtomicBool::new(false),
             fetch: Box::new(move || Box::pin(fetch())),
             current: RwLock::default(),
             fetching: Mutex::default(),
@@ -59,15 +79,17 @@ impl<T> Cache<T> {
 }
 
 impl<T> Shared<T> {
-    fn valid_for(&self, margin: Duration) -> Option<Arc<T>> {
-        let (credentials, expiry) = self.current.read().clone()?;
+    fn valid_for(&self, margin: Duration, version: u64) -> Option<Arc<T>> {
+        let ((credentials, expiry), _) =
+            self.current.read().clone().filter(|(_, fetched)| *fetched >= version)?;
         expiry.is_none_or(|expiry| SystemTime::now() + margin < expiry).then_some(credentials)
     }
 
     /// Asks the source, unless another task has got credentials that last for `margin`.
     async fn replace(&self, margin: Duration) -> Result<Arc<T>> {
         let _fetching = self.fetching.lock().await;
-        if let Some(credentials) = self.valid_for(margin) {
+        let (version, is_rejected) = ((self.version)(), self.is_rejected.swap(false, Relaxed));
+        if let Some(credentials) = self.valid_for(margin, version).filter(|_| !is_rejected) {
             return Ok(credentials);
         }
         let (credentials, expiry) =
@@ -77,18 +99,28 @@ impl<T> Shared<T> {
                 Error::new(ErrorKind::Unavailable, text)
             })??;
         let credentials = Arc::new(credentials);
-        *self.current.write() = Some((credentials.clone(), expiry));
+        *self.current.write() = Some(((credentials.clone(), expiry), version));
         Ok(credentials)
     }
 }
 
 impl<T: Send + Sync + 'static> Cache<T> {
+    /// Records that the service has rejected the credentials. The next use starts a renewal.
+    pub fn note_rejection(&self) {
+        self.0.is_rejected.store(true, Relaxed);
+    }
+
     /// Returns valid credentials. Asks their source if the cache has none.
     pub async fn get(&self) -> Result<Arc<T>> {
-        let Some(credentials) = self.0.valid_for(USE_MARGIN) else {
+        let version = (self.0.version)();
+        let Some(credentials) = self.0.valid_for(USE_MARGIN, 0) else {
             return self.0.replace(USE_MARGIN).await;
         };
-        if self.0.valid_for(RENEWAL_MARGIN).is_none()
+        // Credentials without an expiry come from the file itself, so the request can wait for them.
+        if matches!(*self.0.current.read(), Some(((_, None), fetched)) if fetched < version) {
+            return Ok(self.0.replace(USE_MARGIN).await.unwrap_or(credentials));
+        }
+        if (self.0.is_rejected.load(Relaxed) || self.0.valid_for(RENEWAL_MARGIN, version).is_none())
             && let Ok(renewing) = self.0.renewing.clone().try_lock_owned()
         {
             let shared = self.0.clone();
@@ -101,6 +133,12 @@ impl<T: Send + Sync + 'static> Cache<T> {
             });
         }
         Ok(credentials)
+    }
+}
+
+impl<T> Clone for Cache<T> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
     }
 }
 

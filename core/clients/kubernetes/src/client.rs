@@ -1,16 +1,21 @@
 //! Requests to the API server, and the explanation of its refusals.
 
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{
+    path::Path,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use http::{Method, Request, Response, Uri, header};
-use outbound::{BoundedClient, Limits, Pause};
+use outbound::{BoundedClient, Limits, Pause, Proxies};
 use plugin_api::{Error, ErrorKind, Op, Result};
 use serde::Deserialize;
+use watched::{Files, Watched};
 
 use crate::{
     in_cluster, kubeconfig,
-    settings::{Environment, Settings, Token, invalid},
+    settings::{Environment, Settings, invalid},
 };
 
 /// Maximum size of a response, which is at most one page of pods.
@@ -27,12 +32,18 @@ const LIMITS: Limits = Limits {
 /// A client of one API server. Clones share the connections.
 #[derive(Clone)]
 pub struct Client {
-    http: BoundedClient,
+    pub(crate) connection: Watched<Connection>,
     server: String,
-    token: Option<Token>,
     namespace: Option<String>,
     /// The pause that the API server has requested.
     pause: Arc<Pause>,
+}
+
+/// The connections with one version of the credentials. The API server checks the client
+/// certificate for each request, so open connections must not outlive it.
+pub(crate) struct Connection {
+    http: BoundedClient,
+    pub(crate) settings: Settings,
 }
 
 /// A type of objects in a namespace.
@@ -67,17 +78,33 @@ impl Client {
     /// Creates a client with the service account of the pod in which this process runs. Reads
     /// files, and so blocks the thread.
     pub fn in_cluster(environment: Environment<'_>) -> Result<Self> {
-        Self::new(in_cluster::settings(environment)?)
+        let server = in_cluster::server(environment)?;
+        let directory = in_cluster::service_account_directory(environment);
+        Self::new(environment, move |files| in_cluster::settings(files, &server, &directory))
     }
 
     /// Creates a client for the current context of a kubeconfig file. Reads files, and so blocks
     /// the thread.
     pub fn from_kubeconfig(path: &Path, environment: Environment<'_>) -> Result<Self> {
-        Self::new(kubeconfig::settings(path, environment)?)
+        let path = path.to_owned();
+        Self::new(environment, move |files| kubeconfig::settings(files, &path))
     }
 
-    fn new(settings: Settings) -> Result<Self> {
-        let Settings { server, trust, identity, token, proxies, namespace } = settings;
+    fn new(
+        environment: Environment<'_>,
+        read: impl Fn(&mut Files) -> Result<Settings> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        let (proxies, first) = (Proxies::from_environment(environment), OnceLock::new());
+        let connection = Watched::new(move |files| {
+            let settings = read(files)?;
+            check_reload(&settings, first.get_or_init(|| settings.clone()))?;
+            let proxies = settings.proxy.clone().map_or_else(|| proxies.clone(), Ok)?;
+            let (trust, identity) = (settings.trust.clone(), settings.identity.clone());
+            BoundedClient::new(trust, identity, proxies, LIMITS)
+                .map(|http| Connection { http, settings })
+        })?;
+        let settings = &connection.cached().settings;
+        let (server, namespace) = (settings.server.clone(), settings.namespace.clone());
         let is_url = server.parse::<Uri>().is_ok_and(|url| {
             matches!(url.scheme_str(), Some("http" | "https")) && url.query().is_none()
         });
@@ -87,8 +114,7 @@ impl Client {
                 "the address of the Kubernetes API server must have the form https://HOST:PORT",
             ));
         }
-        let http = BoundedClient::new(trust, identity, proxies, LIMITS)?;
-        Ok(Self { http, server, token, namespace, pause: Arc::default() })
+        Ok(Self { connection, server, namespace, pause: Arc::default() })
     }
 
     /// Returns the namespace of the service account, or of the context in the kubeconfig file.
@@ -124,14 +150,15 @@ impl Client {
             let format = if *method == Method::PATCH { "merge-patch+json" } else { "json" };
             request = request.header(header::CONTENT_TYPE, format!("application/{format}"));
         }
-        if let Some(token) = &self.token {
-            request = request.header(header::AUTHORIZATION, token.header().await?);
+        let connection = self.connection.get();
+        if let Some(token) = &connection.settings.token {
+            request = request.header(header::AUTHORIZATION, token.get().as_ref().clone()?);
         }
         let request = request.body(body.clone()).map_err(|error| {
             invalid(format!("cannot create the request to {verb} {name}: {error}"))
         })?;
         self.pause.wait(op, "the Kubernetes API server").await?;
-        let response = self.http.send(request).await?;
+        let response = connection.http.send(request).await?;
         let header = |name| response.headers().get(name)?.to_str().ok();
         self.pause.note(response.status().as_u16(), header);
         Ok(response)
@@ -164,6 +191,21 @@ impl Client {
         );
         Error::new(kind, text)
     }
+}
+
+/// Fails if changed files are incomplete or name another API server. An HA lock in another cluster
+/// would permit two active nodes.
+fn check_reload(settings: &Settings, first: &Settings) -> Result<()> {
+    if settings.server != first.server {
+        return Err(invalid("it names another API server; restart the server to use that one"));
+    }
+    let is_anonymous = |it: &Settings| it.token.is_none() && it.identity.is_none();
+    if is_anonymous(settings) && !is_anonymous(first)
+        || settings.trusts_system && !first.trusts_system
+    {
+        return Err(invalid("it has lost its credentials or its certificate-authority; add them"));
+    }
+    Ok(())
 }
 
 /// Fails unless `name` can be the name of a Kubernetes object, which makes it safe in a URL.

@@ -1,12 +1,15 @@
 //! The settings that Kubernetes gives to each pod.
 
-use std::{net::Ipv6Addr, path::PathBuf};
+use std::{
+    net::Ipv6Addr,
+    path::{Path, PathBuf},
+};
 
-use outbound::Proxies;
 use plugin_api::Result;
 use tls::Trust;
+use watched::Files;
 
-use crate::settings::{Environment, Settings, Token, invalid, read};
+use crate::settings::{Environment, Settings, invalid, read, watch_token};
 
 /// Folder in which the kubelet mounts `token`, `ca.crt` and `namespace`.
 const DIRECTORY: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -19,8 +22,8 @@ pub fn service_account_directory(environment: Environment<'_>) -> PathBuf {
     PathBuf::from(given.unwrap_or_else(|| DIRECTORY.into()))
 }
 
-/// Reads the variables of the pod and the files of its service account. Blocks the thread.
-pub(crate) fn settings(environment: Environment<'_>) -> Result<Settings> {
+/// Returns the URL of the API server from the variables of the pod.
+pub(crate) fn server(environment: Environment<'_>) -> Result<String> {
     let variable = |name| environment(name).filter(|value| !value.is_empty());
     let required = |name| {
         variable(name).ok_or_else(|| {
@@ -32,21 +35,26 @@ pub(crate) fn settings(environment: Environment<'_>) -> Result<Settings> {
         invalid(format!("KUBERNETES_SERVICE_PORT must be a port number, not {port:?}"))
     })?;
     let host = if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]") } else { host };
-    let directory = service_account_directory(environment);
+    Ok(format!("https://{host}:{port}"))
+}
+
+/// Reads the files of the pod's service account. Blocks the thread.
+pub(crate) fn settings(files: &mut Files, server: &str, directory: &Path) -> Result<Settings> {
     let ca_file = directory.join("ca.crt");
-    let authority = read(&ca_file, "certificate of the cluster").map_err(|error| {
+    let authority = read(files, &ca_file, "certificate of the cluster").map_err(|error| {
         invalid(format!("{}; set automountServiceAccountToken in the pod", error.message))
     })?;
     let trust = Trust::from_pem(authority.expose())
         .map_err(|error| invalid(format!("{}: {error}", ca_file.display())))?;
-    let namespace = read(&directory.join("namespace"), "namespace").ok();
+    let namespace = read(&mut Files::default(), &directory.join("namespace"), "namespace").ok();
     let namespace = namespace.map(|name| String::from_utf8_lossy(name.expose()).trim().to_owned());
     Ok(Settings {
-        server: format!("https://{host}:{port}"),
+        server: server.to_owned(),
         trust,
+        trusts_system: false,
         identity: None,
-        token: Some(Token::File(directory.join("token"))),
-        proxies: Proxies::from_environment(environment)?,
+        token: Some(watch_token(directory.join("token"))?),
+        proxy: None,
         namespace: namespace.filter(|name| !name.is_empty()),
     })
 }

@@ -7,8 +7,9 @@ use outbound::Proxies;
 use plugin_api::{Result, Secret};
 use serde::{Deserialize, de::IgnoredAny};
 use tls::{Identity, Trust};
+use watched::Files;
 
-use crate::settings::{Environment, Settings, Token, bearer, invalid, read};
+use crate::settings::{Settings, Token, bearer, invalid, read, watch_token};
 
 mod aliases;
 #[cfg(test)]
@@ -67,11 +68,11 @@ struct User {
 }
 
 /// Reads the settings of the current context of a kubeconfig file. Blocks the thread.
-pub(crate) fn settings(path: &Path, environment: Environment<'_>) -> Result<Settings> {
-    let content = read(path, "kubeconfig")?;
+pub(crate) fn settings(files: &mut Files, path: &Path) -> Result<Settings> {
+    let content = read(files, path, "kubeconfig")?;
     let folder = path.parent().unwrap_or(path);
     parse(content.expose())
-        .and_then(|file| file.settings(folder, environment))
+        .and_then(|file| file.settings(files, folder))
         .map_err(|error| invalid(format!("kubeconfig {}: {}", path.display(), error.message)))
 }
 
@@ -90,7 +91,7 @@ fn parse(content: &[u8]) -> Result<Kubeconfig> {
 
 impl Kubeconfig {
     /// Returns the settings of the current context. Paths in the file are relative to `folder`.
-    fn settings(self, folder: &Path, environment: Environment<'_>) -> Result<Settings> {
+    fn settings(self, files: &mut Files, folder: &Path) -> Result<Settings> {
         let current = self.current_context.filter(|name| !name.is_empty()).ok_or_else(|| {
             invalid("current-context is not set; run \"kubectl config use-context\"")
         })?;
@@ -100,20 +101,22 @@ impl Kubeconfig {
         let is_anonymous = context.user.is_empty() || cluster.server.starts_with("http://");
         let user =
             if is_anonymous { User::default() } else { find(self.users, "user", &context.user)? };
-        let (identity, token) = user.credentials(folder)?;
+        let (identity, token) = user.credentials(files, folder)?;
         Ok(Settings {
             server: cluster.server.trim_end_matches('/').to_owned(),
-            trust: cluster.trust(folder)?,
+            trust: cluster.trust(files, folder)?,
+            trusts_system: cluster.certificate_authority.is_empty()
+                && cluster.certificate_authority_data.is_empty(),
             identity,
             token,
-            proxies: cluster.proxies(environment)?,
+            proxy: cluster.proxy()?,
             namespace: context.namespace.filter(|name| !name.is_empty()),
         })
     }
 }
 
 impl Cluster {
-    fn trust(&self, folder: &Path) -> Result<Trust> {
+    fn trust(&self, files: &mut Files, folder: &Path) -> Result<Trust> {
         if self.insecure_skip_tls_verify {
             let text = "insecure-skip-tls-verify is not supported; set certificate-authority";
             return Err(invalid(text));
@@ -122,24 +125,29 @@ impl Cluster {
             return Err(invalid("tls-server-name is not supported; use this name in server"));
         }
         let (data, file) = (&self.certificate_authority_data, &self.certificate_authority);
-        match content("certificate-authority", data, file, folder)? {
+        match content(files, "certificate-authority", data, file, folder)? {
             Some(pem) => Trust::from_pem(pem.expose())
                 .map_err(|error| invalid(format!("certificate-authority: {error}"))),
             None => outbound::trust(None, "certificate-authority"),
         }
     }
 
-    fn proxies(&self, environment: Environment<'_>) -> Result<Proxies> {
+    fn proxy(&self) -> Result<Option<Proxies>> {
         if self.proxy_url.is_empty() {
-            return Proxies::from_environment(environment);
+            return Ok(None);
         }
         Proxies::from_environment(&|name| (name == "ALL_PROXY").then(|| self.proxy_url.clone()))
+            .map(Some)
             .map_err(|_| invalid("proxy-url must be a URL such as http://proxy:3128"))
     }
 }
 
 impl User {
-    fn credentials(self, folder: &Path) -> Result<(Option<Identity>, Option<Token>)> {
+    fn credentials(
+        self,
+        files: &mut Files,
+        folder: &Path,
+    ) -> Result<(Option<Identity>, Option<Token>)> {
         let is_set = |key: &&str| self.other.get(*key).is_some_and(Option::is_some);
         if let Some(key) = OTHER_LOGINS.into_iter().find(is_set) {
             return Err(invalid(format!(
@@ -147,8 +155,8 @@ impl User {
             )));
         }
         let (data, file) = (&self.client_certificate_data, &self.client_certificate);
-        let chain = content("client-certificate", data, file, folder)?;
-        let key = content("client-key", &self.client_key_data, &self.client_key, folder)?;
+        let chain = content(files, "client-certificate", data, file, folder)?;
+        let key = content(files, "client-key", &self.client_key_data, &self.client_key, folder)?;
         let identity = match (chain, key) {
             (None, None) => None,
             (Some(chain), Some(key)) => Some(
@@ -159,10 +167,12 @@ impl User {
         };
         let given = |text: Option<String>| text.filter(|text| !text.is_empty());
         let token = match (given(self.token_file), given(self.token)) {
-            (Some(file), _) => Some(Token::File(folder.join(file))),
-            (None, Some(token)) => Some(Token::Fixed(
-                bearer(token.as_bytes()).ok_or_else(|| invalid("token must be one line"))?,
-            )),
+            (Some(file), _) => Some(watch_token(folder.join(file))?),
+            (None, Some(token)) => {
+                let header =
+                    bearer(token.as_bytes()).ok_or_else(|| invalid("token must be one line"))?;
+                Some(Ok(header).into())
+            }
             (None, None) => None,
         };
         Ok((identity, token))
@@ -175,11 +185,17 @@ fn find<T>(list: Option<Vec<Named<T>>>, kind: &str, name: &str) -> Result<T> {
 }
 
 /// Returns the content that the setting `key` gives as Base64 `data`, or else as a `file`.
-fn content(key: &str, data: &str, file: &str, folder: &Path) -> Result<Option<Secret<Vec<u8>>>> {
+fn content(
+    files: &mut Files,
+    key: &str,
+    data: &str,
+    file: &str,
+    folder: &Path,
+) -> Result<Option<Secret<Vec<u8>>>> {
     if !data.is_empty() {
         let decoded = STANDARD.decode(data.split_ascii_whitespace().collect::<String>());
         let decoded = decoded.map_err(|_| invalid(format!("{key}-data must be Base64")))?;
         return Ok(Some(Secret::new(decoded)));
     }
-    (!file.is_empty()).then(|| read(&folder.join(file), key)).transpose()
+    (!file.is_empty()).then(|| read(files, &folder.join(file), key)).transpose()
 }

@@ -1,8 +1,7 @@
 //! The address of an API server and the credentials for it.
 
 use std::{
-    fs::File,
-    io::Read,
+    io,
     path::{Path, PathBuf},
 };
 
@@ -10,6 +9,7 @@ use http::HeaderValue;
 use outbound::Proxies;
 use plugin_api::{Error, ErrorKind, Result, Secret};
 use tls::{Identity, Trust};
+use watched::{Files, Watched};
 
 /// Maximum size of a kubeconfig file, a token, a certificate or a key.
 const FILE_BYTES_MAX: u64 = 4 << 20;
@@ -18,38 +18,33 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 pub type Environment<'e> = &'e dyn Fn(&str) -> Option<String>;
 
 /// Everything that a client needs to call an API server.
+#[derive(Clone)]
 pub(crate) struct Settings {
     /// URL of the API server, without a slash at its end.
     pub(crate) server: String,
     pub(crate) trust: Trust,
+    pub(crate) trusts_system: bool,
     pub(crate) identity: Option<Identity>,
     pub(crate) token: Option<Token>,
-    pub(crate) proxies: Proxies,
+    /// The proxy that replaces those of the environment.
+    pub(crate) proxy: Option<Proxies>,
     pub(crate) namespace: Option<String>,
 }
 
-/// A bearer token.
-#[derive(Clone)]
-pub(crate) enum Token {
-    Fixed(HeaderValue),
-    /// A file that is read for each request, because the kubelet replaces it before it expires.
-    File(PathBuf),
+/// The header `Authorization`. An unusable token file fails the requests, and not the start.
+pub(crate) type Token = Watched<Result<HeaderValue>>;
+
+/// Follows a token file, even while the other files are unusable. Blocks the thread.
+pub(crate) fn watch_token(path: PathBuf) -> Result<Token> {
+    Watched::new(move |files| match read_token(files, &path) {
+        Err(error) if files.is_reload() => Err(error),
+        result => Ok(result),
+    })
 }
 
-impl Token {
-    /// Returns the value of the header `Authorization`.
-    pub(crate) async fn header(&self) -> Result<HeaderValue> {
-        let path = match self {
-            Self::Fixed(header) => return Ok(header.clone()),
-            Self::File(path) => path.clone(),
-        };
-        let reading = tokio::task::spawn_blocking(move || {
-            bearer(read(&path, "token")?.expose()).ok_or_else(|| {
-                invalid(format!("{} must contain a token in one line", path.display()))
-            })
-        });
-        reading.await.map_err(|error| invalid(format!("cannot read the token: {error}")))?
-    }
+fn read_token(files: &mut Files, path: &Path) -> Result<HeaderValue> {
+    bearer(read(files, path, "token")?.expose())
+        .ok_or_else(|| invalid(format!("{} must contain a token in one line", path.display())))
 }
 
 /// Returns the header `Authorization` for a token, or `None` if the token is empty or malformed.
@@ -61,16 +56,15 @@ pub(crate) fn bearer(token: &[u8]) -> Option<HeaderValue> {
 }
 
 /// Reads a file. `what` names its content in errors. Blocks the thread.
-pub(crate) fn read(path: &Path, what: &str) -> Result<Secret<Vec<u8>>> {
+pub(crate) fn read(files: &mut Files, path: &Path, what: &str) -> Result<Secret<Vec<u8>>> {
     let failed = |cause| invalid(format!("cannot read the {what} in {}: {cause}", path.display()));
-    let mut content = Vec::new();
-    File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content))
-        .map_err(|error| failed(error.kind().to_string()))?;
-    if content.len() as u64 > FILE_BYTES_MAX {
-        return Err(failed(format!("the file has more than {FILE_BYTES_MAX} bytes")));
-    }
-    Ok(Secret::new(content))
+    let content = files.read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => {
+            failed(format!("the file has more than {FILE_BYTES_MAX} bytes"))
+        }
+        kind => failed(kind.to_string()),
+    })?;
+    Ok(Secret::new(content.to_vec()))
 }
 
 /// Returns an error that lasts until the operator changes something.

@@ -12,11 +12,10 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use object_store::RetryConfig;
 use outbound::{Pause, Proxies};
-use plugin_api::{
-    EnvironmentLookup, Error, ErrorKind, Result, Secret, Settings, settings::invalid,
-};
+use plugin_api::{EnvironmentLookup, Error, ErrorKind, Result, Settings, settings::invalid};
 use reqwest::Url;
 use tls::Trust;
+use watched::Credential;
 
 use crate::{failure::Failure, transport::Transport};
 
@@ -64,8 +63,8 @@ impl Context {
         (self.environment)(name).map(|it| it.trim().to_owned()).filter(|it| !it.is_empty())
     }
 
-    fn secret(&self, settings: &mut Settings, name: &str) -> Result<Option<Secret<String>>> {
-        settings.take_secret(name, &*self.environment)
+    fn secret(&self, settings: &mut Settings, name: &str) -> Result<Option<Credential>> {
+        Credential::take(settings, name, &*self.environment)
     }
 
     /// Reads the trusted authorities and the proxies. `ca_variable` names a file that `tls_ca_file`
@@ -80,8 +79,12 @@ impl Context {
         Ok((trust, Proxies::from_environment(&*self.environment)?))
     }
 
-    /// Creates the HTTP client for the service.
-    fn transport(&self, (trust, proxies): (Trust, Proxies)) -> Result<Transport> {
+    /// Creates the HTTP client for the service. `on_rejection` runs if it rejects the credentials.
+    fn transport(
+        &self,
+        (trust, proxies): (Trust, Proxies),
+        on_rejection: impl Fn() + Send + Sync + 'static,
+    ) -> Result<Transport> {
         let builder = outbound::cloud_builder(trust, None, proxies)?;
         let builder = builder.pool_idle_timeout(IDLE_TIMEOUT);
         #[cfg(target_os = "linux")]
@@ -89,7 +92,7 @@ impl Context {
         let client = builder.build().map_err(|error| {
             config_error(format!("cannot create an HTTP client: {error}; check the proxy"))
         })?;
-        Ok(Transport::new(client, self.pause.clone()))
+        Ok(Transport::new(client, self.pause.clone(), Arc::new(on_rejection)))
     }
 }
 

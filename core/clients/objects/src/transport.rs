@@ -3,7 +3,7 @@
 //! The errors of `object_store` hide the status of a response, and quote its body, which may repeat
 //! credentials. So this client converts a refusal to a [`Failure`] before `object_store` sees it.
 
-use std::{sync::Arc, time::SystemTime};
+use std::{fmt, sync::Arc, time::SystemTime};
 
 use async_trait::async_trait;
 use futures_util::StreamExt;
@@ -15,7 +15,7 @@ use object_store::{
     },
 };
 use outbound::Pause;
-use plugin_api::Error;
+use plugin_api::{Error, ErrorKind};
 use reqwest::Url;
 
 use crate::failure::{self, Failure};
@@ -28,15 +28,29 @@ const CODE_BYTES_MAX: usize = 64;
 #[derive(Clone, Copy)]
 pub(crate) struct ServiceTime(pub(crate) SystemTime);
 
-#[derive(Clone, Debug)]
+/// Callback for a response that rejects the credentials.
+pub(crate) type OnRejection = Arc<dyn Fn() + Send + Sync>;
+
+#[derive(Clone)]
 pub(crate) struct Transport {
     client: reqwest::Client,
     pause: Arc<Pause>,
+    on_rejection: OnRejection,
+}
+
+impl fmt::Debug for Transport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Transport").finish_non_exhaustive()
+    }
 }
 
 impl Transport {
-    pub(crate) fn new(client: reqwest::Client, pause: Arc<Pause>) -> Self {
-        Self { client, pause }
+    pub(crate) fn new(
+        client: reqwest::Client,
+        pause: Arc<Pause>,
+        on_rejection: OnRejection,
+    ) -> Self {
+        Self { client, pause, on_rejection }
     }
 
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, Error> {
@@ -64,6 +78,10 @@ impl Transport {
             return Ok(HttpResponse::from_parts(parts, String::new().into()));
         }
         let error = failure::of_response(status, &code);
+        // The response to HEAD has no code that tells these two apart.
+        if matches!(error.kind, ErrorKind::Unauthenticated | ErrorKind::PermissionDenied) {
+            (self.on_rejection)();
+        }
         Err(Error { maybe_applied: is_write && error.maybe_applied, ..error })
     }
 }

@@ -14,11 +14,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const USER_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 
 /// Reads the trusted certificates from a file, or else those of the system. `source` names the
-/// setting or variable with the file, for errors. Blocks the thread.
+/// setting or variable with the file, for errors. The result follows changes of the file.
+/// Blocks the thread.
 pub fn trust(file: Option<&Path>, source: &str) -> Result<Trust> {
     // A system without certificates can still use HTTP. With HTTPS, the handshake gives the remedy.
     let Some(file) = file else { return Ok(Trust::system().unwrap_or_default()) };
-    tls::read(file).and_then(|content| Trust::from_pem(&content)).map_err(|error| {
+    Trust::from_file(file).map_err(|error| {
         Error::new(ErrorKind::ConfigInvalid, format!("{source} names {}: {error}", file.display()))
     })
 }

@@ -18,5 +18,5 @@ pub use crate::{
     pause::Pause,
     proxy::Proxies,
     retries::Retries,
-    text::{excerpt, read_credentials},
+    text::excerpt,
 };

@@ -155,7 +155,11 @@ impl<'a> Api<'a> {
         }
         self.mount.check_server_identity(OWN_KEY)?;
         let (http, region) = (self.http().await?.with_retries(Retries::default()), self.region());
-        let cache = async { Cache::new(move || own_credentials(http.clone(), region.clone())) };
+        let cache = async {
+            let changes = aws::profile_changes(cloud::process_variables());
+            let fetch = move || own_credentials(http.clone(), region.clone());
+            Cache::following(move || changes.version(), fetch)
+        };
         let found = self.connection.own.get_or_init(|| cache).await.get().await;
         Ok(Credentials::clone(&*found.map_err(upstream)?))
     }

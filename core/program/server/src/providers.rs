@@ -40,7 +40,10 @@ type Bundled = (ProviderKind, Arc<dyn Provider>);
 /// Returns a catalog of all bundled providers. A storage that has an HA lock occurs twice, so that
 /// an `ha_storage` stanza can use its lock.
 pub fn bundled_providers() -> Catalog {
-    let environment: EnvironmentLookup = Arc::new(|name: &str| std::env::var(name).ok());
+    providers_in(Arc::new(|name: &str| std::env::var(name).ok()))
+}
+
+fn providers_in(environment: EnvironmentLookup) -> Catalog {
     let mut all: Vec<Bundled> = vec![
         (ProviderKind::Storage, Arc::new(storage::InmemProvider)),
         (ProviderKind::Storage, Arc::new(storage_file::FileProvider)),

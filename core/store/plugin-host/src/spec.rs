@@ -114,7 +114,7 @@ impl TcpTls {
     }
 }
 
-/// TLS files of a plugin's `http` or `tcp` grant. The PEM files are read when the plugin is loaded.
+/// TLS files of a plugin's `http` or `tcp` grant. New connections use their current content.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct GrantTls {
     /// File with the certificate authorities that the plugin's connections trust. Without this

@@ -17,8 +17,8 @@ fn read(settings: &[(&str, &str)], variables: &'static [(&str, &str)]) -> Result
     Config::from_settings(settings, &environment)
 }
 
-fn secret(text: &str) -> Secret<String> {
-    Secret::new(text.to_owned())
+fn secret(text: &str) -> Credential {
+    text.to_owned().into()
 }
 
 fn role() -> Role {

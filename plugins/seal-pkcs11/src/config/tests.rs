@@ -69,7 +69,7 @@ fn the_pin_comes_from_a_variable_or_a_file() {
     let path = format!("file://{}", file.path().display());
     for (value, pin) in [("env://PIN", "from a variable"), (path.as_str(), "from a file")] {
         let config = read(&[("pin", value)]).unwrap();
-        assert_eq!(config.token.pin, Secret::new(pin.to_owned()), "{value}");
+        assert_eq!(config.token.pin.get(), Secret::new(pin.to_owned()), "{value}");
     }
 }
 

@@ -39,6 +39,22 @@ fn a_wrong_pin_is_tried_once() {
 }
 
 #[test]
+fn the_file_of_a_refused_pin_is_read_again() {
+    with_hsm(async |hsm| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, PIN).unwrap();
+        let source = format!("file://{}", file.path().display());
+        let seal = hsm.open(&[AES[0], ("pin", &source)]).await.unwrap();
+        std::fs::write(&file, "next-pin").unwrap();
+        seal.random(op(), 1).await.unwrap();
+        hsm.change(|session| {
+            session.set_pin(&AuthPin::from(PIN), &AuthPin::from("next-pin")).unwrap();
+        });
+        seal.random(op(), 1).await.unwrap();
+    });
+}
+
+#[test]
 fn the_status_tells_why_a_key_cannot_be_used() {
     with_hsm(async |hsm| {
         hsm.import_aes_key(b"another AES key, also 32 bytes..", "aes", "0c");

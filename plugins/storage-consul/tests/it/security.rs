@@ -81,9 +81,7 @@ async fn a_replaced_token_file_is_read(consul: &Consul) {
     let old = tokens.as_array().unwrap().iter().find(|it| it["Policies"][0]["Name"] == "old");
     let path = format!("/v1/acl/token/{}", old.unwrap()["AccessorID"].as_str().unwrap());
     consul.call("DELETE", &path, &Value::Null);
-    assert_fails(storage.get(op(), "a").await, ErrorKind::Unauthenticated, "ACL not found");
-    let is_allowed = async || storage.get(op(), "a").await.is_ok();
-    testkit::poll::until("the new token is used", is_allowed).await;
+    storage.get(op(), "a").await.unwrap();
 }
 
 /// Writes `ca.pem`, and `cert.pem` with `key.pem` for 127.0.0.1.

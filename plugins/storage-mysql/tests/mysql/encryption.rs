@@ -40,16 +40,4 @@ async fn private_authorities_and_client_certificates_work(flavor: Flavor) {
     let anonymous = [verified, [("username", "secure"), ("password", "word")]].concat();
     let error = refused(database.open(&anonymous).await, "Access denied");
     assert_eq!(error.kind, ErrorKind::Unauthenticated);
-
-    // A connection that fails makes the storage read the files again.
-    let changing = database.file("changing.crt");
-    fs::copy(&ca, &changing).unwrap();
-    let settings = [("tls_ca_file", changing.as_str()), ("max_idle_connections", "-1")];
-    let storage = database.storage(&[verified, settings].concat()).await;
-    fs::remove_file(&changing).unwrap();
-    storage.get(op(), "a").await.unwrap();
-    database.server.lock().crash();
-    storage.get(op(), "a").await.unwrap_err();
-    let error = storage.get(op(), "a").await.unwrap_err();
-    assert!(error.message.contains("changing.crt"), "{error:?}");
 }

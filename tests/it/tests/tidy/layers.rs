@@ -47,7 +47,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("logical", &["hcl", "policy"]),
     ("keypair", &["crypto", "tls"]),
     ("usernames", &["crypto", "patterns"]),
-    ("tls", &["x509"]),
+    ("tls", &["x509", "watched"]),
 ];
 
 /// What engines and auth methods must not use. Without `policy`, they cannot create a grant.
@@ -82,6 +82,7 @@ const FORBIDDEN: &[(&str, &[&str])] = &[
 const FOR_PROVIDERS: &[&str] = &[
     "plugin-api",
     "backoff",
+    "watched",
     "tls",
     "outbound",
     "cloud",

@@ -195,3 +195,13 @@ fn only_required_client_certificates_fail_the_handshake() {
     assert_refused(connect(Some("server"), true), "a client clientAuth");
     assert_refused(connect(Some("stranger"), true), "unknown authority");
 }
+
+#[test]
+fn an_authority_that_leaves_its_file_is_no_longer_trusted() {
+    let pki = Pki::new();
+    pki.issue("server", "ca", SERVER);
+    let trust = Trust::from_file(&pki.0.path().join("ca.pem")).unwrap();
+    connect(&pki, &["server"], Full(trust.clone())).unwrap();
+    pki.self_signed("ca", EC);
+    connect(&pki, &["server"], Full(trust)).unwrap_err();
+}

@@ -1,12 +1,22 @@
 //! The search for credentials: variables, profiles, a web identity, the container, the instance.
 
-use std::{iter::successors, path::PathBuf};
+use std::{
+    iter::successors,
+    path::PathBuf,
+    pin::pin,
+    task::{Context, Poll, Waker},
+};
 
-use aws_config::{BehaviorVersion, SdkConfig, profile::ProfileSet, retry::RetryConfig};
+use aws_config::{
+    BehaviorVersion, SdkConfig,
+    profile::{Profile, ProfileSet},
+    retry::RetryConfig,
+};
 use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
 use aws_smithy_runtime_api::client::http::HttpClient;
 use plugin_api::Result;
 use tracing::{instrument::WithSubscriber, subscriber::NoSubscriber};
+use watched::{Files, Watched};
 
 use crate::{Variables, invalid};
 
@@ -53,6 +63,14 @@ const SOURCE_PROFILES_MAX: usize = 32;
 /// Keys with which a profile names a source of credentials.
 const SOURCE_KEYS: [&str; 5] =
     ["aws_access_key_id", "role_arn", "credential_process", "sso_session", "sso_start_url"];
+/// Keys with which a profile gets credentials without an access key or another profile.
+const EXTERNAL_KEYS: [&str; 5] = [
+    "credential_process",
+    "credential_source",
+    "sso_session",
+    "sso_start_url",
+    "web_identity_token_file",
+];
 
 /// Returns the variables for the SDK from an environment that can only be asked by name.
 pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
@@ -67,7 +85,7 @@ pub fn variables(environment: &dyn Fn(&str) -> Option<String>) -> Variables {
 /// one. The result sends its requests with `http`, and repeats none.
 pub async fn sdk_config(variables: Variables, http: impl HttpClient + 'static) -> SdkConfig {
     let loader = aws_config::defaults(BehaviorVersion::latest())
-        .profile_files(profile_files(&variables))
+        .profile_files(profile_files(&variables, &mut Files::default()))
         .env(variables.into())
         .http_client(http)
         .retry_config(RetryConfig::disabled());
@@ -80,36 +98,55 @@ pub async fn ca_file(variables: &Variables) -> Option<String> {
     if let Some(file) = variables.get("AWS_CA_BUNDLE") {
         return Some(file.clone());
     }
-    profiles(variables).await?.get("ca_bundle").map(str::to_owned)
+    profiles(variables, &mut Files::default())?.get("ca_bundle").map(str::to_owned)
 }
 
 /// Reports whether the selected profile names a source of credentials. If so, changes the variables
 /// so that the SDK tries no later source. It would take the role of the machine after a mistake in the
 /// profile, or if it cannot read a file with profiles, which is an error here.
-pub(super) async fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
+pub(super) fn keep_to_profile(variables: &mut Variables) -> Result<bool> {
     for file @ (variable, _) in [CONFIG_FILE, CREDENTIALS_FILE] {
         let named = variables.contains_key(variable);
         if let Some(path) = path(variables, file).filter(|path| named || path.exists()) {
-            outbound::read_credentials(&path).map_err(|error| {
+            Files::default().text(&path).map_err(|error| {
                 let path = path.display();
                 invalid(format!("the variable {variable} or HOME names {path}: {error}"))
             })?;
         }
     }
-    let profiles = profiles(variables).await.ok_or_else(|| {
+    let profiles = profiles(variables, &mut Files::default()).ok_or_else(|| {
         invalid("a file with the profiles of AWS, such as ~/.aws/config, is malformed; correct it")
     })?;
     if !SOURCE_KEYS.iter().any(|key| profiles.get(key).is_some()) {
         return Ok(false);
     }
-    let first = profiles.get_profile(profiles.selected_profile());
-    let chain = successors(first, |profile| profiles.get_profile(profile.get("source_profile")?));
-    if !chain.take(SOURCE_PROFILES_MAX).any(|profile| profile.get("credential_source").is_some()) {
+    if !selected_chain(&profiles).any(|profile| profile.get("credential_source").is_some()) {
         variables
             .retain(|name, _| !name.contains("_CONTAINER_") && !name.contains("_WEB_IDENTITY_"));
         variables.insert("AWS_EC2_METADATA_DISABLED".to_owned(), "true".to_owned());
     }
     Ok(true)
+}
+
+/// Watches the files with profiles. A change counts only if the selected profile is complete. With
+/// a half-written file, the SDK would take the role of the machine.
+pub fn profile_changes(variables: Variables) -> Watched<()> {
+    let is_complete = |profile: &Profile| {
+        let has = |key| profile.get(key).is_some_and(|value| !value.is_empty());
+        has("aws_access_key_id") && has("aws_secret_access_key")
+            || EXTERNAL_KEYS.into_iter().any(has)
+    };
+    Watched::changes(move |files| match profiles(&variables, files) {
+        Some(profiles) if selected_chain(&profiles).any(is_complete) => Ok(()),
+        _ => Err("the AWS profile is malformed or has no credentials"),
+    })
+}
+
+/// Returns the selected profile, and then each `source_profile`.
+fn selected_chain(profiles: &ProfileSet) -> impl Iterator<Item = &Profile> {
+    let first = profiles.get_profile(profiles.selected_profile());
+    let chain = successors(first, |profile| profiles.get_profile(profile.get("source_profile")?));
+    chain.take(SOURCE_PROFILES_MAX)
 }
 
 /// Returns the path of a file with profiles: that of its variable, or its place in the home folder.
@@ -122,18 +159,22 @@ fn path(variables: &Variables, (variable, name): (&str, &str)) -> Option<PathBuf
 }
 
 /// Returns `None` for a damaged file, which the SDK reports when it needs credentials.
-async fn profiles(variables: &Variables) -> Option<ProfileSet> {
-    let (fs, files) = (Default::default(), profile_files(variables));
+fn profiles(variables: &Variables, files: &mut Files) -> Option<ProfileSet> {
+    let (fs, files) = (Default::default(), profile_files(variables, files));
     let variables = variables.clone().into();
     let loading = aws_config::profile::load(&fs, &variables, &files, None);
-    loading.with_subscriber(NoSubscriber::new()).await.ok()
+    let loading = pin!(loading.with_subscriber(NoSubscriber::new()));
+    // The SDK reads files with blocking calls, so its future never waits.
+    match loading.poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(profiles) => profiles.ok(),
+        Poll::Pending => None,
+    }
 }
 
 /// Reads the two files with profiles, because the SDK refuses UTF-16 and a byte order mark. The SDK
 /// gets the other cases, such as a missing file.
-fn profile_files(variables: &Variables) -> EnvConfigFiles {
-    let read =
-        |file| Some(outbound::read_credentials(&path(variables, file)?).ok()?.expose().clone());
+fn profile_files(variables: &Variables, files: &mut Files) -> EnvConfigFiles {
+    let mut read = |file| Some(files.text(&path(variables, file)?).ok()?.expose().clone());
     let files = EnvConfigFiles::builder();
     let files = match read(CONFIG_FILE) {
         Some(text) => files.with_contents(EnvConfigFileKind::Config, text),

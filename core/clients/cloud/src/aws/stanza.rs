@@ -3,8 +3,12 @@
 use std::future::ready;
 
 use plugin_api::{EnvironmentLookup, Result, Settings};
+use watched::{Credential, Watched};
 
-use super::{Credentials, Environment, chain::keep_to_profile};
+use super::{
+    Credentials, Environment,
+    chain::{keep_to_profile, profile_changes},
+};
 use crate::{
     Http, Variables,
     cache::{Cache, classified},
@@ -23,8 +27,12 @@ pub async fn storage_credentials(
     // The SDK would ask the instance for a region.
     variables.insert("AWS_REGION".to_owned(), region.to_owned());
     match access_key(settings, &variables, environment)? {
-        Some(key) => Ok(Cache::new(move || ready(Ok((key.clone(), None))))),
-        None => search(variables, http).await,
+        Some(key) => {
+            let changes = key.clone();
+            let fetch = move || ready(Ok((Credentials::clone(&key.get()), None)));
+            Ok(Cache::following(move || changes.version(), fetch))
+        }
+        None => search(variables, http),
     }
 }
 
@@ -33,12 +41,11 @@ fn access_key(
     settings: &mut Settings,
     variables: &Variables,
     environment: &EnvironmentLookup,
-) -> Result<Option<Credentials>> {
-    let mut take =
-        |name| settings.take_secret(name, &**environment).map(|it| Some(it?.expose().clone()));
+) -> Result<Option<Watched<Credentials>>> {
+    let mut take = |name| Credential::take(settings, name, &**environment);
     let configured = [take("access_key")?, take("secret_key")?, take("session_token")?];
     let inherited = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
-        .map(|name| variables.get(name).cloned());
+        .map(|name| variables.get(name).cloned().map(Credential::from));
     let (key, names) = if configured.iter().any(Option::is_some) {
         (configured, "access_key and secret_key")
     } else if inherited.iter().take(2).any(Option::is_some) {
@@ -49,7 +56,12 @@ fn access_key(
     let [Some(id), Some(secret), token] = key else {
         return Err(invalid(format!("the access key is incomplete; set both {names}")));
     };
-    checked(&id, &secret, token.as_deref()).map(Some)
+    let key = Watched::new(move |files| {
+        let token = token.as_ref().map(|token| token.read(files));
+        let token = token.as_ref().map(|token| token.expose().as_str());
+        checked(id.read(files).expose(), secret.read(files).expose(), token)
+    });
+    key.map(Some)
 }
 
 /// Returns credentials without surrounding white space. Fails if a header cannot contain them.
@@ -67,11 +79,13 @@ fn checked(id: &str, secret: &str, token: Option<&str>) -> Result<Credentials> {
 }
 
 /// Returns the credentials of a profile or a role. The first request gets them.
-async fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
-    if !keep_to_profile(&mut variables).await? {
+fn search(mut variables: Variables, http: Http) -> Result<Cache<Credentials>> {
+    if !keep_to_profile(&mut variables)? {
         check_role(&variables)?;
     }
-    Ok(Cache::new(move || {
+    let changes = profile_changes(variables.clone());
+    let version = move || changes.version();
+    Ok(Cache::following(version, move || {
         let (http, variables) = (http.clone(), variables.clone());
         async move {
             let environment = Environment::load(&http, variables).await;

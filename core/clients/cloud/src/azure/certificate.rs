@@ -49,18 +49,18 @@ impl CertificateAssertion {
             CertificateLocation::File(path) => tls::read(path)
                 .map(|content| Secret::new(content.to_vec()))
                 .map_err(|error| certificate_error(format!("{}: {error}", path.display())))?,
-            CertificateLocation::Text(text) if is_pem(text.expose().as_bytes()) => {
-                Secret::new(text.expose().clone().into_bytes())
-            }
-            CertificateLocation::Text(text) => {
-                let text = Secret::new(text.expose().replace(char::is_whitespace, ""));
-                Secret::new(base64::decode(text.expose())?)
-            }
+            CertificateLocation::Text(text) => match text.get().expose() {
+                text if is_pem(text.as_bytes()) => Secret::new(text.clone().into_bytes()),
+                text => {
+                    let text = Secret::new(text.replace(char::is_whitespace, ""));
+                    Secret::new(base64::decode(text.expose())?)
+                }
+            },
         };
         let (certificates, key) = if is_pem(content.expose()) {
-            parse_pem(content.expose(), source.password.expose())?
+            parse_pem(content.expose(), source.password.get().expose())?
         } else {
-            parse_pkcs12(content.expose(), source.password.expose())?
+            parse_pkcs12(content.expose(), source.password.get().expose())?
         };
         let key = any_supported_type(&key).map_err(|_| {
             certificate_error("the private key of the certificate is not supported")

@@ -29,7 +29,7 @@ impl Identity {
             Self::Secret(application, secret) => ClientSecretCredential::new(
                 &application.tenant_id,
                 application.client_id.clone(),
-                secret.expose().clone().into(),
+                secret.get().expose().clone().into(),
                 Some(ClientSecretCredentialOptions { client_options }),
             )?,
             Self::Certificate(application, source) => ClientAssertionCredential::new(

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use plugin_api::{Result, Secret, Settings, settings::invalid};
+use plugin_api::{Result, Settings, settings::invalid};
+use watched::Credential;
 
 use crate::Variables;
 
@@ -13,7 +14,7 @@ const ARC_TOKEN_DIRECTORY: &str = "/var/opt/azcmagent/tokens";
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Identity {
     /// A Microsoft Entra application that logs in with a client secret.
-    Secret(Application, Secret<String>),
+    Secret(Application, Credential),
     /// A Microsoft Entra application that logs in with a client certificate.
     Certificate(Application, CertificateSource),
     /// Workload identity: an Azure application that logs in with the token in this file, such as
@@ -49,7 +50,7 @@ pub struct CertificateSource {
     /// Where the certificate is.
     pub location: CertificateLocation,
     /// Password of a PKCS#12 file, or passphrase of a PEM key.
-    pub password: Secret<String>,
+    pub password: Credential,
 }
 
 /// The location of a client certificate.
@@ -58,7 +59,7 @@ pub enum CertificateLocation {
     /// A file.
     File(PathBuf),
     /// Inline client certificate: PEM text, or a PKCS#12 file in base64.
-    Text(Secret<String>),
+    Text(Credential),
 }
 
 /// An Azure managed identity that logs in.
@@ -123,6 +124,10 @@ impl Source<'_> {
         Ok(value.map(|value| value.expose().clone()))
     }
 
+    fn credential(&mut self, name: &str) -> Result<Option<Credential>> {
+        Credential::take(self.settings, name, self.environment)
+    }
+
     fn require(&mut self, name: &str, reason: &str) -> Result<String> {
         match self.take(name)? {
             Some(value) => Ok(value),
@@ -132,7 +137,7 @@ impl Source<'_> {
 
     /// Chooses the Azure identity in the same order as Vault.
     fn identity(&mut self) -> Result<Identity> {
-        let secret = self.take("client_secret")?.map(Secret::new);
+        let secret = self.credential("client_secret")?;
         let certificate = self.certificate()?;
         let token_file = self.variable("AZURE_FEDERATED_TOKEN_FILE").map(PathBuf::from);
         let method = self.take("auth_method")?.unwrap_or_default().to_ascii_lowercase();
@@ -183,15 +188,16 @@ impl Source<'_> {
 
     fn certificate(&mut self) -> Result<Option<CertificateSource>> {
         let path = self.take("cert_path")?;
-        let text = self.take("cert_bytes")?.map(|text| CertificateLocation::Text(text.into()));
-        let password = self.take("cert_password")?;
+        let text = self.credential("cert_bytes")?.map(CertificateLocation::Text);
+        let password = self.credential("cert_password")?;
         let path = path.or_else(|| match text {
             Some(_) => None,
             None => self.variable("AZURE_CLIENT_CERTIFICATE_PATH"),
         });
-        let password = password.or_else(|| self.variable("AZURE_CLIENT_CERTIFICATE_PASSWORD"));
+        let password = password.unwrap_or_else(|| {
+            self.variable("AZURE_CLIENT_CERTIFICATE_PASSWORD").unwrap_or_default().into()
+        });
         let location = path.map(|path| CertificateLocation::File(path.into())).or(text);
-        let password = Secret::new(password.unwrap_or_default());
         Ok(location.map(|location| CertificateSource { location, password }))
     }
 

@@ -7,9 +7,10 @@ use google_cloud_auth::credentials::{
     service_account::{self, AccessSpecifier},
     user_account,
 };
-use plugin_api::{Error, ErrorKind, Result, Secret, settings::invalid};
+use plugin_api::{Error, ErrorKind, Result, settings::invalid};
 use rustls::pki_types::PrivateKeyDer;
 use serde_json::Value;
+use watched::{Credential, Files, Watched};
 
 /// Values of the field `type` that are supported.
 const TYPES: [&str; 5] = [
@@ -40,7 +41,7 @@ pub struct CredentialSettings {
 enum Source {
     File(PathBuf),
     /// JSON, and the name of its setting.
-    Text(Secret<String>, &'static str),
+    Text(Credential, &'static str),
     /// Service account of the machine or pod. `host` replaces the address of the metadata server.
     Machine {
         host: Option<String>,
@@ -53,7 +54,7 @@ impl CredentialSettings {
     /// Chooses the JSON in `text` or the file at `path`, which come from the two `settings`. Without
     /// both, looks for credentials in the order of Google's libraries.
     pub fn find(
-        text: Option<Secret<String>>,
+        text: Option<Credential>,
         path: Option<String>,
         [text_setting, setting]: [&'static str; 2],
         environment: &dyn Fn(&str) -> Option<String>,
@@ -110,19 +111,31 @@ impl CredentialSettings {
 
     /// Returns the domain of the cloud to which the credentials belong. Fails if they are invalid.
     pub fn universe(&self) -> Result<String> {
-        let document = self.document().map_err(|problem| self.unusable(&problem))?;
+        let document =
+            self.document(&mut Files::default()).map_err(|problem| self.unusable(&problem))?;
         let domain = document.as_ref().and_then(|it| it.get("universe_domain")?.as_str());
         Ok(domain.filter(|domain| !domain.is_empty()).unwrap_or(DEFAULT_UNIVERSE).to_owned())
     }
 
     /// Fails if the credentials are invalid, or are an incomplete key. Sends no request.
     pub fn check(&self) -> Result<()> {
-        let checked = self.document().and_then(|document| match document.as_ref().map(type_of) {
-            // A service account signs its own tokens.
-            Some("service_account") => self.start().map(drop),
-            _ => Ok(()),
+        let checked = self.document(&mut Files::default()).and_then(|document| {
+            match document.as_ref().map(type_of) {
+                // A service account signs its own tokens.
+                Some("service_account") => self.start().map(drop),
+                _ => Ok(()),
+            }
         });
         checked.map_err(|problem| self.unusable(&problem))
+    }
+
+    /// Watches the file of the credentials.
+    pub(super) fn changes(&self) -> Watched<()> {
+        let settings = self.clone();
+        Watched::changes(move |files| {
+            settings.document(files)?;
+            if files.is_reload() { settings.check().map_err(|error| error.message) } else { Ok(()) }
+        })
     }
 
     fn unusable(&self, problem: &str) -> Error {
@@ -136,7 +149,7 @@ impl CredentialSettings {
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
         let scopes =
             if self.scopes.is_empty() { vec![DEFAULT_SCOPE.into()] } else { self.scopes.clone() };
-        let built = match self.document()? {
+        let built = match self.document(&mut Files::default())? {
             None => self.machine().build(),
             Some(json) => match type_of(&json) {
                 "service_account" => service_account::Builder::new(json)
@@ -169,10 +182,10 @@ impl CredentialSettings {
     }
 
     /// Reads and checks the JSON of the credentials. Returns `None` for the machine's identity.
-    fn document(&self) -> Result<Option<Value>, String> {
+    fn document(&self, files: &mut Files) -> Result<Option<Value>, String> {
         let text = match &self.source {
-            Source::File(path) => outbound::read_credentials(path).map_err(|it| it.to_string())?,
-            Source::Text(text, _) => text.clone(),
+            Source::File(path) => files.text(path).map_err(|it| it.to_string())?,
+            Source::Text(text, _) => text.read(files),
             Source::Machine { .. } => return Ok(None),
         };
         let text = text.expose().trim_start_matches('\u{feff}');

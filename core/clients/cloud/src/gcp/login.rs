@@ -3,7 +3,12 @@
 //! After a failure, the library waits ten seconds or gives up for good, and its requests have no
 //! time limit. So credentials are kept only while they return a token.
 
-use std::{error::Error as StdError, io, iter::successors};
+use std::{
+    error::Error as StdError,
+    io,
+    iter::successors,
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+};
 
 use google_cloud_auth::{
     credentials::{CacheableResource, Credentials},
@@ -12,6 +17,7 @@ use google_cloud_auth::{
 use http::{Extensions, HeaderMap};
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::{sync::Mutex, task::JoinSet};
+use watched::Watched;
 
 use super::CredentialSettings;
 
@@ -23,23 +29,30 @@ const OUTLOOKS: [&str; 2] =
 /// The source of a provider's access tokens.
 pub struct Login {
     settings: CredentialSettings,
-    /// Credentials that have returned a token. They renew it before it expires.
-    current: Mutex<Option<Credentials>>,
+    changes: Watched<()>,
+    /// Credentials that have returned a token, with the version of their file. They renew the token
+    /// before it expires.
+    current: Mutex<Option<(Credentials, u64)>>,
+    is_rejected: AtomicBool,
 }
 
 impl Login {
     /// Creates the source. Sends no request.
     pub fn new(settings: CredentialSettings) -> Self {
-        Self { settings, current: Mutex::default() }
+        let changes = settings.changes();
+        Self { settings, changes, current: Mutex::default(), is_rejected: AtomicBool::new(false) }
     }
 
     /// Returns the headers that authenticate a request. After an error or a cancellation, the next
     /// call reads the credentials again.
     pub async fn headers(&self) -> Result<HeaderMap> {
         let mut current = self.current.lock().await;
+        let (version, is_rejected) =
+            (self.changes.version(), self.is_rejected.swap(false, Relaxed));
+        let kept = current.take().filter(|(_, read)| *read == version && !is_rejected);
         // The library panics in some cases, so it runs in a task. Dropping the set ends the task.
         let mut task = JoinSet::new();
-        task.spawn(authenticate(self.settings.clone(), current.take()));
+        task.spawn(authenticate(self.settings.clone(), kept.map(|(credentials, _)| credentials)));
         let result = task.join_next().await.and_then(|joined| joined.ok()).unwrap_or_else(|| {
             Err(refusal(
                 "Google's library has failed; check the clock, and that the package \
@@ -51,13 +64,13 @@ impl Login {
                 format!("no access token for {}: {}", self.settings.name(), error.message);
             Error { message, ..error }
         })?;
-        *current = Some(credentials);
+        *current = Some((credentials, version));
         Ok(headers)
     }
 
     /// Drops the access token, because the service has refused it.
-    pub async fn forget(&self) {
-        *self.current.lock().await = None;
+    pub fn forget(&self) {
+        self.is_rejected.store(true, Relaxed);
     }
 }
 

@@ -15,7 +15,7 @@ fn file(cluster: &str, user: &str) -> String {
 }
 
 fn load(text: &str) -> Result<Settings> {
-    parse(text.as_bytes())?.settings(Path::new("/nowhere"), &|_| None)
+    parse(text.as_bytes())?.settings(&mut Files::default(), Path::new("/nowhere"))
 }
 
 #[test]
@@ -24,7 +24,27 @@ fn the_current_context_selects_the_settings() {
     let settings = load(&file(server, "token: t, tokenFile: f, exec: null")).unwrap();
     assert_eq!(settings.server, "https://127.0.0.1:1/prefix");
     assert_eq!(settings.namespace.as_deref(), Some("n"));
-    assert!(matches!(settings.token, Some(Token::File(path)) if path == Path::new("/nowhere/f")));
+    assert!(
+        settings.token.unwrap().get().as_ref().clone().unwrap_err().message.contains("/nowhere/f")
+    );
+}
+
+#[test]
+fn a_reload_keeps_the_api_server() {
+    let config = tempfile::NamedTempFile::new().unwrap();
+    let write = |port: u16, user: &str| {
+        fs::write(&config, file(&format!("server: 'https://127.0.0.1:{port}'"), user)).unwrap();
+    };
+    write(1, "token: first");
+    let client = Client::from_kubeconfig(config.path(), &|_| None).unwrap();
+    for (port, user, want) in
+        [(2, "token: other", "first"), (1, "", "first"), (1, "token: next", "next")]
+    {
+        write(port, user);
+        let token =
+            client.connection.get().settings.token.clone().unwrap().get().as_ref().clone().unwrap();
+        assert_eq!(token, format!("Bearer {want}"));
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The settings and credentials of Azure Blob Storage.
 
-use std::sync::Arc;
+use std::{future::ready, sync::Arc};
 
 use cloud::{
     Http, Variables,
@@ -17,6 +17,7 @@ use object_store::{
 };
 use plugin_api::{Result, Settings, settings::invalid};
 use reqwest::Url;
+use watched::{Credential, Watched};
 
 use super::{
     Context, base, config_error, header_value, no_retries, parse_endpoint, take_name,
@@ -66,21 +67,23 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let endpoint = endpoint.unwrap_or(format!("{account}.blob.{}", cloud.storage_domain));
     let url = parse_endpoint(&endpoint, "https")?;
     let network = context.network(None)?;
-    let transport = context.transport(network.clone())?;
+    let client_id = settings.take_filled("client_id");
+    let credentials = match context.secret(settings, "accountKey")? {
+        Some(key) => account_key(key)?,
+        None => {
+            let login = login(client_id, cloud.authority, context)?;
+            tokens(login, Http::with_trust(network.0.clone(), network.1.clone())?)
+        }
+    };
+    let provider = Arc::new(Tokens(credentials.clone()));
+    let transport = context.transport(network, move || credentials.note_rejection())?;
     let builder = MicrosoftAzureBuilder::new()
         .with_account(&account)
         .with_container_name(&name)
         .with_endpoint(base(&url).to_owned())
         .with_retry(no_retries())
-        .with_http_connector(transport.clone());
-    let client_id = settings.take_filled("client_id");
-    let builder = match account_key(settings, context)? {
-        Some(key) => builder.with_access_key(key),
-        None => {
-            let login = login(client_id, cloud.authority, context)?;
-            builder.with_credentials(tokens(login, Http::with_trust(network.0, network.1)?))
-        }
-    };
+        .with_http_connector(transport.clone())
+        .with_credentials(provider);
     let store = builder.build().map_err(|error| config_error(error.to_string()))?;
     let container = Container {
         url: parse_endpoint(&format!("{}/{name}", base(&url)), "https")?,
@@ -93,13 +96,15 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     Ok(bucket)
 }
 
-fn account_key(settings: &mut Settings, context: &Context) -> Result<Option<String>> {
-    let Some(key) = context.secret(settings, "accountKey")? else { return Ok(None) };
-    let key = key.expose().trim();
-    match AzureAccessKey::try_new(key) {
-        Ok(_) => Ok(Some(key.to_owned())),
-        Err(_) => invalid("accountKey", "is not in base64; copy the key from the storage account"),
-    }
+fn account_key(text: Credential) -> Result<Cache<AzureCredential>> {
+    let key = Watched::new(move |files| {
+        AzureAccessKey::try_new(text.read(files).expose().trim()).or_else(|_| {
+            invalid("accountKey", "is not in base64; copy the key from the storage account")
+        })
+    })?;
+    let changes = key.clone();
+    let fetch = move || ready(Ok((AzureCredential::AccessKey((*key.get()).clone()), None)));
+    Ok(Cache::following(move || changes.version(), fetch))
 }
 
 fn login(client_id: Option<String>, authority: &str, context: &Context) -> Result<Login> {
@@ -126,9 +131,9 @@ fn login(client_id: Option<String>, authority: &str, context: &Context) -> Resul
     }
 }
 
-fn tokens(login: Login, http: Http) -> AzureCredentialProvider {
+fn tokens(login: Login, http: Http) -> Cache<AzureCredential> {
     let login = Arc::new(login);
-    Arc::new(Tokens(Cache::new(move || {
+    Cache::new(move || {
         let (http, login) = (http.clone(), login.clone());
         async move {
             let keys = "AZURE_TENANT_ID, AZURE_CLIENT_ID and AZURE_CLIENT_SECRET";
@@ -136,7 +141,7 @@ fn tokens(login: Login, http: Http) -> AzureCredentialProvider {
             let text = header_value("the access token", token.secret.expose())?;
             Ok((AzureCredential::BearerToken(text), Some(token.expires)))
         }
-    })))
+    })
 }
 
 impl Container {

@@ -10,7 +10,7 @@ use cloud::{
     gcp::{CredentialSettings, Login},
 };
 use http::header::AUTHORIZATION;
-use object_store::gcp::{GcpCredential, GcpCredentialProvider, GoogleCloudStorageBuilder};
+use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use plugin_api::{Error, Result, Settings};
 
 use super::{Context, base, config_error, no_retries, parse_endpoint, take_name, tokens::Tokens};
@@ -25,12 +25,14 @@ pub(crate) fn open(settings: &mut Settings, context: &Context) -> Result<Bucket>
     let name = take_name(settings, "bucket")?;
     let endpoint = settings.take_filled("endpoint");
     let url = parse_endpoint(endpoint.as_deref().unwrap_or(DEFAULT_ENDPOINT), "https")?;
+    let login = Arc::new(Login::new(credentials(settings, context)?));
+    let tokens = Tokens(tokens(login.clone()));
     let builder = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&name)
         .with_base_url(base(&url))
         .with_retry(no_retries())
-        .with_http_connector(context.transport(context.network(None)?)?)
-        .with_credentials(tokens(Login::new(credentials(settings, context)?)));
+        .with_http_connector(context.transport(context.network(None)?, move || login.forget())?)
+        .with_credentials(Arc::new(tokens));
     let store = builder.build().map_err(|error| config_error(error.to_string()))?;
     Ok(Bucket::new(store, format!("gs://{name}"), context))
 }
@@ -47,9 +49,9 @@ fn credentials(settings: &mut Settings, context: &Context) -> Result<CredentialS
     found.check().map(|()| found)
 }
 
-fn tokens(login: Login) -> GcpCredentialProvider {
-    let login = Arc::new(login);
-    Arc::new(Tokens(Cache::new(move || {
+/// Returns the cache of access tokens. [`TOKEN_TIME`] is so short that it keeps asking `login`.
+fn tokens(login: Arc<Login>) -> Cache<GcpCredential> {
+    Cache::new(move || {
         let login = login.clone();
         async move {
             // The seal repeats a refused login. A storage reports it at once.
@@ -58,5 +60,5 @@ fn tokens(login: Login) -> GcpCredentialProvider {
             let bearer = value.and_then(|value| value.split(' ').next_back()).unwrap_or_default();
             Ok((GcpCredential { bearer: bearer.to_owned() }, Some(SystemTime::now() + TOKEN_TIME)))
         }
-    })))
+    })
 }

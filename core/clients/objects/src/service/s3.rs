@@ -35,14 +35,14 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
         .with_virtual_hosted_style_request(true)
         .with_endpoint(base(&url))
         .with_disable_bulk_delete(true)
-        .with_retry(no_retries())
-        .with_http_connector(context.transport(network.clone())?);
+        .with_retry(no_retries());
     let builder = with_encryption(builder, settings)?;
-    let http = Http::with_trust(network.0, network.1)?;
+    let http = Http::with_trust(network.0.clone(), network.1.clone())?;
     let credentials =
         aws::storage_credentials(settings, &context.environment, &region, http).await?;
     let store = builder
-        .with_credentials(Arc::new(Credentials(credentials)))
+        .with_credentials(Arc::new(Credentials(credentials.clone())))
+        .with_http_connector(context.transport(network, move || credentials.note_rejection())?)
         .build()
         .map_err(|error| config_error(error.to_string()))?;
     let mut bucket = Bucket::new(store, format!("s3://{name}"), context);

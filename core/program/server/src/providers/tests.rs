@@ -1,4 +1,21 @@
-//! Tests of the errors for providers that cannot be opened.
+//! Tests of the bundled providers as a whole.
+
+#[cfg(all(
+    feature = "awskms",
+    feature = "azure",
+    feature = "azurekeyvault",
+    feature = "consul",
+    feature = "dynamodb",
+    feature = "etcd",
+    feature = "gcpckms",
+    feature = "gcs",
+    feature = "kubernetes",
+    feature = "mysql",
+    feature = "postgresql",
+    feature = "s3",
+    feature = "transit"
+))]
+mod rotation;
 
 use plugin_host::{Error, ProviderKind};
 

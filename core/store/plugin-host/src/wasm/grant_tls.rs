@@ -3,7 +3,7 @@
 use std::{error::Error, path::Path};
 
 use rustls::ClientConfig;
-use tls::{Identity, Trust, Verification};
+use tls::{Files, Identity, Trust, Verification};
 
 use crate::GrantTls;
 
@@ -11,18 +11,20 @@ use crate::GrantTls;
 /// file and the reason.
 pub(crate) fn client_config(grant: &GrantTls) -> Result<ClientConfig, String> {
     let trust = match &grant.ca_file {
-        Some(path) => load("ca_file", path, Trust::from_pem)?,
+        Some(path) => Trust::from_file(path).map_err(|error| unusable("ca_file", path, &error))?,
         // On a system without authorities, a grant "http" can still have origins without TLS.
         None => Trust::system().unwrap_or_default(),
     };
-    let identity = grant.client.as_ref().map(|(certificate, key)| identity(certificate, key));
+    let identity = grant.client.clone().map(|(certificate, key)| {
+        Identity::watch(move |files| identity(files, &certificate, &key))
+    });
     let config = tls::client_config(Verification::Full(trust), identity.transpose()?);
     config.map_err(|error| error.to_string())
 }
 
-fn identity(certificate: &Path, key: &Path) -> Result<Identity, String> {
-    let chain = load("client_cert_file", certificate, tls::certificates)?;
-    let private = load("client_key_file", key, |pem| tls::private_key(pem, None))?;
+fn identity(files: &mut Files, certificate: &Path, key: &Path) -> Result<Identity, String> {
+    let chain = load(files, "client_cert_file", certificate, tls::certificates)?;
+    let private = load(files, "client_key_file", key, |pem| tls::private_key(pem, None))?;
     Identity::new(chain, &private).map_err(|error| {
         let (certificate, key) = (certificate.display(), key.display());
         format!("client_cert_file: {certificate}: with the key of {key}: {error}")
@@ -30,12 +32,17 @@ fn identity(certificate: &Path, key: &Path) -> Result<Identity, String> {
 }
 
 fn load<T>(
+    files: &mut Files,
     setting: &str,
     path: &Path,
     parse: impl FnOnce(&[u8]) -> tls::Result<T>,
 ) -> Result<T, String> {
-    let parsed = tls::read(path).and_then(|content| parse(&content));
-    parsed.map_err(|error| format!("{setting}: {}: {error}", path.display()))
+    let parsed = tls::read_watched(files, path).and_then(|content| parse(&content));
+    parsed.map_err(|error| unusable(setting, path, &error))
+}
+
+fn unusable(setting: &str, path: &Path, error: &tls::Error) -> String {
+    format!("{setting}: {}: {error}", path.display())
 }
 
 /// Returns an error with its causes, in one line.
