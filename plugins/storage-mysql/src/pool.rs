@@ -3,10 +3,10 @@
 //! The pool of the client library is not used, because it waits without a deadline for the end of
 //! an abandoned request.
 
-use std::{mem, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
+use ::sql::IdleConnections;
 use mysql_async::{Conn, Row, prelude::Queryable};
-use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -32,8 +32,7 @@ pub(crate) struct Pool {
     limits: Limits,
     /// Semaphore with one permit for each connection that may be in use.
     permits: Arc<Semaphore>,
-    /// Unused connections. The most recently used one is the last.
-    idle: Mutex<Vec<Connection>>,
+    idle: IdleConnections<Connection>,
 }
 
 struct Connection {
@@ -53,7 +52,7 @@ pub(crate) struct Session {
 impl Pool {
     pub(crate) fn new(connector: Arc<Connector>, limits: Limits) -> Arc<Self> {
         let permits = Arc::new(Semaphore::new(limits.connections as usize));
-        Arc::new(Self { connector, limits, permits, idle: Mutex::default() })
+        Arc::new(Self { connector, limits, permits, idle: IdleConnections::new(limits.idle) })
     }
 
     /// Runs a job on a connection. After an error, the connection is closed, which rolls back its
@@ -81,13 +80,10 @@ impl Pool {
         let connection = connection.map_err(|_elapsed| Failure::Unsent)??;
         let mut session = Session { connection, deadline };
         let result = job.run(&mut session).await;
-        let mut idle = self.idle.lock();
         match &result {
-            Ok(_) if idle.len() < self.limits.idle => {
-                idle.push(Connection { used: Instant::now(), ..session.connection });
-            }
+            Ok(_) => self.idle.push(Connection { used: Instant::now(), ..session.connection }),
             // The unused connections are probably lost too. Otherwise each would cost a call.
-            Err(error) if error.retryable => idle.clear(),
+            Err(error) if error.retryable => drop(self.idle.clear()),
             _ => (),
         }
         result
@@ -95,11 +91,7 @@ impl Pool {
 
     /// Takes an unused connection or opens a new one.
     async fn connection(&self) -> Result<Connection> {
-        let unused = {
-            let mut idle = self.idle.lock();
-            idle.retain(|it| it.opened.elapsed() < self.limits.lifetime);
-            idle.pop()
-        };
+        let unused = self.idle.pop(|it| it.opened.elapsed() < self.limits.lifetime);
         if let Some(mut connection) = unused {
             if connection.used.elapsed() < TRUSTED_TIME
                 || matches!(timeout(PING_TIME, connection.client.ping()).await, Ok(Ok(())))
@@ -107,7 +99,7 @@ impl Pool {
                 return Ok(connection);
             }
             // The other connections have been unused for even longer.
-            self.idle.lock().clear();
+            self.idle.clear();
         }
         let client = self.connector.connect().await?;
         Ok(Connection { client, opened: Instant::now(), used: Instant::now() })
@@ -119,7 +111,7 @@ impl Pool {
         let all = self.permits.acquire_many(self.limits.connections).await;
         self.permits.close();
         drop(all);
-        let idle = mem::take(&mut *self.idle.lock());
+        let idle = self.idle.clear();
         let close = |it: Connection| timeout(PING_TIME, it.client.disconnect());
         idle.into_iter().map(close).collect::<JoinSet<_>>().join_all().await;
     }

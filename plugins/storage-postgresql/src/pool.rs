@@ -4,6 +4,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result};
+use sql::IdleConnections;
 use tokio::{
     runtime::Handle,
     sync::{Semaphore, oneshot},
@@ -38,14 +39,12 @@ pub(crate) struct Pool {
     permits: Semaphore,
     connections_max: u32,
     idle: Mutex<Idle>,
-    idle_max: usize,
 }
 
 /// Connections without a call, or calls without a connection.
-#[derive(Default)]
 struct Idle {
     /// Open database connections that no call uses now.
-    connections: Vec<Arc<Connection>>,
+    connections: IdleConnections<Arc<Connection>>,
     /// Calls that wait for a new connection. They also take one that another call returns, because
     /// a full pooler does not answer on new connections.
     waiting: VecDeque<oneshot::Sender<PooledConnection>>,
@@ -78,7 +77,8 @@ impl Pool {
         idle_max: usize,
     ) -> Arc<Self> {
         let permits = Semaphore::new(connections_max as usize);
-        Arc::new(Self { hosts, tables, permits, connections_max, idle: Mutex::default(), idle_max })
+        let idle = Idle { connections: IdleConnections::new(idle_max), waiting: VecDeque::new() };
+        Arc::new(Self { hosts, tables, permits, connections_max, idle: Mutex::new(idle) })
     }
 
     /// Runs an SQL statement as a serializable transaction and returns its rows.
@@ -190,7 +190,7 @@ impl Pool {
     /// none is left, returns a receiver for the next connection that a call returns.
     fn take_idle(&self) -> Result<Arc<Connection>, oneshot::Receiver<PooledConnection>> {
         let mut idle = self.idle.lock();
-        let found = std::iter::from_fn(|| idle.connections.pop()).find(|it| !it.is_closed());
+        let found = idle.connections.pop(|it| !it.is_closed());
         found.ok_or_else(|| {
             let (sender, receiver) = oneshot::channel();
             idle.waiting.retain(|sender| !sender.is_closed());
@@ -201,7 +201,7 @@ impl Pool {
 
     /// Adds an open database connection that has no permit to the pool.
     pub(crate) fn add(&self, connection: Connection) {
-        self.idle.lock().connections.extend((self.idle_max > 0).then(|| Arc::new(connection)));
+        self.idle.lock().connections.push(Arc::new(connection));
     }
 
     /// Passes a usable connection and its permit to a waiting call, or keeps it for later calls.
@@ -214,7 +214,7 @@ impl Pool {
             drop(call.send(PooledConnection { pool: self, connection, state: State::Usable }));
             return;
         }
-        if idle.connections.len() < self.idle_max && !self.permits.is_closed() {
+        if !self.permits.is_closed() {
             idle.connections.push(connection);
         }
         drop(idle);

@@ -1,9 +1,13 @@
 //! Connections to PostgreSQL and MySQL, for the storages and for the engine `database`.
 //!
-//! The callers keep their own pools and sessions. Each database has a module and a cargo feature.
+//! The callers keep their own pools and sessions, on top of [`IdleConnections`]. Each database has a
+//! module and a cargo feature.
 
+mod idle;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod notation;
 #[cfg(feature = "postgresql")]
 pub mod postgresql;
+
+pub use idle::IdleConnections;

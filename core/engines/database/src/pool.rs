@@ -9,6 +9,7 @@ use std::{
 use logical::DatabasePlugins;
 use parking_lot::Mutex;
 use sdk::{Error, Result, Sensitive};
+use sql::IdleConnections;
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
@@ -41,8 +42,7 @@ struct Pool {
     details: Details,
     permits: Semaphore,
     /// Idle sessions, with the times at which they were opened.
-    idle: Mutex<Vec<(Session, Instant)>>,
-    idle_max: usize,
+    idle: IdleConnections<(Session, Instant)>,
 }
 
 /// A session in use. Unless it is given back, it is closed.
@@ -165,13 +165,13 @@ impl Pool {
             0 => open_max,
             count => usize::try_from(count).unwrap_or(0),
         };
-        Self { details, permits: Semaphore::new(open_max), idle: Mutex::default(), idle_max }
+        Self { details, permits: Semaphore::new(open_max), idle: IdleConnections::new(idle_max) }
     }
 
     async fn borrow(&self, connection: &Connection) -> Answer<Borrowed<'_>> {
         let permit = self.permits.acquire().await.map_err(Error::internal)?;
         let lifetime = self.details.lifetime()?;
-        let idle = self.idle.lock().pop().filter(|(_, opened)| opened.elapsed() < lifetime);
+        let idle = self.idle.pop(|(_, opened)| opened.elapsed() < lifetime);
         if let Some((mut session, opened)) = idle
             && timeout(PING_TIME, session.is_alive()).await == Ok(true)
         {
@@ -182,10 +182,7 @@ impl Pool {
     }
 
     fn give_back(&self, borrowed: Borrowed<'_>) {
-        let mut idle = self.idle.lock();
-        if idle.len() < self.idle_max {
-            idle.push((borrowed.session, borrowed.opened));
-        }
+        self.idle.push((borrowed.session, borrowed.opened));
     }
 }
 

@@ -68,3 +68,20 @@ async fn no_statement_runs_with_a_lower_isolation_level() {
     }
     assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["a", "b", "c"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn the_connections_of_a_burst_are_closed() {
+    let server = Postgres::start();
+    let storage = server.storage().await;
+    let count = "SELECT count(*) FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()";
+    testkit::poll::until("a burst opens connections", async || {
+        let get = || storage.get(op(), "k");
+        tokio::try_join!(get(), get(), get(), get()).unwrap();
+        server.sql(&format!("SELECT ({count}) > 2")) == "t"
+    })
+    .await;
+    wait_until(&server, &format!("SELECT ({count}) = 1")).await;
+    assert_eq!(storage.get(op(), "k").await.unwrap(), None);
+}
