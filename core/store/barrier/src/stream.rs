@@ -6,6 +6,7 @@
 //! - `recent` keeps the keys of running and finished commits for standbys. Commits stay concurrent.
 //! - With replication, the [`CommitLog`] gives the commits an order. The `sequencer` writes them one
 //!   batch at a time, each with one of the log `records`. The `history` names their activations.
+//!   On a full storage, deletions have no record and leave a gap at its `tail`.
 
 mod followers;
 mod history;
@@ -17,6 +18,7 @@ mod recent;
 mod records;
 mod scan;
 mod sequencer;
+mod tail;
 mod trim;
 
 use std::{fmt, sync::Arc};
@@ -176,6 +178,12 @@ impl CommitLog {
 // === impl Context ===
 
 impl Context {
+    /// Returns the write of an encrypted entry of the history or the log.
+    fn put(&self, key: &str, value: &[u8]) -> Result<Write> {
+        let encrypted = self.barrier.with_keyring(|it| it.encrypt(key.as_bytes(), value))?;
+        Ok(Write::Put(key.to_owned(), encrypted.into()))
+    }
+
     /// Commits writes of the history or the log under the claim. They get no number, and standbys
     /// do not learn of them.
     async fn write(&self, writes: Vec<Write>) -> Result<Vec<Version>> {

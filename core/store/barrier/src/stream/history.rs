@@ -7,15 +7,24 @@
 //! replication therefore clears it. An older release does not know the history, but it drops the
 //! lineage of the claim.
 
-use plugin_api::{Version, Write};
+use std::iter;
 
-use super::Context;
+use plugin_api::Write;
+
+use super::{
+    Context,
+    records::{self, RecordName},
+    tail::{GAP_COMMITS, Tail},
+};
 use crate::{
-    ActivationId, Corruption, Error, Position, Result, claim::Lineage, commit::put, entry::OVERHEAD,
+    ActivationId, Corruption, Error, Position, Result, claim::Lineage, entry::OVERHEAD, store::Mode,
 };
 
 /// Storage key of the history.
 pub(crate) const HISTORY: &str = "core/history";
+/// Storage key of a copy of the history. Without the history itself, it shows a gap in the log. An
+/// older release ignores the copy, so its history starts again.
+pub(super) const SPARE_HISTORY: &str = "core/log/history";
 
 const VERSION: u8 = 1;
 const HEAD_BYTES: usize = 1 + 16;
@@ -31,14 +40,27 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Appends the present activation to the stored history. `last` is the number of the last
-    /// logged commit. Also returns the version of the stored entry.
-    pub(super) async fn append(context: &Context, last: u64) -> Result<(Self, Option<Version>)> {
-        let lineage = context.claim.lineage;
-        let mut entries = read(context, lineage).await?;
+    /// Appends the present activation to the stored history, and closes a gap that the previous
+    /// activation has left. Also returns the newest record and the end of the log.
+    pub(super) async fn append(context: &Context) -> Result<(Self, RecordName, Tail)> {
+        let store = &context.barrier.inner.store;
+        let (mut newest, mut writes) = (records::newest(store).await?.unwrap_or_default(), vec![]);
+        let (mut entries, has_gap) = match read(context, HISTORY).await? {
+            Some(entries) => (entries, false),
+            None => read(context, SPARE_HISTORY).await?.map(|it| (it, true)).unwrap_or_default(),
+        };
+        let mut last = newest.last;
         // The log has lost its newest record, so numbers would repeat.
         if entries.last().is_some_and(|entry| entry.number > last) {
             entries.clear();
+        }
+        if has_gap {
+            let value = records::encode(last + 1, iter::empty());
+            newest = newest.next(GAP_COMMITS, &value);
+            writes.push(context.put(&newest.key(), &value)?);
+            // The previous activation may have closed the gap too, in a commit that the storage has
+            // lost. The position after that commit must differ from the present one.
+            last = newest.last - 1;
         }
         // An activation without commits names no position, unless the history starts with it.
         if entries.len() > 1 && entries.last().is_some_and(|entry| entry.number == last) {
@@ -46,13 +68,23 @@ impl History {
         }
         let own = Position { activation: context.id, number: last };
         entries.push(own);
-        let value_bytes = context.barrier.inner.store.limits.max_value_bytes;
+        let value_bytes = store.limits.max_value_bytes.min(store.limits.max_batch_bytes / 3);
         let room = value_bytes.saturating_sub(OVERHEAD + HEAD_BYTES) / ENTRY_BYTES;
         entries.drain(..entries.len().saturating_sub(room.clamp(2, ENTRIES_MAX)));
-        let versions = context.write(vec![encode(context, lineage, &entries)?]).await?;
         let mut entries = entries.into_iter();
         let history = Self { first: entries.next().unwrap_or(own), later: entries.collect() };
-        Ok((history, versions.first().copied()))
+        if store.mode == Mode::Checked {
+            writes.push(history.write(context, SPARE_HISTORY)?);
+        }
+        writes.push(history.write(context, HISTORY)?);
+        let versions = context.write(writes).await?;
+        Ok((history, newest, Tail::at(HISTORY.to_owned(), versions.last())))
+    }
+
+    /// Returns the write that stores this history at a key.
+    pub(super) fn write(&self, context: &Context, key: &str) -> Result<Write> {
+        let entries = [&[self.first][..], &self.later].concat();
+        context.put(key, &encode(context.claim.lineage, &entries))
     }
 
     /// Returns the lowest number of which the history knows the position.
@@ -73,44 +105,42 @@ pub(super) async fn clear(context: &Context) -> Result<bool> {
     if context.barrier.inner.store.get(HISTORY).await?.is_none() {
         return Ok(false);
     }
-    context.write(vec![encode(context, Lineage::default(), &[])?]).await?;
+    context.write(vec![context.put(HISTORY, &encode(Lineage::default(), &[]))?]).await?;
     Ok(true)
 }
 
-/// Returns the stored activations, or none if the history is not valid.
-async fn read(context: &Context, lineage: Lineage) -> Result<Vec<Position>> {
-    let Some(stored) = context.barrier.inner.store.get(HISTORY).await? else {
-        return Ok(Vec::new());
-    };
-    let value = match context.barrier.with_keyring(|it| it.decrypt(HISTORY, &stored.value)) {
+/// Returns the activations that are stored at a key. The list is empty if they are not valid.
+async fn read(context: &Context, key: &str) -> Result<Option<Vec<Position>>> {
+    let Some(stored) = context.barrier.inner.store.get(key).await? else { return Ok(None) };
+    let lineage = context.claim.lineage;
+    let value = match context.barrier.with_keyring(|it| it.decrypt(key, &stored.value)) {
         Err(Error::Corrupt { .. } | Error::UnknownTerm { .. }) => Default::default(),
         value => value?,
     };
     if let Some(&version) = value.first().filter(|version| **version > VERSION) {
-        return Err(Error::corrupt(HISTORY, Corruption::Version(version)));
+        return Err(Error::corrupt(key, Corruption::Version(version)));
     }
     match decode(&value) {
-        Some((stored, entries)) if stored == lineage || entries.is_empty() => Ok(entries),
+        Some((stored, entries)) if stored == lineage || entries.is_empty() => Ok(Some(entries)),
         _ => {
             tracing::warn!(
                 "the replication history starts again, because a snapshot was restored, an older \
                  release was active, or the entry is damaged; each secondary needs a full copy, \
                  which its endpoint reindex permits"
             );
-            Ok(Vec::new())
+            Ok(Some(Vec::new()))
         }
     }
 }
 
-fn encode(context: &Context, lineage: Lineage, entries: &[Position]) -> Result<Write> {
+fn encode(lineage: Lineage, entries: &[Position]) -> Vec<u8> {
     let mut value = vec![VERSION];
     value.extend(lineage);
     for entry in entries {
         value.extend(entry.activation.0);
         value.extend(entry.number.to_be_bytes());
     }
-    let sealed = context.barrier.with_keyring(|it| it.encrypt(HISTORY.as_bytes(), &value))?;
-    Ok(put(HISTORY, sealed.into()))
+    value
 }
 
 fn decode(value: &[u8]) -> Option<(Lineage, Vec<Position>)> {

@@ -20,7 +20,7 @@ use super::{
     followers::Followers,
     history::History,
     owners::Owners,
-    records::{self, EMPTY_RECORD_BYTES, RecordName},
+    records::{EMPTY_RECORD_BYTES, RecordName},
     sequencer::Queue,
 };
 use crate::{Barrier, Class, Classifier, Error, Position, Result, entry::OVERHEAD};
@@ -68,8 +68,10 @@ pub(super) struct Inner {
 }
 
 pub(super) struct State {
-    /// The record of the last finished commit.
+    /// The newest stored record.
     pub(super) newest: RecordName,
+    /// Number of finished commits after the newest record, which a full storage could not log.
+    pub(super) unlogged: u64,
     /// The oldest stored record, if it is known.
     pub(super) oldest: Option<RecordName>,
     /// No secondary needs the commits up to this number.
@@ -158,11 +160,11 @@ impl fmt::Debug for Change {
 impl CommitLog {
     /// Reads the last number, and appends the activation to the history.
     pub(super) async fn open(context: &Arc<Context>, options: LogOptions) -> Result<Self> {
-        let newest = records::newest(&context.barrier.inner.store).await?.unwrap_or_default();
-        let (history, version) = History::append(context, newest.last).await?;
-        let queue = Queue::new(Owners::new(&context.barrier, &options.classifier), version);
+        let (history, newest, tail) = History::append(context).await?;
+        let queue = Queue::new(Owners::new(&context.barrier, &options.classifier), tail);
         let state = State {
             newest,
+            unlogged: 0,
             oldest: None,
             needless: if options.is_source { 0 } else { u64::MAX },
             calls_sent: 0,
@@ -184,7 +186,7 @@ impl CommitLog {
     /// Returns the position after the last finished commit. A commit has finished before its
     /// transaction returns.
     pub fn position(&self) -> Position {
-        self.0.history.position(self.0.state.lock().newest.last)
+        self.0.history.position(self.0.state.lock().last())
     }
 
     /// Returns a random ID that stays the same across activations. It changes after an older release
@@ -201,7 +203,7 @@ impl CommitLog {
 
     /// Waits until a commit with a higher number has finished.
     pub async fn wait_beyond(&self, number: u64) -> Result<()> {
-        self.wait_until(|state| state.newest.last > number).await
+        self.wait_until(|state| state.last() > number).await
     }
 
     /// Waits for the batch that the storage is writing now, and returns the position after it. This
@@ -310,6 +312,17 @@ impl CommitLog {
 // === impl State ===
 
 impl State {
+    /// Returns the number of the last finished commit.
+    const fn last(&self) -> u64 {
+        self.newest.last + self.unlogged
+    }
+
+    /// Continues after the record of a gap. The buffer cannot skip numbers, so it starts again.
+    pub(super) fn skip_to(&mut self, record: RecordName) {
+        (self.newest, self.unlogged, self.buffer_bytes) = (record, 0, 0);
+        self.buffer.clear();
+    }
+
     /// Appends the commits of a batch to the buffer, and drops the oldest ones beyond `bytes_max`.
     pub(super) fn append(&mut self, commits: Vec<Arc<Buffered>>, bytes_max: usize) {
         self.buffer_bytes += commits.iter().map(|commit| commit.bytes).sum::<usize>();
@@ -323,7 +336,7 @@ impl State {
 
     /// Returns the place in the buffer of the commit that follows a number.
     fn index_after(&self, number: u64) -> Option<usize> {
-        let later = usize::try_from(self.newest.last.checked_sub(number)?).ok()?;
+        let later = usize::try_from(self.last().checked_sub(number)?).ok()?;
         self.buffer.len().checked_sub(later)
     }
 }

@@ -22,7 +22,9 @@ pub(crate) const LOG: &str = "core/log/";
 /// Size of the storage key of a record, in bytes.
 pub(super) const KEY_BYTES: usize = LOG.len() + 13 + 1 + 16 + 1 + 16;
 /// Size of a record without keys in a batch, in bytes.
-pub(super) const EMPTY_RECORD_BYTES: usize = KEY_BYTES + OVERHEAD + 1 + 8;
+pub(super) const EMPTY_RECORD_BYTES: usize = KEY_BYTES + OVERHEAD + HEAD_BYTES;
+/// Size of the value of a record without keys, in bytes.
+pub(super) const HEAD_BYTES: usize = 1 + 8;
 
 const VERSION: u8 = 1;
 const LOCAL: u8 = b'l';
@@ -40,6 +42,12 @@ pub(super) struct RecordName {
 impl RecordName {
     pub(super) fn key(self) -> String {
         format!("{LOG}{}{:016x}-{:016x}", folder(self.last), self.last, self.offset)
+    }
+
+    /// Returns the name of the following record, which has this number of commits and this value.
+    pub(super) const fn next(self, commits: u64, value: &[u8]) -> Self {
+        let bytes = (KEY_BYTES + OVERHEAD + value.len()) as u64;
+        Self { last: self.last + commits, offset: self.offset + bytes }
     }
 
     fn parse(name: &str) -> Option<Self> {

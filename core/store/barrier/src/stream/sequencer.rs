@@ -14,18 +14,18 @@ use storage::{Group, GroupMember};
 use tokio::sync::oneshot;
 
 use super::{
-    Ending, HISTORY,
+    Ending,
     followers::{self, Followers},
     log::Buffered,
     owners::Owners,
     records::{self, EMPTY_RECORD_BYTES, KEY_BYTES, RecordName},
+    tail::Tail,
 };
 use crate::{
     Class, CommitLog, Error, Result, Rule,
     commit::{Batch, explain},
     detached::unknown_outcome,
     entry::OVERHEAD,
-    store::Mode,
 };
 
 /// Maximum time for which a commit waits for its batch.
@@ -67,8 +67,7 @@ struct Writer {
     taken: Vec<Waiting>,
     /// Maximum number of commits in the next batch.
     group_max: usize,
-    /// Check that the storage still has the last write of the stream.
-    anchor: Option<Check>,
+    tail: Tail,
 }
 
 /// Guard that ends the stream if the sequencer is interrupted, for example by a panic.
@@ -78,15 +77,14 @@ struct Running(Option<CommitLog>);
 struct Outcome {
     /// The result of each candidate, or `None` if it must be sent again.
     results: Vec<Option<Result<Vec<Version>>>>,
-    /// The record of the batch, if the batch was written.
+    /// The record of the batch, if the batch was written with one.
     record: Option<RecordName>,
 }
 
 impl Queue {
-    /// Creates an empty queue. `history` is the version of the stored history.
-    pub(super) fn new(owners: Owners, history: Option<Version>) -> Self {
-        let anchor = history.map(|version| Check::VersionIs(HISTORY.to_owned(), version));
-        let writer = Writer { owners, taken: Vec::new(), group_max: usize::MAX, anchor };
+    /// Creates an empty queue.
+    pub(super) fn new(owners: Owners, tail: Tail) -> Self {
+        let writer = Writer { owners, taken: Vec::new(), group_max: usize::MAX, tail };
         Self { waiting: Vec::new(), idle: Some(Box::new(writer)) }
     }
 }
@@ -184,21 +182,23 @@ impl CommitLog {
 
     /// Merges candidates, and writes them together with their log record.
     async fn write(&self, writer: &mut Writer, candidates: &[Waiting]) -> Outcome {
-        let context = &self.0.context;
+        let closed = self.close_gap(&mut writer.tail).await;
         let (group, value) = self.merge(candidates, writer.group_max);
-        let before = self.0.state.lock().newest;
-        let bytes = (KEY_BYTES + OVERHEAD + value.len()) as u64;
-        let name =
-            RecordName { last: before.last + group.len() as u64, offset: before.offset + bytes };
-        let (own_checks, key) = (group.checks().len(), name.key());
-        let result = match self.send(&group, writer.anchor.as_ref(), &key, &value).await {
-            Ok(versions) => Ok(versions),
-            Err(Error::Storage(error)) if error.failed_check != Some(own_checks as u32) => {
-                Err(error)
+        let logged = match closed {
+            Ok(()) => self.send_logged(&group, &value, &mut writer.tail).await,
+            Err(error) => Err(error),
+        };
+        let (sent, record) = match logged {
+            Ok((versions, name)) => (Ok(versions), Some(name)),
+            Err(error) if self.fits_gap(&group, &error) => {
+                (self.send_unlogged(&group, &value, &mut writer.tail).await, None)
             }
+            Err(error) => (Err(error), None),
+        };
+        let result = match sent {
+            Ok(versions) => Ok(versions),
+            Err(Error::Storage(error)) => Err(error),
             Err(error) => {
-                let error =
-                    if matches!(error, Error::Storage(_)) { self.lost_commits() } else { error };
                 let results = candidates.iter().map(|_| Some(Err(error.clone()))).collect();
                 return Outcome { results, record: None };
             }
@@ -209,18 +209,10 @@ impl CommitLog {
         writer.group_max = if is_refused { group.len().div_ceil(2) } else { usize::MAX };
         let explained = |error| explain(Error::Storage(error), true);
         let results = results.into_iter().map(|it| it.map(|it| it.map_err(explained))).collect();
-        match result {
-            Ok(versions) => {
-                writer.anchor = versions.last().map(|version| Check::VersionIs(key, *version));
-                Outcome { results, record: Some(name) }
-            }
-            Err(error) => {
-                if let Some(ending) = Ending::after(&explained(error)) {
-                    context.lifetime.end(ending);
-                }
-                Outcome { results, record: None }
-            }
+        if let Some(ending) = result.err().and_then(|error| Ending::after(&explained(error))) {
+            self.0.context.lifetime.end(ending);
         }
+        Outcome { results, record }
     }
 
     /// Returns as many candidates as fit into a batch together with their log record, and the value
@@ -245,29 +237,6 @@ impl CommitLog {
                 (false, members) => group_max = members / 2,
             }
         }
-    }
-
-    /// Sends a batch with its record. A failed check is an [`Error::Storage`] with its index.
-    async fn send(
-        &self,
-        group: &Group<'_>,
-        anchor: Option<&Check>,
-        key: &str,
-        record: &[u8],
-    ) -> Result<Vec<Version>> {
-        let barrier = &self.0.context.barrier;
-        let store = &barrier.inner.store;
-        let mut checks = group.checks().to_vec();
-        if store.mode == Mode::Checked && checks.len() < store.limits.max_batch_ops {
-            checks.extend(anchor.cloned());
-        }
-        let prepared = barrier.with_keyring(|keyring| {
-            let record =
-                Write::Put(key.to_owned(), keyring.encrypt(key.as_bytes(), record)?.into());
-            let writes = group.writes().iter().cloned().chain([record]).collect();
-            store.prepare(Batch { checks, writes, ..Batch::default() }, Some(keyring))
-        })?;
-        store.apply(prepared).await
     }
 
     /// Ends the stream, because the storage no longer has its last write. The next activation
@@ -302,7 +271,10 @@ impl CommitLog {
         writer.taken.splice(0..0, again);
         let mut state = self.0.state.lock();
         state.calls_ended += 1;
-        state.newest = outcome.record.unwrap_or(state.newest);
+        match outcome.record {
+            Some(record) => state.newest = record,
+            None => state.unlogged += answers.iter().filter(|(_, it)| it.is_ok()).count() as u64,
+        }
         state.append(written, self.0.options.buffer_bytes);
         drop(state);
         for (sender, result) in answers {

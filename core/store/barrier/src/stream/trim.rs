@@ -7,6 +7,7 @@ use plugin_api::Write;
 
 use super::{
     Context, HISTORY,
+    history::SPARE_HISTORY,
     records::{self, RecordName},
 };
 use crate::{CommitLog, Result, store::Mode};
@@ -46,7 +47,9 @@ impl CommitLog {
 pub(super) async fn remove_log(context: &Context) -> Result<bool> {
     let (has_more, _) = delete_oldest(context, |_| true).await?;
     if !has_more {
-        context.write(vec![Write::Delete(HISTORY.to_owned())]).await?;
+        context
+            .write([SPARE_HISTORY, HISTORY].map(|key| Write::Delete(key.to_owned())).into())
+            .await?;
     }
     Ok(has_more)
 }

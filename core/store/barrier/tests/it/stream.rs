@@ -2,6 +2,7 @@
 
 mod classes;
 mod faults;
+mod full;
 mod history;
 mod log;
 mod order;
@@ -63,13 +64,26 @@ struct Probe {
     late: Mutex<Option<(Vec<Check>, Vec<Write>)>>,
     /// A batch that writes this key is refused.
     refused: Mutex<String>,
+    /// Whether the storage accepts only deletions.
+    is_full: AtomicBool,
 }
 
 impl Probe {
     fn new(inner: &Arc<FlakyStorage>, limits: Capabilities) -> Arc<Self> {
-        let (batches, running, running_max, delays_next, late, refused) = Default::default();
+        let (batches, running, running_max, delays_next, late, refused, is_full) =
+            Default::default();
         let inner = inner.clone();
-        Arc::new(Self { inner, limits, batches, running, running_max, delays_next, late, refused })
+        Arc::new(Self {
+            inner,
+            limits,
+            batches,
+            running,
+            running_max,
+            delays_next,
+            late,
+            refused,
+            is_full,
+        })
     }
 
     /// Applies the batch that has timed out.
@@ -108,6 +122,9 @@ impl Storage for Probe {
         self.limits.check_batch(checks, writes).expect("the barrier keeps the limits");
         if writes.iter().any(|write| write.key() == *self.refused.lock()) {
             return Err(plugin_api::Error::new(ErrorKind::InvalidArgument, "refused"));
+        }
+        if self.is_full.load(SeqCst) && writes.iter().any(|it| matches!(it, Write::Put(..))) {
+            return Err(plugin_api::Error::new(ErrorKind::Full, "no space"));
         }
         if self.delays_next.swap(false, SeqCst) {
             *self.late.lock() = Some((checks.to_vec(), writes.to_vec()));
@@ -263,7 +280,7 @@ fn apply(data: &mut Data, changes: Vec<Change>) {
 
 /// Returns the stored log records with their sizes.
 fn records(storage: &FlakyStorage) -> Vec<(String, usize)> {
-    let records = storage.entries().into_iter().filter(|(key, _)| key.starts_with("core/log/"));
+    let records = storage.entries().into_iter().filter(|(key, _)| key.starts_with("core/log/0"));
     records.map(|(key, value)| (key.clone(), key.len() + value.len())).collect()
 }
 

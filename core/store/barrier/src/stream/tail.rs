@@ -1,0 +1,126 @@
+//! Writes batches at the end of the stored log, also on a full storage.
+//!
+//! Without space for their records, commits that only delete leave a gap in the log.
+//! These commits get numbers, and reach secondaries from the buffer. Only a deletion can tell the
+//! next activation about them, so their batches delete the history, whose spare copy stays.
+//!
+//! A gap takes a fixed range of numbers, because nothing can store how many it has used. The next
+//! batch with space stores the history again, and one record for the whole range. After a restart
+//! the keys are unknown, so this record has none, and each secondary gets a full copy.
+
+use std::iter;
+
+use plugin_api::{Check, ErrorKind, Version, Write};
+use storage::Group;
+
+use super::{
+    HISTORY,
+    records::{self, HEAD_BYTES, RecordName},
+};
+use crate::{CommitLog, Error, Result, commit::Batch, entry::OVERHEAD, store::Mode};
+
+/// Number of commits that a gap takes. The last one changes no data. Stored logs rely on this value.
+pub(super) const GAP_COMMITS: u64 = 1 << 20;
+/// Maximum size of the record of a gap, in bytes.
+const RECORD_BYTES_MAX: usize = 256 << 10;
+
+/// The end of the stored log, as the sequencer has written it.
+pub(super) struct Tail {
+    /// Checks that the storage still has the last writes of the stream.
+    anchors: Vec<Check>,
+    /// The value of the record that will close the present gap, if there is a gap.
+    gap: Option<Vec<u8>>,
+}
+
+impl Tail {
+    /// Returns the end of a log without a gap, whose last write has this key and version.
+    pub(super) fn at(key: String, version: Option<&Version>) -> Self {
+        Self { anchors: Vec::from_iter(version.map(|it| Check::VersionIs(key, *it))), gap: None }
+    }
+}
+
+impl CommitLog {
+    /// Stores the record of a gap and the history, if the log has a gap.
+    pub(super) async fn close_gap(&self, tail: &mut Tail) -> Result<()> {
+        let Some(value) = &tail.gap else { return Ok(()) };
+        let (context, name) =
+            (&self.0.context, self.0.state.lock().newest.next(GAP_COMMITS, value));
+        let writes =
+            vec![self.0.history.write(context, HISTORY)?, context.put(&name.key(), value)?];
+        let versions = self.send(&[context.claim.check()], writes, tail).await?;
+        *tail = Tail::at(name.key(), versions.last());
+        self.0.state.lock().skip_to(name);
+        Ok(())
+    }
+
+    /// Sends a batch with its record, which has this value. Also returns the name of the record.
+    pub(super) async fn send_logged(
+        &self,
+        group: &Group<'_>,
+        value: &[u8],
+        tail: &mut Tail,
+    ) -> Result<(Vec<Version>, RecordName)> {
+        let name = self.0.state.lock().newest.next(group.len() as u64, value);
+        let (key, writes) = (name.key(), group.writes().iter().cloned());
+        let writes = writes.chain([self.0.context.put(&key, value)?]).collect();
+        let versions = self.send(group.checks(), writes, tail).await?;
+        *tail = Tail::at(key, versions.last());
+        Ok((versions, name))
+    }
+
+    /// Reports whether a batch that has failed with this error may be sent without its record.
+    pub(super) fn fits_gap(&self, group: &Group<'_>, error: &Error) -> bool {
+        matches!(error, Error::Storage(it) if it.kind == ErrorKind::Full && !it.maybe_applied)
+            && self.0.context.barrier.inner.store.mode == Mode::Checked
+            && group.writes().iter().all(|write| matches!(write, Write::Delete(_)))
+            && self.0.state.lock().unlogged + (group.len() as u64) < GAP_COMMITS
+    }
+
+    /// Sends a batch of deletions without its record, and adds the record's keys to those of the gap.
+    pub(super) async fn send_unlogged(
+        &self,
+        group: &Group<'_>,
+        value: &[u8],
+        tail: &mut Tail,
+    ) -> Result<Vec<Version>> {
+        let writes = group.writes().iter().cloned().chain([Write::Delete(HISTORY.to_owned())]);
+        let versions = self.send(group.checks(), writes.collect(), tail).await?;
+        let lacks_keys = tail.gap.as_ref().is_some_and(|record| record.len() == HEAD_BYTES);
+        let record = tail.gap.get_or_insert_with(|| {
+            tail.anchors.retain(|check| check.key() != HISTORY);
+            tail.anchors.push(Check::Absent(HISTORY.to_owned()));
+            records::encode(self.0.state.lock().newest.last + 1, iter::empty())
+        });
+        let (keys, limits) = (value.get(HEAD_BYTES..).unwrap_or_default(), self.limits());
+        let room = RECORD_BYTES_MAX.min(limits.value_bytes).min(limits.bytes / 2);
+        match lacks_keys || keys.is_empty() || record.len() + keys.len() + OVERHEAD > room {
+            true => record.truncate(HEAD_BYTES),
+            false => record.extend_from_slice(keys),
+        }
+        Ok(versions)
+    }
+
+    /// Sends a batch, and ends the stream if the storage has lost the end of the log. If one of
+    /// `checks` fails, the error is an [`Error::Storage`] with its index.
+    async fn send(
+        &self,
+        checks: &[Check],
+        writes: Vec<Write>,
+        tail: &Tail,
+    ) -> Result<Vec<Version>> {
+        let (barrier, own) = (&self.0.context.barrier, checks.len());
+        let (store, mut checks) = (&barrier.inner.store, checks.to_vec());
+        if store.mode == Mode::Checked {
+            let room = store.limits.max_batch_ops.saturating_sub(own);
+            checks.extend(tail.anchors.iter().take(room).cloned());
+        }
+        let batch = Batch { checks, writes, ..Batch::default() };
+        let prepared = barrier.with_keyring(|keyring| store.prepare(batch, Some(keyring)))?;
+        match store.apply(prepared).await {
+            Err(Error::Storage(it)) if it.failed_check.is_some_and(|at| at as usize >= own) => {
+                Err(self.lost_commits())
+            }
+            result => result,
+        }
+    }
+}
