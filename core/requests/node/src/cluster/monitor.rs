@@ -66,8 +66,13 @@ impl Node {
 
     /// Returns all known reasons why no node is active, or `None` if there is none.
     pub fn outage_cause(&self) -> Option<String> {
+        // Any client gets this text, so it must not contain the error of a storage service.
+        let failing = || {
+            let fails = self.own_conditions().iter().any(|it| it.is(sys::Fault::STORAGE));
+            fails.then(|| "the storage is full or fails; the node's log names the cause".to_owned())
+        };
         let causes = [
-            self.storage_problem().map(|it| format!("on this node, {it}")),
+            self.storage_problem().map(|it| format!("on this node, {it}")).or_else(failing),
             self.missing_majority(),
         ];
         causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
