@@ -6,6 +6,7 @@
 //! `replica` has all that depends on the role in replication. `dr_secondary` limits the paths and
 //! tokens of a DR secondary.
 //! `standby` runs the same stages on a standby, for requests that write nothing.
+//! `space` handles commits that are too large, or that a full storage refuses.
 //! `headers` applies the header settings of a mount, and `help` answers requests for help.
 //! On a performance secondary, `placement` finds shared writes, and `forward` sends them to `remote`.
 
@@ -24,5 +25,6 @@ mod placement;
 pub(crate) mod remote;
 mod replica;
 pub(crate) mod role;
+mod space;
 pub(crate) mod stages;
 pub(crate) mod standby;

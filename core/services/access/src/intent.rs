@@ -19,6 +19,9 @@ pub const REVOKE_INTENTS: &str = "sys/revoke/";
 /// normal one. The names of other intents are token IDs, which begin with `h`.
 const PREFIX_MARKS: [char; 2] = ['f', 'p'];
 
+/// Size of the writes, in bytes, that a transaction may have before its first large record.
+const SMALL_WRITES_BYTES: usize = 1024;
+
 /// Reports whether a key within a namespace belongs to the unfinished revocation of a lease prefix.
 pub fn is_prefix_revocation(key: &str) -> bool {
     key.strip_prefix(REVOKE_INTENTS).is_some_and(|name| name.starts_with(PREFIX_MARKS))
@@ -127,24 +130,36 @@ impl Intent {
     }
 }
 
-/// Number of writes that a transaction may still use for revocations.
+/// Writes and bytes that a transaction may still use for revocations.
 #[derive(Debug)]
-pub(crate) struct Budget(usize);
+pub(crate) struct Budget {
+    writes: usize,
+    /// Size of the largest value that fitted into the transaction at first, in bytes.
+    room: usize,
+}
 
 impl Budget {
     /// Returns the write budget of a new transaction.
     pub(crate) fn full(view: &dyn View) -> Self {
-        Self(view.writes_max())
+        Self { writes: view.writes_max(), room: view.value_room() }
+    }
+
+    /// Reports whether the transaction has room to write a record again, or a task of its size. The
+    /// first large record always has room, so that the work makes progress.
+    pub(crate) fn has_room_for(&self, view: &dyn View, record: &impl Serialize) -> bool {
+        let room = view.value_room();
+        self.room.saturating_sub(room) <= SMALL_WRITES_BYTES
+            || serde_json::to_vec(record).is_ok_and(|value| value.len() <= room)
     }
 
     /// Returns how many operations fit into the transaction's budget if each needs `writes`.
     pub(crate) const fn operations_left(&self, writes: usize) -> usize {
-        self.0 / writes
+        self.writes / writes
     }
 
     /// Subtracts the writes of an operation from the transaction's budget. The result is at least
     /// zero.
     pub(crate) const fn spend(&mut self, writes: usize) {
-        self.0 = self.0.saturating_sub(writes);
+        self.writes = self.writes.saturating_sub(writes);
     }
 }

@@ -8,6 +8,7 @@ use sdk::{
     BackgroundCall, Context, Engine, Nothing, Outcome, Reply, Result, Routes, Twins, Writes,
 };
 
+mod archival;
 mod author;
 mod background;
 mod cas;
@@ -25,6 +26,7 @@ mod store;
 mod subkeys;
 pub(super) mod transfer;
 
+pub use crate::kv::v2::archival::Archival;
 pub use crate::kv::v2::custom::{
     CUSTOM_METADATA_KEY_BYTES_MAX, CUSTOM_METADATA_KEYS_MAX, CUSTOM_METADATA_VALUE_BYTES_MAX,
 };

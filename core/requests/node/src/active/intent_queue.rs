@@ -59,6 +59,14 @@ pub(crate) struct IntentGuard<'q> {
     key: String,
 }
 
+/// Returns the storage keys that a transaction writes below these folders of any namespace.
+pub(crate) fn written_intents(transaction: &Transaction, folders: &[&str]) -> Vec<String> {
+    let mut keys = transaction.puts_below(NAMESPACES);
+    keys.retain(|key| folders.iter().any(|it| Namespace::split_key(key).1.starts_with(it)));
+    keys.extend(folders.iter().flat_map(|folder| transaction.puts_below(folder)));
+    keys
+}
+
 // === impl IntentQueue ===
 
 impl IntentQueue {
@@ -77,9 +85,7 @@ impl IntentQueue {
     /// Adds the intents that a transaction writes, as soon as the transaction is committed. The
     /// intent with the key `awaited` is due later, because the request carries it out itself.
     pub(crate) fn add_on_commit(self: &Arc<Self>, transaction: &Transaction, awaited: &str) {
-        let mut keys = transaction.puts_below(NAMESPACES);
-        keys.retain(|key| FOLDERS.iter().any(|it| Namespace::split_key(key).1.starts_with(it)));
-        keys.extend(FOLDERS.iter().flat_map(|folder| transaction.puts_below(folder)));
+        let keys = written_intents(transaction, &FOLDERS);
         if !keys.is_empty() {
             let (queue, awaited) = (Arc::clone(self), awaited.to_owned());
             transaction.on_commit(Box::new(move || queue.add(keys, &awaited)));

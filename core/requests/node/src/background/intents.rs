@@ -65,6 +65,9 @@ pub(crate) async fn inherit(
     let transaction = active.begin();
     let prefix = namespace.namespace.storage_prefix();
     active.intents.add_inherited(find(&TransactionView(&transaction), &prefix).await?);
+    let cleanups =
+        namespace.access.tokens.unfinished_cleanups(&namespace.view(&transaction)).await?;
+    active.intents.add_inherited(cleanups.iter().map(|key| format!("{prefix}{key}")).collect());
     Ok(StepResult::Done)
 }
 

@@ -18,7 +18,6 @@ use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
     active::{ATTEMPTS_MAX, Active, back_off, contention::hold},
-    background::intents,
     request::{
         execute::execute,
         external, headers, help,
@@ -26,6 +25,7 @@ use crate::{
         locate::locate,
         remote::Remote,
         replica::Replica,
+        space,
         stages::{Authorized, Decided, Identified, Received, Routed, Target, capability},
     },
 };
@@ -164,6 +164,7 @@ async fn attempt<'r>(
         result = Box::pin(detect_stale_read(&transaction, decided, result)).await;
     }
     if result.as_ref().is_err_and(Error::is_conflict) {
+        Box::pin(space::archive_requested(active, decided, memo)).await?;
         return Box::pin(commit_requested(active, &received.namespace, memo)).await.and(result);
     }
     if result.is_ok() || matches!(decided, Decided::Refused(_)) {
@@ -171,7 +172,7 @@ async fn attempt<'r>(
             Box::pin(end_token(decided, &transaction)).await?;
         }
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
-        intents::commit(active, &received.namespace, transaction, awaited).await?;
+        space::commit(active, &received.namespace, transaction, awaited, memo).await?;
         *committed = has_writes;
     } else if used != Use::Unlimited {
         // The writes of a failed handler are discarded. Only the use of the token is counted, and

@@ -20,6 +20,7 @@ mod hanging;
 mod hold;
 mod moves;
 mod namespaces;
+mod space;
 
 async fn wait_until(done: impl AsyncFn() -> bool) {
     testkit::poll::until("the work is done", done).await;

@@ -14,6 +14,7 @@ use crate::tests::{
 mod acme;
 mod authors;
 mod database;
+mod large_secrets;
 mod pki;
 mod rsa;
 mod ssh;

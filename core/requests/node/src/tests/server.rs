@@ -445,7 +445,8 @@ impl Storage for FlakyStorage {
         writes: &[Write],
     ) -> Result<Vec<Version>, Error> {
         self.check_connection()?;
-        if self.full.load(Ordering::SeqCst) {
+        if self.full.load(Ordering::SeqCst) && writes.iter().any(|it| matches!(it, Write::Put(..)))
+        {
             return Err(Error::new(ErrorKind::Full, "no space is left"));
         }
         if checks.len().max(writes.len()) > self.capabilities().max_batch_ops {

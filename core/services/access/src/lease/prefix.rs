@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use logical::{Result, View, Walk};
 
 use crate::{
-    Leases,
+    Leases, REVOKE_INTENTS,
     intent::{Budget, Intent, PrefixIntent},
     lease::{
         leases::RevokeMode,
@@ -51,23 +51,34 @@ impl Leases {
             id => Walk::after(view, LEASES, id),
         };
         let (mut walk, mut budget) = (walk.with_page_size(view.writes_max()), Budget::full(view));
+        let mut last = after.to_owned();
         while let Some(id) = walk.next().await? {
             if let Some(lease) = self.records.get_to_revoke(view, &id).await? {
+                if !budget.has_room_for(view, &lease) {
+                    return Ok(Some(last));
+                }
                 self.end(view, &id, &lease, RevokeMode::Queued, now, &mut budget).await?;
             }
             budget.spend(1);
             if budget.operations_left(1) == 0 {
                 return Ok(Some(id));
             }
+            last = id;
         }
         Ok(None)
     }
 
     /// Continues a revocation that did not fit into one transaction. `key` is the key of its
-    /// intent, below [`REVOKE_INTENTS`](crate::REVOKE_INTENTS). The intent is written again if work
+    /// intent, below [`REVOKE_INTENTS`]. The intent is written again if work
     /// is left.
     pub async fn resume(&self, view: &dyn View, key: &str, now: Timestamp) -> Result<()> {
-        match Intent::take(view, key).await? {
+        let intent = match (Intent::take(view, key).await?, key.strip_prefix(REVOKE_INTENTS)) {
+            (None, Some(id)) => {
+                self.tokens.implied_cleanup(view, id).await?.map(Intent::TokenCleanup)
+            }
+            (stored, _) => stored,
+        };
+        match intent {
             None => Ok(()),
             Some(Intent::TokenCleanup(cleanup)) => {
                 self.tokens.finish(view, cleanup, now, &mut Budget::full(view)).await
@@ -105,6 +116,7 @@ impl Leases {
             };
             let id = format!("{}{name}", intent.prefix);
             match self.records.get_to_revoke(view, &id).await? {
+                Some(lease) if !budget.has_room_for(view, &lease) => break,
                 Some(lease) if before.is_none_or(|at| predates(lease.issued, at, now)) => {
                     self.end(view, &id, &lease, mode, now, &mut budget).await?;
                 }

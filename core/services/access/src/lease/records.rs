@@ -118,6 +118,9 @@ impl LeaseRecords {
             let Some(id) = view.get(&index).await? else { continue };
             let id = String::from_utf8_lossy(&id);
             if let Some(lease) = self.get(view, &id).await? {
+                if !budget.has_room_for(view, &lease) {
+                    return Ok(false);
+                }
                 let ended = Lease { owner: String::new(), ..lease.ended(now) };
                 self.update(view, &id, &lease, &ended)?;
             }

@@ -17,6 +17,7 @@ use crate::{
         create::{META_PAIRS_MAX, POLICIES_MAX, check_assignable},
         entry::ROOT_PATH,
         id_key, names,
+        remains::has_dependents,
     },
     ttl::TtlRequest,
 };
@@ -169,7 +170,9 @@ impl Tokens {
         }
         // The children of a revoked token with the same ID must not become children of the new
         // token. Their records are deleted soon, so the request is retried as after a conflict.
-        if is_custom && Intent::has_token_cleanup(view, &id).await? {
+        if is_custom
+            && (Intent::has_token_cleanup(view, &id).await? || has_dependents(view, &id).await?)
+        {
             let why = "a revoked token with this ID is still being deleted; retry the request";
             return Err(logical::Error::unavailable(why, barrier::Error::Conflict));
         }

@@ -17,9 +17,11 @@ use logical::{PeekView, Result, View, Walk};
 use crate::{
     TokenEntry, Tokens,
     intent::{Budget, Children, Intent, TokenCleanup},
-    lease::records::lease_marker,
     marker,
-    token::{accessor_key, child_key, children_marker, foreign::NAMESPACE_MARK, id_key},
+    token::{
+        accessor_key, child_key, children_marker, foreign::NAMESPACE_MARK, id_key,
+        remains::has_dependents,
+    },
 };
 
 /// Number of storage writes needed to revoke one token.
@@ -92,6 +94,9 @@ impl Tokens {
         }
         if let Some(cleanup) = unless_deferred(view, cleanup).await? {
             self.finish(view, cleanup, now, budget).await?;
+        } else {
+            // Only the intent names the cubbyhole, and a full storage cannot store the intent.
+            self.empty_cubbyhole(view, &entry.cubbyhole_id, budget).await?;
         }
         Ok(true)
     }
@@ -183,11 +188,9 @@ impl Tokens {
 /// Returns the cleanup of a token that this transaction deletes, if the transaction may also do it.
 /// For a token that has had children or leases, stores an intent instead.
 async fn unless_deferred(view: &dyn View, cleanup: TokenCleanup) -> Result<Option<TokenCleanup>> {
-    for key in [children_marker(&cleanup.id), lease_marker(&cleanup.id)] {
-        if marker::exists(view, &key).await? {
-            Intent::TokenCleanup(cleanup).put(view)?;
-            return Ok(None);
-        }
+    if has_dependents(view, &cleanup.id).await? {
+        Intent::TokenCleanup(cleanup).put(view)?;
+        return Ok(None);
     }
     Ok(Some(cleanup))
 }

@@ -10,7 +10,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::{
     kv::v2::{
-        Kv2,
+        Kv2, archival,
         author::Author,
         background, cas,
         config::Config,
@@ -18,7 +18,6 @@ use crate::{
         merge::merge,
         output::{SecretVersion, VersionMetadata, audited},
         record::Record,
-        store::version_key,
     },
     path::{self, AtPath},
 };
@@ -108,7 +107,7 @@ async fn write(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
     let record = kv.store.load(cx.view, path).await?;
     let mut record = record.unwrap_or_else(|| Record::new(cx.now));
     cas::check(cas, &config, &record)?;
-    add_version(kv, &cx, path, &mut record, data, &config)?;
+    add_version(kv, &cx, path, &mut record, data, &config).await?;
     write_reply(cx, &record)
 }
 
@@ -134,12 +133,12 @@ async fn patch(kv: &Kv2, cx: Context<'_>, input: Write) -> Result<Reply<VersionM
         before.ok_or_else(|| Error::invalid("the current version has no data to patch"))?;
     merge(&mut after, change);
     let after = to_raw_value(&after).map_err(Error::internal)?;
-    add_version(kv, &cx, path, &mut record, after, &config)?;
+    add_version(kv, &cx, path, &mut record, after, &config).await?;
     write_reply(cx, &record)
 }
 
 /// Writes a new version of a secret.
-fn add_version(
+async fn add_version(
     kv: &Kv2,
     cx: &Context<'_>,
     path: &str,
@@ -147,11 +146,12 @@ fn add_version(
     data: Box<RawValue>,
     config: &Config,
 ) -> Result<()> {
-    let before = record.current;
-    if record.versions.get(&before).is_some_and(|version| !version.destroyed) {
-        let value = record.data.get().to_owned().into_bytes();
-        cx.view.put(&version_key(path, before), value.into())?;
-    }
+    let whole_room = cx.view.value_room();
+    let is_separable = archival::keep_current(cx, path, record).await?;
     background::remove(cx.view, path, record.push(data, config, cx.now, Author::of(cx)))?;
+    let room = cx.view.value_room();
+    if is_separable && room < whole_room && sdk::encode(path, &*record)?.len() > room {
+        return Err(archival::request(cx, path));
+    }
     kv.store.save(cx.view, path, record)
 }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::{
-    kv::v2::{Kv2, author::Author, background, config::Config, record::Record},
+    kv::v2::{Kv2, archival, author::Author, background, config::Config, record::Record},
     path::{self, AtPath},
 };
 
@@ -77,6 +77,10 @@ async fn change(kv: &Kv2, cx: Context<'_>, input: Versions, change_kind: Change)
         match change_kind {
             Change::Delete => mark_deleted(&mut record, number, &cx),
             Change::Undelete => restore(&mut record, number, &config, &cx),
+            Change::Destroy if number == record.current => {
+                destroyed.extend(archival::possible_copy(cx.view, path, &record).await);
+                record.destroy(number);
+            }
             Change::Destroy if record.destroy(number) => destroyed.push(number),
             Change::Destroy => {}
         }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `config` | settings of the mount |
 //! | `keys/<path>` | record of a secret, with the data of its current version |
-//! | `versions/<path>/<number>` | data of an older version, as the original JSON text |
+//! | `versions/<path>/<number>` | data of an older version, as the original JSON text; see `archival` |
 //! | `kv1/<path>` | secret from before the upgrade to version 2 |
 //!
 //! The last segment of a version's key is always a number, so the keys of two secrets never
@@ -21,12 +21,13 @@ use std::sync::{
 use bytes::Bytes;
 use logical::{Call, Page};
 use sdk::{Encoded, Error, Object, Parse, Reply, Result, View};
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use crate::kv::{
     v1,
     v2::{
+        archival,
         output::{SecretVersion, VersionMetadata},
         record::{Record, Version},
     },
@@ -106,13 +107,15 @@ impl Store {
     /// Removes the record of a secret. Returns the numbers of the versions whose data has a
     /// separate entry, which the caller must remove.
     pub(super) async fn remove(&self, view: &dyn View, path: &str) -> Result<Vec<u64>> {
-        let record = match Error::unless_damaged(self.load::<IgnoredAny>(view, path).await)? {
+        let record = match Error::unless_damaged(self.load::<Box<RawValue>>(view, path).await)? {
             Some(Some(record)) => record,
             Some(None) => return Ok(Vec::new()),
             None => return remove_damaged(view, path).await,
         };
         view.delete(&if record.is_version_1() { v1::key(path) } else { key(path) })?;
-        Ok(record.versions.keys().copied().filter(|&number| record.has_entry(number)).collect())
+        let copy = archival::possible_copy(view, path, &record).await;
+        let older = record.versions.keys().copied().filter(|&number| record.has_entry(number));
+        Ok(older.chain(copy).collect())
     }
 
     /// Returns the reply to the most common request, a read of a current version that is not

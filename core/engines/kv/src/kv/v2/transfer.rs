@@ -161,7 +161,9 @@ impl Secret {
 
     /// Returns the number of keys that [`Secrets::remove`] changes.
     pub fn writes_to_remove(&self) -> usize {
-        1 + usize::from(!self.older_versions().is_empty())
+        1 + usize::from(
+            !self.older_versions().is_empty() || super::archival::is_large(&self.record),
+        )
     }
 
     /// Returns the size of the authors and of the data of all versions that have been read, in bytes.

@@ -33,11 +33,10 @@ async fn old_authors_give_way_in_a_small_entry() {
     site.write("kv/delete/a", json!({"versions": Vec::from_iter(1..=AUTHORS)})).await;
 }
 
-/// The commit of a write also has the data of the previous version.
 #[tokio::test]
 async fn old_authors_give_way_in_a_small_commit() {
     let site = Site::start_on("west", FlakyStorage::with_max_batch_bytes(LIMIT)).await;
-    write_history(&site, &[23_000, 23_000]).await;
+    write_history(&site, &[50_000, 50_000]).await;
 }
 
 #[tokio::test]

@@ -1,0 +1,95 @@
+//! Moves the data of the current version to an entry of its own, when a secret gets a new version.
+//!
+//! The old and the new data may not fit into one commit together. The handler then fails with a
+//! conflict, the node commits a copy of the old data, and the handler runs again. Readers ignore the
+//! copy of a current version, so a crash in between changes nothing for them.
+
+use bytes::Bytes;
+use logical::{Call, Code, Memo};
+use sdk::{Error, Result, View};
+use serde_json::value::RawValue;
+
+use crate::kv::v2::{
+    record::Record,
+    store::{Store, version_key},
+};
+
+/// Size in bytes from which a version may get its copy in an earlier commit. A smaller version fits
+/// into the part of a commit that [`View::value_bytes_max`] leaves free.
+const LARGE_BYTES: usize = 4 << 10;
+
+/// The request of a handler to copy the current version of a secret in a commit of its own.
+#[derive(Clone)]
+pub struct Archival {
+    path: String,
+}
+
+/// The key of an [`Archival`] in the memo of a request.
+#[derive(PartialEq)]
+struct Requested;
+
+impl Archival {
+    /// Returns the copy that an attempt of a request has asked for.
+    pub fn requested(memo: &Memo) -> Option<Self> {
+        memo.get(&Requested)
+    }
+
+    /// Writes the copy to the view of the mount. The commit checks that the secret is unchanged.
+    pub async fn write(&self, view: &dyn View) -> Result<()> {
+        match Store::default().load(view, &self.path).await?.filter(is_large) {
+            Some(record) => view.put(&version_key(&self.path, record.current), data_of(&record)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Writes the data of the current version to its own entry, unless an earlier commit has done so.
+/// Reports whether an earlier commit could make this write unnecessary.
+pub(super) async fn keep_current(
+    call: &Call<'_>,
+    path: &str,
+    record: &Record<Box<RawValue>>,
+) -> Result<bool> {
+    if record.versions.get(&record.current).is_none_or(|version| version.destroyed) {
+        return Ok(false);
+    }
+    let (key, data) = (version_key(path, record.current), data_of(record));
+    if Archival::requested(call.memo).is_some()
+        && call.view.get(&key).await?.is_some_and(|copy| copy == data)
+    {
+        return Ok(false);
+    }
+    call.view.put(&key, data)?;
+    Ok(is_large(record))
+}
+
+/// Asks the node for an [`Archival`]. The handler must fail with the returned error.
+pub(super) fn request(call: &Call<'_>, path: &str) -> Error {
+    call.memo.insert(Requested, Archival { path: path.to_owned() });
+    Error::new(Code::Conflict, "the previous version must be stored first; retry the request")
+}
+
+/// Returns the number of the current version if it may have a copy, which must not outlive it. The
+/// caller deletes the copy even if it is missing now, because another request may be writing it.
+pub(super) async fn possible_copy(
+    view: &dyn View,
+    path: &str,
+    record: &Record<Box<RawValue>>,
+) -> Option<u64> {
+    if !is_large(record) {
+        return None;
+    }
+    // The key of a version is longer than that of its record, so the storage may refuse it.
+    let read = view.peek(&version_key(path, record.current)).await;
+    let is_refused = read.is_err_and(|it| matches!(it.code, Code::TooLarge | Code::InvalidRequest));
+    (!is_refused).then_some(record.current)
+}
+
+/// Reports whether the current version is large enough for an [`Archival`].
+pub(super) fn is_large(record: &Record<Box<RawValue>>) -> bool {
+    record.data.get().len() >= LARGE_BYTES
+}
+
+fn data_of(record: &Record<Box<RawValue>>) -> Bytes {
+    Bytes::copy_from_slice(record.data.get().as_bytes())
+}

@@ -1,0 +1,73 @@
+//! Repeats a request in another way if its commit does not fit into the storage.
+
+use access::{REVOKE_INTENTS, is_optional_intent};
+use barrier::Transaction;
+use engine_kv::kv::v2::Archival;
+use logical::{Error, Memo, Result};
+use plugin_api::ErrorKind;
+
+use crate::{
+    active::{Active, intent_queue::written_intents, namespaces::NamespaceState},
+    background::intents,
+    request::stages::Decided,
+};
+
+/// The key in a request's memo which says that a full storage has refused its commit.
+#[derive(PartialEq)]
+struct StorageFull;
+
+/// Commits the transaction of a request, and carries out the intent `awaited`.
+///
+/// A full storage may still accept deletions. If it refuses a revocation, this returns a conflict.
+/// The next attempt then queues the cleanup of the token without storing its intent.
+pub(super) async fn commit(
+    active: &Active,
+    namespace: &NamespaceState,
+    transaction: Transaction,
+    awaited: Option<String>,
+    memo: &Memo,
+) -> Result<()> {
+    let mut revocations = match awaited.is_none() && transaction.has_writes() {
+        true => written_intents(&transaction, &[REVOKE_INTENTS]),
+        false => Vec::new(),
+    };
+    if !revocations.is_empty() && memo.get::<_, ()>(&StorageFull).is_some() {
+        active.intents.add_on_commit(&transaction, "");
+        for key in std::mem::take(&mut revocations) {
+            let value = Box::pin(transaction.peek(&key)).await.map_err(mount::translate)?;
+            if value.is_some_and(|value| is_optional_intent(&value)) {
+                transaction.delete(&key);
+            }
+        }
+    }
+    match intents::commit(active, namespace, transaction, awaited).await {
+        Err(error) if !revocations.is_empty() && is_full(&error) => {
+            memo.insert(StorageFull, ());
+            Err(mount::conflict())
+        }
+        result => result,
+    }
+}
+
+/// Reports whether a commit has written nothing because the storage is full.
+fn is_full(error: &Error) -> bool {
+    matches!(
+        error.chain::<barrier::Error>().next(),
+        Some(barrier::Error::Storage(it)) if it.kind == ErrorKind::Full && !it.maybe_applied
+    )
+}
+
+/// Commits the copy of a large KV version, if the last attempt of a request has asked for it.
+pub(super) async fn archive_requested(
+    active: &Active,
+    decided: &Decided<'_>,
+    memo: &Memo,
+) -> Result<()> {
+    let (Some(archival), Decided::Allowed(allowed)) = (Archival::requested(memo), decided) else {
+        return Ok(());
+    };
+    let (namespace, transaction) = (allowed.identified.namespace(), active.begin());
+    archival.write(&allowed.target.mount.view(&namespace.view(&transaction))).await?;
+    namespace.admit(&transaction, true).await?;
+    active.commit(transaction).await
+}
