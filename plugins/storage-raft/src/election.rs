@@ -111,7 +111,8 @@ impl Node {
     }
 
     fn may_stand(&self) -> bool {
-        self.elections.may_stand() && !self.lost_entries.is_open()
+        // Followers end their promise if their own leader stands again, but it may still be active.
+        self.elections.may_stand() && !self.lost_entries.is_open() && !self.lock.is_held()
     }
 
     /// Answers a candidate. A pre-vote only tells whether this node would vote.
