@@ -47,6 +47,8 @@ pub(crate) struct Memory {
     /// The guard of the last claim of this process.
     pub(crate) guard: ArcSwapOption<Guard>,
     has_rollback: AtomicBool,
+    /// Whether a rollback was noticed since this process has last opened the commit log.
+    pub(crate) affects_log: AtomicBool,
 }
 
 impl Memory {
@@ -78,6 +80,7 @@ impl Memory {
     }
 
     fn note_rollback(&self) {
+        self.affects_log.store(true, Ordering::SeqCst);
         self.has_rollback.store(true, Ordering::SeqCst);
     }
 

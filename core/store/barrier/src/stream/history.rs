@@ -7,7 +7,7 @@
 //! replication therefore clears it. An older release does not know the history, but it drops the
 //! lineage of the claim.
 
-use std::iter;
+use std::{iter, sync::atomic::Ordering::SeqCst};
 
 use plugin_api::Write;
 
@@ -58,9 +58,11 @@ impl History {
             let value = records::encode(last + 1, iter::empty());
             newest = newest.next(GAP_COMMITS, &value);
             writes.push(context.put(&newest.key(), &value)?);
-            // The previous activation may have closed the gap too, in a commit that the storage has
-            // lost. The position after that commit must differ from the present one.
-            last = newest.last - 1;
+            // After a rollback, a secondary within the gap may have deletions that the storage lacks.
+            // The last number is always new, because a lost commit may have closed the gap before.
+            if !store.rollback.affects_log.load(SeqCst) {
+                last = newest.last - 1;
+            }
         }
         // An activation without commits names no position, unless the history starts with it.
         if entries.len() > 1 && entries.last().is_some_and(|entry| entry.number == last) {
@@ -78,6 +80,7 @@ impl History {
         }
         writes.push(history.write(context, HISTORY)?);
         let versions = context.write(writes).await?;
+        store.rollback.affects_log.store(false, SeqCst);
         Ok((history, newest, Tail::at(HISTORY.to_owned(), versions.last())))
     }
 
@@ -102,7 +105,8 @@ impl History {
 /// Empties the stored history before an activation commits without a log. Reports whether there is
 /// one. The empty entry stays until the log is deleted.
 pub(super) async fn clear(context: &Context) -> Result<bool> {
-    if context.barrier.inner.store.get(HISTORY).await?.is_none() {
+    let store = &context.barrier.inner.store;
+    if store.get(HISTORY).await?.is_none() && store.get(SPARE_HISTORY).await?.is_none() {
         return Ok(false);
     }
     context.write(vec![context.put(HISTORY, &encode(Lineage::default(), &[]))?]).await?;

@@ -217,7 +217,7 @@ impl CommitLog {
         let is_missing = newest.last > 0
             && self.0.context.barrier.inner.store.get(&newest.key()).await?.is_none();
         // A record may be trimmed once it has a successor, whose batch has checked it.
-        if is_missing && self.0.state.lock().newest == newest {
+        if (is_missing && self.0.state.lock().newest == newest) || self.has_lost_gap().await? {
             return Err(self.lost_commits());
         }
         self.check()?;
@@ -279,7 +279,7 @@ impl CommitLog {
         self.0.context.lifetime.check()
     }
 
-    async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) -> Result<()> {
+    pub(super) async fn wait_until(&self, is_reached: impl Fn(&State) -> bool) -> Result<()> {
         loop {
             // Created before the check, so that no batch is missed.
             let advanced = self.0.advanced.notified();

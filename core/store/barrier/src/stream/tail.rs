@@ -5,8 +5,8 @@
 //! next activation about them, so their batches delete the history, whose spare copy stays.
 //!
 //! A gap takes a fixed range of numbers, because nothing can store how many it has used. The next
-//! batch with space stores the history again, and one record for the whole range. After a restart
-//! the keys are unknown, so this record has none, and each secondary gets a full copy.
+//! batch with space stores the history again, and records for the whole range. After a restart
+//! the keys are unknown, so each secondary gets a full copy.
 
 use std::iter;
 
@@ -30,27 +30,53 @@ pub(super) struct Tail {
     anchors: Vec<Check>,
     /// The value of the record that will close the present gap, if there is a gap.
     gap: Option<Vec<u8>>,
+    /// One key of the gap, as a record lists it.
+    deleted_key: Vec<u8>,
 }
 
 impl Tail {
     /// Returns the end of a log without a gap, whose last write has this key and version.
     pub(super) fn at(key: String, version: Option<&Version>) -> Self {
-        Self { anchors: Vec::from_iter(version.map(|it| Check::VersionIs(key, *it))), gap: None }
+        Self {
+            anchors: Vec::from_iter(version.map(|it| Check::VersionIs(key, *it))),
+            gap: None,
+            deleted_key: Vec::new(),
+        }
     }
 }
 
 impl CommitLog {
-    /// Stores the record of a gap and the history, if the log has a gap.
+    /// Stores the records of a gap and the history, if the log has a gap.
     pub(super) async fn close_gap(&self, tail: &mut Tail) -> Result<()> {
         let Some(value) = &tail.gap else { return Ok(()) };
-        let (context, name) =
-            (&self.0.context, self.0.state.lock().newest.next(GAP_COMMITS, value));
-        let writes =
-            vec![self.0.history.write(context, HISTORY)?, context.put(&name.key(), value)?];
+        let (context, used) = (&self.0.context, self.0.state.lock().unlogged);
+        let first = self.0.state.lock().newest.next(used, value);
+        // The record of the unused numbers repeats a key, because one without keys needs a full copy.
+        let mut unused = records::encode(first.last + 1, iter::empty());
+        unused.extend_from_slice(&tail.deleted_key);
+        let name = first.next(GAP_COMMITS - used, &unused);
+        let writes = vec![
+            self.0.history.write(context, HISTORY)?,
+            context.put(&first.key(), value)?,
+            context.put(&name.key(), &unused)?,
+        ];
         let versions = self.send(&[context.claim.check()], writes, tail).await?;
         *tail = Tail::at(name.key(), versions.last());
         self.0.state.lock().skip_to(name);
         Ok(())
+    }
+
+    /// Reports whether the storage has the history that the present gap has deleted.
+    pub(super) async fn has_lost_gap(&self) -> Result<bool> {
+        let gap = || Some(self.0.state.lock()).filter(|it| it.unlogged > 0).map(|it| it.newest);
+        let before = gap();
+        if before.is_none() || self.0.context.barrier.inner.store.get(HISTORY).await?.is_none() {
+            return Ok(false);
+        }
+        // A running batch may have closed the gap.
+        let sent = self.0.state.lock().calls_sent;
+        self.wait_until(|state| state.calls_ended >= sent).await?;
+        Ok(gap() == before)
     }
 
     /// Sends a batch with its record, which has this value. Also returns the name of the record.
@@ -92,6 +118,9 @@ impl CommitLog {
             records::encode(self.0.state.lock().newest.last + 1, iter::empty())
         });
         let (keys, limits) = (value.get(HEAD_BYTES..).unwrap_or_default(), self.limits());
+        if let Some(key) = keys.split_inclusive(|byte| *byte == 0).next() {
+            key.clone_into(&mut tail.deleted_key);
+        }
         let room = RECORD_BYTES_MAX.min(limits.value_bytes).min(limits.bytes / 2);
         match lacks_keys || keys.is_empty() || record.len() + keys.len() + OVERHEAD > room {
             true => record.truncate(HEAD_BYTES),

@@ -1,6 +1,6 @@
 //! Deletion of old log records.
 //!
-//! The oldest records go first, so the log never has a gap. The newest record stays, because it tells
+//! The oldest records go first, so the remaining ones are consecutive. The newest record stays, because it tells
 //! the next activation the last number.
 
 use plugin_api::Write;

@@ -63,12 +63,30 @@ async fn a_restart_in_a_gap_gives_each_secondary_a_full_copy() {
 
 #[tokio::test]
 async fn the_loss_of_a_gap_ends_the_stream() {
-    for is_full in [true, false] {
+    for (is_full, by_commit) in [(true, true), (false, true), (true, false)] {
         let (probe, node, _) = full_primary().await;
         let replica = probe.inner.entries();
         node.put("a", "").await;
         replica.into_iter().for_each(|(key, value)| probe.inner.set(&key, value));
         probe.is_full.store(is_full, SeqCst);
-        assert_eq!(node.write(&[("b", "")]).await, Err(Error::StreamEnded));
+        let noticed = match by_commit {
+            true => node.write(&[("b", "")]).await,
+            false => node.log().settled().await.map(drop),
+        };
+        assert_eq!(noticed, Err(Error::StreamEnded));
     }
+}
+
+#[tokio::test]
+async fn only_a_secondary_that_was_away_needs_a_copy_after_a_large_gap() {
+    let (probe, node, away) = full_primary().await;
+    for number in 0..1500 {
+        node.put(&format!("{number:0200}"), "").await;
+    }
+    let mut connected = Follower::copy_of(&node).await;
+    probe.is_full.store(false, SeqCst);
+    node.put("d", "1").await;
+    connected.catch_up(&node).await;
+    assert_eq!(connected.data, node.data().await);
+    assert_eq!(node.logged(away.position.number).await, None);
 }
