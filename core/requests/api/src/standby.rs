@@ -150,7 +150,6 @@ impl Router {
         head: &RequestHead<'_>,
         deadline: Instant,
     ) -> Result<Option<Arc<Link>>, HttpResponse> {
-        let own = &self.node.settings().identity;
         match self.shared.forwarder.target(&self.node, deadline).await {
             Target::Node(link) if wants_redirect(&head.parts.headers) || is_not_forwarded(head) => {
                 Err(self.redirect(head, &link.active))
@@ -163,9 +162,8 @@ impl Router {
             }
             // This node was the last active one, and cannot become active again.
             Target::Unreachable { active, .. }
-                if active.api_addr == own.api_addr
-                    && (active.cluster_addr == own.cluster_addr
-                        || self.node.outage_cause().is_some()) =>
+                if active.api_addr == self.node.settings().identity.api_addr
+                    && self.node.outage_cause().is_some() =>
             {
                 Err(self.no_active_node().into())
             }

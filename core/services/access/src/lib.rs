@@ -51,7 +51,6 @@ pub use crate::{
         foreign::namespace_of_token,
         identity::Identity,
         issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
-        remains::is_optional_intent,
         remote::RemoteCaller,
         uses::Use,
     },

@@ -31,7 +31,7 @@ mod info;
 pub(crate) mod issue;
 mod names;
 pub(crate) mod paths;
-pub(crate) mod remains;
+mod remains;
 pub(crate) mod remote;
 mod renew;
 mod revoke;
@@ -68,6 +68,7 @@ pub struct Tokens {
     salt: String,
     cache: Arc<TokenCache>,
     leases: LeaseRecords,
+    unstored: remains::UnstoredIntents,
     mounts: Arc<dyn MountLookup>,
     identities: Arc<Identities>,
     cipher: Arc<dyn BatchCipher>,
@@ -106,6 +107,7 @@ impl Tokens {
         let (cache, leases) = (Arc::default(), LeaseRecords::open(view).await?);
         let (namespace, parent) = (Namespace::root(), None);
         Ok(Self {
+            unstored: Arc::default(),
             hmac: Hmac::new(salt.as_bytes()),
             salt,
             namespace,

@@ -1,9 +1,9 @@
 //! Repeats a request in another way if its commit does not fit into the storage.
 
-use access::{REVOKE_INTENTS, is_optional_intent};
+use access::REVOKE_INTENTS;
 use barrier::Transaction;
 use engine_kv::kv::v2::Archival;
-use logical::{Error, Memo, Result};
+use logical::{Error, Memo, Namespace, Result};
 use plugin_api::ErrorKind;
 
 use crate::{
@@ -35,7 +35,8 @@ pub(super) async fn commit(
         active.intents.add_on_commit(&transaction, "");
         for key in std::mem::take(&mut revocations) {
             let value = Box::pin(transaction.peek(&key)).await.map_err(mount::translate)?;
-            if value.is_some_and(|value| is_optional_intent(&value)) {
+            let home = active.namespaces.if_loaded(Namespace::split_key(&key).0);
+            if home.zip(value).is_some_and(|(home, it)| home.access.tokens.keep_intent(&it)) {
                 transaction.delete(&key);
             }
         }

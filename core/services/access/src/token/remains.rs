@@ -2,26 +2,27 @@
 //!
 //! The [`marker`] of a token without a record then stands for the intent.
 
-use logical::{Error, PeekView, Result, View};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use logical::{Error, Result, View, budget};
+use parking_lot::Mutex;
 
 use crate::{
     REVOKE_INTENTS, Tokens,
     intent::{Children, Intent, TokenCleanup},
     lease::records::lease_marker,
     marker,
-    token::{children_marker, foreign::is_foreign},
+    token::{children_marker, foreign::is_foreign, id_key},
 };
 
 /// Number of names in each listing. The file storage reads a whole folder for each page.
 const PAGE_SIZE: usize = 100_000;
 
-/// Reports whether a revocation is safe without the intent that has this value.
-pub fn is_optional_intent(value: &[u8]) -> bool {
-    matches!(
-        serde_json::from_slice(value),
-        Ok(Intent::TokenCleanup(it)) if it.children == Children::Revoke && !is_foreign(&it.id)
-    )
-}
+/// The cubbyhole IDs of the intents that are not stored, by the ID of their token.
+pub(super) type UnstoredIntents = Arc<Mutex<HashMap<String, String>>>;
 
 /// Reports whether a token has had children or leases that no cleanup has released yet.
 pub(super) async fn has_dependents(view: &dyn View, id: &str) -> Result<bool> {
@@ -29,24 +30,46 @@ pub(super) async fn has_dependents(view: &dyn View, id: &str) -> Result<bool> {
         || marker::exists(view, &lease_marker(id)).await?)
 }
 
+/// Visits each name in a folder.
+async fn visit(view: &dyn View, folder: &str, mut each: impl FnMut(String)) -> Result<()> {
+    let mut cursor = Some(String::new());
+    while let Some(after) = cursor {
+        let page = view.list(folder, &after, PAGE_SIZE).await?;
+        cursor = page.keys.last().filter(|_| page.more).cloned();
+        for name in page.keys {
+            budget::spend(1).await;
+            each(name);
+        }
+    }
+    Ok(())
+}
+
 impl Tokens {
+    /// Keeps the intent with this value in memory, if its revocation is safe without a stored intent.
+    /// Reports whether it is.
+    pub fn keep_intent(&self, value: &[u8]) -> bool {
+        let Ok(Intent::TokenCleanup(cleanup)) = serde_json::from_slice(value) else { return false };
+        let is_safe = cleanup.children == Children::Revoke && !is_foreign(&cleanup.id);
+        if is_safe {
+            self.unstored.lock().insert(cleanup.id, cleanup.cubbyhole_id);
+        }
+        is_safe
+    }
+
     /// Returns the keys of the intents for revoked tokens that still have children or leases.
     /// [`Leases::resume`](crate::Leases::resume) takes these keys even if no intent is stored.
     pub async fn unfinished_cleanups(&self, view: &dyn View) -> Result<Vec<String>> {
-        let (view, mut keys) = (&PeekView(view), Vec::new());
+        let mut ids = BTreeSet::new();
         for folder in [children_marker(""), lease_marker("")] {
-            let mut cursor = Some(String::new());
-            while let Some(after) = cursor {
-                let mut page = view.list(&folder, &after, PAGE_SIZE).await?;
-                for id in page.keys.iter().filter(|name| !name.ends_with('/')) {
-                    if self.implied_cleanup(view, id).await?.is_some() {
-                        keys.push(format!("{REVOKE_INTENTS}{id}"));
-                    }
-                }
-                cursor = page.keys.pop().filter(|_| page.more);
-            }
+            let add = |name: String| {
+                ids.extend(Some(name).filter(|it| !it.ends_with('/') && !is_foreign(it)))
+            };
+            visit(view, &folder, add).await?;
         }
-        Ok(keys)
+        if !ids.is_empty() {
+            visit(view, &id_key(""), |id| drop(ids.take(&id))).await?;
+        }
+        Ok(ids.iter().map(|id| format!("{REVOKE_INTENTS}{id}")).collect())
     }
 
     /// Returns the cleanup for a token of this namespace that has no record.
@@ -58,7 +81,9 @@ impl Tokens {
         if is_foreign(id) || Error::unless_damaged(self.exists(view, id).await)? != Some(false) {
             return Ok(None);
         }
-        let (id, cubbyhole_id) = (id.to_owned(), String::new());
-        Ok(Some(TokenCleanup { id, cubbyhole_id, children: Children::Revoke }))
+        let cubbyhole_id = self.unstored.lock().get(id).cloned().unwrap_or_default();
+        let (unstored, done) = (Arc::clone(&self.unstored), id.to_owned());
+        view.on_commit(Box::new(move || drop(unstored.lock().remove(&done))));
+        Ok(Some(TokenCleanup { id: id.to_owned(), cubbyhole_id, children: Children::Revoke }))
     }
 }

@@ -36,10 +36,12 @@ impl Archival {
 
     /// Writes the copy to the view of the mount. The commit checks that the secret is unchanged.
     pub async fn write(&self, view: &dyn View) -> Result<()> {
-        match Store::default().load(view, &self.path).await?.filter(is_large) {
-            Some(record) => view.put(&version_key(&self.path, record.current), data_of(&record)),
-            None => Ok(()),
-        }
+        let record = Store::default().load(view, &self.path).await?;
+        let Some(record) = record.filter(is_large) else { return Ok(()) };
+        let (key, data) = (version_key(&self.path, record.current), data_of(&record));
+        // A second copy would cause a conflict in the request that relies on the first one.
+        let stored = Error::unless_damaged(view.peek(&key).await)?.flatten();
+        if stored.is_some_and(|copy| copy == data) { Ok(()) } else { view.put(&key, data) }
     }
 }
 

@@ -51,9 +51,22 @@ async fn a_full_primary_revokes_a_token_with_a_child_and_a_lease() {
 
 #[tokio::test]
 async fn leases_that_exceed_one_commit_together_are_revoked() {
-    let site = Site::start_on("west", FlakyStorage::with_max_batch_bytes(16 << 10)).await;
+    let site = Site::start_on("west", FlakyStorage::with_max_batch_bytes(12 << 10)).await;
     Database::mount(&site).await;
-    open_sessions(&site, "", 48).await;
+    open_sessions(&site, "", 100).await;
     site.write("sys/leases/revoke-force/db", json!({})).await;
     wait_for_empty(&site, "sys/expire/id/db/").await;
+}
+
+/// Without a cause, a restarted node would take its old addresses for those of a load balancer.
+#[tokio::test]
+async fn a_full_storage_explains_why_no_node_is_active() {
+    let site = Site::start("west").await;
+    assert_eq!(site.node.outage_cause(), None);
+    let full = Err(plugin_api::Error::new(plugin_api::ErrorKind::Full, "at etcd-1"));
+    for _ in 0..3 {
+        site.node.note_storage_health(&full);
+    }
+    let cause = site.node.outage_cause().unwrap();
+    assert!(cause.contains("the storage is full") && !cause.contains("etcd-1"), "{cause}");
 }
