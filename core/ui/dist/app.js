@@ -4584,7 +4584,7 @@ function ofReport({ report, leader }) {
 }
 function ofStatus({ report, seal, sealHealth, replication }) {
   if (report.data?.conditions && !report.data.isLocal && !report.isOld) return [];
-  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy);
+  const failing = (sealHealth.data?.backends ?? []).filter(({ healthy }) => !healthy && seal?.sealed);
   const text = "the seal does not work; the node's log names the cause";
   return [
     ...(seal?.warnings ?? []).map((text2) => ({ tone: "bad", text: text2 })),

@@ -36,7 +36,7 @@ const SAME_LAYER: &[(&str, &[&str])] = &[
     ("jose", &["sdk"]),
     ("replication", &["mount"]),
     ("enrollment", &["peering"]),
-    ("seal", &["barrier"]),
+    ("seal", &["barrier", "storage"]),
     ("barrier", &["storage"]),
     ("kubernetes", &["outbound"]),
     ("objects", &["cloud", "outbound"]),

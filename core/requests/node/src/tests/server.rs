@@ -425,7 +425,10 @@ impl Storage for FlakyStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>, Error> {
         self.check_connection()?;
-        self.block_if_requested(key).await;
+        // The proofs of the seals read the keyring at any time.
+        if key != "core/keyring" {
+            self.block_if_requested(key).await;
+        }
         let panics = self.panics.lock().as_ref().is_some_and(|end| key.ends_with(end));
         assert!(!panics, "on purpose, at {key}");
         self.inner.get(op, key).await
