@@ -144,6 +144,9 @@ impl Drill {
         assert!(!site.run(&["secrets", "list"]).contains("kv/"), "a dry run adds the mount");
         recover(&["-mount=kv"]).unwrap();
         recover(&["-mount=transit"]).unwrap();
+        let held = site.run(&["operator", "hold", "status"]);
+        assert!(held.contains("transit/"), "{held}");
+        site.run(&["operator", "hold", "release"]);
         // The secondary must have got the mounts, too.
         if self.random.percent(50) {
             self.check();

@@ -184,7 +184,7 @@ impl Site {
     }
 
     /// Waits until exactly these seals can unseal the site.
-    fn await_seals(&self, seals: &[&AutoSeal]) {
+    pub(super) fn await_seals(&self, seals: &[&AutoSeal]) {
         let mut names: Vec<&str> = seals.iter().map(|seal| seal.name.as_str()).collect();
         names.sort_unstable();
         until(|| {

@@ -76,7 +76,10 @@ impl Drill {
         if site.seal_kind() != "transit" {
             site.migrate_seal(Some(AutoSeal::transit(&self.kms, &mut self.random)));
         }
-        site.seal.as_ref().unwrap().name.clone()
+        // The previous seal still opens the data until a second commit removes it.
+        let seal = site.seal.as_ref().unwrap();
+        site.await_seals(&[seal]);
+        seal.name.clone()
     }
 
     /// Waits for the retry of a scheduled snapshot that has failed, which comes after a minute.
