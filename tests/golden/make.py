@@ -521,7 +521,20 @@ def mfa() -> None:
     Path("out/facts.json").write_text(json.dumps(server.facts, indent=1))
 
 
-def recovery():
+def rollback() -> None:
+    """Saves a replication primary that reports a rollback, with a renewed claim."""
+    server = Server('storage "file" { path = "out/data" }', [static_seal("static", "1")])
+    server.fill()
+    server.write("sys/replication/dr/primary/enable")
+    shutil.copy("out/data/core/_activation", "claim")
+    server.write("sys/mounts/late", {"type": "kv"})
+    os.rename("claim", "out/data/core/_activation")
+    wait(lambda: b"storage-rollback" in server.send("GET", "sys/health")[1])
+    server.write("sys/mounts/later", {"type": "kv"})
+    server.record(), server.stop()
+
+
+def recovery() -> None:
     """Saves a held mount, a recovery of secrets that a crash has interrupted, and their snapshot."""
     server = Server('storage "file" { path = "out/data" }')
     server.write("sys/mounts/db", {"type": "database"})
@@ -577,7 +590,7 @@ def vault():
 PROGRAM, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
 FOLDER.mkdir(exist_ok=True)
 STORES = {make.__name__: make for make in [file, static, seals, raft, etcd, postgresql, mysql, dynamodb, logins, secondaries,
-                                           moved, engines, plugins, programs, providers, mfa, recovery, imported, vault]}
+                                           moved, engines, plugins, programs, providers, mfa, rollback, recovery, imported, vault]}
 for store in sys.argv[3:]:
     with tempfile.TemporaryDirectory() as work, contextlib.chdir(work), contextlib.ExitStack() as CLEANUP:
         os.mkdir("out")

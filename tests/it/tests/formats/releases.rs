@@ -57,6 +57,15 @@ async fn a_file_storage_of_7ac64174_opens() {
 }
 
 #[tokio::test]
+async fn the_rollback_of_12fd728e_is_still_reported() {
+    let fixture = Fixture::new("12fd728e/rollback.tar.gz");
+    let config = format!("{SETTINGS}{}{}", fixture.file_stanza(), fixture.texts("seals").concat());
+    let server = TestServer::with_listener(&config, &cluster_listener()).await;
+    server.logged("the storage has returned to an earlier state").await;
+    check_server(&fixture, server).await;
+}
+
+#[tokio::test]
 async fn several_seals_of_7ac64174_open() {
     check_file("7ac64174/seals.tar.gz").await;
 }
