@@ -16,33 +16,34 @@ use crate::{
 #[derive(PartialEq)]
 struct StorageFull;
 
-/// Commits the transaction of a request, and carries out the intent `awaited`.
+/// Reports whether a transaction leaves a part of a revocation to the background.
+pub(super) fn has_revocation(transaction: &Transaction) -> bool {
+    !written_intents(transaction, &[REVOKE_INTENTS]).is_empty()
+}
+
+/// Commits a transaction for which [`has_revocation`] is true.
 ///
 /// A full storage may still accept deletions. If it refuses a revocation, this returns a conflict.
 /// The next attempt then queues the cleanup of the token without storing its intent.
-pub(super) async fn commit(
+pub(super) async fn commit_revocation(
     active: &Active,
     namespace: &NamespaceState,
     transaction: Transaction,
-    awaited: Option<String>,
     memo: &Memo,
 ) -> Result<()> {
-    let mut revocations = match awaited.is_none() && transaction.has_writes() {
-        true => written_intents(&transaction, &[REVOKE_INTENTS]),
-        false => Vec::new(),
-    };
-    if !revocations.is_empty() && memo.get::<_, ()>(&StorageFull).is_some() {
+    let is_repeated = memo.get::<_, ()>(&StorageFull).is_some();
+    if is_repeated {
         active.intents.add_on_commit(&transaction, "");
-        for key in std::mem::take(&mut revocations) {
-            let value = Box::pin(transaction.peek(&key)).await.map_err(mount::translate)?;
+        for key in written_intents(&transaction, &[REVOKE_INTENTS]) {
+            let value = transaction.peek(&key).await.map_err(mount::translate)?;
             let home = active.namespaces.if_loaded(Namespace::split_key(&key).0);
             if home.zip(value).is_some_and(|(home, it)| home.access.tokens.keep_intent(&it)) {
                 transaction.delete(&key);
             }
         }
     }
-    match intents::commit(active, namespace, transaction, awaited).await {
-        Err(error) if !revocations.is_empty() && is_full(&error) => {
+    match intents::commit(active, namespace, transaction, None).await {
+        Err(error) if !is_repeated && is_full(&error) => {
             memo.insert(StorageFull, ());
             Err(mount::conflict())
         }

@@ -122,7 +122,9 @@ impl Protection {
                 record.open_shamir(&key).map_err(damaged)?
             }
         };
-        Barrier::open(keys.to_storage().await?, &root_key).await?;
+        // The barrier's own errors advise a restore, which a running node does not need.
+        let damaged = |_| Error::corrupt("core/keyring", "the stored root key does not open it");
+        Barrier::open(keys.to_storage().await?, &root_key).await.map_err(damaged)?;
         Ok(true)
     }
 

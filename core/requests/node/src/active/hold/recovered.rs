@@ -63,7 +63,7 @@ impl Active {
 }
 
 /// Returns why the mount at this path is held, with the remedy.
-pub(in crate::active) fn reason(path: &str) -> String {
+pub(crate) fn reason(path: &str) -> String {
     format!(
         "the mount {path} was recovered from a snapshot, so its rotations wait; check the \
          mount, and run \"strongroom operator hold release\""

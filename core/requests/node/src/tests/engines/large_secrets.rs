@@ -29,7 +29,7 @@ async fn a_large_secret_gets_further_versions() {
     let write = async |letter| {
         (site.call("kv/data/a", "", secret(letter)).await.unwrap()["version"].clone(), letter)
     };
-    let concurrent = futures_util::future::join_all(["d", "e", "f"].map(|it| write(it))).await;
+    let concurrent = futures_util::future::join_all(["d", "e", "f"].map(write)).await;
     let first = [(json!(1), "a"), (json!(2), "b"), (json!(3), "c")];
     for (version, letter) in first.into_iter().chain(concurrent) {
         let read = TestRequest::new(Operation::Read, "kv/data/a").with(json!({"version": version}));
