@@ -145,6 +145,7 @@ impl Import {
         let converted = async {
             let old_seals = self.old_config.as_ref().map_or(&[][..], |old| &old.seals);
             let opened = keys::open(&old, seals, old_seals, &options.keys, reporter).await?;
+            opened.check_recovery_key(&old).await?;
             opened.check_snapshot(copied.snapshot.as_ref()).await?;
             let report = convert(&old, &new, &opened, &settings, &options.skips, reporter).await?;
             Ok::<_, Error>((report, opened.unseal))

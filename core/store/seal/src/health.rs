@@ -8,8 +8,8 @@ use metrics::gauge;
 use parking_lot::Mutex;
 
 /// What an operator must know while a seal of an unsealed node fails.
-pub const RESCUE: &str = "do not restart or seal any node; repair the access to the key, or, if \
-     the key is lost or replaced or a stored key is corrupt, run \"strongroom operator seals rewrap\"";
+pub const RESCUE: &str = "do not restart or seal any node; repair the access to the key, or create a \
+     new key if it is lost; after a new key or corruption, run \"strongroom operator seals rewrap\"";
 /// Maximum time between a failed proof and the next one.
 const RETRY: Duration = Duration::from_secs(60);
 

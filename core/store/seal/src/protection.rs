@@ -126,7 +126,13 @@ impl Protection {
     /// missing or damaged, because a [`rewrap`](Self::rewrap) needs them.
     pub async fn reload(&self, storage: &dyn Storage) -> Result<()> {
         let records = Records::require(storage).await?;
-        self.records().iter().try_for_each(|loaded| records.check_follows(loaded))?;
+        if let Some(loaded) = self.records() {
+            // A restore or a rollback may have brought back a record whose key is lost.
+            if loaded.entries()? != records.entries()? {
+                self.doubt();
+            }
+            records.check_follows(&loaded)?;
+        }
         self.install(records)
     }
 

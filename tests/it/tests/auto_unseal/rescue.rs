@@ -119,8 +119,11 @@ async fn a_replaced_key_protects_nothing_until_an_operator_accepts_it() {
     lab.root().write("sys/rotate/root", &json!({})).await.unwrap_err();
     assert!(lab.stored(WRAPPED) == wrapped && !lab.server.log().contains("works again"));
     lab.rescue().await;
+    lab.operator("raft snapshot save new.snap", 0, "");
+    let config = lab.server.config();
+    lab.operator(&format!("snapshot verify -config={} new.snap", config.display()), 0, "Success!");
 
-    // The operator has accepted the key, so a snapshot with the former one needs no second rescue.
+    // The operator has accepted the key, so the server renews a record with another key ID itself.
     lab.operator("raft snapshot restore -force old.snap", 0, "");
     lab.server.until("wrap its root key", async |_: &Client| lab.stored(WRAPPED) != wrapped).await;
     lab.restart().await;

@@ -70,7 +70,10 @@ pub(super) async fn open(
         if matches!(keys, UnsealKeys::Given(_)) {
             tracing::warn!("the source has an auto-unseal, so the keys of -keys-file are not used");
         }
-        open_auto(&protection, old).await?
+        protection
+            .auto_unseal(old)
+            .await
+            .map_err(|error| refused(&protection, "root key", &error))?
     } else {
         let (config, _) = protection.unseal_keys(None).map_err(unreadable)?;
         Shamir { protection: &protection, old, name: None, config }.open(keys).await?
@@ -123,23 +126,24 @@ async fn load(protection: &Protection, old: &Scratch, old_seals: &[(String, Loca
     }
 }
 
-/// Unwraps the root key, and checks that the KMS also unwraps the recovery key.
-async fn open_auto(protection: &Protection, old: &Scratch) -> Result<UnsealedKeys> {
-    let failed = |key: &str, error| {
-        Error::new(format!(
-            "the seal \"{}\" of -config cannot decrypt the {key} of the source ({error}); it needs \
-             the same key as the seal of the old server, and access to it",
-            protection.kind()
-        ))
-    };
-    let keys = protection.auto_unseal(old).await.map_err(|error| failed("root key", error))?;
-    if let Some(wrapped) = old.get(RECOVERY_KEY).map_err(Error::of)? {
-        protection.unwrap(None, &wrapped).await.map_err(|error| failed("recovery key", error))?;
-    }
-    Ok(keys)
+fn refused(protection: &Protection, key: &str, error: &seal::Error) -> Error {
+    Error::new(format!(
+        "the seal \"{}\" of -config cannot decrypt the {key} of the source ({error}); it needs the \
+         same key as the seal of the old server, and access to it",
+        protection.kind()
+    ))
 }
 
 impl OpenSeal {
+    /// Checks that the KMS also unwraps the recovery key. Only an import needs this, because Vault
+    /// stores no verifier of that key.
+    pub(super) async fn check_recovery_key(&self, old: &Scratch) -> Result {
+        let wrapped = old.get(RECOVERY_KEY).map_err(Error::of)?;
+        let Some(wrapped) = wrapped.filter(|_| self.protection.is_auto()) else { return Ok(()) };
+        let unwrapped = self.protection.unwrap(None, &wrapped).await;
+        unwrapped.map(drop).map_err(|error| refused(&self.protection, "recovery key", &error))
+    }
+
     pub(super) const fn root_key(&self) -> &RootKey {
         &self.keys.root_key
     }

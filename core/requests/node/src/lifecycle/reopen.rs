@@ -70,7 +70,10 @@ impl Node {
             return;
         }
         if self.has_ha() {
-            tracing::warn!("this node steps down, because another node has taken over the storage");
+            tracing::warn!(
+                "this node steps down, because another node has taken over the storage, or a \
+                 rollback has undone its activation"
+            );
             self.become_standby(&activation.unsealed);
             activation.unsealed.send(LeadershipCommand::StepDown);
         } else if self.become_sealed(SealedBy::Takeover).is_some() {

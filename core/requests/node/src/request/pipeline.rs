@@ -18,7 +18,6 @@ use policy::{AccessRequest, Decision, PathAuth, Verbatim};
 
 use crate::{
     active::{ATTEMPTS_MAX, Active, back_off, contention::hold},
-    background::intents,
     request::{
         execute::execute,
         external, headers, help,
@@ -173,12 +172,7 @@ async fn attempt<'r>(
             Box::pin(end_token(decided, &transaction)).await?;
         }
         let (has_writes, awaited) = (transaction.has_writes(), decided.awaited_intent(&result));
-        if has_writes && awaited.is_none() && space::has_revocation(&transaction) {
-            Box::pin(space::commit_revocation(active, &received.namespace, transaction, memo))
-                .await?;
-        } else {
-            intents::commit(active, &received.namespace, transaction, awaited).await?;
-        }
+        space::commit(active, &received.namespace, transaction, awaited, memo).await?;
         *committed = has_writes;
     } else if used != Use::Unlimited {
         // The writes of a failed handler are discarded. Only the use of the token is counted, and

@@ -3,6 +3,7 @@
 use access::REVOKE_INTENTS;
 use barrier::Transaction;
 use engine_kv::kv::v2::Archival;
+use futures_util::future::Either;
 use logical::{Error, Memo, Namespace, Result};
 use plugin_api::ErrorKind;
 
@@ -16,16 +17,27 @@ use crate::{
 #[derive(PartialEq)]
 struct StorageFull;
 
-/// Reports whether a transaction leaves a part of a revocation to the background.
-pub(super) fn has_revocation(transaction: &Transaction) -> bool {
-    !written_intents(transaction, &[REVOKE_INTENTS]).is_empty()
+/// Commits the transaction of a request, and carries out the intent `awaited`. This is no async
+/// function, because its future would contain the transaction twice.
+pub(super) fn commit(
+    active: &Active,
+    namespace: &NamespaceState,
+    transaction: Transaction,
+    awaited: Option<String>,
+    memo: &Memo,
+) -> impl Future<Output = Result<()>> {
+    let may_revoke = awaited.is_none() && transaction.has_writes();
+    match may_revoke && !written_intents(&transaction, &[REVOKE_INTENTS]).is_empty() {
+        true => Either::Left(Box::pin(commit_revocation(active, namespace, transaction, memo))),
+        false => Either::Right(intents::commit(active, namespace, transaction, awaited)),
+    }
 }
 
-/// Commits a transaction for which [`has_revocation`] is true.
+/// Commits a transaction that leaves a part of a revocation to the background.
 ///
 /// A full storage may still accept deletions. If it refuses a revocation, this returns a conflict.
 /// The next attempt then queues the cleanup of the token without storing its intent.
-pub(super) async fn commit_revocation(
+async fn commit_revocation(
     active: &Active,
     namespace: &NamespaceState,
     transaction: Transaction,

@@ -5,13 +5,14 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
 use logical::{Code, Operation};
-use plugin_api::{Provider, Settings};
+use plugin_api::{Provider, Settings, Storage};
 use seal::{AutoSeal, Protection, StaticProvider, WrapMode};
 use serde_json::json;
 use storage::InmemLock;
 
 use crate::{
     HealthState, Lock, Node, UnsealRequest,
+    storage_calls::op,
     tests::{
         READ, WRITE,
         server::{Server, TestRequest},
@@ -40,6 +41,20 @@ fn key(server: &Server, migrate: bool, seal: Option<&str>) -> UnsealRequest {
 
 async fn until(what: &str, is_reached: impl Fn() -> bool) {
     testkit::poll::until(what, async || is_reached()).await;
+}
+
+#[tokio::test]
+async fn a_standby_proves_the_records_that_it_reloads() {
+    let server = Server::start().await;
+    let lock = Lock::new(Arc::new(InmemLock::new()), Duration::from_secs(600));
+    let _held = lock.acquire(Duration::from_secs(10)).await.unwrap();
+    let standby = node(&server, Protection::shamir(), Some(lock)).await;
+    standby.unseal(key(&server, false, None)).await.unwrap();
+    let unsealed = standby.state.load().unsealed().cloned().unwrap();
+    assert!(standby.prove_seals(&unsealed.barrier).await.unwrap().is_empty());
+    server.storage.put(op(), "core/hsm/barrier-unseal-keys", "other".into()).await.unwrap();
+    standby.refresh_keys(&unsealed).await.unwrap();
+    until("the seal is reported", || !standby.health().has_healthy_seals).await;
 }
 
 /// Checks that a cluster migrates to another seal. Each node is restarted with the new
