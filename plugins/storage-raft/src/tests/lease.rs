@@ -117,10 +117,13 @@ fn count_takeovers(mut periods: Vec<Period>) -> Result<usize, String> {
 /// Tries to elect a second Raft leader, and returns an error if that succeeds. A node confirms the
 /// leader's lease and is restarted. Then another node, which has not heard from the leader for a
 /// long time, asks for its vote.
+///
+/// The node restarts with the settings `configure`, whose timeouts are shorter. With the same
+/// timeouts, openraft would keep the promise itself.
 async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<(), String> {
-    let mut nodes = Nodes::start_with(3, configure).await;
     let mut made = 0;
     for round in 0..TRIES_MAX {
+        let mut nodes = Nodes::start_with(3, |it| it.timing = Timing::with_multiplier(3)).await;
         let leader = nodes.leader().await;
         let [restarted, candidate] = [1, 2].map(|distance| (leader + distance) % 3);
         let (lock, owner) = (nodes.lock(leader), format!("owner-{round}"));
@@ -129,8 +132,9 @@ async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<()
         let until = called + time;
         nodes.network.isolate(nodes.address(leader));
         nodes.stop(restarted).await;
+        nodes.configure(restarted, configure);
         nodes.restart(restarted).await;
-        let is_in_time = Instant::now() < until;
+        let is_in_time = Instant::now() + Timing::with_multiplier(1).election_max < until;
         while Instant::now() < until {
             nodes.node(candidate).raft.trigger().elect(false).await.unwrap();
             sleep(Duration::from_millis(50)).await;
@@ -138,7 +142,9 @@ async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<()
                 return Err(format!("there are two leaders in round {round}"));
             }
         }
-        nodes.network.heal(nodes.address(leader));
+        for node in 0..3 {
+            nodes.stop(node).await;
+        }
         made += usize::from(is_in_time);
         if made == attempts {
             return Ok(());
@@ -155,7 +161,7 @@ async fn periods_of_different_nodes_never_overlap() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_node_does_not_elect_a_second_leader() {
-    elect_second_leader(ELECTIONS, |settings| settings.timing = Timing::with_multiplier(3))
+    elect_second_leader(ELECTIONS, |settings| settings.timing = Timing::with_multiplier(1))
         .await
         .unwrap();
 }
@@ -168,7 +174,7 @@ async fn the_tests_find_deliberate_bugs() {
     let found = isolate_nodes(FAULTS_MAX, |it| it.bug = Some(Bug::LockDuringTransfer)).await;
     println!("{}", found.unwrap_err());
     let found = elect_second_leader(TRIES_MAX, |settings| {
-        settings.timing = Timing::with_multiplier(3);
+        settings.timing = Timing::with_multiplier(1);
         settings.bug = Some(Bug::VoteAfterRestart);
     });
     println!("{}", found.await.unwrap_err());
