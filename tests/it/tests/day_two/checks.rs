@@ -164,7 +164,10 @@ impl Site {
         });
         require(is_saved, || format!("{} has no recent snapshot", self.name))?;
         let conditions = self.conditions()?;
-        let is_harmless = |it: &Value| EXPECTED.iter().any(|code| it["code"] == *code);
+        let is_harmless = |it: &Value| {
+            EXPECTED.iter().any(|code| it["code"] == *code)
+                || (self.is_mixed && it["code"] == "standby-reads")
+        };
         require(conditions.iter().all(is_harmless), || {
             format!("{} reports {conditions:?}", self.name)
         })

@@ -51,6 +51,7 @@ impl Drill {
         let index = if is_secondary { self.secondary() } else { self.primary };
         println!("  {}", self.sites[index].name);
         self.sites[index].install_new_program();
+        self.sites[index].is_mixed = index == WEST;
         let site = &self.sites[index];
         if index != WEST {
             return site.restart(&[0]);
@@ -63,5 +64,6 @@ impl Drill {
             site.restart(&[node]);
             self.check();
         }
+        self.sites[index].is_mixed = false;
     }
 }

@@ -12,18 +12,28 @@ use super::{
 };
 
 impl Drill {
-    /// Deletes the key of a transit seal, creates a key with the same name, and rewraps the root key.
+    /// Loses the key of a transit seal twice. After a migration, the KMS has wrapped a data key.
+    /// After the first rewrap, it has wrapped the root key itself, as in a new cluster.
     pub(super) fn lose_seal_key(&mut self) {
         let index = self.any_site();
         let key = self.ensure_transit_seal(index);
-        let (site, is_at_once) = (&self.sites[index], self.random.percent(50));
+        let is_at_once = self.random.percent(50);
+        self.backups[index] = None;
+        let site = &self.sites[index];
+        self.replace_seal_key(site, &key, is_at_once);
+        self.replace_seal_key(site, &key, !is_at_once);
+        site.restart_cold();
+        self.await_schedules();
+    }
+
+    /// Deletes a key in the KMS, creates a key with the same name, and rewraps the root key.
+    fn replace_seal_key(&self, site: &Site, key: &str, is_at_once: bool) {
         println!("  the key is replaced at once: {is_at_once}");
-        self.kms.delete_key(&key);
+        self.kms.delete_key(key);
         if !is_at_once {
             site.await_seal_health(false);
         }
-        self.kms.create_key(&key);
-        self.backups[index] = None;
+        self.kms.create_key(key);
         // The report must outlast several checks in which the new key wraps and unwraps.
         thread::sleep(3 * CHECK_INTERVAL);
         until(|| if site.is_green() { site.require_usable_snapshot() } else { Ok(()) });
@@ -33,8 +43,7 @@ impl Drill {
         site.run(&["operator", "seals", "rewrap"]);
         site.await_seal_health(true);
         site.run(&["operator", "verify"]);
-        site.restart_cold();
-        self.await_schedules();
+        site.require_usable_snapshot().unwrap();
     }
 
     /// Replaces the token and the certificate of the KMS, and the password of a storage backend.

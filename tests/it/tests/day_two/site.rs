@@ -38,6 +38,8 @@ pub(super) struct Site {
     pub(super) seal: Option<AutoSeal>,
     /// The database with the data. Without one, the data is on the disks of the nodes.
     pub(super) store: Option<Store>,
+    /// Whether the nodes run different releases, during a rolling upgrade.
+    pub(super) is_mixed: bool,
     /// The folder of the automatic snapshots, which all machines of the site have.
     pub(super) snapshots: TempDir,
     program: PathBuf,
@@ -86,6 +88,7 @@ impl Site {
             key: String::new(),
             seal: random.percent(50).then(|| AutoSeal::with_static_key(random)),
             store: None,
+            is_mixed: false,
             snapshots: TempDir::new().unwrap(),
             program: program.to_owned(),
             logs: logs.to_owned(),
