@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{FILE, command, data, get, put, run};
+use super::{FILE, command, data, put, run};
 use crate::{
     cluster::{
         nodes::{Cluster, NODES},
@@ -47,9 +47,8 @@ async fn a_recovery_fits_into_the_commits_of_consul_etcd_and_dynamodb() {
     let stores = [Store::start(StoreKind::Consul).await, Store::start(StoreKind::Etcd).await];
     let dynamodb = Dynamodb::start();
     for stanza in stores.iter().map(|store| store.stanza("storage")).chain([dynamodb.stanza()]) {
-        let config = format!("api_addr = \"http://127.0.0.1:1\"\n{stanza}");
-        let (server, root, keys) = TestServer::unsealed(&config).await;
-        mount_kv(&root).await;
+        let (server, root, keys) = TestServer::unsealed(&stanza).await;
+        root.write("sys/mounts/kv", &json!({"type": "kv-v2"})).await.unwrap();
         lose_and_recover(&server, &keys.root_token).await;
     }
 }
@@ -67,6 +66,7 @@ async fn a_recovery_in_a_namespace_is_audited_without_its_data() {
     root.delete("team/kv/a").await.unwrap();
     for (flags, code, text) in [
         (&["-policy=p"][..], 1, "exactly one of"),
+        (&["-kv=kv"], 2, "add a slash"),
         (&["-dry-run"], 0, "Would recover 1 secret:\n  kv/a"),
         (&[], 0, "Recovered 1 secret:"),
         (&[], 2, "-overwrite"),
@@ -78,7 +78,7 @@ async fn a_recovery_in_a_namespace_is_audited_without_its_data() {
         assert!(output.status.code() == Some(code) && printed.contains(text), "{printed}");
     }
     assert_eq!(data(&root, "team/kv/a").await["k"], "plaintext");
-    assert_eq!(get(&root, "a").await, Value::Null);
+    assert_eq!(data(&root, "kv/a").await, Value::Null);
     let log = std::fs::read_to_string(server.folder().join("audit")).unwrap();
     assert_eq!(log.matches(r#""kv":"kv/a""#).count(), 8, "{log}");
     assert!(log.contains(r#""dry_run":"true""#) && !log.contains("plaintext"), "{log}");

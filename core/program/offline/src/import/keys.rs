@@ -275,9 +275,11 @@ impl Shamir<'_> {
     }
 
     fn needs(&self) -> String {
+        let of_snapshot = |name| format!("the seal \"{name}\" of the snapshot");
+        let subject = self.name.map_or_else(|| "the source".to_owned(), of_snapshot);
         match self.config.threshold {
-            1 => "the source needs its unseal key".to_owned(),
-            threshold => format!("the source needs {threshold} different unseal keys"),
+            1 => format!("{subject} needs its unseal key"),
+            threshold => format!("{subject} needs {threshold} different unseal keys"),
         }
     }
 

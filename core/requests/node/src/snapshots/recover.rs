@@ -67,8 +67,8 @@ impl RecoveryHost for Host {
         let matches = match checksums::match_keyring(barrier, &summary) {
             None if barrier.decrypt_entry(CLUSTER, &cluster).is_err() => {
                 return Err(Error::invalid(
-                    "the snapshot comes from a cluster with other encryption keys; use a snapshot \
-                     that this cluster has saved, or restore it as a test copy on a new cluster",
+                    "the snapshot comes from a cluster with other encryption keys; recover on that \
+                     cluster if it is the replication primary, or use a snapshot of this one",
                 ));
             }
             None => self.matches_seal(&summary).await?,

@@ -47,7 +47,11 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         }
         recovery.log(format!("mount {path}"));
     }
-    Output::of_one(&path, replaced.is_some(), warnings(&staged.record)).reply()
+    let mut warnings = warnings(&staged.record);
+    if replaced.is_some() {
+        warnings.push("Overwriting a mount revokes its leases.".to_owned());
+    }
+    Output::of_one(&path, replaced.is_some(), warnings).reply()
 }
 
 /// Checks the recovery, and copies the data into a staging mount.

@@ -51,12 +51,17 @@ enum Step {
 
 pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
     let Recovery { cx, input, permissions, .. } = recovery;
+    let shown = format!("the path {:?}", input.kv);
     if permissions.mounts.resolve(input.kv.trim_start_matches('/')).is_none() {
-        return Err(Error::invalid(
-            "kv is in no mount; enable a KV mount at its path, or recover the whole mount",
-        ));
+        return Err(Error::invalid(format!(
+            "{shown} is in no mount; give a namespace with -namespace, enable a KV mount at the \
+             path, or recover the whole mount"
+        )));
     }
-    let target = Location::find(permissions, cx.view, "kv", &input.kv).await?;
+    let target = Location::find(permissions, cx.view, &shown, &input.kv).await?;
+    if target.is_folder() && !input.kv.ends_with('/') {
+        return Err(Error::invalid(format!("{shown} is a mount; add a slash for all its secrets")));
+    }
     let mount = target.mount.record.uuid.clone();
     let staged = match cx.memo.get::<_, Arc<Staged>>(&()) {
         Some(staged) if staged.target.mount.record.uuid == mount => staged,
@@ -207,7 +212,7 @@ impl Staged {
             (_, 0, _) => Ok(()),
             (_, skipped, _) => {
                 self.output.warnings.push(format!(
-                    "{skipped} secret(s) exist and are skipped, even if their versions are deleted \
+                    "Existing secrets ({skipped}) are skipped, even if their versions are deleted \
                      or destroyed. Set overwrite (the flag -overwrite) to replace them."
                 ));
                 Ok(())

@@ -110,6 +110,7 @@ impl Entries<'_> {
 
 pub(super) fn not_found(what: &str) -> Error {
     Error::invalid(format!(
-        "the snapshot has no {what}; check the name and the namespace, or use another snapshot"
+        "the snapshot has no {what}; check the name, give a namespace with -namespace, or use \
+         another snapshot"
     ))
 }

@@ -71,13 +71,23 @@ fn run(args: &Args) -> Outcome {
     let (file, session) = (super::open(args)?, Session::open(args)?.without_wrapping());
     let progress = Progress::reading("Recovering from the snapshot", &file);
     let context = "Error recovering from the snapshot";
-    let reply = session.transfer(context, &request, Transfer::Upload(&file))?;
+    let reply = session.transfer(context, &request, Transfer::Upload(&file)).map_err(explain)?;
     drop(progress);
     Secret::of(&reply).iter().for_each(show::warnings);
     let data = show::data(&reply);
     let text = summary(&data, kind, args.flags.is("dry-run"));
     show::output(args, &text, &Document::Leaf(data.into()));
     Ok(())
+}
+
+/// Explains the error of a server without the endpoint, which takes the snapshot for JSON.
+fn explain(failure: Failure) -> Failure {
+    match failure.text().filter(|text| text.contains("failed to decode JSON input")) {
+        Some(text) => Failure::Remote(format!(
+            "{text}\nThe server is too old for this command. Upgrade all nodes first."
+        )),
+        None => failure,
+    }
 }
 
 fn summary(data: &Map<String, Value>, kind: &str, is_dry_run: bool) -> String {
