@@ -90,15 +90,11 @@ impl MonitoredSeal {
     async fn check(&self, op: Op) -> Result<()> {
         let secret = random::secret(32);
         let blob = self.wrap(op, &secret, &[]).await?;
-        if self.unwrap(op, &blob, &[]).await? != secret {
-            let message = "the provider unwrapped a test secret to another value";
-            return Err(Error::new(ErrorKind::Internal, message));
+        if self.unwrap(op, &blob, &[]).await? == secret {
+            return Ok(());
         }
-        // A provider that has its key in memory knows whether the next start would find it.
-        match self.provider.status(op).await {
-            Ok(status) if !status.healthy => Err(Error::new(ErrorKind::Internal, status.detail)),
-            Ok(_) | Err(_) => Ok(()),
-        }
+        let message = "the provider unwrapped a test secret to another value";
+        Err(Error::new(ErrorKind::Internal, message))
     }
 
     /// Checks the provider, and records the result.

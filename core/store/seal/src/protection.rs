@@ -1,6 +1,9 @@
 //! The seals of a store: initialization, unseal, and the keys that authorize operations.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use barrier::Transaction;
 use crypto::{RootKey, Secret};
@@ -17,8 +20,8 @@ pub use self::{
 };
 use crate::{
     AutoSeal, ConfiguredSeal, Error, InitParams, InitialKeys, Purpose, Quorum, QuorumProgress,
-    Result, SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, UnsealOutcome,
-    UnsealedKeys,
+    Result, SHAMIR, SealConfig, SealName, ShareOutcome, Split, SplitRequest, StoredKeys,
+    UnsealOutcome, UnsealedKeys,
     configured::Configuration,
     health::Health,
     records::{RECOVERY_KEY, Record, Records, Recovery},
@@ -64,6 +67,8 @@ struct State {
     attempt: Attempt,
     /// The health of the Shamir seals. Each provider has its own.
     shamir_health: BTreeMap<SealName, Arc<Health>>,
+    /// Digests of the combined unseal keys that have opened a record.
+    proven_keys: BTreeSet<[u8; 32]>,
 }
 
 /// Keys that operators have entered to unseal.
@@ -80,8 +85,8 @@ impl Protection {
     /// seal.
     pub fn new(seals: Vec<ConfiguredSeal>) -> Self {
         let seals = Arc::new(Configuration::new(seals));
-        let (attempt, shamir_health) = Default::default();
-        let state = State { seals, records: None, attempt, shamir_health };
+        let (attempt, shamir_health, proven_keys) = Default::default();
+        let state = State { seals, records: None, attempt, shamir_health, proven_keys };
         Self { state: Arc::new(Mutex::new(state)), changed: Arc::default() }
     }
 
@@ -132,6 +137,9 @@ impl Protection {
                 self.doubt();
             }
             records.check_follows(&loaded)?;
+            if loaded.others.iter().any(|record| records.find(&record.name()).is_err()) {
+                self.intact_records(&StoredKeys::read(storage).await?).await?;
+            }
         }
         self.install(records)
     }

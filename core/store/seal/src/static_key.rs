@@ -14,6 +14,8 @@ use plugin_api::{
 #[cfg(test)]
 mod tests;
 
+/// The type of this seal.
+pub(crate) const KIND: &str = "static";
 /// Length of a static key, in bytes.
 const KEY_BYTES: usize = 32;
 /// Maximum size of a file or variable with a key, in bytes.
@@ -83,7 +85,7 @@ impl StaticProvider {
 #[async_trait]
 impl Provider for StaticProvider {
     fn name(&self) -> &str {
-        "static"
+        KIND
     }
 
     async fn open(&self, mut settings: Settings) -> Result<Opened> {

@@ -39,6 +39,7 @@ impl Lab {
     /// Runs `strongroom operator`, and checks its exit code and a part of its output.
     fn operator(&self, arguments: &str, code: i32, part: &str) {
         let mut command = Command::new(binary());
+        command.env_clear().env("HOME", self.server.folder());
         command.env("STRONGROOM_ADDR", self.server.url()).env("STRONGROOM_TOKEN", &self.token);
         command.current_dir(self.server.folder()).arg("operator").args(arguments.split(' '));
         let output = command.output().unwrap();
@@ -177,12 +178,13 @@ async fn all_that_an_unseal_reads_is_checked() {
     lab.operator("seals list", 0, "emergency");
     for (key, is_failing) in [("08", true), ("07", false)] {
         fs::write(&file, key.repeat(32)).unwrap();
+        lab.operator("verify", if is_failing { 3 } else { 0 }, "");
         lab.until_failing(is_failing).await;
         lab.operator("raft snapshot save a.snap", 0, "");
     }
     // A server that was restarted too early does not call its seal healthy.
     lab.damage(WRAPPED);
-    lab.server.kill_and_restart().await;
+    lab.server.restart().await;
     lab.server.logged("auto unseal failed").await;
     let status = lab.root().send(&ApiRequest::get("sys/seal-backend-status")).await.unwrap();
     assert_eq!(status.member("healthy"), Some(&json!(false)));

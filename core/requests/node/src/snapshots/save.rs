@@ -50,7 +50,7 @@ impl Archives {
         keys: &mut StoredKeys,
         active: &Active,
     ) -> Result<Writer> {
-        let view = active.barrier.point_in_time().await.map_err(translate)?;
+        let view = active.barrier.point_in_time().await.map_err(|error| self.no_view(error))?;
         let mut scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
         loop {
             let read = scan.next().await.map_err(storage_error)?;
@@ -73,6 +73,17 @@ impl Archives {
             }
             _ => Ok(writer),
         }
+    }
+
+    /// Converts the error at the start of a scan, which reads the stored keyring.
+    fn no_view(&self, error: barrier::Error) -> Error {
+        use barrier::Error::{NotInitialized, WrongRootKey};
+        if !error.is_damage() && !matches!(error, NotInitialized | WrongRootKey) {
+            return translate(error);
+        }
+        self.protection.doubt();
+        let reason = "the root key does not open it";
+        unusable(seal::Error::Corrupt { key: super::KEYRING.to_owned(), reason })
     }
 }
 

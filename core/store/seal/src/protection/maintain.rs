@@ -175,8 +175,8 @@ impl Draft<'_> {
             {
                 return Ok(());
             }
-            // With a new name, an operator has chosen the key.
-            if record.name() == seal.name {
+            // With a new name, or with a key in the configuration, an operator has chosen the key.
+            if record.name() == seal.name && seal.kind() != crate::static_key::KIND {
                 provider.check_not_replaced(record).await?;
             }
         }

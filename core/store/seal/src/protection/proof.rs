@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use barrier::Barrier;
-use crypto::Secret;
+use crypto::{Secret, sha256};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use jiff::Timestamp;
 
@@ -67,18 +67,21 @@ impl Protection {
     }
 
     /// Proves a seal with the present keys of the storage, and records the result in its health.
-    /// Returns whether the seal has passed.
+    /// Returns whether the seal has opened the keys.
     pub async fn prove(&self, seal: &SealName, keys: &StoredKeys, barrier: &Barrier) -> bool {
         let Some((health, _)) = self.watched().remove(seal) else { return true };
-        let failure = self.open_copy(seal, keys, barrier).await.err().map(|error| match error {
-            Error::Seal(error) => error.message,
-            error => error.to_string(),
-        });
+        let mut failure =
+            self.open_copy(seal, keys, barrier).await.err().map(|error| match error {
+                Error::Seal(error) => error.message,
+                error => error.to_string(),
+            });
         let has_passed = failure.is_none();
-        // After a rewrap on another node, this one need not wait for its next test.
         let provider = self.providers().into_iter().find(|(name, _)| has_passed && name == seal);
         if let Some((_, provider)) = provider {
+            // After a rewrap on another node, this one need not wait for its next test.
             provider.test_again().await;
+            // A provider that has its key in memory knows whether the next start would find it.
+            failure = provider.status().await.ok().filter(|it| !it.healthy).map(|it| it.detail);
         }
         health.note_proof(failure);
         has_passed
@@ -160,7 +163,9 @@ impl Protection {
         let is_known = barrier.has_atomic_batches()
             || opens(record)
             || self.records().is_some_and(|loaded| loaded.all().any(opens));
-        is_known.then_some(key)
+        let (digest, mut state) = (sha256(key.expose()), self.state.lock());
+        state.proven_keys.extend(is_known.then_some(digest));
+        state.proven_keys.contains(&digest).then_some(key)
     }
 
     /// Returns the enabled providers and the Shamir seals, each with the period of its proofs.

@@ -349,6 +349,34 @@ async fn any_seal_wraps_and_unwraps_secrets() {
 }
 
 #[tokio::test]
+async fn a_reload_ends_no_alarm_and_prevents_no_rewrap() {
+    for kind in [Kind::Checked, Kind::Plain] {
+        for (key, value) in [("core/hsm/barrier-unseal-keys", ""), ("core/seals", "[]")] {
+            let params = crate::support::secret(1, 1);
+            let (opened, _) = OpenStore::initialize(kind, Protection::shamir(), &params).await;
+            let (seals, storage, barrier) = (&opened.protection, opened.storage(), &opened.barrier);
+            let (t, split) = (barrier.begin(), crate::support::split(1, 1));
+            seals.add_shamir(storage, &t, name("spare"), &split).await.unwrap();
+            t.commit().await.unwrap();
+            let passes = async || {
+                let keys = seal::StoredKeys::read(storage).await.unwrap();
+                seals.prove(&name("shamir"), &keys, barrier).await
+            };
+            assert!(passes().await);
+            opened.storage.set(key, value);
+            drop(seals.reload(storage).await);
+            assert!(!passes().await, "{kind:?} {key}");
+            let t = barrier.begin();
+            seals.rewrap(&name("shamir"), storage, barrier, &t).await.unwrap();
+            t.commit().await.unwrap();
+            assert!(passes().await, "{kind:?} {key}");
+            seals.load(storage).await.unwrap();
+            assert_eq!(opened.names(), ["shamir", "spare"]);
+        }
+    }
+}
+
+#[tokio::test]
 async fn two_seals_with_one_key_are_reported() {
     // The keys of both test KMSs have the same ID.
     let (opened, [a, b], _) = two_seals(Kind::Checked).await;
