@@ -172,6 +172,7 @@ async fn no_plugin_runs_in_a_test_copy_until_its_release() {
     let snapshot = server.folder().join("a.snap");
     for words in [&["save"][..], &["restore", "-force", "-test-copy"]] {
         let mut command = Command::new(binary());
+        command.env_clear().env("HOME", server.folder());
         command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", &keys.root_token);
         let output =
             command.args(["operator", "snapshot"]).args(words).arg(&snapshot).output().unwrap();
@@ -194,6 +195,7 @@ async fn the_plugin_of_a_recovered_mount_runs_after_its_release() {
     root.write("probe/keys/a", &json!({"value": "saved"})).await.unwrap();
     for words in [&["save"][..], &["recover", "-mount=probe", "-overwrite"]] {
         let mut command = Command::new(binary());
+        command.env_clear().env("HOME", server.folder());
         command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", &keys.root_token);
         command.args(["operator", "snapshot"]).args(words).arg(server.folder().join("a.snap"));
         let output = command.output().unwrap();

@@ -38,6 +38,8 @@ struct Staged {
     target: Location,
     stage: Stage,
     output: Output,
+    /// The rules with which the secrets were checked.
+    rules: Value,
 }
 
 /// The state of a recovery after one step.
@@ -68,6 +70,12 @@ pub(super) async fn recover(recovery: &Recovery<'_>) -> Result<Reply<Output>> {
         Some(_) => return Err(disabled()),
         None => return Err(recovery.repeat_with(Arc::new(stage(recovery, target).await?))),
     };
+    if staged.rules != permissions.acl.resultant() {
+        return Err(Error::invalid(
+            "the policies of the token have changed meanwhile, so nothing was recovered; run the \
+             command again",
+        ));
+    }
     if input.dry_run {
         return staged.output.reply();
     }
@@ -92,7 +100,8 @@ async fn stage(recovery: &Recovery<'_>, target: Location) -> Result<Staged> {
         )));
     }
     let stage = Stage::create(recovery, live).await?;
-    let mut staged = Staged { target, stage, output: Output::default() };
+    let rules = recovery.permissions.acl.resultant();
+    let mut staged = Staged { target, stage, output: Output::default(), rules };
     let (prefix, mut entries) = (data_prefix(MountClass::Secret, &saved.uuid), source.entries());
     while let Some((full, stored)) = entries.next().await? {
         if let Some(key) = full.strip_prefix(&prefix)

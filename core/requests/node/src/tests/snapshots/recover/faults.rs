@@ -84,6 +84,15 @@ async fn a_write_during_the_recovery_is_kept() {
     assert_eq!([&done["recovered"], &done["skipped"]], [1, 1]);
     assert_eq!(server.read("kv/data/team/a").await["data"]["k"], "new");
 
+    until_tidy(&server).await;
+    let all = r#"path "*" { capabilities = ["create", "update", "delete", "sudo"] }"#;
+    server.write("sys/policies/acl/p", json!({"policy": all})).await;
+    let token = server.token(json!({"policies": ["p"]})).await;
+    let denied = format!(r#"{all} path "kv/data/team/a" {{ capabilities = ["deny"] }}"#);
+    let data = json!({"kv": "kv/", "overwrite": true, "token": token});
+    assert_refused(race(data, "sys/policies/acl/p", json!({"policy": denied})).await, "changed");
+    assert_eq!(server.read("kv/data/team/a").await["data"]["k"], "new");
+
     server.delete("sys/mounts/kv").await;
     until_tidy(&server).await;
     let raced = race(json!({"mount": "kv"}), "sys/mounts/kv", json!({"type": "totp"})).await;
