@@ -20,8 +20,8 @@ pub(crate) struct Encryption {
     pub(crate) mode: SslMode,
     pub(crate) negotiation: SslNegotiation,
     pub(crate) connector: MakeRustlsConnect,
-    /// Number of these guarantees: TLS is mandatory, the chain is verified, the name is verified.
-    pub(crate) strength: u8,
+    /// Whether TLS is mandatory, the chain is verified, the name is verified, and only own CAs count.
+    guarantees: [bool; 4],
 }
 
 impl Encryption {
@@ -36,16 +36,14 @@ impl Encryption {
         let authorities = parameters.take("sslrootcert");
         let mode = take_mode(parameters, authorities.as_deref(), warnings)?;
         let mode = if uses_tcp { mode } else { Mode::Disable };
-        let (mode, verification) = verification(mode, authorities, environment, warnings)?;
+        let (mode, named, verification) = verification(mode, authorities, environment, warnings)?;
         let verifies = !matches!(verification, Verification::Off);
-        let strength = [
+        let guarantees = [
             mode.to_ssl_mode() == SslMode::Require,
             verifies,
             matches!(verification, Verification::Full(_)),
-        ]
-        .map(u8::from)
-        .iter()
-        .sum();
+            verifies && named == Authorities::Own,
+        ];
         let lists = [parameters.take("sslcrl"), parameters.take("sslcrldir")];
         if verifies && lists.iter().any(Option::is_some) {
             let remedy = "name only the current certificate of the server in sslrootcert";
@@ -67,7 +65,12 @@ impl Encryption {
             negotiation = SslNegotiation::Direct;
             config.alpn_protocols = vec![b"postgresql".to_vec()];
         }
-        Ok(Self { mode, negotiation, strength, connector: MakeRustlsConnect::new(config) })
+        Ok(Self { mode, negotiation, guarantees, connector: MakeRustlsConnect::new(config) })
+    }
+
+    /// Reports whether these settings lack a guarantee that `other` has.
+    pub(crate) fn is_weaker_than(&self, other: &Self) -> bool {
+        self.guarantees.into_iter().zip(other.guarantees).any(|(own, other)| other && !own)
     }
 }
 
@@ -96,13 +99,13 @@ fn take_mode(
     Ok(name.and_then(Mode::from_name).unwrap_or(Mode::Prefer))
 }
 
-/// Returns the mode that applies with these authorities, and its check of the server's certificate.
+/// Returns the mode that applies with these authorities, their kind, and the check of the server's certificate.
 fn verification(
     mode: Mode,
     authorities: Option<String>,
     environment: &Environment,
     warnings: &mut Vec<String>,
-) -> Result<(Mode, Verification)> {
+) -> Result<(Mode, Authorities, Verification)> {
     let file = authorities.map(PathBuf::from);
     let (named, file) = match file.or_else(|| environment.home_file(".postgresql/root.crt")) {
         Some(file) if file == Path::new(SYSTEM) => (Authorities::System, None),
@@ -120,7 +123,7 @@ fn verification(
             .map_err(|error| invalid(format!("sslrootcert names no file, and {error}"))),
     };
     let mode = mode.effective(named, Rules::Libpq);
-    Ok((mode, mode.verification(trust)?))
+    Ok((mode, named, mode.verification(trust)?))
 }
 
 /// Takes the parameters of the client certificate. Reads its files if TLS is used.

@@ -65,9 +65,9 @@ impl Hosts {
             Err(error) if is_about_credentials(&error) => error,
             result => return result,
         };
-        let strength = self.address.lock().encryption.strength;
+        let before = self.address.lock().clone();
         match parse(&self.url, &self.environment).await {
-            Ok(address) if address.encryption.strength < strength => {
+            Ok(address) if address.encryption.is_weaker_than(&before.encryption) => {
                 let note = "the changed files would weaken TLS, so they need a restart";
                 return Err(Error { message: format!("{error}; {note}"), ..error });
             }

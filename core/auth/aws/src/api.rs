@@ -205,6 +205,9 @@ impl<'a> Api<'a> {
         let http = self.connection.http(self.config).await?;
         let response = http.send(request).await.map_err(upstream)?;
         let status = response.status().as_u16();
+        if matches!(status, 401 | 403) {
+            self.connection.note_rejection(&self.access);
+        }
         let (code, remedy) = match status {
             200 => return Ok(response.into_body()),
             _ if is_temporary(&response) => (Code::Upstream, "try again later"),

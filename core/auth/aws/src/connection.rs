@@ -88,6 +88,12 @@ impl Connection {
         Ok(http.with_retries(config.retries()))
     }
 
+    /// Drops credentials that AWS has rejected, so that the next login reads their source again.
+    pub(crate) fn note_rejection(&self, access: &Access) {
+        self.own.0.lock().clear();
+        self.assumed.0.lock().remove(access);
+    }
+
     /// Returns the credentials that the server finds in its environment.
     pub(crate) async fn own_credentials(
         &self,

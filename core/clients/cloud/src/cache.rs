@@ -5,7 +5,7 @@ use std::{
     pin::Pin,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, SystemTime},
 };
@@ -25,6 +25,8 @@ const RENEWAL_MARGIN: Duration = Duration::from_mins(5);
 const USE_MARGIN: Duration = Duration::from_secs(20);
 /// Pause between two renewals in the background. A source may return the same credentials again.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
+/// Time for which a request waits for changed credentials, although it has valid ones.
+const RELOAD_WAIT: Duration = Duration::from_secs(2);
 /// Time limit for a source. The SDK of AWS waits for a `credential_process` without one.
 const FETCH_TIME_MAX: Duration = Duration::from_secs(30);
 
@@ -44,6 +46,8 @@ struct Shared<T> {
     /// The credentials, and the version of the files before they were fetched.
     current: RwLock<Option<(Expiring<Arc<T>>, u64)>>,
     is_rejected: AtomicBool,
+    /// The last version for which a request has waited.
+    tried: AtomicU64,
     /// Held during a request to the source.
     fetching: Mutex<()>,
     /// Held during a renewal in the background, and the pause after it.
@@ -70,6 +74,7 @@ impl<T> Cache<T> {
         Self(Arc::new(Shared {
             version: Box::new(version),
             is_rejected: AtomicBool::new(false),
+            tried: AtomicU64::new(0),
             fetch: Box::new(move || Box::pin(fetch())),
             current: RwLock::default(),
             fetching: Mutex::default(),
@@ -116,9 +121,13 @@ impl<T: Send + Sync + 'static> Cache<T> {
         let Some(credentials) = self.0.valid_for(USE_MARGIN, 0) else {
             return self.0.replace(USE_MARGIN).await;
         };
-        // Credentials without an expiry come from the file itself, so the request can wait for them.
-        if matches!(*self.0.current.read(), Some(((_, None), fetched)) if fetched < version) {
-            return Ok(self.0.replace(USE_MARGIN).await.unwrap_or(credentials));
+        // Credentials without an expiry usually come from the file itself, so requests wait once.
+        if matches!(*self.0.current.read(), Some(((_, None), fetched)) if fetched < version)
+            && self.0.tried.load(Relaxed) < version
+        {
+            let replaced = timeout(RELOAD_WAIT, self.0.replace(USE_MARGIN)).await;
+            self.0.tried.fetch_max(version, Relaxed);
+            return Ok(replaced.ok().and_then(Result::ok).unwrap_or(credentials));
         }
         if (self.0.is_rejected.load(Relaxed) || self.0.valid_for(RENEWAL_MARGIN, version).is_none())
             && let Ok(renewing) = self.0.renewing.clone().try_lock_owned()
@@ -151,4 +160,24 @@ impl<T> fmt::Debug for Cache<T> {
 /// Makes the error of a source final if the source has refused the last request of `http`.
 pub fn classified(http: &Http, error: Error) -> Error {
     if http.is_refused() { Error::new(ErrorKind::Unauthenticated, error.message) } else { error }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_changed_source_that_fails_delays_only_the_first_request() {
+        static CALLS: AtomicU64 = AtomicU64::new(0);
+        let fetch = async || match CALLS.fetch_add(1, Relaxed) {
+            0 => Ok(("old", None)),
+            _ => Err(Error::new(ErrorKind::Unavailable, "no answer")),
+        };
+        let cache = Cache::following(|| CALLS.load(Relaxed).min(1), fetch);
+        for _ in 0..10 {
+            assert_eq!(*cache.get().await.unwrap(), "old");
+        }
+        // The third call is the renewal in the background.
+        assert!(CALLS.load(Relaxed) <= 3);
+    }
 }

@@ -188,6 +188,9 @@ impl<'a> Api<'a> {
             self.http().await?.with_retries(Retries { count, is_temporary, ..Retries::default() });
         let response = http.send(request).await.map_err(upstream)?;
         let (status, is_temporary) = (response.status().as_u16(), is_temporary(&response));
+        if let Some(own) = self.connection.own.get().filter(|_| matches!(status, 401 | 403)) {
+            own.note_rejection();
+        }
         Ok(Answer { action, status, is_temporary, body: response.into_body() })
     }
 }

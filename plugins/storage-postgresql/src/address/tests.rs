@@ -114,6 +114,18 @@ fn public_authorities_without_a_check_of_the_name_cause_a_warning() {
 }
 
 #[test]
+fn the_loss_of_any_guarantee_of_tls_is_recognized() {
+    let authority = testkit::authority::Authority::default();
+    let own = format!("sslrootcert={}", authority.path("root.pem").display());
+    let tls = |rest: &str| parse(&format!("host=h sslmode={rest}"), &[]).unwrap().encryption;
+    let before = tls(&format!("verify-ca {own}"));
+    for weaker in ["prefer", "require", "verify-ca", "verify-full"] {
+        assert!(tls(weaker).is_weaker_than(&before), "{weaker}");
+    }
+    assert!(!tls(&format!("verify-full {own}")).is_weaker_than(&before));
+}
+
+#[test]
 fn errors_contain_no_password() {
     for (url, words) in [
         ("password=hun zzz", "%XX"),
