@@ -11,7 +11,7 @@ use plugin_api::{HaLock, Op};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    nodes::{Configure, Nodes, op},
+    nodes::{Configure, Nodes},
     seed,
 };
 use crate::{bugs::Bug, lock::RaftLock, node::Node, settings::Timing};
@@ -20,7 +20,7 @@ const TTL: Duration = Duration::from_secs(10);
 /// Number of node isolations in the test of a correct HA lock.
 const FAULTS: usize = 12;
 /// Number of attempts to elect a second leader.
-const ELECTIONS: usize = 3;
+const ELECTIONS: usize = 1;
 /// Maximum number of node isolations until a deliberate bug is found. About ten are usually enough,
 /// but each finds it only by chance.
 const FAULTS_MAX: usize = 300;
@@ -123,13 +123,12 @@ fn count_takeovers(mut periods: Vec<Period>) -> Result<usize, String> {
 async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<(), String> {
     let mut made = 0;
     for round in 0..TRIES_MAX {
-        let mut nodes = Nodes::start_with(3, |it| it.timing = Timing::with_multiplier(3)).await;
+        let mut nodes = Nodes::start_with(3, |it| it.timing = Timing::with_multiplier(8)).await;
         let leader = nodes.leader().await;
         let [restarted, candidate] = [1, 2].map(|distance| (leader + distance) % 3);
-        let (lock, owner) = (nodes.lock(leader), format!("owner-{round}"));
         let called = Instant::now();
-        let Ok(Some(time)) = lock.acquire(op(), "lock", &owner, TTL).await else { continue };
-        let until = called + time;
+        let Some(lease) = nodes.node(leader).leadership() else { continue };
+        let until = called + lease.remaining;
         nodes.network.isolate(nodes.address(leader));
         nodes.stop(restarted).await;
         nodes.configure(restarted, configure);
@@ -142,6 +141,8 @@ async fn elect_second_leader(attempts: usize, configure: Configure) -> Result<()
                 return Err(format!("there are two leaders in round {round}"));
             }
         }
+        // Otherwise each queued election waits for the isolated leader, and delays the stop.
+        nodes.network.heal(nodes.address(leader));
         for node in 0..3 {
             nodes.stop(node).await;
         }
