@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use client::ApiRequest;
 use conformance::Random;
 use serde_json::json;
+use testkit::postgresql;
 
 use super::{
     Drill,
@@ -24,6 +25,7 @@ const DETECTION_TIME_MAX: Duration = Duration::from_secs(30);
 struct Changes {
     /// The path of the new mount, if there is one. No other step uses this name.
     name: String,
+    has_mount: bool,
     revoked_token: String,
 }
 
@@ -34,6 +36,10 @@ impl Changes {
         let revoked_token = primary.run(&["token", "create", "-policy=default", "-field=token"]);
         let [with_lock, mounts, rotates] = [50, 70, 70].map(|chance| random.percent(chance));
         println!("  with the HA lock: {with_lock}, new mount: {mounts}, new key: {rotates}");
+        if site.name != primary.name {
+            // The dump of a secondary must have the token.
+            primary.insist(&["operator", "replication", "status", "-wait=60s"]);
+        }
         site.store.as_ref().unwrap().dump(with_lock);
         primary.run(&["token", "revoke", &revoked_token]);
         if mounts {
@@ -42,7 +48,7 @@ impl Changes {
         if rotates {
             site.run(&["write", "-force", "sys/rotate"]);
         }
-        Self { name, revoked_token }
+        Self { name, has_mount: mounts, revoked_token }
     }
 
     #[track_caller]
@@ -81,13 +87,17 @@ impl Drill {
         self.check();
         self.switch();
         changes.expect_token_status(&self.sites[EAST], 403);
+        let mounts = self.sites[EAST].insist(&["secrets", "list"]);
+        assert_eq!(mounts.contains(&changes.name), changes.has_mount, "{mounts}");
         self.sites[EAST].insist(&["secrets", "disable", &changes.name]);
     }
 
     /// Rolls back a temporary cluster with a standby. Unlike both sites, it has no replication, so
     /// its commits run concurrently and check no log record.
     pub(super) fn roll_back_pair(&mut self) {
-        let store = Store::create(&self.database, &mut self.random);
+        // Together with the pool of `east`, these nodes could leave no connection for the dump.
+        let database = postgresql::Server::start().unwrap();
+        let store = Store::create(&database, &mut self.random);
         let site = Site::pair(&self.sites[EAST].logs, &mut self.random, store);
         site.run(&["secrets", "enable", "-path=probe", "kv"]);
         let changes = Changes::after_dump(&site, &site, &mut self.random);
