@@ -221,11 +221,13 @@ async fn expired_tokens_are_renewed() {
         assert!(lock.renew(op(), "core/lock", "one", TTL * 20).await.unwrap().is_some());
         // This closes the watch of the first round.
         let first = storage.changes(op(), Some("1"), TTL).await;
-        let seen = match storage.changes(op(), Some(&cursor), TTL).await {
-            // The server asks again after such an error.
-            Err(error) if error.retryable => storage.changes(op(), Some(&cursor), TTL).await,
-            seen => seen,
-        };
+        let mut seen = storage.changes(op(), Some(&cursor), TTL).await;
+        // The server asks again after a temporary error, or if the wait has ended without changes.
+        for _ in 0..5 {
+            if seen.as_ref().map_or_else(|error| error.retryable, |it| it.keys.is_empty()) {
+                seen = storage.changes(op(), Some(&cursor), TTL).await;
+            }
+        }
         let seen = seen.unwrap_or_else(|error| panic!("{error}, after {first:?}"));
         assert_eq!(seen.keys, ["k"]);
         cursor = seen.cursor;
