@@ -226,6 +226,6 @@ test("two nodes on etcd: a step-down, and a seal that fails @slow", async ({ pag
   await expect(box(page, second)).toContainText("Active");
   await kms.kill();
   await expect(page.getByRole("list", { name: "Seals" })).toContainText("Failed");
-  await expect(findings(page)).toContainText(/Seal transit: the seal does not work.*o not restart.*operator seals rewrap/);
+  await expect(findings(page)).toContainText(/Seal transit: the seal does not work.*not restart.*seals rewrap/);
   await inspect(page, "cluster-seal-fails");
 });

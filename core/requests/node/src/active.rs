@@ -199,7 +199,7 @@ impl Active {
         }
         self.intents.add_on_commit(&transaction, awaited);
         match &self.claim {
-            Some(_) => self.gate.commit(transaction.commit()).await,
+            Some(_) => Box::pin(self.gate.commit(transaction.commit())).await,
             None => Box::pin(self.claim_writable_storage()).await,
         }
     }

@@ -176,7 +176,10 @@ impl Draft<'_> {
                 return Ok(());
             }
             // With a new name, or with a key in the configuration, an operator has chosen the key.
-            if record.name() == seal.name && seal.kind() != crate::static_key::KIND {
+            if record.name() == seal.name {
+                if seal.kind() == crate::static_key::KIND {
+                    provider.probe().await?;
+                }
                 provider.check_not_replaced(record).await?;
             }
         }
