@@ -17,7 +17,7 @@ use crate::config::Config;
 const SERVERS_MAX: usize = 16;
 
 /// The authorities of the system. They are read once, because this blocks the thread.
-static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(|| Trust::system().unwrap_or_default());
+static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(Trust::system_on_demand);
 
 /// One server of the directory.
 pub(crate) struct Server {

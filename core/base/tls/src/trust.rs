@@ -4,7 +4,7 @@ use std::{
     env,
     net::IpAddr,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
@@ -35,9 +35,9 @@ const SYSTEM_BUNDLES: [&str; 4] = [
 #[derive(Clone, Debug, Default)]
 pub struct Trust {
     certificates: Watched<Vec<Certificate>>,
-    /// Whether the files are those of the system. They are large, so only a rejected certificate
-    /// causes a check for changes.
-    is_system: bool,
+    /// The certificates of the system, which replace `certificates`. Their files are large, so only
+    /// a rejected certificate causes a check for changes.
+    system: Option<Arc<LazyLock<Watched<Vec<Certificate>>>>>,
     accepts_common_names: bool,
     /// Address that replaces the host of a connection in the check of the name.
     address: Option<IpAddr>,
@@ -47,8 +47,15 @@ impl Trust {
     /// Reads the certificates that the system trusts, or those of the variables `SSL_CERT_FILE` and
     /// `SSL_CERT_DIR`. Blocks the thread. Fails if there are none.
     pub fn system() -> Result<Self> {
-        let certificates = Watched::new(system_certificates)?;
-        Ok(Self { certificates, is_system: true, ..Self::default() })
+        let trust = Self::system_on_demand();
+        if trust.certificates().cached().is_empty() { Err(Error::NoSystemTrust) } else { Ok(trust) }
+    }
+
+    /// Returns the set of [`system`](Self::system), but reads it only for the first verification.
+    /// So a client that uses plain HTTP starts faster, and works on a system without certificates.
+    pub fn system_on_demand() -> Self {
+        let load: fn() -> _ = || Watched::new(system_certificates).unwrap_or_default();
+        Self { system: Some(Arc::new(LazyLock::new(load))), ..Self::default() }
     }
 
     /// Returns the set of the certificates in PEM or DER input.
@@ -84,7 +91,8 @@ impl Trust {
     /// Adds the certificates in PEM or DER input. The set no longer follows any file.
     pub fn add_pem(&mut self, input: &[u8]) -> Result<()> {
         let added = parse_all(input)?;
-        let present = std::mem::take(&mut self.certificates).get();
+        let present = self.certificates().get();
+        (self.certificates, self.system) = (Watched::default(), None);
         let mut all = Arc::unwrap_or_clone(present);
         all.extend(added);
         self.certificates = all.into();
@@ -113,14 +121,18 @@ impl Trust {
 
     /// Reports whether each handshake must look for changed files.
     pub(crate) fn is_watched(&self) -> bool {
-        !self.is_system && !self.certificates.is_fixed()
+        !self.certificates.is_fixed()
+    }
+
+    fn certificates(&self) -> &Watched<Vec<Certificate>> {
+        self.system.as_deref().map_or(&self.certificates, LazyLock::force)
     }
 
     /// Returns the names from which a TLS client chooses its certificate. An empty list means any.
     pub(crate) fn issuer_names(&self) -> Vec<DistinguishedName> {
         // A client would not send a certificate that is trusted by itself, if its issuer is missing.
         let name = |it: &Certificate| it.can_be_root().then(|| it.subject.der.clone().into());
-        self.certificates.get().iter().map(name).collect::<Option<_>>().unwrap_or_default()
+        self.certificates().get().iter().map(name).collect::<Option<_>>().unwrap_or_default()
     }
 
     /// Verifies a peer's certificate, and its name if one is given.
@@ -145,8 +157,8 @@ impl Trust {
             };
             validation.path(&own).map(drop).map_err(|refusal| convert(refusal, now))
         };
-        if !self.is_system || validate(&self.certificates.cached()).is_err() {
-            validate(&self.certificates.get())?;
+        if self.system.is_none() || validate(&self.certificates().cached()).is_err() {
+            validate(&self.certificates().get())?;
         }
         if let Some(name) = name {
             let address = self.address.map(|address| ServerName::IpAddress(address.into()));
@@ -180,7 +192,7 @@ fn system_certificates(files: &mut Files) -> Result<Vec<Certificate>> {
     found.extend(file.and_then(|file| pem::certificates(&file).ok()).unwrap_or_default());
     // One damaged certificate of the system must not disable the others.
     let all: Vec<_> = found.iter().filter_map(|der| Certificate::parse(der)).collect();
-    if all.is_empty() { Err(Error::NoSystemTrust) } else { Ok(all) }
+    if all.is_empty() && files.is_reload() { Err(Error::NoSystemTrust) } else { Ok(all) }
 }
 
 /// Parses a peer's certificate. Refuses a short key here, because later only a signature fails.
@@ -211,5 +223,18 @@ fn convert(refusal: Refusal, time: UnixTime) -> CertificateError {
         Cause::BadSignature => CertificateError::BadSignature,
         Cause::WrongPurpose => CertificateError::InvalidPurpose,
         _ => CertificateError::Other(OtherError(Arc::new(refusal))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Verification, client_config};
+
+    #[test]
+    fn a_client_without_a_handshake_reads_no_certificates_of_the_system() {
+        let load: fn() -> _ = || panic!("the certificates were read");
+        let trust = Trust { system: Some(Arc::new(LazyLock::new(load))), ..Trust::default() };
+        assert!(client_config(Verification::Full(trust), None).is_ok());
     }
 }

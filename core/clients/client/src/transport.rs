@@ -102,7 +102,7 @@ fn authorities(settings: &ClientSettings) -> Result<Trust> {
         (None, Some(path), _) => vec![path.clone()],
         (None, None, Some(path)) => tls::files(path).map_err(|error| unreadable(path, &error))?,
         // A system without authorities can still use plain HTTP.
-        (None, None, None) => return Ok(Trust::system().unwrap_or_default()),
+        (None, None, None) => return Ok(Trust::system_on_demand()),
     };
     let mut trust = Trust::default();
     for path in paths {

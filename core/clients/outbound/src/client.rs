@@ -18,7 +18,7 @@ const USER_AGENT: &str = concat!("strongroom/", env!("CARGO_PKG_VERSION"));
 /// Blocks the thread.
 pub fn trust(file: Option<&Path>, source: &str) -> Result<Trust> {
     // A system without certificates can still use HTTP. With HTTPS, the handshake gives the remedy.
-    let Some(file) = file else { return Ok(Trust::system().unwrap_or_default()) };
+    let Some(file) = file else { return Ok(Trust::system_on_demand()) };
     Trust::from_file(file).map_err(|error| {
         Error::new(ErrorKind::ConfigInvalid, format!("{source} names {}: {error}", file.display()))
     })

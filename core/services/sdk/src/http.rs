@@ -18,7 +18,7 @@ use tls::{Identity, Trust};
 const REDIRECTS_MAX: usize = 5;
 
 /// The authorities of the system. They are read once, because this blocks the thread.
-static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(|| Trust::system().unwrap_or_default());
+static SYSTEM_TRUST: LazyLock<Trust> = LazyLock::new(Trust::system_on_demand);
 
 /// The settings of a [`Client`], usually from the configuration of a mount. An empty text means
 /// that the setting is not used.

@@ -179,7 +179,7 @@ fn verify(identity: &Identity, expected: &Expected) -> Checked {
 /// not lead to the authorities in `ca_file`.
 fn is_trusted(identity: &Identity, ca_file: Option<&Path>) -> Checked<bool> {
     let trust = match ca_file {
-        None => Trust::system().unwrap_or_default(),
+        None => Trust::system_on_demand(),
         Some(path) => authorities(path)?,
     };
     match (identity.verify_as_server(Some(&trust), None), ca_file) {

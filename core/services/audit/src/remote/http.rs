@@ -31,7 +31,7 @@ impl HttpDevice {
             Error::invalid("uri must be a URL that begins with https:// or http://")
         })?;
         let trust = match record.option("ca_pem") {
-            "" => Trust::system().unwrap_or_default(),
+            "" => Trust::system_on_demand(),
             pem => Trust::from_pem(pem.as_bytes())
                 .map_err(|error| Error::invalid(format!("cannot use ca_pem: {error}")))?,
         };

@@ -13,7 +13,7 @@ pub(crate) fn client_config(grant: &GrantTls) -> Result<ClientConfig, String> {
     let trust = match &grant.ca_file {
         Some(path) => Trust::from_file(path).map_err(|error| unusable("ca_file", path, &error))?,
         // On a system without authorities, a grant "http" can still have origins without TLS.
-        None => Trust::system().unwrap_or_default(),
+        None => Trust::system_on_demand(),
     };
     let identity = grant.client.clone().map(|(certificate, key)| {
         Identity::watch(move |files| identity(files, &certificate, &key))
