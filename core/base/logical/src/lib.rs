@@ -23,6 +23,7 @@ mod field;
 mod ignored;
 mod memo;
 mod namespace;
+mod notice;
 mod operation;
 mod parsed;
 pub mod path;
@@ -64,6 +65,7 @@ pub use crate::{
     ignored::IGNORED_HEADER,
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},
+    notice::WARNING_HEADER,
     operation::Operation,
     parsed::{Parse, Parsed, Parser},
     pattern::Pattern,

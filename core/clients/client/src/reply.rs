@@ -75,6 +75,11 @@ impl Reply {
         lists.find_map(|it| it.strip_suffix(']')).or_else(header)
     }
 
+    /// Returns the warnings of a response without a body.
+    pub fn notice(&self) -> Option<&str> {
+        self.headers.get("x-strongroom-warning")?.to_str().ok()
+    }
+
     fn into_error(self) -> Error {
         let listed = self.member("errors").and_then(Value::as_array).map(|errors| {
             errors.iter().map(|error| error.as_str().unwrap_or_default().to_owned()).collect()

@@ -115,7 +115,11 @@ impl Session {
             out::warning("WARNING! The path ends in a space, which is part of the name.");
         }
         self.print_all(std::slice::from_ref(request))?;
-        Ok(self.runtime.block_on(self.client.send(request)))
+        let reply = self.runtime.block_on(self.client.send(request));
+        if let Some(notice) = reply.as_ref().ok().and_then(Reply::notice) {
+            out::warning(&format!("WARNING! {notice}"));
+        }
+        Ok(reply)
     }
 
     /// Prints the requests or their policy and ends the command, if a flag asks for that.

@@ -120,6 +120,20 @@ impl<T> Reply<T> {
         self.edit(|response| response.warnings.push(text.into()))
     }
 
+    /// Adds a warning that keeps status 204 of an empty reply. See [`Response::add_notice`].
+    pub fn with_notice(self, text: &str) -> Self {
+        self.edit(|response| response.add_notice(text))
+    }
+
+    /// Creates the empty reply to a revocation that has found nothing. `kind` is a noun, such as
+    /// "lease".
+    pub fn unmatched(kind: &str) -> Self {
+        Self::none().with_notice(&format!(
+            "No {kind} matched, so nothing was revoked. Check the namespace, the spelling, and \
+             stray spaces or line breaks."
+        ))
+    }
+
     /// Sets the outcome, which affects the HTTP status.
     pub fn with_outcome(self, outcome: Outcome) -> Self {
         self.edit(|response| response.outcome = outcome)

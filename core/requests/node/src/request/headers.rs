@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use logical::{IGNORED_HEADER, Request, Response};
+use logical::{IGNORED_HEADER, Request, Response, WARNING_HEADER};
 use mount::{Mount, Scope};
 
 use crate::{active::namespaces::NamespaceState, request::stages::Received};
@@ -45,7 +45,7 @@ pub(crate) fn filter_response(mount: &Mount, response: &mut Response) {
         let is_trusted = mount.record.is_external || mount.builtin;
         let always = match response.raw {
             Some(_) if is_trusted => OF_RAW,
-            None if !mount.record.is_external => &[IGNORED_HEADER],
+            None if !mount.record.is_external => &[IGNORED_HEADER, WARNING_HEADER],
             _ => &[],
         };
         response

@@ -1,0 +1,42 @@
+//! Notices: warnings that keep the status of a response.
+//!
+//! Clients rely on status 204 for a response without a body, so its warnings are in a header.
+
+use crate::Response;
+
+/// Header with the warnings of a response without a body.
+pub const WARNING_HEADER: &str = "X-Strongroom-Warning";
+
+/// Maximum length of the header's value, in bytes. Proxies refuse large headers.
+const HEADER_BYTES_MAX: usize = 1500;
+
+impl Response {
+    /// Adds a warning to the body, or to [`WARNING_HEADER`] if the response has no body. `text`
+    /// consists of whole sentences. It must contain no secret, because proxies may log headers.
+    pub fn add_notice(&mut self, text: &str) {
+        if !self.is_empty() {
+            self.warnings.push(text.to_owned());
+            return;
+        }
+        let value = self.headers.entry(WARNING_HEADER.to_owned()).or_default();
+        if !value.is_empty() {
+            value.push(' ');
+        }
+        for c in text.chars().take(HEADER_BYTES_MAX + 1) {
+            // A header can contain only printable ASCII.
+            match c {
+                ' '..='~' => value.push(c),
+                _ => value.extend(c.escape_default()),
+            }
+        }
+        if value.len() > HEADER_BYTES_MAX {
+            value.truncate(value.floor_char_boundary(HEADER_BYTES_MAX));
+            value.push_str("...");
+        }
+    }
+
+    /// Returns the warnings of a response without a body.
+    pub fn notice(&self) -> Option<&str> {
+        self.headers.get(WARNING_HEADER).map(String::as_str)
+    }
+}
