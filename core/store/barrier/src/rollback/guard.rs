@@ -3,9 +3,12 @@
 //! Callers check the first version of the claim, and the guard puts the present one in its place.
 //! No commit waits for a renewal. A commit that a renewal has overtaken is sent again.
 
-use std::sync::{
-    Arc, Weak,
-    atomic::{AtomicBool, Ordering::SeqCst},
+use std::{
+    collections::HashSet,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
 };
 
 use parking_lot::Mutex;
@@ -21,6 +24,7 @@ use crate::{
     claim::encode,
     keyring::{KEYRING, Keyring},
     store::op,
+    stream::LOG,
 };
 
 /// Maximum number of checks in one call of a verification.
@@ -78,12 +82,19 @@ impl Guard {
         let replaces_claim = writes.iter().any(|write| write.key() == self.claim.key);
         let others = checks.strip_prefix(&[self.claim.check()]).filter(|_| !replaces_claim);
         let began = self.recent.begin(writes);
+        let deleted = match others.and_then(|checks| blind_deletion(checks, writes)) {
+            Some(key) => {
+                let entry = store.storage.get(op(), key).await.ok().flatten();
+                entry.map(|entry| Check::VersionIs(key.to_owned(), entry.version))
+            }
+            None => None,
+        };
         let result = match others {
             None => store.storage.apply(op(), checks, writes).await,
             Some(_) if self.has_lost_commit.load(SeqCst) => Err(Error::check_failed(0)),
             Some(others) => self.commit(store, others, writes).await,
         };
-        if self.recent.end(began, checks, writes, &result) {
+        if self.recent.end(began, deleted.iter().chain(checks), writes, &result) {
             self.note_loss(store);
         }
         // A handler that runs again would overwrite the only trace of the loss.
@@ -309,6 +320,16 @@ impl Guard {
     fn keyring(&self) -> Option<Arc<Keyring>> {
         self.barrier.lock().upgrade()?.keyring.load_full()
     }
+}
+
+/// Returns a key that a commit deletes, if the commit knows no version that it replaces.
+/// After a failover, only the return of such a version proves the loss of the commit.
+fn blind_deletion<'w>(checks: &[Check], writes: &'w [Write]) -> Option<&'w str> {
+    let mut changes = writes.iter().filter(|write| !write.key().starts_with(LOG));
+    let key = changes.clone().find(|write| matches!(write, Write::Delete(_)))?.key();
+    let existing = checks.iter().filter(|check| matches!(check, Check::VersionIs(..)));
+    let known: HashSet<&str> = existing.map(Check::key).collect();
+    (!changes.any(|write| known.contains(write.key()))).then_some(key)
 }
 
 /// Returns the index of the check that has kept the storage from applying a batch.

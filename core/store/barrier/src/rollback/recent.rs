@@ -30,7 +30,7 @@ struct KeyState {
     written: Tick,
     /// The version that the storage must have. `None` after writes whose order is unknown.
     version: Option<Version>,
-    /// The version before the last write, if its commit has checked it.
+    /// The version before the last write, if its commit has read it.
     replaced: Option<Version>,
 }
 
@@ -48,17 +48,17 @@ impl RecentWrites {
 
     /// Registers the result of writes. Those with an unknown outcome count as running for ever.
     /// Returns whether a write has found a version that an earlier one had replaced.
-    pub(super) fn end(
+    pub(super) fn end<'c>(
         &self,
         began: Tick,
-        checks: &[Check],
+        checks: impl Iterator<Item = &'c Check>,
         writes: &[Write],
         result: &Result<Vec<Version>>,
     ) -> bool {
         if result.as_ref().is_err_and(|error| error.maybe_applied) {
             return false;
         }
-        let checked: HashMap<_, _> = checks.iter().map(|it| (it.key(), version_of(it))).collect();
+        let checked: HashMap<_, _> = checks.map(|it| (it.key(), version_of(it))).collect();
         let State { keys, now, .. } = &mut *self.0.lock();
         *now += Tick::from(result.is_ok());
         let mut was_undone = false;

@@ -121,7 +121,8 @@ async fn a_second_update_does_not_hide_the_loss_of_the_first() {
 
 #[tokio::test]
 async fn a_former_active_node_notices_what_its_successor_cannot_know() {
-    for (change, is_lost) in [("revoke token", true), ("rotate", true), ("revoke token", false)] {
+    let changes = ["revoke token", "update token", "delete token", "rotate"];
+    for (change, is_lost) in changes.into_iter().flat_map(|it| [(it, true), (it, false)]) {
         let node = Node::new().await;
         node.change("put token").await.unwrap();
         match is_lost {
