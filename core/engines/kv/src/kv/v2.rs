@@ -12,6 +12,7 @@ mod archival;
 mod author;
 mod background;
 mod cas;
+mod compression;
 mod config;
 mod custom;
 mod data;

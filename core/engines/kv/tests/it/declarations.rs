@@ -1,6 +1,8 @@
 //! Tests of what other parts rely on: parameters for policies, descriptions, and stored formats.
 
-use logical::{FieldType, INTENTS, Operation, ValueFormat, View};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use engine_kv::kv::{PlannedSecret, RecoveryProgress};
+use logical::{Code, FieldType, INTENTS, Operation, ValueFormat, View};
 use serde_json::{Value, json};
 
 use crate::mount::Mount;
@@ -74,6 +76,45 @@ async fn stored_entries_keep_their_format() {
     let record = String::from_utf8(kit.storage.entries()["keys/a"].to_vec()).unwrap();
     let authors = r#""authors":[{"actor":"a","client_id":"e","entity_id":"e","operation":"update"}],"updated_by":0,"#;
     assert!(record.contains(authors) && record.contains(r#","created_by":0}"#), "{record}");
+}
+
+fn value_of(read: logical::Result<logical::Response>) -> Result<Value, Code> {
+    let mut response = read.map_err(|error| error.code)?;
+    response.decode().unwrap();
+    Ok(response.data.unwrap()["data"]["k"].clone())
+}
+
+#[tokio::test]
+async fn a_compressed_record_with_an_inline_and_an_unrecovered_version_opens() {
+    let record = "H4sIAAAAAAACA22PywrDIBBF/2XWLppm57cExOoEJD5SH20h+O8d0yR90I3MHI73MguoiDKjBt4xKLM+\
+        ZlViRJ+B9wyC1ZhoPDG4YUwm+AR8ga49n/+Nt8YjcFgGmAZCFSqD87dGpP8hhJx8iHc2FSmZRMRrMbE5\
+        o7QJGWi0mHEXhRwzxpddUg5OOMySTpCU3zK3bfdX84B/C4xXwc1ryQVtuK/nb4kw0VbrE8So3Z8zAQAA";
+    let mut kit = Mount::kv("2").kit;
+    kit.storage.put("keys/a", STANDARD.decode(record).unwrap().into()).unwrap();
+    for (version, want) in [(1, Ok(json!(1))), (2, Err(Code::Unavailable)), (3, Ok(json!(3)))] {
+        let read = kit.send(Operation::Read, "data/a", json!({"version": version})).await;
+        assert_eq!(value_of(read), want);
+    }
+}
+
+#[tokio::test]
+async fn no_step_of_a_recovery_shows_the_replaced_history() {
+    let (mut live, mut staged) = (Mount::kv("2").kit, Mount::kv("2").kit);
+    for _ in 0..5 {
+        live.write("data/a", json!({"data": {"k": "replaced"}})).await.unwrap();
+        let saved = json!({"data": {"k": "saved", "filler": "f".repeat(100 << 10)}});
+        staged.write("data/a", saved).await.unwrap();
+    }
+    let replaces = PlannedSecret::stamp(&live.storage, "a").await.unwrap();
+    let plan = sdk::encode("", &PlannedSecret { key: "keys/a".into(), replaces }).unwrap();
+    staged.storage.put(&PlannedSecret::key_of(0), plan).unwrap();
+    let (mut progress, mut seen) = (RecoveryProgress::default(), Vec::new());
+    while progress.advance(&live.storage, "2", &staged.storage).await.unwrap() {
+        let read = live.send(Operation::Read, "data/a", json!({"version": 4})).await;
+        seen.push(value_of(read));
+    }
+    seen.dedup();
+    assert_eq!(seen, [Err(Code::Unavailable), Ok(json!("saved"))]);
 }
 
 #[tokio::test]

@@ -49,6 +49,7 @@ pub(super) struct FlakyStorage {
     /// Maximum number of checks and of writes per batch; 0 for the default limit.
     batch_max: AtomicUsize,
     batch_bytes_max: Option<usize>,
+    pub(super) key_bytes_max: Option<usize>,
     /// Key suffix that makes the next matching storage call block.
     blocked_key: Mutex<Option<String>>,
     /// Key suffix that injects a fault: the next batch with a matching key is applied, but its call
@@ -415,7 +416,8 @@ impl FlakyStorage {
 #[async_trait]
 impl Storage for FlakyStorage {
     fn capabilities(&self) -> Capabilities {
-        let capabilities = self.inner.capabilities();
+        let mut capabilities = self.inner.capabilities();
+        capabilities.max_key_bytes = self.key_bytes_max.unwrap_or(capabilities.max_key_bytes);
         let bytes = self.batch_bytes_max.unwrap_or(capabilities.max_batch_bytes);
         match self.batch_max.load(Ordering::SeqCst) {
             0 => capabilities.with_batches(capabilities.max_batch_ops, bytes),
@@ -425,6 +427,7 @@ impl Storage for FlakyStorage {
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>, Error> {
         self.check_connection()?;
+        self.capabilities().check_entry(key, 0)?;
         // The proofs of the seals read the keyring at any time.
         if key != "core/keyring" {
             self.block_if_requested(key).await;

@@ -17,6 +17,8 @@ use crate::kv::v2::{
 /// Size in bytes from which a version may get its copy in an earlier commit. A smaller version fits
 /// into the part of a commit that [`View::value_bytes_max`] leaves free.
 const LARGE_BYTES: usize = 4 << 10;
+/// Length in bytes from which a path may be too long for the key of a version.
+const LONG_PATH_BYTES: usize = 128;
 
 /// The request of a handler to copy the current version of a secret in a commit of its own.
 #[derive(Clone)]
@@ -50,9 +52,12 @@ impl Archival {
 pub(super) async fn keep_current(
     call: &Call<'_>,
     path: &str,
-    record: &Record<Box<RawValue>>,
+    record: &mut Record<Box<RawValue>>,
 ) -> Result<bool> {
-    if record.versions.get(&record.current).is_none_or(|version| version.destroyed) {
+    let current = record.versions.get_mut(&record.current);
+    let Some(current) = current.filter(|version| !version.destroyed) else { return Ok(false) };
+    if !has_valid_key(call.view, path, record.current).await {
+        current.inline = Some(record.data.get().to_owned());
         return Ok(false);
     }
     let (key, data) = (version_key(path, record.current), data_of(record));
@@ -78,13 +83,14 @@ pub(super) async fn possible_copy(
     path: &str,
     record: &Record<Box<RawValue>>,
 ) -> Option<u64> {
-    if !is_large(record) {
-        return None;
-    }
-    // The key of a version is longer than that of its record, so the storage may refuse it.
-    let read = view.peek(&version_key(path, record.current)).await;
-    let is_refused = read.is_err_and(|it| matches!(it.code, Code::TooLarge | Code::InvalidRequest));
-    (!is_refused).then_some(record.current)
+    (is_large(record) && has_valid_key(view, path, record.current).await).then_some(record.current)
+}
+
+/// Reports whether the storage accepts the key of a version, which is longer than that of its record.
+async fn has_valid_key(view: &dyn View, path: &str, number: u64) -> bool {
+    let is_refused = |error: Error| matches!(error.code, Code::TooLarge | Code::InvalidRequest);
+    path.len() < LONG_PATH_BYTES
+        || !view.peek(&version_key(path, number)).await.is_err_and(is_refused)
 }
 
 /// Reports whether the current version is large enough for an [`Archival`].

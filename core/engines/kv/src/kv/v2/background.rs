@@ -40,7 +40,9 @@ pub(super) enum Intent {
 
 /// Removes the data of versions that the metadata record of a KV secret no longer contains.
 pub(super) fn remove(view: &dyn View, path: &str, mut versions: Vec<u64>) -> Result<()> {
-    let rest = versions.split_off(versions.len().min(REMOVED_MAX).min(view.writes_max()));
+    // Each key has the path, and the log of a primary repeats the keys.
+    let fitting = (view.value_bytes_max() / 4 / path.len().max(1)).clamp(1, REMOVED_MAX);
+    let rest = versions.split_off(versions.len().min(fitting).min(view.writes_max()));
     versions.iter().try_for_each(|&number| view.delete(&version_key(path, number)))?;
     if rest.is_empty() {
         return Ok(());

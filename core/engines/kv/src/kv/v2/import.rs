@@ -77,7 +77,7 @@ pub fn put(view: &dyn View, path: &str, history: History) -> Result<()> {
     for (number, Version { created, deletion, created_by, deleted_by, data }) in history.versions {
         let (destroyed, created_by) = (data.is_none(), record.add_author(created_by));
         let version =
-            record::Version { created, deletion, destroyed, created_by, deleted_by: None };
+            record::Version { destroyed, created_by, ..record::Version::new(created, deletion) };
         record.versions.insert(number, version);
         let deleted_by = record.add_author(deleted_by);
         record.versions.entry(number).and_modify(|version| version.deleted_by = deleted_by);

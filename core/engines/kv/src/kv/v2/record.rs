@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use crate::kv::{
     v1,
-    v2::{author::Author, config::Config},
+    v2::{author::Author, compression, config::Config},
 };
 
 /// Number of versions to keep if neither the mount nor the secret sets one.
@@ -50,11 +50,17 @@ pub(super) struct Record<D> {
     /// Index of the author who has last written, deleted or restored a version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) updated_by: Option<usize>,
+    /// A recovery has not yet written the entries of all versions below this number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) incomplete_below: Option<u64>,
     /// Data of the secret's current version; null if it does not exist or was destroyed.
     pub(super) data: D,
     /// Whether the secret was stored in the format of KV version 1 or 2.
     #[serde(skip)]
     origin: Origin,
+    /// Size of the data that a new version has replaced, in bytes. `None` if the data is unchanged.
+    #[serde(skip)]
+    replaced_bytes: Option<usize>,
 }
 
 /// Format of the storage entry from which a KV secret's record was read.
@@ -66,6 +72,8 @@ enum Origin {
     /// The secret's storage entry has the format of KV version 1, from before the upgrade of the
     /// mount.
     Version1,
+    /// The record comes from another path, and may share its commit with many others.
+    Copy,
 }
 
 /// Metadata of a secret version.
@@ -85,12 +93,27 @@ pub(super) struct Version {
     /// Index of the author who has deleted the version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) deleted_by: Option<usize>,
+    /// JSON text of an older version whose own storage key would be too long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) inline: Option<String>,
 }
 
 impl Version {
     /// Creates a version without authors.
     pub(super) fn new(created: Timestamp, deletion: Option<Timestamp>) -> Self {
-        Self { created, deletion, destroyed: false, created_by: None, deleted_by: None }
+        Self {
+            created,
+            deletion,
+            destroyed: false,
+            created_by: None,
+            deleted_by: None,
+            inline: None,
+        }
+    }
+
+    /// Reports whether the data has its own storage entry, unless the version is the current one.
+    fn has_entry(&self) -> bool {
+        !self.destroyed && self.inline.is_none()
     }
 
     /// Reports whether the secret version is deleted or destroyed.
@@ -102,7 +125,7 @@ impl Version {
 impl Record<Box<RawValue>> {
     /// Creates the record of a secret without versions.
     pub(super) fn new(now: Timestamp) -> Self {
-        Self::empty(now, RawValue::NULL.to_owned())
+        Self { replaced_bytes: Some(0), ..Self::empty(now, RawValue::NULL.to_owned()) }
     }
 
     /// Adds a version to the secret. Returns the numbers of the versions to remove, whose data is
@@ -117,6 +140,7 @@ impl Record<Box<RawValue>> {
         let deletion = self.deletion(config, now);
         self.current += 1;
         self.updated = now;
+        self.replaced_bytes = Some(self.data.get().len());
         self.data = data;
         self.updated_by = self.add_author(author);
         let version = Version { created_by: self.updated_by, ..Version::new(now, deletion) };
@@ -130,12 +154,14 @@ impl Record<Box<RawValue>> {
         }
         self.oldest = self.current.saturating_sub(max) + 1;
         let dropped = self.versions.extract_if(..self.oldest, |_, _| true);
-        dropped.filter(|(_, v)| !v.destroyed).map(|(number, _)| number).collect()
+        dropped.filter(|(_, it)| it.has_entry()).map(|(number, _)| number).collect()
     }
 
-    /// Encodes the record. Leaves out authors, those of the oldest versions first, while it has more
-    /// than `room` bytes. So authors are never the reason why the storage refuses a record.
-    pub(super) fn encode(&self, key: &str, room: usize) -> sdk::Result<Bytes> {
+    /// Encodes the record. Leaves out authors, those of the oldest versions first, while it does not
+    /// fit into the commit. So authors are never the reason why the storage refuses a record. Nor is
+    /// other metadata, for which compression makes room.
+    pub(super) fn encode(&self, key: &str, view: &dyn sdk::View) -> sdk::Result<Bytes> {
+        let room = view.value_room();
         let mut value = sdk::encode(key, self)?;
         if value.len() > room {
             let (mut smaller, mut count) = (self.clone(), self.versions.len());
@@ -145,7 +171,12 @@ impl Record<Box<RawValue>> {
                 count /= 2;
             }
         }
-        Ok(value)
+        // The data must fit uncompressed, because the next version moves it to an entry of its own.
+        let bytes = self.data.get().len();
+        let data_fits = self.replaced_bytes.is_none_or(|replaced| bytes <= replaced)
+            || (self.current > 1 && bytes <= room);
+        let limit = if self.origin == Origin::Copy { view.value_bytes_max() } else { room };
+        if value.len() > limit && data_fits { compression::compress(value) } else { Ok(value) }
     }
 
     /// Marks a secret version as destroyed. Returns whether its data has a separate entry, which
@@ -153,7 +184,7 @@ impl Record<Box<RawValue>> {
     pub(super) fn destroy(&mut self, number: u64) -> bool {
         let has_entry = self.has_entry(number);
         if let Some(version) = self.versions.get_mut(&number) {
-            version.destroyed = true;
+            (version.destroyed, version.inline) = (true, None);
         }
         if number == self.current {
             self.data = RawValue::NULL.to_owned();
@@ -204,8 +235,10 @@ impl<D> Record<D> {
             metadata_cas_required: false,
             authors: Vec::new(),
             updated_by: None,
+            incomplete_below: None,
             data,
             origin: Origin::default(),
+            replaced_bytes: None,
         }
     }
 
@@ -262,7 +295,7 @@ impl<D> Record<D> {
 
     /// Returns the record for another path, which has no KV version 1 entry.
     pub(super) fn detached(self) -> Self {
-        Self { origin: Origin::Version2, ..self }
+        Self { origin: Origin::Copy, ..self }
     }
 
     /// Reports whether the secret's record was read from a KV version 1 entry.
@@ -273,7 +306,21 @@ impl<D> Record<D> {
     /// Reports whether the data of a secret version has its own storage entry. The data of the
     /// current version is in the secret's record.
     pub(super) fn has_entry(&self, number: u64) -> bool {
-        number != self.current
-            && self.versions.get(&number).is_some_and(|version| !version.destroyed)
+        number != self.current && self.versions.get(&number).is_some_and(Version::has_entry)
+    }
+
+    /// Returns the data of the older versions that have no storage entry.
+    pub(super) fn inline_data(&self) -> impl Iterator<Item = &[u8]> {
+        self.versions.values().filter_map(|version| version.inline.as_deref()).map(str::as_bytes)
+    }
+
+    /// Fails if the entry of an older version may still have the data of a replaced secret.
+    pub(super) fn check_recovered(&self, number: u64) -> sdk::Result<()> {
+        if self.incomplete_below.is_none_or(|end| number >= end) {
+            return Ok(());
+        }
+        let text = "the recovery of this secret's older versions is not finished; retry the \
+                    request, or recover the secret again";
+        Err(sdk::Error::new(logical::Code::Unavailable, text))
     }
 }

@@ -3,7 +3,7 @@
 //! | key | value |
 //! |---|---|
 //! | `config` | settings of the mount |
-//! | `keys/<path>` | record of a secret, with the data of its current version |
+//! | `keys/<path>` | record of a secret, with the data of its current version; see `compression` |
 //! | `versions/<path>/<number>` | data of an older version, as the original JSON text; see `archival` |
 //! | `kv1/<path>` | secret from before the upgrade to version 2 |
 //!
@@ -27,7 +27,7 @@ use serde_json::value::RawValue;
 use crate::kv::{
     v1,
     v2::{
-        archival,
+        archival, compression,
         output::{SecretVersion, VersionMetadata},
         record::{Record, Version},
     },
@@ -52,7 +52,7 @@ struct EncodedVersion {
 
 impl Parse for Latest {
     fn parse(key: &str, value: Bytes) -> Result<Self> {
-        let mut record: Record<Box<RawValue>> = sdk::decode(key, &value)?;
+        let mut record: Record<Box<RawValue>> = compression::decode(key, &value)?;
         let number = record.current;
         let found = VersionMetadata::of(&record, number).zip(record.versions.remove(&number));
         let Some((metadata, version)) = found else { return Ok(Self(None)) };
@@ -71,7 +71,7 @@ impl Store {
         let old = self.version_1(view, path).await?;
         let key = key(path);
         match (view.get(&key).await?, old) {
-            (Some(value), _) => sdk::decode(&key, &value).map(Some),
+            (Some(value), _) => compression::decode(&key, &value).map(Some),
             (None, Some(value)) => {
                 sdk::decode(&v1::key(path), &value).map(Record::from_version_1).map(Some)
             }
@@ -101,7 +101,7 @@ impl Store {
             view.delete(&v1::key(path))?;
         }
         let key = key(path);
-        view.put(&key, record.encode(&key, view.value_room())?)
+        view.put(&key, record.encode(&key, view)?)
     }
 
     /// Removes the record of a secret. Returns the numbers of the versions whose data has a
@@ -155,7 +155,7 @@ impl Store {
         let data = match version.is_gone(call.now) {
             true => None,
             false if number == record.current => Some(Object(record.data)),
-            false => Some(read_older(call.view, &version_key(path, number)).await?),
+            false => Some(read_older(call.view, path, &record, number).await?),
         };
         Ok(Some(SecretVersion { data, metadata }))
     }
@@ -209,7 +209,17 @@ async fn remove_damaged(view: &dyn View, path: &str) -> Result<Vec<u64>> {
 }
 
 /// Reads the data of a secret's version that is not the current one.
-async fn read_older(view: &dyn View, key: &str) -> Result<Object> {
+async fn read_older(
+    view: &dyn View,
+    path: &str,
+    record: &Record<Box<RawValue>>,
+    number: u64,
+) -> Result<Object> {
+    let key = &version_key(path, number);
+    if let Some(json) = record.versions.get(&number).and_then(|version| version.inline.as_ref()) {
+        return sdk::decode(key, json.as_bytes());
+    }
+    record.check_recovered(number)?;
     match view.get(key).await? {
         Some(value) => sdk::decode(key, &value),
         None => Err(Error::internal(format!(

@@ -32,7 +32,7 @@ pub struct Secrets<'a> {
 
 /// A secret with its metadata and versions.
 pub struct Secret {
-    record: Record<Box<RawValue>>,
+    pub(super) record: Record<Box<RawValue>>,
     /// Data of the versions before the current one, after [`Secrets::read_history`].
     history: BTreeMap<u64, Bytes>,
 }
@@ -82,6 +82,7 @@ impl<'a> Secrets<'a> {
     /// Reads the data of the older versions of a secret.
     pub async fn read_history(&self, path: &str, secret: &mut Secret) -> Result<()> {
         for number in secret.older_versions() {
+            secret.record.check_recovered(number)?;
             // This data changes only together with the record, which the commit checks.
             let key = version_key(path, number);
             let missing = || Error::internal(format!("the entry \"{key}\" is missing"));
@@ -168,15 +169,19 @@ impl Secret {
 
     /// Returns the size of the authors and of the data of all versions that have been read, in bytes.
     pub fn bytes(&self) -> usize {
-        let history: usize = self.history.values().map(Bytes::len).sum();
+        let history: usize = self.older_data().map(<[u8]>::len).sum();
         self.record.data.get().len() + self.record.author_bytes() + history
     }
 
     /// Returns the data of the current version and of all older versions that have been read.
     pub fn contents(&self) -> impl Iterator<Item = Result<Value>> {
         let current = self.record.data.get().as_bytes();
-        let all = [current].into_iter().chain(self.history.values().map(|data| &**data));
+        let all = [current].into_iter().chain(self.older_data());
         all.map(|data| sdk::decode("of a version", data))
+    }
+
+    fn older_data(&self) -> impl Iterator<Item = &[u8]> {
+        self.history.values().map(|data| &**data).chain(self.record.inline_data())
     }
 
     /// Returns the data of the current version, unless it is deleted or empty.

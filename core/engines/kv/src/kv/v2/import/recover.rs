@@ -2,7 +2,8 @@
 //!
 //! The secrets wait in a staging area under their original keys. `plan/<number>` lists them. A step
 //! writes the record of a secret with as many versions as fit, and further steps add the others. The
-//! record comes first, because a pending task deletes the versions that no record refers to.
+//! record comes first, because a pending task deletes the versions that no record refers to. It is
+//! marked as incomplete until a last step, so that nobody reads versions of the replaced secret.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +14,19 @@ use serde_json::value::RawValue;
 
 use crate::kv::{
     Secret, Secrets, v1,
-    v2::{record::Record, store::version_key},
+    v2::{
+        compression,
+        record::Record,
+        store::{Store, version_key},
+    },
 };
 
 /// Maximum size of the entries in one step, in bytes. A larger entry gets a step of its own.
 const STEP_BYTES_MAX: usize = 128 << 10;
 /// Number of writes of a step for the record, the removal of a replaced secret, and the progress.
 const RESERVED_WRITES: usize = 4;
+/// The position of a recovery after the last version of an incomplete secret.
+const ALL_COPIED: u64 = u64::MAX;
 
 /// The meaning of a storage key of a KV mount.
 pub struct SecretEntry<'k> {
@@ -96,9 +103,18 @@ impl RecoveryProgress {
         let key = PlannedSecret::key_of(self.item);
         let Some(planned) = staged.peek(&key).await? else { return Ok(false) };
         let planned: PlannedSecret = sdk::decode(&key, &planned)?;
-        let (path, secret) = planned.read(staged).await?;
+        let (path, mut secret) = planned.read(staged).await?;
         let mut versions = secret.older_versions();
-        if let Some(next) = self.version {
+        if self.version == Some(ALL_COPIED) {
+            let live = load(view, path).await?;
+            if let Some(mut live) = live
+                .filter(|it| it.incomplete_below.is_some() && it.created == secret.record.created)
+            {
+                live.incomplete_below = secret.record.incomplete_below;
+                Store::default().save(view, path, &live)?;
+            }
+            self.version = None;
+        } else if let Some(next) = self.version {
             // A client may have destroyed versions, or replaced the secret.
             let records = [load(view, path).await?, load(staged, path).await?];
             self.changed += u64::from(matches!(records, [None, _]));
@@ -109,12 +125,17 @@ impl RecoveryProgress {
                 });
                 number >= next && live == saved
             });
-            self.version = copy_versions(view, staged, path, &versions, 0).await?;
+            self.version =
+                copy_versions(view, staged, path, &versions, 0).await?.or(Some(ALL_COPIED));
         } else if PlannedSecret::stamp(view, path).await? == planned.replaces {
             let secrets = open(view, version)?;
             secrets.remove(path).await?;
+            let bytes = path.len() + sdk::encode(path, &secret.record)?.len();
+            self.version = copy_versions(view, staged, path, &versions, bytes).await?;
+            if self.version.is_some() {
+                secret.record.incomplete_below = Some(secret.record.current);
+            }
             secrets.put(path, &secret)?;
-            self.version = copy_versions(view, staged, path, &versions, secret.bytes()).await?;
         } else {
             self.changed += 1;
         }
@@ -133,7 +154,7 @@ fn open<'v>(view: &'v dyn View, version: &str) -> Result<Secrets<'v>> {
 async fn load(view: &dyn View, path: &str) -> Result<Option<Record<Box<RawValue>>>> {
     let (old, new) = (v1::key(path), format!("keys/{path}"));
     match (view.get(&old).await?, view.get(&new).await?) {
-        (_, Some(value)) => sdk::decode(&new, &value).map(Some),
+        (_, Some(value)) => compression::decode(&new, &value).map(Some),
         (Some(value), None) => sdk::decode(&old, &value).map(Record::from_version_1).map(Some),
         (None, None) => Ok(None),
     }
@@ -151,21 +172,13 @@ async fn copy_versions(
     versions: &[u64],
     mut used: usize,
 ) -> Result<Option<u64>> {
+    let room = view.value_room().min(STEP_BYTES_MAX);
     for (count, &number) in versions.iter().enumerate() {
         let key = version_key(path, number);
         let data = staged.peek(&key).await?;
         let bytes = key.len() + data.as_ref().map_or(0, Bytes::len);
-        let fits = count + RESERVED_WRITES < view.writes_max()
-            && used + bytes <= STEP_BYTES_MAX
-            && bytes <= view.value_room();
+        let fits = count + RESERVED_WRITES < view.writes_max() && used + bytes <= room;
         if used > 0 && !fits {
-            // Readers must not take versions of a replaced secret for the recovered ones.
-            let spare = view.writes_max().saturating_sub(count + RESERVED_WRITES);
-            for &later in versions.iter().skip(count).take(spare) {
-                if view.value_room() > key.len() {
-                    view.delete(&version_key(path, later))?;
-                }
-            }
             return Ok(Some(number));
         }
         used += bytes;
