@@ -162,6 +162,16 @@ impl Order {
         let is_in_path = cx.path.starts_with("issuer/");
         let reference = if is_in_path { &self.issuer_ref } else { &role.issuer_ref };
         let issuers = Issuers::load(cx.view).await?;
+        // Without a role, Vault obeys the parameter, so its clients rely on getting this issuer.
+        if self.role.is_empty() && !self.issuer_ref.is_empty() {
+            let wanted = issuers.get(&self.issuer_ref)?;
+            if !issuers.find(reference).is_some_and(|it| Arc::ptr_eq(it, wanted)) {
+                return Err(Error::invalid(
+                    "issuer_ref names another issuer than the default one; write to \
+                     issuer/REF/sign-verbatim",
+                ));
+            }
+        }
         Signer::load(cx.view, &issuers, reference, Usage::IssuingCertificates).await
     }
 

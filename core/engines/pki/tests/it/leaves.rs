@@ -146,7 +146,12 @@ async fn only_the_role_or_the_path_chooses_the_issuer() {
     let request = json!({"common_name": "a.org", "csr": csr(&content("a.org", Vec::new()))});
     for path in ["issue/r", "sign/r", "sign-verbatim/r", "sign-verbatim"] {
         let request = merged(request.clone(), json!({"issuer_ref": "second", "ttl": "1h"}));
-        assert_eq!(kit.write(path, request.clone()).await.unwrap()["issuing_ca"], root, "{path}");
+        let mut accepted = request.clone();
+        if path == "sign-verbatim" {
+            assert_refused(&mut kit, path, request.clone(), "issuer/REF/sign-verbatim").await;
+            accepted["issuer_ref"] = "root".into();
+        }
+        assert_eq!(kit.write(path, accepted).await.unwrap()["issuing_ca"], root, "{path}");
         let issued = kit.write(&format!("issuer/second/{path}"), request).await.unwrap();
         assert_eq!(issued["issuing_ca"], second, "{path}");
     }
