@@ -1,5 +1,6 @@
 //! Tests of `path-help` and the OpenAPI document, in comparison with Vault.
 
+mod availability;
 mod reference;
 
 use std::{

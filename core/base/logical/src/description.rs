@@ -3,7 +3,7 @@
 use policy::PathAuth;
 use serde_json::Value;
 
-use crate::{BinaryBody, Operation, Pattern, Writes};
+use crate::{BinaryBody, Flag, Operation, Pattern, Writes};
 
 /// The description of a backend.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +21,8 @@ pub struct EndpointDescription {
     pub pattern: Pattern,
     /// What the endpoint does.
     pub help: &'static str,
+    /// Where and how the server serves the endpoint.
+    pub flags: &'static [Flag],
     /// Whether policies distinguish between creating and updating.
     pub distinguishes_create: bool,
     /// Whether the endpoint takes parameters of any name as data.

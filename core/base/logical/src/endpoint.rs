@@ -3,13 +3,15 @@
 use policy::{Parameter, ParameterConverter, PathAuth, Verbatim};
 use serde_json::Value;
 
-use crate::{Data, Field, NullMeaning, Operation, ValueFormat, comma_separated, duration};
+use crate::{Data, Field, Flag, NullMeaning, Operation, ValueFormat, comma_separated, duration};
 
 /// The properties of an endpoint. By default it requires a token.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EndpointInfo {
     /// Which token the endpoint requires.
     pub auth: PathAuth,
+    /// Where and how the server serves the endpoint.
+    pub flags: &'static [Flag],
     /// The known parameters of the endpoint. If this is empty, the endpoint uses all parameters as
     /// they are sent.
     pub fields: &'static [Field],

@@ -20,6 +20,7 @@ mod envelope;
 mod error;
 mod external;
 mod field;
+mod flag;
 mod ignored;
 mod memo;
 mod namespace;
@@ -62,6 +63,7 @@ pub use crate::{
         PluginMount, PluginState, ProcessHost, Programs,
     },
     field::{Field, FieldType, NullMeaning, ValueFormat, comma_separated},
+    flag::Flag,
     ignored::IGNORED_HEADER,
     memo::Memo,
     namespace::{NAMESPACE_NAMES, NAMESPACES, Namespace, ROOT_NAMESPACE},

@@ -28,25 +28,12 @@ use crate::{error_log::logged, response::HttpResponse};
 
 /// Media type of snapshot archives.
 pub(crate) const GZIP: HeaderValue = HeaderValue::from_static("application/gzip");
-/// Endpoints that receive or return a snapshot archive. Their requests have no limits for size and
-/// duration.
-const ENDPOINTS: [&str; 4] = [
-    "sys/storage/raft/snapshot",
-    "sys/storage/raft/snapshot-force",
-    "sys/storage/raft/snapshot-copy",
-    RECOVER,
-];
 /// The endpoint that takes parameters in the query, because its body is an archive.
 pub(crate) const RECOVER: &str = "sys/storage/raft/snapshot-recover";
 /// Maximum time to wait for the next part of a snapshot archive that a client uploads.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Number of bytes that are read from a file at once.
 const PART_BYTES: usize = 64 << 10;
-
-/// Reports whether requests to a path, or their responses, can contain an archive.
-pub(crate) fn is_endpoint(path: &str) -> bool {
-    ENDPOINTS.contains(&path)
-}
 
 /// Returns an HTTP response whose body is the whole archive file.
 pub(crate) fn response(archive: &File) -> HttpResponse {

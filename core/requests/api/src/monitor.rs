@@ -25,7 +25,7 @@ use crate::{
 };
 
 /// API path of the log stream.
-pub(crate) const MONITOR: &str = "sys/monitor";
+const MONITOR: &str = "sys/monitor";
 /// Time between two checks whether the node is sealed or stops, while no line arrives.
 const SEAL_CHECK_PERIOD: Duration = Duration::from_millis(250);
 

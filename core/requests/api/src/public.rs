@@ -1,12 +1,12 @@
-//! Endpoints that need no token and work in every state of the node.
+//! Handlers of the endpoints that need no token and work in every state of the node.
 
-use std::{pin::Pin, sync::Arc};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use config::RequestLimits;
 use http::StatusCode;
-use logical::Error;
-use node::{Node, UnsealRequest, decode_key};
+use logical::{Error, Flag, Operation};
+use node::{Node, PublicEndpoint, PublicHandler, UnsealRequest, decode_key, has_flag};
 
 use crate::{
     BuildInfo,
@@ -22,36 +22,6 @@ use crate::{
 /// more.
 const UNSEAL_KEY_BYTES: std::ops::RangeInclusive<usize> = 16..=33;
 
-/// Endpoints that reject wrong methods before the token is checked.
-const WRITE_ONLY: &[&str] = &["sys/seal", "sys/step-down"];
-
-const ENDPOINTS: &[Endpoint] = &[
-    Endpoint::new("sys/init", &[Method::Get, Method::Write], |call| Box::pin(init(call))),
-    Endpoint::new("sys/seal-status", &[Method::Get], |call| {
-        Box::pin(async move { seal_status(&call) })
-    }),
-    Endpoint::new("sys/seal-backend-status", &[Method::Get], |call| {
-        Box::pin(async move { ok(sys_json::seal_backend_status(&call.node.seal_backends())) })
-    }),
-    Endpoint::new("sys/unseal", &[Method::Write], |call| Box::pin(unseal(call))),
-    Endpoint::new("sys/health", &[Method::Get, Method::Head], |call| {
-        Box::pin(async move { health(&call) })
-    }),
-    Endpoint::new("sys/leader", &[Method::Get], |call| Box::pin(leader(call))),
-    Endpoint::new("sys/storage/raft/join", &[Method::Write], |call| Box::pin(join(call))),
-];
-
-/// An endpoint that needs no token.
-pub(crate) struct Endpoint {
-    path: &'static str,
-    methods: &'static [Method],
-    pub(crate) handler: Handler,
-}
-
-/// Handler of an endpoint that needs no token, for example `|call| Box::pin(init(call))`.
-type Handler =
-    for<'a> fn(PublicCall<'a>) -> Pin<Box<dyn Future<Output = HandlerResult> + Send + 'a>>;
-
 type HandlerResult = Result<HttpResponse, HttpResponse>;
 
 /// A request to an endpoint that needs no token.
@@ -65,24 +35,34 @@ pub(crate) struct PublicCall<'a> {
     pub(crate) body: &'a [u8],
 }
 
-impl Endpoint {
-    const fn new(path: &'static str, methods: &'static [Method], handler: Handler) -> Self {
-        Self { path, methods, handler }
+/// Runs the handler of a public endpoint.
+pub(crate) async fn handle(handler: PublicHandler, call: PublicCall<'_>) -> HandlerResult {
+    match handler {
+        PublicHandler::Health => health(&call),
+        PublicHandler::Init => Box::pin(init(call)).await,
+        PublicHandler::Leader => Box::pin(leader(call)).await,
+        PublicHandler::SealBackendStatus => {
+            ok(sys_json::seal_backend_status(&call.node.seal_backends()))
+        }
+        PublicHandler::SealStatus => seal_status(&call),
+        PublicHandler::Join => Box::pin(join(call)).await,
+        PublicHandler::Unseal => Box::pin(unseal(call)).await,
     }
-}
-
-/// Returns the endpoint of a path, if it needs no token.
-pub(crate) fn find(path: &str) -> Option<&'static Endpoint> {
-    ENDPOINTS.iter().find(|endpoint| endpoint.path == path)
 }
 
 /// Reports whether a path accepts a method. For most paths this is always true, because the node
 /// checks the method.
 pub(crate) fn accepts(path: &str, method: Method) -> bool {
-    match find(path) {
-        Some(endpoint) => endpoint.methods.contains(&method),
-        None => method == Method::Write || !WRITE_ONLY.contains(&path),
-    }
+    let Some(endpoint) = PublicEndpoint::at(path) else {
+        return method == Method::Write || !has_flag(path, Flag::WriteOnly);
+    };
+    let operation = match method {
+        Method::Get => Operation::Read,
+        Method::Head => Operation::Header,
+        Method::Write => Operation::Update,
+        _ => return false,
+    };
+    endpoint.operations.contains(&operation)
 }
 
 fn ok(body: Bytes) -> HandlerResult {

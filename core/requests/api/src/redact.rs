@@ -1,16 +1,15 @@
 //! Hides the facts that the `redact_*` settings name in the responses of the status endpoints.
 
 use config::Redaction;
+use logical::Flag;
 use serde_json::{Map, Value};
 
 use crate::{json_writer::line, response::HttpResponse};
 
-const PATHS: [&str; 4] = ["sys/health", "sys/leader", "sys/seal-status", "sys/unseal"];
-
 /// Returns the response of an endpoint without the hidden facts. As in Vault, texts become empty,
 /// and the name of the cluster is omitted.
 pub(crate) fn apply(rules: Redaction, path: &str, mut response: HttpResponse) -> HttpResponse {
-    if rules == Redaction::default() || !PATHS.contains(&path) {
+    if rules == Redaction::default() || !node::has_flag(path, Flag::Redacted) {
         return response;
     }
     // The response to HEAD has no body.

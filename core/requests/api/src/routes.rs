@@ -14,8 +14,8 @@ use http::{
 };
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use logical::{Code, Error, Peer};
-use node::TOKEN_REQUIRED;
+use logical::{Code, Error, Flag, Peer};
+use node::{PublicEndpoint, TOKEN_REQUIRED, has_flag};
 use tokio::time::{Instant, sleep};
 
 use crate::{
@@ -96,7 +96,7 @@ impl Router {
         }
         let head = self.head(parts, &path, method, peer)?;
         let _listed = self.node.in_flight().add(parts.method.as_str(), &path, head.peer.address);
-        let endpoint = public::find(&path).filter(|_| !head.asks_for_help());
+        let endpoint = PublicEndpoint::at(&path).filter(|_| !head.asks_for_help());
         // Clients send their namespace with each request, also to read the state of the server.
         let in_all_namespaces =
             endpoint.is_some() && matches!(head.method, Method::Get | Method::Head);
@@ -109,7 +109,7 @@ impl Router {
         if is_open_metrics && head.method == Method::Get && !head.asks_for_help() {
             return self.metrics(&head);
         }
-        if head.method == Method::Write && archive::is_endpoint(&path) {
+        if head.method == Method::Write && has_flag(&path, Flag::Archive) {
             guard.set_complete();
             // After an error, the rest of the body is not read.
             return Box::pin(self.receive_archive(&head, body))
@@ -136,8 +136,8 @@ impl Router {
             let response = self.serve(&head, &body, reservation).await?;
             return self.add_log_stream(&head, response, guard);
         };
-        let call = self.public_call(&head, &body);
-        Ok(redact::apply(self.settings.redaction, &path, (endpoint.handler)(call).await?))
+        let response = public::handle(endpoint.handler, self.public_call(&head, &body)).await?;
+        Ok(redact::apply(self.settings.redaction, &path, response))
     }
 
     fn public_call<'a>(&'a self, head: &'a RequestHead<'a>, body: &'a [u8]) -> PublicCall<'a> {
@@ -185,7 +185,7 @@ impl Router {
         body: Incoming,
         guard: &activity::RequestGuard,
     ) -> Result<(Bytes, Reservation), HttpResponse> {
-        let has_keys = carries_keys(head.path);
+        let has_keys = has_flag(head.path, Flag::CarriesKeys);
         if !(head.method.has_body() || has_keys && head.method == Method::Delete) {
             return Ok((Bytes::new(), Reservation::default()));
         }
@@ -214,7 +214,8 @@ impl Router {
             PathKind::Page => return Err(self.page(parts)),
             other => return Err(non_api_response(other, parts, method)),
         };
-        let is_hidden = self.settings.disable_replication_status && is_replication_status(&path);
+        let is_hidden =
+            self.settings.disable_replication_status && has_flag(&path, Flag::ReplicationStatus);
         if is_hidden || (*only && path != METRICS) || (*disallowed && path == METRICS) {
             return Err(HttpResponse::empty_error(StatusCode::NOT_FOUND));
         }
@@ -244,7 +245,7 @@ impl Router {
         }
         let mut reservation = Reservation::default();
         let mut request = head.request(&Bytes::new(), &self.settings.limits, &mut reservation)?;
-        if head.path == archive::RECOVER {
+        if head.path.trim_end_matches('/') == archive::RECOVER {
             request.data = head.query()?.into_data();
         }
         request.upload = Some(Arc::new(ArchiveUpload::new(body)));
@@ -328,7 +329,7 @@ impl Router {
         reservation: Reservation,
     ) -> Result<Option<HttpResponse>, HttpResponse> {
         let info = RequestInfo::of(&request);
-        let duration_max = match archive::is_endpoint(&request.path) {
+        let duration_max = match has_flag(&request.path, Flag::Archive) {
             true => Duration::MAX,
             false => self.settings.limits.max_request_duration,
         };
@@ -381,35 +382,6 @@ fn check_host(parts: &Parts) -> Result<(), HttpResponse> {
     Ok(())
 }
 
-/// Reports whether requests or responses of a path contain unseal keys, recovery keys, private keys
-/// or root tokens. The connection of such a request closes afterwards. Otherwise its buffers would
-/// keep the secrets until they are overwritten.
-fn carries_keys(path: &str) -> bool {
-    const PATHS: [&str; 14] = [
-        "sys/init",
-        "sys/storage/raft/join",
-        "sys/storage/raft/take-over/keys",
-        "sys/unseal",
-        "sys/rekey",
-        "sys/rekey-recovery-key",
-        "sys/generate-root",
-        "sys/generate-root-token",
-        "sys/generate-recovery-token",
-        "sys/replication/dr/secondary/generate-operation-token",
-        "sys/decode-token",
-        "sys/rotate/root",
-        "sys/rotate/recovery",
-        "sys/seals",
-    ];
-    let is_below = |rest: &str| rest.is_empty() || rest.starts_with('/');
-    PATHS.iter().any(|own| path.strip_prefix(own).is_some_and(is_below))
-}
-
 fn is_true(headers: &HeaderMap, name: &HeaderName) -> bool {
     headers.get(name).is_some_and(|value| value == "true")
-}
-
-fn is_replication_status(path: &str) -> bool {
-    let rest = path.trim_end_matches('/').strip_prefix("sys/replication/");
-    matches!(rest, Some("status" | "dr/status" | "performance/status"))
 }

@@ -11,7 +11,7 @@ use http::{
         TRANSFER_ENCODING, UPGRADE,
     },
 };
-use logical::{Code, Error};
+use logical::{Code, Error, Flag};
 use node::ActiveNode;
 use tokio::time::Instant;
 
@@ -20,7 +20,6 @@ use crate::{
     connectivity::CONNECTIVITY,
     decode::RequestHead,
     forwarder::{Link, RequestBody, SendOutcome, Target, full_body},
-    monitor::MONITOR,
     redirect,
     response::HttpResponse,
     router::{METRICS, Router, key_holders::TOKEN_PREFIX},
@@ -29,8 +28,6 @@ use crate::{
 mod reads;
 
 const NO_FORWARDING: HeaderName = HeaderName::from_static("x-vault-no-request-forwarding");
-/// Endpoints that describe one node. A redirect shows the client which node answers.
-const NOT_FORWARDED: [&str; 3] = ["sys/host-info", "sys/in-flight-req", MONITOR];
 
 /// Headers that concern only the connection between the client and this node.
 const HOP_BY_HOP: [HeaderName; 11] = [
@@ -92,7 +89,7 @@ impl Router {
         mut body: ClientBody,
         id: Option<&str>,
     ) -> Option<HttpResponse> {
-        if head.path == "sys/seal" && !head.asks_for_help() {
+        if head.path.trim_end_matches('/') == "sys/seal" && !head.asks_for_help() {
             let why = "vault cannot seal when in standby mode; please restart instead";
             return Some(Error::invalid(why).into());
         }
@@ -188,7 +185,7 @@ fn is_metrics(head: &RequestHead<'_>) -> bool {
 }
 
 fn is_not_forwarded(head: &RequestHead<'_>) -> bool {
-    NOT_FORWARDED.contains(&head.path.trim_end_matches('/')) && !head.asks_for_help()
+    node::has_flag(head.path, Flag::Redirected) && !head.asks_for_help()
 }
 
 fn wants_redirect(headers: &HeaderMap) -> bool {

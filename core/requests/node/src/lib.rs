@@ -65,8 +65,8 @@ pub use replication::{Kind as ReplicationKind, Mode as ReplicationMode, Roles};
 pub use snapshot::temporary_file;
 pub use sys::{
     CloudSettings, Condition, DamagedEntry, Fault, HaNode, LogControl, LogQuery, LogStream,
-    MetricsFormat, Severity, SnapshotSchedule, StorageType, SysSettings, TOKEN_REQUIRED,
-    VerifyReport, check_path_in_namespace, decode_key, is_take_over_path,
+    MetricsFormat, PublicEndpoint, PublicHandler, Severity, SnapshotSchedule, StorageType,
+    SysSettings, TOKEN_REQUIRED, VerifyReport, check_path_in_namespace, decode_key, has_flag,
 };
 
 pub use crate::{

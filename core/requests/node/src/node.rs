@@ -25,7 +25,7 @@ use audit::DeclaredDevice;
 use barrier::Store;
 use futures_util::future::BoxFuture;
 use ha::Lock;
-use logical::{Clock, Error, NodeAction, Raw, Request, Response, Result};
+use logical::{Clock, Error, Flag, NodeAction, Raw, Request, Response, Result};
 use plugin_api::{ClusteredStorage, Member, Membership, Storage};
 use seal::{Protection, SHAMIR, SealName};
 use storage::Cache;
@@ -227,7 +227,7 @@ impl Node {
                 return Box::pin(self.recover(token, request)).await;
             }
             let may_change_role =
-                request.operation.writes() && request.path.starts_with("sys/replication/");
+                request.operation.writes() && sys::has_flag(&request.path, Flag::ChangesRole);
             let running =
                 if may_change_role { None } else { Some(self.replication.requests.enter().await) };
             let state = self.valid_state().await?;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use logical::{FieldType, duration};
 use sdk::{
-    Context, Data, Error, JsonSchema, Nothing, Reply, Result, Routes, SignedSeconds, View, Writes,
+    Context, Data, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, SignedSeconds, View,
+    Writes,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -195,11 +196,13 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Reads or changes the settings for the promotion and removal of members.";
     routes
         .at("storage/raft/autopilot/configuration", help)
+        .flags(&[Flag::OnDrSecondaries])
         .read(configuration)
         .write(configure)
         .writes(Writes::Local);
     routes
         .at("storage/raft/autopilot/state", "Returns the health of all members.")
+        .flags(&[Flag::OnDrSecondaries])
         .read(state::read);
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use access::TokenEntry;
 use logical::{Operation, budget};
 use policy::{Acl, Capability};
-use sdk::{Code, Context, Error, JsonSchema, Reply, Result, Routes, Writes};
+use sdk::{Code, Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::{Services, namespaces, permissions::Probe};
@@ -62,12 +62,18 @@ struct Capabilities {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("capabilities", "Returns the capabilities of a token on the given paths.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(of_token)
         .writes(Writes::Nothing);
     let help = "Returns the capabilities of the token with this accessor on the given paths.";
-    routes.at("capabilities-accessor", help).write(of_accessor).writes(Writes::Nothing);
+    routes
+        .at("capabilities-accessor", help)
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .write(of_accessor)
+        .writes(Writes::Nothing);
     routes
         .at("capabilities-self", "Returns the capabilities of the caller on the given paths.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(of_caller)
         .writes(Writes::Nothing);
 }

@@ -1,7 +1,7 @@
 //! `sys/ha-status/connectivity` and `sys/ha-status/forget`: test the nodes of the cluster, and
 //! remove a node from the list of those that must respond.
 
-use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::{Condition, NodeStatus, Services, events::log_now};
@@ -93,9 +93,11 @@ struct NodeAddress {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("ha-status/connectivity", "Tests the connections to the nodes of the cluster.")
+        .flags(&[Flag::OnDrSecondaries])
         .read(test);
     routes
         .at("ha-status/forget", "Forgets a node of a shared storage that is gone for good.")
+        .flags(&[Flag::OnDrSecondaries])
         .write(forget)
         .writes(Writes::Local);
 }

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use logical::{Data, Operation, budget};
 use policy::{AccessRequest, Acl, Explanation, MatchedRule};
-use sdk::{Context, Error, JsonSchema, PathAuth, Reply, Result, Routes, Seconds, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
 
 use self::subject::{Origin, Subject, SubjectInput};
@@ -125,11 +125,13 @@ impl ShownRule {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("policies/explain", "Explains which rule of which policy allows or denies a request.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::AnyToken)
         .write(explain)
         .writes(Writes::Nothing);
     routes
         .at("policies/who-can", "Lists the policies for a path, and their entities and groups.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::AnyToken)
         .write(who_can::list)
         .writes(Writes::Nothing);

@@ -9,20 +9,10 @@ use sdk::{Help, openapi::Placement};
 use serde::Serialize;
 use serde_json::json;
 
+use crate::public::{ENDPOINTS, PublicEndpoint};
+
 /// Type of the mount `sys/`.
 const SYSTEM: &str = "system";
-
-/// The endpoints below `sys/` that the HTTP layer answers itself. They need no token. Their fields
-/// are not described.
-const PUBLIC: [(&str, &[Operation], &str); 7] = [
-    ("health", &[Operation::Read, Operation::Header], "Reports the state of this node."),
-    ("init", &[Operation::Read, Operation::Update], "Initializes the storage, or reports this."),
-    ("leader", &[Operation::Read], "Returns the address of the active node."),
-    ("seal-backend-status", &[Operation::Read], "Reports whether the seals work."),
-    ("seal-status", &[Operation::Read], "Reports whether this node is sealed."),
-    ("storage/raft/join", &[Operation::Update], "Lets this node join a cluster."),
-    ("unseal", &[Operation::Update], "Enters an unseal key."),
-];
 
 /// Returns the response to a request for help. `path` is relative to the mount.
 pub fn help(mount: &Mount, path: &str) -> Result<Response> {
@@ -32,16 +22,11 @@ pub fn help(mount: &Mount, path: &str) -> Result<Response> {
     Ok(Response { raw: Some(raw), ..Response::none() })
 }
 
-/// Reports whether the HTTP layer answers a full path itself, without a token.
-pub fn is_public_path(path: &str) -> bool {
-    path.strip_prefix("sys/").is_some_and(|path| PUBLIC.iter().any(|(own, ..)| *own == path))
-}
-
 /// Returns the description of a mount's backend, with the public endpoints in the case of `sys/`.
 pub(crate) fn describe(mount: &Mount) -> BackendDescription {
     let mut description = mount.backend.describe();
     if mount.record.kind == SYSTEM {
-        description.endpoints.splice(..0, PUBLIC.map(public_endpoint));
+        description.endpoints.splice(..0, ENDPOINTS.iter().map(public_endpoint));
     }
     description
 }
@@ -49,15 +34,15 @@ pub(crate) fn describe(mount: &Mount) -> BackendDescription {
 /// Returns a description with only the endpoint of a path. Help on an open path needs no token, so
 /// it must not build the schemas of all endpoints.
 fn describe_path(mount: &Mount, path: &str) -> BackendDescription {
-    let public = PUBLIC.into_iter().filter(|_| mount.record.kind == SYSTEM);
-    let mut public = public.filter(|(own, ..)| Pattern(own).matches(path, |_, _| ()));
+    let public = ENDPOINTS.iter().filter(|_| mount.record.kind == SYSTEM);
+    let mut public = public.filter(|endpoint| Pattern(endpoint.path).matches(path, |_, _| ()));
     let found = public.next().map(public_endpoint).or_else(|| mount.backend.describe_path(path));
     BackendDescription { help: "", endpoints: found.into_iter().collect() }
 }
 
-fn public_endpoint(
-    (path, operations, help): (&'static str, &[Operation], &'static str),
-) -> EndpointDescription {
+/// Describes a public endpoint, without its parameters.
+fn public_endpoint(endpoint: &PublicEndpoint) -> EndpointDescription {
+    let PublicEndpoint { path, help, flags, operations, .. } = *endpoint;
     let describe = |&operation: &Operation| OperationDescription {
         operation,
         auth: PathAuth::None,
@@ -69,6 +54,7 @@ fn public_endpoint(
     EndpointDescription {
         pattern: Pattern(path),
         help,
+        flags,
         distinguishes_create: false,
         is_free_form: operations.contains(&Operation::Update),
         body: None,

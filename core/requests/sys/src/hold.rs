@@ -1,6 +1,6 @@
 //! `sys/hold`: shows and releases the hold on work that changes other systems.
 
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::Serialize;
 
 use crate::Services;
@@ -14,9 +14,13 @@ struct Status {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("hold", "Shows whether the cluster holds its work on other systems.").read(status);
+    routes
+        .at("hold", "Shows whether the cluster holds its work on other systems.")
+        .flags(&[Flag::OnDrSecondaries])
+        .read(status);
     routes
         .at("hold/release", "Begins the held work, and opens the links to other clusters.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .write(release)
         .writes(Writes::Local);

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs};
 
 use jiff::Timestamp;
-use sdk::{Context, Data, Error, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Context, Data, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -39,7 +39,10 @@ struct HostInfo {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("host-info", "Describes the machine of this node.").read(read);
+    routes
+        .at("host-info", "Describes the machine of this node.")
+        .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
+        .read(read);
 }
 
 async fn read(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<HostInfo>> {

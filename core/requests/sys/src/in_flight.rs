@@ -10,7 +10,7 @@ use std::{
 };
 
 use jiff::Timestamp;
-use sdk::{Context, Data, Nothing, Reply, Result, Routes};
+use sdk::{Context, Data, Flag, Nothing, Reply, Result, Routes};
 use serde_json::{Value, json};
 
 use crate::Services;
@@ -112,7 +112,10 @@ impl Entry {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("in-flight-req", "Returns the requests that this node is handling.").read(read);
+    routes
+        .at("in-flight-req", "Returns the requests that this node is handling.")
+        .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
+        .read(read);
 }
 
 async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

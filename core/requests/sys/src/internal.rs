@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use logical::{Call, View, budget};
 use mount::{Mount, MountClass};
 use policy::Acl;
-use sdk::{Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{
+    Code, Context, Data, Error, Flag, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -70,17 +72,30 @@ struct MountTypes {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Lists the mounts that the caller can use. Without a token: the public mounts.";
-    routes.at("internal/ui/mounts", help).auth(PathAuth::None).read(mounts);
+    routes
+        .at("internal/ui/mounts", help)
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .auth(PathAuth::None)
+        .read(mounts);
     routes
         .at("internal/ui/mounts/:path*", "Returns the details of the mount that contains a path.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::None)
         .read(mount);
     let help = "Lists the types of engines and auth methods in this server. Any token may ask.";
-    routes.at("internal/ui/mount-types", help).auth(PathAuth::None).read(mount_types);
+    routes
+        .at("internal/ui/mount-types", help)
+        .flags(&[Flag::InNamespaces])
+        .auth(PathAuth::None)
+        .read(mount_types);
     let help = "Returns the combined permissions of the caller's policies.";
-    routes.at("internal/ui/resultant-acl", help).read(resultant);
+    routes
+        .at("internal/ui/resultant-acl", help)
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .read(resultant);
     routes
         .at("internal/ui/namespaces", "Lists the namespaces that the caller can use.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::None)
         .read(namespaces);
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use logical::budget;
 use mount::Mount;
-use sdk::{Code, Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Code, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;
@@ -48,8 +48,14 @@ struct RouterEntry {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("internal/counters/tokens", "Counts the service tokens.").read(tokens);
-    routes.at("internal/counters/entities", "Counts the entities.").read(entities);
+    routes
+        .at("internal/counters/tokens", "Counts the service tokens.")
+        .flags(&[Flag::InNamespaces])
+        .read(tokens);
+    routes
+        .at("internal/counters/entities", "Counts the entities.")
+        .flags(&[Flag::InNamespaces])
+        .read(entities);
     routes
         .at("internal/inspect/router/:tag", "Lists the mounts as the router has them.")
         .only_if(|sys| sys.settings.introspection)

@@ -7,7 +7,9 @@
 //! Raft only for the HA lock. Strongroom does not support this.
 
 use plugin_api::{Candidate, NodeIdentity};
-use sdk::{Context, Data, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{
+    Context, Data, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes,
+};
 use serde::Deserialize;
 
 use crate::Services;
@@ -39,18 +41,21 @@ struct Solution {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/bootstrap", "Returns an error that says how to add a node.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::None)
         .write(bootstrap)
         .writes(Writes::Nothing);
     let help = "Returns a challenge for a node that wants to join the cluster.";
     routes
         .at("storage/raft/bootstrap/challenge", help)
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::None)
         .write(challenge)
         .writes(Writes::Local);
     let help = "Adds a node that has solved the challenge to the cluster.";
     routes
         .at("storage/raft/bootstrap/answer", help)
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::None)
         .write(answer)
         .writes(Writes::Local);

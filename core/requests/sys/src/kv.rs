@@ -5,7 +5,7 @@
 //! its transaction, so that the commit fails if a secret has changed.
 
 use logical::{PeekView, View};
-use sdk::{Context, Error, JsonSchema, PathAuth, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use self::{
@@ -76,9 +76,13 @@ struct Carried {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Copies a KV secret or folder with all versions and metadata.";
-    routes.at("kv/copy", help).auth(PathAuth::AnyToken).write(copy);
+    routes.at("kv/copy", help).flags(&[Flag::InNamespaces]).auth(PathAuth::AnyToken).write(copy);
     let help = "Moves a KV secret or folder with all versions and metadata.";
-    routes.at("kv/move", help).auth(PathAuth::AnyToken).write(relocate);
+    routes
+        .at("kv/move", help)
+        .flags(&[Flag::InNamespaces])
+        .auth(PathAuth::AnyToken)
+        .write(relocate);
 }
 
 async fn copy(sys: &Services, cx: Context<'_>, input: Input) -> Result<Reply<Output>> {

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use access::{Lease, LeaseId, LeaseState, RevokeMode};
 use sdk::{
-    Context, Error, JsonSchema, Keys, LeaseTerms, Nothing, Outcome, PathAuth, Reply, Result,
+    Context, Error, Flag, JsonSchema, Keys, LeaseTerms, Nothing, Outcome, PathAuth, Reply, Result,
     Routes, Seconds, SignedSeconds, Writes,
 };
 use serde::{Deserialize, Serialize};
@@ -116,20 +116,27 @@ struct Irrevocable {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/lookup", "Returns the details of a lease, or lists leases.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(lookup)
         .writes(Writes::Nothing)
         .list(list_top);
     routes
         .at("leases/lookup/:prefix*", "Lists the leases below a prefix.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .list(list);
     routes
         .at("leases/tidy", "Accepted, but has no effect: the server cleans up leases continuously.")
+        .flags(&[Flag::InNamespaces])
         .write(tidy)
         .writes(Writes::Nothing);
-    routes.at("leases/count", "Counts the leases that could not be revoked.").read(count);
+    routes
+        .at("leases/count", "Counts the leases that could not be revoked.")
+        .flags(&[Flag::InNamespaces])
+        .read(count);
     routes
         .at("leases", "Lists the leases that could not be revoked.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .read(list_irrevocable);
     renew_and_revoke_routes(routes);
@@ -140,16 +147,19 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/renew/:url_lease_id*", "Renews a lease.")
         .also_at("renew/:url_lease_id*")
+        .flags(&[Flag::InNamespaces])
         .write(renew)
         .writes(Writes::Local);
     routes
         .at("leases/revoke/:url_lease_id*", "Revokes a lease.")
         .also_at("revoke/:url_lease_id*")
+        .flags(&[Flag::InNamespaces])
         .write(revoke)
         .writes(Writes::Local);
     routes
         .at("leases/revoke-prefix/:prefix*", "Revokes all leases below a prefix.")
         .also_at("revoke-prefix/:prefix*")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .write(revoke_prefix)
         .writes(Writes::Local);
@@ -157,6 +167,7 @@ fn renew_and_revoke_routes(routes: &mut Routes<Services>) {
     routes
         .at("leases/revoke-force/:prefix*", help)
         .also_at("revoke-force/:prefix*")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::Sudo)
         .write(revoke_by_force)
         .writes(Writes::Local);

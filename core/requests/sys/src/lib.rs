@@ -20,6 +20,7 @@ mod cors;
 mod errors;
 mod events;
 mod explain;
+mod flags;
 mod help;
 mod hold;
 mod host_info;
@@ -49,6 +50,7 @@ mod plugin_catalog;
 mod plugin_mounts;
 mod plugins;
 mod policies;
+mod public;
 mod quotas;
 mod raw;
 mod recover;
@@ -86,7 +88,8 @@ pub use crate::{
     control::{Control, HaNode, MetricsFormat, SealAccess},
     cors::Cors,
     errors::seal_error,
-    help::{help, is_public_path},
+    flags::has_flag,
+    help::help,
     in_flight::{InFlight, InFlightGuard},
     key_text::decode_key,
     log::{LogControl, LogQuery, LogStream},
@@ -98,6 +101,7 @@ pub use crate::{
     },
     path_filters::filter::{PathFilter, PathFilters, SHARED_FILTERS, is_built_in},
     peers::{ClusterState, PeerAccess},
+    public::{PublicEndpoint, PublicHandler, is_public_path},
     recover::resume_recovery,
     recovery::{RecoveryToken, recovery_backend},
     replication::{
@@ -119,7 +123,7 @@ pub use crate::{
     snapshot_control::{RecoveryHost, ScheduleStatus, Snapshots},
     storage_cluster::{MemberChange, MemberState, StorageCluster, failure_tolerance},
     sys::{SysSettings, backend},
-    take_over::{TakeOver, is_take_over_path},
+    take_over::TakeOver,
     ui_headers::UiHeaders,
     verify::{DamagedEntry, VerifyReport},
     versions::InstalledVersion,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use mount::{Mount, MountClass};
-use sdk::{Context, JsonSchema, Lockout, Reply, Result, Routes, Writes};
+use sdk::{Context, Flag, JsonSchema, Lockout, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;
@@ -54,9 +54,13 @@ struct InMount {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("locked-users", "Lists the users who are locked out after failed logins.").read(list);
+    routes
+        .at("locked-users", "Lists the users who are locked out after failed logins.")
+        .flags(&[Flag::InNamespaces])
+        .read(list);
     routes
         .at("locked-users/:mount_accessor/unlock/:alias_identifier*", "Ends the lockout of a user.")
+        .flags(&[Flag::InNamespaces])
         .write(unlock)
         .writes(Writes::Local);
 }

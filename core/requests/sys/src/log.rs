@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use sdk::{Context, Data, Error, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Data, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 use tracing::level_filters::LevelFilter;
 
@@ -87,9 +87,13 @@ struct LoggerLevel {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("monitor", "Streams the log of this node.").read(monitor);
+    routes
+        .at("monitor", "Streams the log of this node.")
+        .flags(&[Flag::OnDrSecondaries, Flag::Redirected])
+        .read(monitor);
     routes
         .at("loggers", "Reads, sets or resets the levels of all loggers of this node.")
+        .flags(&[Flag::OnDrSecondaries])
         .read(read_all)
         .write(set_all)
         .writes(Writes::Local)
@@ -97,6 +101,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("loggers/:name", "Reads, sets or resets the level of one logger of this node.")
+        .flags(&[Flag::OnDrSecondaries])
         .read(read_one)
         .write(set_one)
         .writes(Writes::Local)

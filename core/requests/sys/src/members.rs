@@ -1,7 +1,7 @@
 //! `sys/storage/raft/configuration`, `promote`, `demote` and `remove-peer`: the members of a
 //! clustered storage.
 
-use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::{MemberChange, MemberState, Services, events::log_now};
@@ -45,17 +45,23 @@ struct Server {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("storage/raft/configuration", "Lists the members of the storage.").read(list);
+    routes
+        .at("storage/raft/configuration", "Lists the members of the storage.")
+        .flags(&[Flag::OnDrSecondaries])
+        .read(list);
     routes
         .at("storage/raft/promote", "Gives a member a vote.")
+        .flags(&[Flag::OnDrSecondaries])
         .write(promote)
         .writes(Writes::Local);
     routes
         .at("storage/raft/demote", "Takes the vote from a member. The member keeps the data.")
+        .flags(&[Flag::OnDrSecondaries])
         .write(demote)
         .writes(Writes::Local);
     routes
         .at("storage/raft/remove-peer", "Removes a member from the storage.")
+        .flags(&[Flag::OnDrSecondaries])
         .write(remove)
         .writes(Writes::Local);
 }

@@ -1,6 +1,6 @@
 //! `sys/metrics` and `sys/config/state`: metrics and configuration of this server.
 
-use sdk::{Context, Data, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Context, Data, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::Deserialize;
 
 use crate::{MetricsFormat, Services};
@@ -13,9 +13,13 @@ struct MetricsRequest {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("metrics", "Returns the metrics of this process.").read(metrics);
+    routes
+        .at("metrics", "Returns the metrics of this process.")
+        .flags(&[Flag::OnDrSecondaries, Flag::RelaysReads])
+        .read(metrics);
     routes
         .at("config/state/sanitized", "Returns the configuration without its secrets.")
+        .flags(&[Flag::OnDrSecondaries])
         .read(config);
 }
 

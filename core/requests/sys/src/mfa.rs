@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use access::{LoginContext, TtlLimits};
 use identity::mfa::Codes;
-use sdk::{Context, Data, Error, JsonSchema, PathAuth, Reply, Result, Routes, Sensitive, Writes};
+use sdk::{
+    Context, Data, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Sensitive, Writes,
+};
 use serde::Deserialize;
 
 use crate::Services;
@@ -21,6 +23,7 @@ struct Validation {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("mfa/validate", "Checks the second factor of a login, and returns its token.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::None)
         .write(validate)
         .writes(Writes::Local);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use access::RevokeMode;
 use logical::budget;
 use mount::MountClass;
-use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
 use serde::Deserialize;
 
 use crate::{
@@ -22,24 +22,34 @@ struct MountPath {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("mounts", "Lists the secrets engines.").read(list);
+    routes
+        .at("mounts", "Lists the secrets engines.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .read(list);
     routes
         .at("mounts/:path*/tune", "Reads or changes the settings of a mount.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read_tune)
         .write(tune);
     routes
         .at("mounts/:path*", "Enables, reads or disables a secrets engine.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(enable)
         .delete(disable);
-    routes.at("auth", "Lists the auth methods.").read(list);
+    routes
+        .at("auth", "Lists the auth methods.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .read(list);
     routes
         .at("auth/:path*/tune", "Reads or changes the settings of an auth method.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .read(read_tune)
         .write(tune);
     routes
         .at("auth/:path*", "Enables, reads or disables an auth method.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .auth(PathAuth::Sudo)
         .read(read)
         .write(enable)

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use logical::{Namespace, Operation, PeekView};
 use mount::MountTable;
-use sdk::{Code, Context, Data, Error, JsonSchema, Paging, Reply, Result, Routes, View};
+use sdk::{Code, Context, Data, Error, Flag, JsonSchema, Paging, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -77,11 +77,13 @@ struct Deletion {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("namespaces", "Lists the child namespaces, or all descendants.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .list(list)
         .scan(list);
     lock::routes(routes);
     routes
         .at("namespaces/:path*", "Creates, shows, changes or deletes a child namespace.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(write)
         .patch(patch)

@@ -9,7 +9,7 @@ use std::{
 use logical::{BackendDescription, Error, PathAuth, Result, Writes, budget};
 use mount::{Mount, MountClass};
 use sdk::{
-    Context, JsonSchema, Reply, Routes,
+    Context, Flag, JsonSchema, Reply, Routes,
     openapi::{Document, Placement},
 };
 use serde::Deserialize;
@@ -45,6 +45,7 @@ struct Options {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("internal/specs/openapi", "Returns the OpenAPI document of the caller's mounts.")
+        .flags(&[Flag::InNamespaces])
         .auth(PathAuth::None)
         .read(document)
         .write(document)

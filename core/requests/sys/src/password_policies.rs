@@ -2,8 +2,8 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use sdk::{
-    Code, Collection, Context, Error, JsonSchema, Keys, Paging, PasswordPolicy, Reply, Result,
-    Routes, View,
+    Code, Collection, Context, Error, Flag, JsonSchema, Keys, Paging, PasswordPolicy, Reply,
+    Result, Routes, View,
 };
 use serde::{Deserialize, Serialize};
 
@@ -50,13 +50,20 @@ impl TryFrom<Stored> for PasswordPolicy {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("policies/password", "Lists the password policies.").list(list);
+    routes
+        .at("policies/password", "Lists the password policies.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .list(list);
     routes
         .at("policies/password/:name", "Reads, writes and deletes a password policy.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(read)
         .write(write)
         .delete(delete);
-    routes.at("policies/password/:name/generate", "Generates a password.").read(generate);
+    routes
+        .at("policies/password/:name/generate", "Generates a password.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .read(generate);
 }
 
 async fn list(_: &Services, cx: Context<'_>, paging: Paging) -> Result<Reply<Keys>> {

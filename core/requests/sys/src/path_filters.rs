@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use logical::Namespace;
 use mount::enable::MOUNT_PATH_MAX;
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use self::filter::{BUILT_IN, Mode, PathFilter, PathFilters, new_generation};
@@ -55,16 +55,21 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Manages the filter of the paths that a performance secondary gets.";
     routes
         .at("replication/performance/primary/paths-filter/:id", help)
+        .flags(&[Flag::BeforeFirstCopy, Flag::ChangesRole])
         .read(read)
         .write(write)
         .writes(Writes::Local)
         .delete(delete)
         .writes(Writes::Local);
     let help = "Lists the namespaces and mounts that the filter of a secondary excludes.";
-    routes.at("replication/performance/primary/dynamic-filter/:id", help).read(filtered);
+    routes
+        .at("replication/performance/primary/dynamic-filter/:id", help)
+        .flags(&[Flag::BeforeFirstCopy])
+        .read(filtered);
     // Only the primary has the filter, and a secondary forwards what declares shared writes.
     routes
         .at("replication/performance/secondary/dynamic-filter/:id", help)
+        .flags(&[Flag::BeforeFirstCopy])
         .read(filtered)
         .writes(Writes::Shared);
 }

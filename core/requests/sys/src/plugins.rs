@@ -2,7 +2,8 @@
 //! `sys/plugins/reload` restarts the external plugins of mounts.
 
 use sdk::{
-    Code, Context, Data, Error, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, Writes,
+    Code, Context, Data, Error, Flag, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes,
+    Writes,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -51,13 +52,22 @@ struct Reloaded {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("plugins/runtime", "Returns the status of all providers and plugins of this node.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read_all)
         .list(names);
     let help = "Returns the file, permissions and call statistics of a provider.";
-    routes.at("plugins/runtime/:name", help).auth(PathAuth::Sudo).read(read_one);
+    routes
+        .at("plugins/runtime/:name", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::Sudo)
+        .read(read_one);
     let help = "Restarts the external plugins of mounts. Built-in engines need no reload.";
-    routes.at("plugins/reload/backend", help).write(reload).writes(Writes::Nothing);
+    routes
+        .at("plugins/reload/backend", help)
+        .flags(&[Flag::InNamespaces])
+        .write(reload)
+        .writes(Writes::Nothing);
     routes
         .at("plugins/reload/:type/:name", "Restarts an external plugin in all namespaces.")
         .auth(PathAuth::Sudo)

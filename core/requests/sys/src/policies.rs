@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use access::{PolicyRecord, PolicyWrite};
 use jiff::{SignedDuration, Timestamp};
 use logical::PeekView;
-use sdk::{Context, Error, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds};
+use sdk::{Context, Error, Flag, JsonSchema, Keys, Nothing, Reply, Result, Routes, SignedSeconds};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -126,23 +126,30 @@ struct DetailedList {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("policy", "Lists the policies. Deprecated path.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .read(deprecated_list)
         .list(deprecated_list);
     routes
         .at("policy/:name*", "Reads, writes or deletes a policy. Deprecated path.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .read(deprecated_read)
         .write(deprecated_write)
         .delete(delete);
-    routes.at("policies/acl", "Lists the policies.").list(list);
+    routes
+        .at("policies/acl", "Lists the policies.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
+        .list(list);
     routes
         .at("policies/acl/:name*", "Reads, writes or deletes a policy.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .read(read)
         .write(write)
         .delete(delete);
     routes
         .at("policies/detailed/acl", "Lists the policies with their texts and settings.")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .ignoring_case()
         .list(detailed);
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quota::{Kind, Limit, Quota, RateLimit};
-use sdk::{Context, Error, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds};
+use sdk::{Context, Error, Flag, JsonSchema, Keys, Paging, Reply, Result, Routes, Seconds};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -85,15 +85,23 @@ impl From<Rate> for Value {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     config::routes(routes);
-    routes.at("quotas/rate-limit", "Lists the rate-limit quotas.").list(list);
+    routes
+        .at("quotas/rate-limit", "Lists the rate-limit quotas.")
+        .flags(&[Flag::RepairsQuotas])
+        .list(list);
     routes
         .at("quotas/rate-limit/:name", "Reads, sets or deletes a limit on the rate of requests.")
+        .flags(&[Flag::RepairsQuotas])
         .read(read_rate)
         .write(write_rate)
         .delete(delete);
-    routes.at("quotas/lease-count", "Lists the lease-count quotas.").list(list);
+    routes
+        .at("quotas/lease-count", "Lists the lease-count quotas.")
+        .flags(&[Flag::RepairsQuotas])
+        .list(list);
     routes
         .at("quotas/lease-count/:name", "Reads, sets or deletes a limit on the number of leases.")
+        .flags(&[Flag::RepairsQuotas])
         .read(read_leases)
         .write(write_leases)
         .delete(delete);

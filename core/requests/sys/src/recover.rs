@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use sdk::{Code, Context, Error, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Code, Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 pub use self::secrets::resume_recovery;
@@ -71,6 +71,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     // A performance secondary cannot forward an upload, so it always runs the handler itself.
     routes
         .at("storage/raft/snapshot-recover", help)
+        .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries, Flag::Archive])
         .auth(PathAuth::Sudo)
         .write(recover)
         .writes(Writes::Local);

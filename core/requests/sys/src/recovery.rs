@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use barrier::{Barrier, Store};
 use crypto::{Secret, random};
-use logical::{Backend, Code, Error, Operation, Request, Response, Result};
+use logical::{Backend, Code, Error, Flag, Operation, Pattern, Request, Response, Result};
 use sdk::{Engine, Routes};
 use seal::{Quorum, ShareOutcome, UnsealOutcome};
 use serde::de::DeserializeOwned;
@@ -22,6 +22,10 @@ use crate::{
     root_token::NewAttempt,
     token_cipher::TokenCipher,
 };
+
+/// Pattern and flags of the endpoint that [`RecoveryToken::generate`] handles.
+pub(crate) const TOKEN_ENDPOINT: (Pattern, &[Flag]) =
+    (Pattern("generate-recovery-token/:step"), &[Flag::CarriesKeys]);
 
 /// Start of a recovery token, as in Vault.
 const TOKEN_PREFIX: &str = "hvr.";

@@ -7,7 +7,7 @@
 
 use crypto::Secret;
 use logical::{Call, budget};
-use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use seal::{KeyChange, NewKeys, Protection, Rekey, RekeyRequest, RekeyStatus, RekeyTarget};
 use serde::Deserialize;
 
@@ -23,6 +23,11 @@ use crate::{
 
 mod backup;
 mod format;
+
+/// Flags of the endpoints for which the listener decides whether they need a token.
+const REKEY: &[Flag] = &[Flag::OnDrSecondaries, Flag::CarriesKeys, Flag::Rekey];
+/// Flags of the endpoints that always need a token.
+const ROTATE: &[Flag] = &[Flag::OnDrSecondaries, Flag::CarriesKeys];
 
 /// Units of a task's [`budget`] for one encryption with a PGP key.
 const PGP_UNITS: usize = 16;
@@ -40,17 +45,18 @@ struct NewRekey {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    for (pattern, auth) in [
-        ("rekey/init", PathAuth::None),
-        ("rekey-recovery-key/init", PathAuth::None),
-        ("rotate/root/init", PathAuth::Token),
+    for (pattern, auth, flags) in [
+        ("rekey/init", PathAuth::None, REKEY),
+        ("rekey-recovery-key/init", PathAuth::None, REKEY),
+        ("rotate/root/init", PathAuth::Token, ROTATE),
         // If there are no recovery keys yet, this creates them without the consent of anybody. With
         // them, a client can create a root token.
-        ("rotate/recovery/init", PathAuth::Sudo),
+        ("rotate/recovery/init", PathAuth::Sudo, ROTATE),
     ] {
         let help = "Begins, shows or cancels the creation of new unseal keys or recovery keys.";
         routes
             .at(pattern, help)
+            .flags(flags)
             .auth(auth)
             .read(status)
             .write(begin)
@@ -60,25 +66,32 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     }
     key_routes(routes);
     let help = "Creates a new root key. The unseal keys and recovery keys remain valid.";
-    routes.at("rotate/root", help).auth(PathAuth::Sudo).write(rotate_root).writes(Writes::Local);
+    routes
+        .at("rotate/root", help)
+        .flags(ROTATE)
+        .auth(PathAuth::Sudo)
+        .write(rotate_root)
+        .writes(Writes::Local);
     backup::routes(routes);
 }
 
 /// Declares the endpoints at which the key holders enter present keys and new keys.
 fn key_routes(routes: &mut Routes<Services>) {
-    for (update_path, verify_path, auth) in [
-        ("rekey/update", "rekey/verify", PathAuth::None),
-        ("rekey-recovery-key/update", "rekey-recovery-key/verify", PathAuth::None),
-        ("rotate/root/update", "rotate/root/verify", PathAuth::Token),
-        ("rotate/recovery/update", "rotate/recovery/verify", PathAuth::Token),
+    for (update_path, verify_path, auth, flags) in [
+        ("rekey/update", "rekey/verify", PathAuth::None, REKEY),
+        ("rekey-recovery-key/update", "rekey-recovery-key/verify", PathAuth::None, REKEY),
+        ("rotate/root/update", "rotate/root/verify", PathAuth::Token, ROTATE),
+        ("rotate/recovery/update", "rotate/recovery/verify", PathAuth::Token, ROTATE),
     ] {
         routes
             .at(update_path, "Enters a present key. The last required key returns the new keys.")
+            .flags(flags)
             .auth(auth)
             .write(update)
             .writes(Writes::Local);
         routes
             .at(verify_path, "Enters a new key, to prove that its holder has received it.")
+            .flags(flags)
             .auth(auth)
             .read(verification)
             .write(verify_key)

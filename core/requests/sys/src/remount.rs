@@ -4,7 +4,7 @@
 //! status.
 
 use access::RevokeMode;
-use sdk::{Context, Error, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
+use sdk::{Context, Error, Flag, Item, JsonSchema, PathAuth, Reply, Result, Routes, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{PathFilters, Services, namespaces};
@@ -51,8 +51,11 @@ struct Info {
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Moves a secrets engine or an auth method, and revokes its leases and tokens.";
-    routes.at("remount", help).auth(PathAuth::Sudo).write(remount);
-    routes.at("remount/status/:migration_id", "Returns the status of a move.").read(status);
+    routes.at("remount", help).flags(&[Flag::InNamespaces]).auth(PathAuth::Sudo).write(remount);
+    routes
+        .at("remount/status/:migration_id", "Returns the status of a move.")
+        .flags(&[Flag::InNamespaces])
+        .read(status);
 }
 
 async fn remount(sys: &Services, cx: Context<'_>, input: Move) -> Result<Reply<MoveId>> {

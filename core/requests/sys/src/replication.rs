@@ -16,9 +16,14 @@ use replication::{
     Kind,
     link::{IssuedToken, TokenRequest},
 };
-use sdk::{Error, Reply, Result, Routes};
+use sdk::{Error, Flag, Reply, Result, Routes};
 
 use crate::{ReplicationStatus, Services, events::log_on_commit, rotate::transaction};
+
+/// Flags of an endpoint that changes DR replication.
+const DR_COMMAND: &[Flag] = &[Flag::OnDrSecondaries, Flag::ChangesRole];
+/// Flags of an endpoint that changes performance replication.
+const PERFORMANCE_COMMAND: &[Flag] = &[Flag::BeforeFirstCopy, Flag::ChangesRole];
 
 /// Operations of the node on its replication. Their changes take effect with the commit of the given
 /// transaction.

@@ -10,7 +10,7 @@ use access::{IssuedToken, SERVICE_TOKEN_LENGTH};
 use crypto::random;
 use logical::Call;
 use replication::DR_SECONDARY_FOLDER;
-use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use seal::{Authorization, Protection};
 use serde::{Deserialize, Serialize};
 
@@ -86,17 +86,30 @@ struct Status {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    for (attempt_path, update_path, auth) in [
-        ("generate-root/attempt", "generate-root/update", PathAuth::None),
-        ("generate-root-token/attempt", "generate-root-token/update", PathAuth::Token),
+    for (attempt_path, update_path, auth, flags) in [
+        (
+            "generate-root/attempt",
+            "generate-root/update",
+            PathAuth::None,
+            [Flag::BeforeFirstCopy, Flag::RepairsQuotas, Flag::GenerateRoot].as_slice(),
+        ),
+        (
+            "generate-root-token/attempt",
+            "generate-root-token/update",
+            PathAuth::Token,
+            [Flag::BeforeFirstCopy, Flag::RepairsQuotas].as_slice(),
+        ),
         (
             "replication/dr/secondary/generate-operation-token/attempt",
             "replication/dr/secondary/generate-operation-token/update",
             PathAuth::None,
+            [Flag::OnDrSecondaries, Flag::ChangesRole].as_slice(),
         ),
     ] {
         routes
             .at(attempt_path, "Begins, shows or cancels the generation of a root token.")
+            .flags(flags)
+            .flags(&[Flag::CarriesKeys])
             .auth(auth)
             .read(status)
             .write(begin)
@@ -104,10 +117,17 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
             .delete(cancel)
             .writes(Writes::Local);
         let help = "Enters a key. The last required key returns the encrypted root token.";
-        routes.at(update_path, help).auth(auth).write(update).writes(Writes::Local);
+        routes
+            .at(update_path, help)
+            .flags(flags)
+            .flags(&[Flag::CarriesKeys])
+            .auth(auth)
+            .write(update)
+            .writes(Writes::Local);
     }
     routes
         .at("decode-token", "Decrypts a root token with its one-time password.")
+        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::None)
         .write(decode)
         .writes(Writes::Nothing);

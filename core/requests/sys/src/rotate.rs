@@ -6,7 +6,8 @@ use std::time::Duration;
 use barrier::{RotationChange, Transaction};
 use logical::{Call, duration};
 use sdk::{
-    Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, SignedSeconds, Writes,
+    Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, SignedSeconds,
+    Writes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -50,16 +51,21 @@ struct KeyStatus {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("key-status", "Returns the status of the active encryption key.").read(status);
+    routes
+        .at("key-status", "Returns the status of the active encryption key.")
+        .flags(&[Flag::OnDrSecondaries])
+        .read(status);
     routes
         .at("rotate", "Rotates the encryption key: all new data is encrypted with a new key.")
         .also_at("rotate/keyring")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .write(rotate)
         .writes(Writes::Local);
     routes
         .at("rotate/config", "Reads or changes the settings of the automatic key rotation.")
         .also_at("rotate/keyring/config")
+        .flags(&[Flag::OnDrSecondaries])
         .read(config)
         .write(configure)
         .writes(Writes::Local);

@@ -2,7 +2,7 @@
 //! and list the nodes of the cluster.
 
 use logical::NodeAction;
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::Serialize;
 
 use crate::{HaNode, Services, values::Time};
@@ -31,13 +31,22 @@ pub struct NodeStatus {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("seal", "Seals this node.").auth(PathAuth::Sudo).write(seal).writes(Writes::Local);
+    routes
+        .at("seal", "Seals this node.")
+        .flags(&[Flag::OnDrSecondaries, Flag::WriteOnly])
+        .auth(PathAuth::Sudo)
+        .write(seal)
+        .writes(Writes::Local);
     routes
         .at("step-down", "Lets another node become active.")
+        .flags(&[Flag::OnDrSecondaries, Flag::WriteOnly])
         .auth(PathAuth::Sudo)
         .write(step_down)
         .writes(Writes::Local);
-    routes.at("ha-status", "Lists the nodes of the cluster.").read(nodes);
+    routes
+        .at("ha-status", "Lists the nodes of the cluster.")
+        .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries])
+        .read(nodes);
 }
 
 async fn seal(_: &Services, _: Context<'_>, _: Nothing) -> Result<Reply> {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use seal::{SealInfo, SealName, SplitRequest};
 use serde::{Deserialize, Serialize};
 
@@ -95,11 +95,13 @@ struct Rewrapped {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("seals", "Lists the seals. Any one of them can unseal the server.")
+        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .list(list)
         .read(list);
     routes
         .at("seals/:name", "Reads a seal, or creates or removes a Shamir seal.")
+        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .read(read)
         .write(create)
@@ -108,6 +110,7 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("seals/root-key/rewrap", "Wraps the root key again for each seal that cannot unseal.")
+        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .auth(PathAuth::Sudo)
         .write(rewrap)
         .writes(Writes::Local);

@@ -3,7 +3,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use sdk::{Context, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
+use sdk::{
+    Context, Flag, JsonSchema, Keys, Nothing, PathAuth, Reply, Result, Routes, View, Writes,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{ScheduleHistory, Services, SnapshotSchedule, schedule::ScheduleChanges, values::Time};
@@ -55,11 +57,13 @@ struct ScheduleOverview {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/snapshot-auto/config", "Lists the schedules for automatic snapshots.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .list(list);
     let help = "Reads, changes or deletes a schedule for automatic snapshots.";
     routes
         .at("storage/raft/snapshot-auto/config/:name", help)
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read)
         .write(write)
@@ -67,9 +71,17 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .delete(delete)
         .writes(Writes::Local);
     let help = "Returns the last and next snapshot of a schedule on the active node.";
-    routes.at("storage/raft/snapshot-auto/status/:name", help).auth(PathAuth::Sudo).read(status);
+    routes
+        .at("storage/raft/snapshot-auto/status/:name", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::Sudo)
+        .read(status);
     let help = "Returns the times of the last snapshots: downloaded ones and automatic ones.";
-    routes.at("storage/raft/snapshot-status", help).auth(PathAuth::Sudo).read(overview);
+    routes
+        .at("storage/raft/snapshot-status", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::Sudo)
+        .read(overview);
 }
 
 async fn list(_: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<Keys>> {

@@ -4,19 +4,26 @@
 use std::sync::Arc;
 
 use logical::NodeAction;
-use sdk::{Context, Error, Nothing, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, Nothing, Reply, Result, Routes, Writes};
 
 use crate::Services;
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns a snapshot of the storage, or restores one of the same cluster.";
-    routes.at("storage/raft/snapshot", help).read(save).write(restore_own).writes(Writes::Local);
+    routes
+        .at("storage/raft/snapshot", help)
+        .flags(&[Flag::OnDrSecondaries, Flag::RelaysReads, Flag::Archive])
+        .read(save)
+        .write(restore_own)
+        .writes(Writes::Local);
     routes
         .at("storage/raft/snapshot-force", "Restores a snapshot of any cluster.")
+        .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_any)
         .writes(Writes::Local);
     routes
         .at("storage/raft/snapshot-copy", "Restores a snapshot of any cluster as a test copy.")
+        .flags(&[Flag::OnDrSecondaries, Flag::Archive])
         .write(restore_copy)
         .writes(Writes::Local);
     crate::recover::routes(routes);

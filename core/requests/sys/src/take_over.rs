@@ -4,7 +4,7 @@
 //! a preview of its data (`cluster/take_over.rs` in the crate `node`).
 
 use crypto::Secret;
-use sdk::{Context, Error, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -47,20 +47,17 @@ pub struct TakeOver {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("storage/raft/take-over", "Lets the survivor of two voters continue alone.")
+        .flags(&[Flag::OnDrSecondaries, Flag::TakeOver])
         .auth(PathAuth::Sudo)
         .write(with_token)
         .writes(Writes::Local);
     let help = "Lets the survivor of two voters continue alone, with the consent of key holders.";
     routes
         .at("storage/raft/take-over/keys", help)
+        .flags(&[Flag::OnDrSecondaries, Flag::TakeOver, Flag::CarriesKeys])
         .auth(PathAuth::None)
         .write(with_keys)
         .writes(Writes::Local);
-}
-
-/// Reports whether a full path is one of the endpoints of a take-over.
-pub fn is_take_over_path(path: &str) -> bool {
-    matches!(path, "sys/storage/raft/take-over" | "sys/storage/raft/take-over/keys")
 }
 
 async fn with_token(sys: &Services, cx: Context<'_>, input: WithToken) -> Result<Reply<TakeOver>> {

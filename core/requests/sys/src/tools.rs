@@ -1,7 +1,7 @@
 //! `sys/tools`: hashes and random bytes.
 
 use sdk::{
-    Routes, Writes,
+    Flag, Routes, Writes,
     tools::{hash, random},
 };
 
@@ -11,12 +11,14 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("tools/hash", "Returns the hash of the given data.")
         .also_at("tools/hash/:urlalgorithm")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(hash::<Services>)
         .writes(Writes::Nothing);
     routes
         .at("tools/random", "Returns random bytes.")
         .also_at("tools/random/:urlbytes")
         .also_at("tools/random/:source/:urlbytes")
+        .flags(&[Flag::InNamespaces, Flag::OnStandbys])
         .write(random::<Services>)
         .writes(Writes::Nothing);
 }

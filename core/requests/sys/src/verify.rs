@@ -3,7 +3,7 @@
 //! `sys/storage/rollback/acknowledge` ends the report that the storage has lost entries.
 
 use barrier::EntryLimits;
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Writes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;
@@ -70,11 +70,16 @@ impl VerifyReport {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("verify", "Decrypts the next stored entries, and reports the damaged ones.")
+        .flags(&[Flag::OnDrSecondaries, Flag::RepairsQuotas])
         .auth(PathAuth::Sudo)
         .read(verify);
-    routes.at("storage/limits", "Returns the largest entry that the storage takes.").read(limits);
+    routes
+        .at("storage/limits", "Returns the largest entry that the storage takes.")
+        .flags(&[Flag::OnDrSecondaries])
+        .read(limits);
     routes
         .at("storage/rollback/acknowledge", "Ends the report of a storage rollback on all nodes.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .write(acknowledge_rollback)
         .writes(Writes::Local);

@@ -1,7 +1,7 @@
 //! `sys/version-history`: the versions of the server that have been active on this storage.
 
 use jiff::Timestamp;
-use sdk::{Context, Data, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Context, Data, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -25,7 +25,10 @@ struct History {
 }
 
 pub(crate) fn routes(routes: &mut Routes<Services>) {
-    routes.at("version-history", "Lists the versions that have been active.").list(list);
+    routes
+        .at("version-history", "Lists the versions that have been active.")
+        .flags(&[Flag::InNamespaces, Flag::OnDrSecondaries])
+        .list(list);
 }
 
 async fn list(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<History>> {

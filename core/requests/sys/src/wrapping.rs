@@ -1,7 +1,8 @@
 //! `sys/wrapping`: stores responses behind single-use tokens, and returns them.
 
 use sdk::{
-    Context, Data, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes,
+    Context, Data, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds,
+    Writes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -43,11 +44,13 @@ struct PublicKey {
 pub(crate) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("wrapping/wrap", "Wraps the parameters of the request.")
+        .flags(&[Flag::InNamespaces])
         .free_form()
         .write(wrap)
         .writes(Writes::Local);
     routes
         .at("wrapping/unwrap", "Returns a wrapped response. The wrapping token becomes invalid.")
+        .flags(&[Flag::InNamespaces, Flag::FollowsNamedToken])
         .taking_wrapping_token()
         .read(unwrap)
         .writes(Writes::Local)
@@ -55,15 +58,21 @@ pub(crate) fn routes(routes: &mut Routes<Services>) {
         .writes(Writes::Local);
     routes
         .at("wrapping/lookup", "Returns the path and creation time of a wrapped response.")
+        .flags(&[Flag::InNamespaces, Flag::FollowsNamedToken])
         .taking_wrapping_token()
         .auth(PathAuth::None)
         .read(lookup)
         .write(lookup)
         .writes(Writes::Nothing);
     let help = "Returns the public key that verifies wrapping tokens in JWT format.";
-    routes.at("wrapping/pubkey", help).auth(PathAuth::None).read(public_key);
+    routes
+        .at("wrapping/pubkey", help)
+        .flags(&[Flag::InNamespaces])
+        .auth(PathAuth::None)
+        .read(public_key);
     routes
         .at("wrapping/rewrap", "Moves a wrapped response to a new wrapping token.")
+        .flags(&[Flag::InNamespaces, Flag::FollowsNamedToken])
         .taking_wrapping_token()
         .read(rewrap)
         .writes(Writes::Local)

@@ -51,6 +51,7 @@ pub use crate::{
         foreign::namespace_of_token,
         identity::Identity,
         issue::{IssuedToken, LoginContext, SERVICE_TOKEN_LENGTH},
+        paths::token_endpoint_flags,
         remote::RemoteCaller,
         uses::Use,
     },

@@ -16,7 +16,7 @@ mod template;
 mod tests;
 mod tokens;
 
-use sdk::{Error, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Error, Flag, PathAuth, Reply, Result, Routes, Writes};
 use serde::Serialize;
 
 pub(crate) use self::keys::rotate_due;
@@ -34,6 +34,7 @@ pub(crate) fn routes(routes: &mut Routes<IdentityBackend>) {
         .read(config::discovery);
     routes
         .at("oidc/.well-known/keys", "Returns the public keys that verify identity tokens.")
+        .flags(&[Flag::OnStandbys])
         .auth(PathAuth::None)
         .read(keys::publish);
     routes.at("oidc/key", "Lists the keys.").list(keys::list);

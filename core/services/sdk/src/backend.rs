@@ -21,14 +21,18 @@ static ROUTES: Mutex<Vec<&'static (dyn Any + Send + Sync)>> = Mutex::new(Vec::ne
 
 /// Returns the backend for one mount of an engine.
 pub fn backend<E: Engine>(engine: E) -> Arc<dyn Backend> {
+    Arc::new(Mounted { engine, routes: routes_of::<E>(), queue: Queue::new() })
+}
+
+/// Returns the routes of an engine, and builds them at the first call.
+pub(crate) fn routes_of<E: Engine>() -> &'static Routes<E> {
     let mut known = ROUTES.lock();
     let routes = known.iter().find_map(|&routes| routes.downcast_ref::<Routes<E>>());
-    let routes = routes.unwrap_or_else(|| {
+    routes.unwrap_or_else(|| {
         let routes: &'static Routes<E> = Box::leak(Box::new(Routes::of_engine()));
         known.push(routes);
         routes
-    });
-    Arc::new(Mounted { engine, routes, queue: Queue::new() })
+    })
 }
 
 struct Mounted<E: 'static> {

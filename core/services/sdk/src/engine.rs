@@ -1,6 +1,6 @@
 //! The trait of secrets engines and auth methods.
 
-use logical::{BackgroundCall, Call, LoginAttempt, Operation, Result, View};
+use logical::{BackgroundCall, Call, Flag, LoginAttempt, Operation, Result, View};
 use serde::Serialize;
 
 use crate::{Nothing, Reply, Routes, Twins, encode};
@@ -12,6 +12,10 @@ use crate::{Nothing, Reply, Routes, Twins, encode};
 pub trait Engine: Send + Sync + Sized + 'static {
     /// What the engine does, in a few sentences for `path-help`.
     const HELP: &'static str;
+
+    /// The flags that all endpoints have. An engine whose answers depend on the node sets none here,
+    /// and names [`Flag::OnStandbys`] at each endpoint that a standby may serve.
+    const FLAGS: &'static [Flag] = &[Flag::OnStandbys];
 
     /// Whether logins use roles, which [`login_role`](Self::login_role) finds.
     const HAS_LOGIN_ROLES: bool = false;

@@ -12,6 +12,7 @@ mod backend;
 mod collection;
 mod context;
 mod engine;
+mod flags;
 mod help;
 #[cfg(feature = "http")]
 pub mod http;
@@ -32,7 +33,7 @@ pub mod tools;
 mod twins;
 
 pub use logical::{
-    Alias, Backend, BackgroundCall, Code, Data, Error, LeaseCall, LeaseTerms, LoginAttempt,
+    Alias, Backend, BackgroundCall, Code, Data, Error, Flag, LeaseCall, LeaseTerms, LoginAttempt,
     LoginTerms, MountInfo, Outcome, Parse, PathAuth, Result, View, WriteTarget, Writes,
     comma_separated,
 };
@@ -44,6 +45,7 @@ pub use crate::{
     collection::{Collection, Item, NAME_BYTES_MAX, Record, check_name, decode, encode},
     context::{Context, Renewal},
     engine::{Engine, add_task},
+    flags::FlagIndex,
     help::Help,
     lease::{Leased, lease_data},
     login::{

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use logical::{Data, EndpointDescription, Operation, OperationDescription, PathAuth, Pattern};
+use logical::{
+    Data, EndpointDescription, Flag, Operation, OperationDescription, PathAuth, Pattern, Writes,
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -82,6 +84,7 @@ impl Document {
             let mut object = operation::object(&name, endpoint, described, &mut self.components);
             object.insert("operationId".into(), unique(&mut self.ids, name, place.context).into());
             object.insert("tags".into(), json!([place.tag]));
+            object.insert("x-flags".into(), flags(endpoint, described));
             item.insert(method.into(), object.into());
             mark(item, endpoint, described);
         }
@@ -123,6 +126,13 @@ fn path_item(place: &Placement<'_>, endpoint: &EndpointDescription) -> Data {
         item.insert("x-twins".into(), twins.iter().map(full).collect());
     }
     item
+}
+
+/// Returns the names of the endpoint's flags that apply to an operation.
+fn flags(endpoint: &EndpointDescription, described: &OperationDescription) -> Value {
+    let is_forwarded = described.writes != Writes::Nothing || endpoint.body.is_some();
+    let flags = endpoint.flags.iter().filter(|&&flag| !(flag == Flag::OnStandbys && is_forwarded));
+    flags.map(|flag| format!("{flag:?}")).collect()
 }
 
 /// Adds the extensions of Vault that an operation causes to the object of its path.

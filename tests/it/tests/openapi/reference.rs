@@ -30,21 +30,29 @@ fn parameter(name: &str, schema: &Value, description: &Value) -> String {
     format!("- `{name}` ({kind}){}{text}\n", if text.is_empty() { "" } else { ": " })
 }
 
+/// Returns the HTTP methods of an operation. The document shows `LIST` and `SCAN` as parameters.
+pub(super) fn methods_of(path: &str, method: &str, operation: &Value) -> Vec<String> {
+    let mut names = vec![method.to_uppercase()];
+    for given in operation["parameters"].as_array().into_iter().flatten() {
+        if let Some(name @ ("list" | "scan")) = given["name"].as_str() {
+            names.retain(|name| name != "GET" || !path.ends_with('/'));
+            names.push(name.to_uppercase());
+        }
+    }
+    names
+}
+
 /// Describes the methods and the parameters of a path.
 fn endpoint(document: &Value, path: &str, item: &Value) -> String {
     let (mut methods, mut parameters) = (Vec::new(), Vec::new());
     for (method, operation) in members(item).filter(|(_, it)| it["responses"].is_object()) {
-        let mut names = vec![method.to_uppercase()];
         for given in operation["parameters"].as_array().into_iter().flatten() {
-            match given["name"].as_str().unwrap() {
-                name @ ("list" | "scan") => {
-                    names.retain(|name| name != "GET" || !path.ends_with('/'));
-                    names.push(name.to_uppercase());
-                }
-                name => parameters.push(parameter(name, &given["schema"], &given["description"])),
+            let name = given["name"].as_str().unwrap();
+            if !matches!(name, "list" | "scan") {
+                parameters.push(parameter(name, &given["schema"], &given["description"]));
             }
         }
-        methods.extend(names.iter().map(|name| format!("`{name}`")));
+        methods.extend(methods_of(path, method, operation).iter().map(|name| format!("`{name}`")));
         for (_, content) in members(&operation["requestBody"]["content"]) {
             for (name, field) in members(&resolve(document, &content["schema"])["properties"]) {
                 parameters.push(parameter(name, resolve(document, field), &field["description"]));

@@ -4,7 +4,8 @@
 //! token that the policies allow, as Vault 2 does. The node checks the token.
 
 use http::header::AUTHORIZATION;
-use logical::{Code, Error};
+use logical::{Code, Error, Flag};
+use node::has_flag;
 
 use super::Router;
 use crate::decode::RequestHead;
@@ -33,17 +34,11 @@ impl Router {
     }
 
     fn error_without_token(&self, path: &str) -> Option<Error> {
-        let (family, endpoint) = path.strip_prefix("sys/")?.split_once('/')?;
-        let operation = || Some(Error::new(Code::UnsupportedOperation, "unsupported operation"));
-        match family {
-            // These two endpoints always need a token, so the settings do not apply.
-            "rekey" if matches!(endpoint, "backup" | "recovery-key-backup") => None,
-            "rekey" if self.settings.disable_rekey => operation(),
-            "rekey-recovery-key" if self.settings.disable_rekey => {
-                Some(Error::new(Code::UnsupportedPath, "unsupported path"))
-            }
-            "generate-root" if self.settings.disable_generate_root => operation(),
-            _ => None,
-        }
+        let needs_token = (self.settings.disable_rekey && has_flag(path, Flag::Rekey))
+            || (self.settings.disable_generate_root && has_flag(path, Flag::GenerateRoot));
+        needs_token.then(|| match path.starts_with("sys/rekey-recovery-key/") {
+            true => Error::new(Code::UnsupportedPath, "unsupported path"),
+            false => Error::new(Code::UnsupportedOperation, "unsupported operation"),
+        })
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use logical::Flag;
 
 use super::Router;
 use crate::{
@@ -17,7 +18,7 @@ use crate::{
 impl Router {
     /// Reports whether a client asks this node to take over.
     pub(crate) fn is_take_over(&self, head: &RequestHead<'_>) -> bool {
-        node::is_take_over_path(head.path)
+        node::has_flag(head.path, Flag::TakeOver)
             && head.method == Method::Write
             && !head.asks_for_help()
             && !self.is_cluster_port()

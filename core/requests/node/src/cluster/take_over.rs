@@ -13,7 +13,7 @@ use std::{
 use barrier::{Barrier, Store};
 use futures_util::future::BoxFuture;
 use ha::Lock;
-use logical::{Code, Error, Request, Response, Result};
+use logical::{Code, Error, Flag, Request, Response, Result};
 use plugin_api::{Op, Storage};
 use sys::TakeOver;
 use tokio::{
@@ -41,7 +41,7 @@ impl Node {
     /// handle the request, because the cluster has a majority or the storage is not clustered.
     pub fn handle_take_over(&self, request: Request) -> BoxFuture<'_, Result<Option<Response>>> {
         Box::pin(async move {
-            if self.storage.clustered().is_none() || !sys::is_take_over_path(&request.path) {
+            if self.storage.clustered().is_none() || !sys::has_flag(&request.path, Flag::TakeOver) {
                 return Ok(None);
             }
             if self.is_removed() {

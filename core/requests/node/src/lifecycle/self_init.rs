@@ -17,7 +17,7 @@ use std::{
 use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use ha::{HeldLock, LeaderLease, LeaderLeaseState};
-use logical::{Code, Data, Error, Namespace, Operation, Peer, Request, Response, Result};
+use logical::{Code, Data, Error, Flag, Namespace, Operation, Peer, Request, Response, Result};
 use plugin_api::Secret;
 use tokio::time::sleep;
 
@@ -80,7 +80,7 @@ impl InitSession<'_> {
         Box::pin(async move {
             let too_early =
                 || Error::invalid("this request needs a running cluster; send it after the start");
-            if request.operation.writes() && request.path.starts_with("sys/replication/") {
+            if request.operation.writes() && sys::has_flag(&request.path, Flag::ChangesRole) {
                 return Err(too_early());
             }
             let response = pipeline::serve(self.active, request).await?;

@@ -2,13 +2,10 @@
 //!
 //! Nothing tells which paths such an entry had. So it counts for all that it may have had.
 
-use logical::Error;
+use logical::{Error, Flag};
 use quota::Kind;
 
 use crate::{active::namespaces::NamespaceState, request::stages::Identified};
-
-/// Starts of the paths with which an operator finds and replaces a damaged rate limit.
-const REPAIRS: [&str; 3] = ["sys/quotas/", "sys/verify", "sys/generate-root"];
 
 /// Reports whether damage may concern a request for this path.
 pub(super) fn may_concern(namespace: &NamespaceState, path: &str) -> bool {
@@ -29,7 +26,7 @@ pub(super) fn refusal(identified: &Identified<'_>) -> Option<Error> {
     let error = quotas.check_undamaged(Kind::RateLimit).err()?;
     // A root token can delete any quota.
     let is_root = identified.caller().is_some_and(|it| it.is_root() && it.namespace.is_root());
-    let is_repair = namespace.namespace.is_root() && REPAIRS.iter().any(|it| path.starts_with(it));
+    let is_repair = namespace.namespace.is_root() && sys::has_flag(path, Flag::RepairsQuotas);
     let is_exempt = quotas.config().exempts(&namespace.namespace.path, path);
     (!(is_root || is_repair || is_exempt)).then_some(error)
 }

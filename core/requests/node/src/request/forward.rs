@@ -6,7 +6,7 @@
 
 use access::RemoteCaller;
 use identity::Change;
-use logical::{Code, Error, Memo, Request, Response, Result, Writes};
+use logical::{Code, Error, Flag, Memo, Request, Response, Result, Writes};
 use replication::link::CallError;
 
 use crate::{
@@ -35,10 +35,8 @@ struct Pending;
 
 /// Reports whether a request needs no replicated data, so that an operator can always send it.
 pub(super) fn is_administration(request: &Request) -> bool {
-    let families = ["sys/replication/", "sys/generate-root"];
-    request.namespace.is_root()
-        && (families.iter().any(|it| request.path.starts_with(it))
-            || sys::check_path_on_dr_secondary(&request.path).is_ok())
+    let has = |flag| sys::has_flag(&request.path, flag);
+    request.namespace.is_root() && (has(Flag::BeforeFirstCopy) || has(Flag::OnDrSecondaries))
 }
 
 /// Waits until a performance secondary has the data that a request needs.

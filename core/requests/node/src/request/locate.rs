@@ -7,26 +7,11 @@
 use std::{borrow::Cow, sync::Arc};
 
 use access::namespace_of_token;
-use logical::{Code, Error, ROOT_NAMESPACE, Request, Result, View};
+use logical::{Code, Error, Flag, ROOT_NAMESPACE, Request, Result, View};
 use mount::TransactionView;
-use sys::{NamespaceRecord, UNLOCK_PATH, check_path_in_namespace, namespace_not_found};
+use sys::{NamespaceRecord, UNLOCK_PATH, check_path_in_namespace, has_flag, namespace_not_found};
 
 use crate::active::{Active, namespaces::NamespaceState};
-
-/// Paths that are about the token of the request.
-const OWN_TOKEN: [&str; 3] =
-    ["auth/token/lookup-self", "auth/token/renew-self", "auth/token/revoke-self"];
-
-/// Paths that are about the parameter `token`, or else about the token of the request.
-const NAMED_TOKEN: [&str; 7] = [
-    "auth/token/lookup",
-    "auth/token/renew",
-    "auth/token/revoke",
-    "auth/token/revoke-orphan",
-    "sys/wrapping/lookup",
-    "sys/wrapping/rewrap",
-    "sys/wrapping/unwrap",
-];
 
 /// The token that a request is about, by the ID of its namespace.
 enum Subject<'r> {
@@ -79,9 +64,8 @@ pub(crate) async fn foresee(
     path: &str,
     decode: impl FnOnce(bool) -> Result<Option<Request>>,
 ) -> Result<Arc<NamespaceState>> {
-    let bare = path.strip_suffix('/').unwrap_or(path);
-    let names_token = NAMED_TOKEN.contains(&bare);
-    if (names_token || OWN_TOKEN.contains(&bare))
+    let names_token = has_flag(path, Flag::FollowsNamedToken);
+    if (names_token || has_flag(path, Flag::FollowsOwnToken))
         && let Some(request) = decode(names_token)?
         && let Some(subject) = subject(&request, path)
     {
@@ -93,13 +77,12 @@ pub(crate) async fn foresee(
 }
 
 fn subject<'r>(request: &'r Request, path: &str) -> Option<Subject<'r>> {
-    let path = path.strip_suffix('/').unwrap_or(path);
-    if NAMED_TOKEN.contains(&path) {
+    if has_flag(path, Flag::FollowsNamedToken) {
         let named = request.data.get("token").and_then(|token| token.as_str());
         if let Some(token) = named.filter(|token| !token.is_empty()) {
             return namespace_of_token(token).map(Subject::Named);
         }
-    } else if !OWN_TOKEN.contains(&path) {
+    } else if !has_flag(path, Flag::FollowsOwnToken) {
         return None;
     }
     namespace_of_token(request.token.as_ref()?.expose()).map(Subject::Own)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Sensitive, View};
+use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Sensitive, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{NamespaceRecord, Services, namespaces::not_found};
@@ -38,8 +38,12 @@ struct Locked {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("namespaces/api-lock/lock/:path*", "Refuses all requests to a namespace and below.")
+        .flags(&[Flag::InNamespaces])
         .write(lock);
-    routes.at("namespaces/api-lock/unlock/:path*", "Unlocks a namespace.").write(unlock);
+    routes
+        .at("namespaces/api-lock/unlock/:path*", "Unlocks a namespace.")
+        .flags(&[Flag::InNamespaces])
+        .write(unlock);
 }
 
 async fn lock(sys: &Services, cx: Context<'_>, target: Target) -> Result<Reply<Locked>> {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use peering::{ADMIT, CHECK_IN, CheckIn, Envelope, StorageMember};
-use sdk::{Context, Error, PathAuth, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, PathAuth, Reply, Result, Routes, Writes};
 use serde::de::DeserializeOwned;
 
 use super::{
@@ -23,9 +23,19 @@ const FINGERPRINT_CHARS: usize = 64;
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns the present certificate of an enrolled node, and the cluster's addresses.";
-    routes.at("peers/check-in", help).auth(PathAuth::None).write(check_in).writes(Writes::Local);
+    routes
+        .at("peers/check-in", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::None)
+        .write(check_in)
+        .writes(Writes::Local);
     let help = "Adds an enrolled node to the members of the storage raft.";
-    routes.at("peers/admit", help).auth(PathAuth::None).write(admit).writes(Writes::Local);
+    routes
+        .at("peers/admit", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::None)
+        .write(admit)
+        .writes(Writes::Local);
 }
 
 async fn check_in(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Reply<Encrypted>> {

@@ -4,8 +4,8 @@ use std::{ops::RangeInclusive, time::Duration};
 
 use peering::{Authority, CERTIFICATE_TTL, OWN_AUTHORITY, Provider, SharedSettings};
 use sdk::{
-    Context, Error, Item, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Sensitive,
-    View, Writes,
+    Context, Error, Flag, Item, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds,
+    Sensitive, View, Writes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -98,6 +98,7 @@ impl PeerConfig {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/config", "Reads or changes the settings that new nodes receive.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .read(read)
         .write(write)

@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use logical::PeekView;
 use peering::{ADDRESSES_MAX, Credential, SharedKey};
 use sdk::{
-    Collection, Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds,
-    View, Writes,
+    Collection, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes,
+    Seconds, View, Writes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -110,12 +110,14 @@ struct CredentialId {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/credentials", "Creates a peer credential for one new node, or lists all.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .list(list)
         .write(create)
         .writes(Writes::Local);
     routes
         .at("peers/credentials/:id", "Revokes a peer credential.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .delete(revoke)
         .writes(Writes::Local);

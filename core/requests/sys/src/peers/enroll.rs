@@ -8,7 +8,7 @@ use peering::{
     ENROLL, EnrollRequest, EnrollResponse, Envelope, NewNode, STALE_CHALLENGE, SealChallenge,
     SharedKey,
 };
-use sdk::{Context, Error, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
+use sdk::{Context, Error, Flag, Nothing, PathAuth, Reply, Result, Routes, View, Writes};
 
 use super::{
     ClusterState, Encrypted, addressed_cluster,
@@ -26,11 +26,17 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Returns a secret that only a machine with the cluster's KMS key can unwrap.";
     routes
         .at("peers/challenge", help)
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::None)
         .write(challenge)
         .writes(Writes::Nothing);
     let help = "Enrolls a new node that has a peer credential or has solved the challenge.";
-    routes.at("peers/enroll", help).auth(PathAuth::None).write(enroll).writes(Writes::Local);
+    routes
+        .at("peers/enroll", help)
+        .flags(&[Flag::OnDrSecondaries])
+        .auth(PathAuth::None)
+        .write(enroll)
+        .writes(Writes::Local);
 }
 
 async fn challenge(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<SealChallenge>> {

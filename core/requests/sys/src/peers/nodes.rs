@@ -6,7 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use logical::PeekView;
 use peering::{NewNode, PublicKey, SharedKey};
 use sdk::{
-    Collection, Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, View, Writes,
+    Collection, Context, Error, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, View,
+    Writes,
 };
 use serde::{Deserialize, Serialize};
 
@@ -127,6 +128,7 @@ struct NodeId {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("peers/nodes", "Lists the enrolled nodes and their certificates.")
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .list(list);
     routes
@@ -134,6 +136,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
             "peers/nodes/:node_id",
             "Ends the enrollment of a node, so that it gets no certificates.",
         )
+        .flags(&[Flag::OnDrSecondaries])
         .auth(PathAuth::Sudo)
         .delete(delete)
         .writes(Writes::Local);

@@ -1,7 +1,7 @@
 //! `sys/quotas/config`: the settings of all rate limits.
 
 use quota::Config;
-use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use crate::Services;
@@ -25,7 +25,7 @@ struct Settings {
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
     let help = "Reads or changes the settings of all rate limits.";
-    routes.at("quotas/config", help).read(read).write(write);
+    routes.at("quotas/config", help).flags(&[Flag::RepairsQuotas]).read(read).write(write);
 }
 
 async fn read(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Settings>> {

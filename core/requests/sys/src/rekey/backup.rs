@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use crypto::Secret;
-use sdk::{Context, Error, JsonSchema, Nothing, Reply, Result, Routes, View, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, View, Writes};
 use seal::{RekeyStatus, RekeyTarget};
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,7 @@ pub(super) fn routes(routes: &mut Routes<Services>) {
         .also_at("rekey/recovery-key-backup")
         .also_at("rotate/root/backup")
         .also_at("rotate/recovery/backup")
+        .flags(&[Flag::OnDrSecondaries, Flag::CarriesKeys])
         .read(read)
         .delete(delete)
         .writes(Writes::Local);

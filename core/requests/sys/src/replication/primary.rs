@@ -7,7 +7,9 @@ use replication::link::TokenRequest;
 use sdk::{Context, Error, JsonSchema, Nothing, PathAuth, Reply, Result, Routes, Seconds, Writes};
 use serde::{Deserialize, Serialize};
 
-use super::{ReplicationCommand, control, given, kind, run, shortcomings};
+use super::{
+    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run, shortcomings,
+};
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
 #[derive(Default, Deserialize, JsonSchema)]
@@ -52,32 +54,54 @@ struct EncryptedToken {
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    for path in ["replication/dr/primary/enable", "replication/performance/primary/enable"] {
-        routes.at(path, "Makes this cluster a primary.").write(enable).writes(Writes::Local);
+    for (path, flags) in [
+        ("replication/dr/primary/enable", DR_COMMAND),
+        ("replication/performance/primary/enable", PERFORMANCE_COMMAND),
+    ] {
+        routes
+            .at(path, "Makes this cluster a primary.")
+            .flags(flags)
+            .write(enable)
+            .writes(Writes::Local);
     }
-    for path in ["replication/dr/primary/demote", "replication/performance/primary/demote"] {
+    for (path, flags) in [
+        ("replication/dr/primary/demote", DR_COMMAND),
+        ("replication/performance/primary/demote", PERFORMANCE_COMMAND),
+    ] {
         let help = "Makes this primary a secondary. It still sends its remaining commits.";
-        routes.at(path, help).write(demote).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(demote).writes(Writes::Local);
     }
-    for path in ["replication/dr/primary/disable", "replication/performance/primary/disable"] {
+    for (path, flags) in [
+        ("replication/dr/primary/disable", DR_COMMAND),
+        ("replication/performance/primary/disable", PERFORMANCE_COMMAND),
+    ] {
         let help = "Ends the replication of this primary, and forgets its secondaries.";
-        routes.at(path, help).write(disable).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(disable).writes(Writes::Local);
     }
-    for path in [
-        "replication/dr/primary/secondary-token",
-        "replication/performance/primary/secondary-token",
+    secondary_routes(routes);
+    move_routes(routes);
+}
+
+fn secondary_routes(routes: &mut Routes<Services>) {
+    for (path, flags) in [
+        ("replication/dr/primary/secondary-token", DR_COMMAND),
+        ("replication/performance/primary/secondary-token", PERFORMANCE_COMMAND),
     ] {
         let help = "Creates the one-time token with which a cluster becomes a secondary.";
-        routes.at(path, help).auth(PathAuth::Sudo).write(issue_token).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .flags(flags)
+            .auth(PathAuth::Sudo)
+            .write(issue_token)
+            .writes(Writes::Local);
     }
-    for path in [
-        "replication/dr/primary/revoke-secondary",
-        "replication/performance/primary/revoke-secondary",
+    for (path, flags) in [
+        ("replication/dr/primary/revoke-secondary", DR_COMMAND),
+        ("replication/performance/primary/revoke-secondary", PERFORMANCE_COMMAND),
     ] {
         let help = "Closes the link to a secondary for good, or revokes its unused token.";
-        routes.at(path, help).write(revoke).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(revoke).writes(Writes::Local);
     }
-    move_routes(routes);
 }
 
 fn move_routes(routes: &mut Routes<Services>) {
@@ -86,6 +110,7 @@ fn move_routes(routes: &mut Routes<Services>) {
             "replication/dr/primary/compare",
             "Lets a secondary compare all entries with this primary.",
         )
+        .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(compare)
         .writes(Writes::Local);
@@ -94,11 +119,13 @@ fn move_routes(routes: &mut Routes<Services>) {
             "replication/dr/primary/move",
             "Makes a secondary the primary, and relays requests to it.",
         )
+        .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(move_to)
         .writes(Writes::Local);
     routes
         .at("replication/dr/primary/check-move", "Runs the checks of a move, and changes nothing.")
+        .flags(DR_COMMAND)
         .auth(PathAuth::Sudo)
         .write(check_move)
         .writes(Writes::Local);

@@ -7,7 +7,9 @@ use sdk::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{ReplicationCommand, control, given, kind, run, shortcomings};
+use super::{
+    DR_COMMAND, PERFORMANCE_COMMAND, ReplicationCommand, control, given, kind, run, shortcomings,
+};
 use crate::{Services, events::log_on_commit, rotate::transaction};
 
 /// The node takes this parameter out of the request, and uses it as the request's token.
@@ -64,41 +66,69 @@ struct PublicKey {
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    for path in ["replication/dr/secondary/enable", "replication/performance/secondary/enable"] {
+    for (path, flags) in [
+        ("replication/dr/secondary/enable", DR_COMMAND),
+        ("replication/performance/secondary/enable", PERFORMANCE_COMMAND),
+    ] {
         let help = "Makes this cluster a secondary. The data of the primary replaces its data.";
-        routes.at(path, help).auth(PathAuth::Sudo).write(enable).writes(Writes::Local);
+        routes.at(path, help).flags(flags).auth(PathAuth::Sudo).write(enable).writes(Writes::Local);
     }
-    for path in [
-        "replication/dr/secondary/generate-public-key",
-        "replication/performance/secondary/generate-public-key",
+    for (path, flags) in [
+        ("replication/dr/secondary/generate-public-key", DR_COMMAND),
+        ("replication/performance/secondary/generate-public-key", PERFORMANCE_COMMAND),
     ] {
         let help = "Returns a new key with which the primary encrypts an activation token.";
-        routes.at(path, help).write(generate_public_key).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(generate_public_key).writes(Writes::Local);
     }
-    for path in [
-        "replication/dr/secondary/update-primary",
-        "replication/performance/secondary/update-primary",
+    for (path, flags) in [
+        ("replication/dr/secondary/update-primary", DR_COMMAND),
+        ("replication/performance/secondary/update-primary", PERFORMANCE_COMMAND),
     ] {
         let help = "Lets this secondary follow another primary, and discard commits that it lacks.";
-        routes.at(path, help).write(update_primary).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(update_primary).writes(Writes::Local);
     }
-    for path in ["replication/dr/secondary/promote", "replication/performance/secondary/promote"] {
-        routes.at(path, "Makes this secondary a primary.").write(promote).writes(Writes::Local);
+    role_routes(routes);
+}
+
+fn role_routes(routes: &mut Routes<Services>) {
+    for (path, flags) in [
+        ("replication/dr/secondary/promote", DR_COMMAND),
+        ("replication/performance/secondary/promote", PERFORMANCE_COMMAND),
+    ] {
+        routes
+            .at(path, "Makes this secondary a primary.")
+            .flags(flags)
+            .write(promote)
+            .writes(Writes::Local);
     }
-    for path in ["replication/dr/secondary/disable", "replication/performance/secondary/disable"] {
+    for (path, flags) in [
+        ("replication/dr/secondary/disable", DR_COMMAND),
+        ("replication/performance/secondary/disable", PERFORMANCE_COMMAND),
+    ] {
         let help = "Ends the replication of this secondary, which keeps its data.";
-        routes.at(path, help).write(disable).writes(Writes::Local);
+        routes.at(path, help).flags(flags).write(disable).writes(Writes::Local);
     }
     for path in ["replication/reindex", "replication/dr/secondary/reindex"] {
         let help = "Lets this secondary compare all its data with the primary, and correct it.";
-        routes.at(path, help).auth(PathAuth::Sudo).write(reindex).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .flags(DR_COMMAND)
+            .auth(PathAuth::Sudo)
+            .write(reindex)
+            .writes(Writes::Local);
     }
     for path in ["replication/recover", "replication/dr/secondary/recover"] {
         let help = "Lets this secondary connect to its primary again at once.";
-        routes.at(path, help).auth(PathAuth::Sudo).write(recover).writes(Writes::Local);
+        routes
+            .at(path, help)
+            .flags(DR_COMMAND)
+            .auth(PathAuth::Sudo)
+            .write(recover)
+            .writes(Writes::Local);
     }
     routes
         .at("replication/dr/secondary/operation-token/delete", "Deletes the operation token.")
+        .flags(DR_COMMAND)
         .write(delete_token)
         .writes(Writes::Local);
 }

@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 use replication::{Kind, Mode};
-use sdk::{Context, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
+use sdk::{Context, Flag, JsonSchema, Nothing, PathAuth, Reply, Result, Routes};
 use serde::Serialize;
 
 use crate::{Services, replication::kind, values::Time};
@@ -181,10 +181,15 @@ struct Both {
 pub(super) fn routes(routes: &mut Routes<Services>) {
     routes
         .at("replication/status", "Shows the status of both kinds of replication.")
+        .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
         .auth(PathAuth::None)
         .read(both);
     for path in ["replication/dr/status", "replication/performance/status"] {
-        routes.at(path, "Shows the role, the links and the lag.").auth(PathAuth::None).read(one);
+        routes
+            .at(path, "Shows the role, the links and the lag.")
+            .flags(&[Flag::OnDrSecondaries, Flag::ReplicationStatus])
+            .auth(PathAuth::None)
+            .read(one);
     }
 }
 

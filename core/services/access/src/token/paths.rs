@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use logical::{Auth, Call, Caller, PeekView};
 use sdk::{
-    Context, Engine, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result, Routes,
-    SignedSeconds, Writes,
+    Context, Engine, Flag, FlagIndex, JsonSchema, Keys, Nothing, Outcome, PathAuth, Reply, Result,
+    Routes, SignedSeconds, Writes,
 };
 use serde::Deserialize;
 
@@ -127,6 +127,11 @@ impl Engine for TokenBackend {
     }
 }
 
+/// Returns the flags of the endpoints of `auth/token`.
+pub fn token_endpoint_flags() -> FlagIndex {
+    FlagIndex::of::<TokenBackend>()
+}
+
 fn creations(routes: &mut Routes<TokenBackend>) {
     routes
         .at("create", "Creates a child of the caller's token.")
@@ -145,11 +150,13 @@ fn creations(routes: &mut Routes<TokenBackend>) {
 fn lookups(routes: &mut Routes<TokenBackend>) {
     routes
         .at("lookup-self", "Shows the caller's token.")
+        .flags(&[Flag::FollowsOwnToken])
         .read(TokenBackend::lookup::<Own>)
         .write(TokenBackend::lookup::<Own>)
         .writes(Writes::Nothing);
     routes
         .at("lookup", "Shows a token.")
+        .flags(&[Flag::FollowsNamedToken])
         .read(TokenBackend::lookup::<ByToken>)
         .write(TokenBackend::lookup::<ByToken>)
         .writes(Writes::Nothing);
@@ -166,10 +173,12 @@ fn lookups(routes: &mut Routes<TokenBackend>) {
 fn renewals(routes: &mut Routes<TokenBackend>) {
     routes
         .at("renew-self", "Renews the caller's token.")
+        .flags(&[Flag::FollowsOwnToken])
         .write(TokenBackend::renew::<Own>)
         .writes(Writes::Local);
     routes
         .at("renew", "Renews a token.")
+        .flags(&[Flag::FollowsNamedToken])
         .write(TokenBackend::renew::<ByToken>)
         .writes(Writes::Local);
     routes
@@ -181,10 +190,12 @@ fn renewals(routes: &mut Routes<TokenBackend>) {
 fn revocations(routes: &mut Routes<TokenBackend>) {
     routes
         .at("revoke-self", "Revokes the caller's token and its children.")
+        .flags(&[Flag::FollowsOwnToken])
         .write(TokenBackend::revoke::<Nothing>)
         .writes(Writes::Local);
     routes
         .at("revoke", "Revokes a token and its children.")
+        .flags(&[Flag::FollowsNamedToken])
         .write(TokenBackend::revoke::<ByToken>)
         .writes(Writes::Local);
     routes
@@ -193,6 +204,7 @@ fn revocations(routes: &mut Routes<TokenBackend>) {
         .writes(Writes::Local);
     routes
         .at("revoke-orphan", "Revokes a token. Its children become orphan tokens.")
+        .flags(&[Flag::FollowsNamedToken])
         .write(TokenBackend::revoke_orphan)
         .writes(Writes::Local);
     routes

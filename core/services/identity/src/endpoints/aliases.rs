@@ -1,7 +1,7 @@
 //! `identity/entity-alias`, and its older paths `identity/alias` and `identity/persona`.
 
 use logical::PeekView;
-use sdk::{Context, Error, JsonSchema, Paging, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Paging, Reply, Result, Routes};
 use serde::Deserialize;
 
 use super::{
@@ -41,11 +41,13 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
         .at("entity-alias/id", "Lists the entity aliases by ID.")
         .also_at("alias/id")
         .also_at("persona/id")
+        .flags(&[Flag::OnStandbys])
         .list(list);
     routes
         .at("entity-alias/id/:id", "Manages an entity alias by its ID.")
         .also_at("alias/id/:id")
         .also_at("persona/id/:id")
+        .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
         .delete(delete);

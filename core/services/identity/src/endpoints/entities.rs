@@ -1,7 +1,7 @@
 //! `identity/entity`: writes, reads, lists, deletes and merges entities.
 
 use logical::PeekView;
-use sdk::{Context, Error, JsonSchema, Keys, Paging, PolicyNames, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Keys, Paging, PolicyNames, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -60,15 +60,20 @@ struct Summary {
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("entity", "Creates an entity, or changes the one with this ID or name.").write(write);
-    routes.at("entity/id", "Lists the entities by ID.").list(list_ids);
+    routes.at("entity/id", "Lists the entities by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("entity/id/:id", "Manages an entity by its ID.")
+        .flags(&[Flag::OnStandbys])
         .read(read_by_id)
         .write(write)
         .delete(delete_by_id);
-    routes.at("entity/name", "Lists the names of the entities.").list(list_names);
+    routes
+        .at("entity/name", "Lists the names of the entities.")
+        .flags(&[Flag::OnStandbys])
+        .list(list_names);
     routes
         .at("entity/name/:name*", "Manages an entity by its name.")
+        .flags(&[Flag::OnStandbys])
         .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)

@@ -1,7 +1,7 @@
 //! `identity/group-alias`: the names of external groups in auth methods.
 
 use logical::PeekView;
-use sdk::{Context, Error, JsonSchema, Paging, Reply, Result, Routes};
+use sdk::{Context, Error, Flag, JsonSchema, Paging, Reply, Result, Routes};
 use serde::Deserialize;
 
 use super::{
@@ -28,9 +28,13 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
         .at("group-alias", "Creates a group alias, or changes the one with this ID.")
         .write(write);
-    routes.at("group-alias/id", "Lists the group aliases by ID.").list(list);
+    routes
+        .at("group-alias/id", "Lists the group aliases by ID.")
+        .flags(&[Flag::OnStandbys])
+        .list(list);
     routes
         .at("group-alias/id/:id", "Manages a group alias by its ID.")
+        .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
         .delete(delete);

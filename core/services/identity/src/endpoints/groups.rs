@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use logical::PeekView;
-use sdk::{Context, Error, JsonSchema, Keys, Paging, PolicyNames, Reply, Result, Routes, View};
+use sdk::{
+    Context, Error, Flag, JsonSchema, Keys, Paging, PolicyNames, Reply, Result, Routes, View,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -66,15 +68,20 @@ struct Summary {
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes.at("group", "Creates a group, or changes the one with this ID or name.").write(write);
-    routes.at("group/id", "Lists the groups by ID.").list(list_ids);
+    routes.at("group/id", "Lists the groups by ID.").flags(&[Flag::OnStandbys]).list(list_ids);
     routes
         .at("group/id/:id", "Manages a group by its ID.")
+        .flags(&[Flag::OnStandbys])
         .read(read_by_id)
         .write(write)
         .delete(delete_by_id);
-    routes.at("group/name", "Lists the names of the groups.").list(list_names);
+    routes
+        .at("group/name", "Lists the names of the groups.")
+        .flags(&[Flag::OnStandbys])
+        .list(list_names);
     routes
         .at("group/name/:name*", "Manages a group by its name.")
+        .flags(&[Flag::OnStandbys])
         .ignoring_case()
         .read(read_by_name)
         .write(write_by_name)

@@ -1,6 +1,6 @@
 //! `identity/lookup`: finds an entity or a group by its ID, its name or its alias.
 
-use sdk::{Context, Error, JsonSchema, Reply, Result, Routes, Writes};
+use sdk::{Context, Error, Flag, JsonSchema, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 
 use super::shown::{self, ShownEntity, ShownGroup};
@@ -31,10 +31,12 @@ enum Criterion {
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     routes
         .at("lookup/entity", "Finds an entity by its ID, its name or one of its aliases.")
+        .flags(&[Flag::OnStandbys])
         .write(entity)
         .writes(Writes::Nothing);
     routes
         .at("lookup/group", "Finds a group by its ID, its name or its alias.")
+        .flags(&[Flag::OnStandbys])
         .write(group)
         .writes(Writes::Nothing);
 }

@@ -1,7 +1,7 @@
 //! The endpoints `mfa/login-enforcement`.
 
 use logical::PeekView;
-use sdk::{Changes, Context, Error, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -45,12 +45,16 @@ struct Shown {
 }
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
-    routes.at("mfa/login-enforcement", "Lists the enforcements of MFA.").list(list);
+    routes
+        .at("mfa/login-enforcement", "Lists the enforcements of MFA.")
+        .flags(&[Flag::OnStandbys])
+        .list(list);
     routes
         .at(
             "mfa/login-enforcement/:name",
             "Manages a rule that demands a second factor for logins.",
         )
+        .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
         .delete(delete);

@@ -1,6 +1,6 @@
 //! The endpoints `mfa/method`.
 
-use sdk::{Changes, Context, Error, JsonSchema, Nothing, Reply, Result, Routes};
+use sdk::{Changes, Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes};
 use serde::{Deserialize, Serialize};
 
 use super::rules::{KEY_BYTES_MIN, Method, Rules, Settings};
@@ -68,10 +68,15 @@ impl Owner {
 }
 
 pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
-    routes.at("mfa/method", "Lists the MFA methods.").list(list);
-    routes.at("mfa/method/totp", "Lists and creates TOTP methods.").list(list).write(write);
+    routes.at("mfa/method", "Lists the MFA methods.").flags(&[Flag::OnStandbys]).list(list);
+    routes
+        .at("mfa/method/totp", "Lists and creates TOTP methods.")
+        .flags(&[Flag::OnStandbys])
+        .list(list)
+        .write(write);
     routes
         .at("mfa/method/totp/:method_id", "Manages a TOTP method.")
+        .flags(&[Flag::OnStandbys])
         .read(read)
         .write(write)
         .delete(delete);
@@ -85,7 +90,10 @@ pub(super) fn routes(routes: &mut Routes<IdentityBackend>) {
     let others = routes.at("mfa/method/duo/:method_id", "Refuses the other types of methods.");
     others.also_at("mfa/method/okta/:method_id").also_at("mfa/method/pingid/:method_id");
     others.hidden().read(none).write(refuse).delete(none);
-    routes.at("mfa/method/:method_id", "Returns an MFA method.").read(read);
+    routes
+        .at("mfa/method/:method_id", "Returns an MFA method.")
+        .flags(&[Flag::OnStandbys])
+        .read(read);
 }
 
 async fn none(_: &IdentityBackend, _: Context<'_>, _: Nothing) -> Result<Reply> {

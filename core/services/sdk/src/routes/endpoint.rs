@@ -1,7 +1,7 @@
 //! The declaration of one endpoint: its patterns, its properties and its handlers.
 
 use logical::{
-    BinaryBody, EndpointDescription, EndpointInfo, Field, Operation, PathAuth, Pattern,
+    BinaryBody, EndpointDescription, EndpointInfo, Field, Flag, Operation, PathAuth, Pattern,
     WriteTarget, Writes,
 };
 
@@ -43,7 +43,7 @@ impl<E: Engine> Endpoint<E> {
     pub(crate) fn new(pattern: Pattern, help: &'static str) -> Self {
         Self {
             patterns: vec![pattern],
-            info: EndpointInfo::default(),
+            info: EndpointInfo { flags: E::FLAGS, ..EndpointInfo::default() },
             routes: Vec::new(),
             exists: None,
             is_free_form: false,
@@ -130,6 +130,12 @@ impl<E: Engine> Endpoint<E> {
         self
     }
 
+    /// Adds flags, which say where and how the server serves the endpoint.
+    pub fn flags(&mut self, flags: &[Flag]) -> &mut Self {
+        self.info.flags = [self.info.flags, flags].concat().leak();
+        self
+    }
+
     /// Takes a request body of this media type, which the handler finds in `cx.request.body`.
     pub fn body(&mut self, media_type: &'static str, bytes_max: usize) -> &mut Self {
         self.info.body = Some(BinaryBody { media_type, bytes_max });
@@ -207,6 +213,7 @@ impl<E: Engine> Endpoint<E> {
         EndpointDescription {
             pattern,
             help: self.help,
+            flags: self.info.flags,
             distinguishes_create: self.exists.is_some(),
             is_free_form: self.is_free_form,
             body: self.info.body,
